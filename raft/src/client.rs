@@ -80,7 +80,8 @@ pub(crate) async fn submit(replica: &dyn Replica, command: Command) -> Result<Re
 impl Coordinator for Client {
     async fn join(&self, group: &Group, me: Member) -> Result<Membership, CoordError> {
         let session = self.session(me.ttl);
-        let join = Command::Join { opening: session.opening(), group: group.clone(), member: me.clone() };
+        let join =
+            Command::Join { opening: session.opening(), group: group.clone(), member: Box::new(me.clone()) };
         let (session, reply) = self.open(session, join).await?;
         match reply {
             Reply::Joined(since) => Ok(Membership::new(session, group, me, since)),

@@ -49,8 +49,8 @@ pub enum Command {
         opening: Opening,
         /// The group, made by its first member.
         group: Group,
-        /// Who sits there.
-        member: Member,
+        /// Who sits there; boxed, since every command in the log takes as much memory as the largest kind.
+        member: Box<Member>,
     },
     /// Says that the session does no more work on what it was asked to release up to an epoch. Answers [`Reply::Done`].
     HandOver {

@@ -2,14 +2,10 @@
 //!
 //! **Invariants**: a name is 1 to 255 bytes without control characters, also when it was read from a log or a peer. A
 //! [`Token`] or [`Epoch`] orders by incarnation of the cluster first, by log index second, and fits a signed 64-bit column.
-use std::{
-    cmp::Ordering,
-    fmt,
-    hash::{Hash, Hasher},
-    sync::Arc,
-};
+use std::{cmp::Ordering, fmt};
 
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
+use smol_str::SmolStr;
 use uuid::Uuid;
 
 const MAX_NAME: usize = 255;
@@ -38,60 +34,22 @@ const fn is_valid(name: &str) -> bool {
     true
 }
 
-/// Text of a name: copies share it, as one name is in several places of a state.
-#[derive(Clone)]
-enum Text {
-    Literal(&'static str),
-    Shared(Arc<str>),
-}
-
-impl Text {
-    fn as_str(&self) -> &str {
-        match self {
-            Self::Literal(text) => text,
-            Self::Shared(text) => text,
-        }
-    }
-}
-
-impl fmt::Debug for Text {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.as_str().fmt(f)
-    }
-}
-
-impl PartialEq for Text {
-    fn eq(&self, other: &Self) -> bool {
-        self.as_str() == other.as_str()
-    }
-}
-
-impl Eq for Text {}
-
-impl PartialOrd for Text {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Text {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.as_str().cmp(other.as_str())
-    }
-}
-
-impl Hash for Text {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.as_str().hash(state);
-    }
+/// One name is in several places of a state: a short one lies in each, a long one is shared.
+fn checked(name: SmolStr) -> Result<SmolStr, NameError> {
+    if is_valid(&name) { Ok(name) } else { Err(NameError { length: name.len() }) }
 }
 
 macro_rules! name {
     ($(#[$doc:meta])* $type:ident) => {
         $(#[$doc])*
-        #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
-        #[serde(try_from = "String")]
-        pub struct $type(Text);
+        #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub struct $type(SmolStr);
+
+        impl<'de> Deserialize<'de> for $type {
+            fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                checked(SmolStr::deserialize(deserializer)?).map(Self).map_err(D::Error::custom)
+            }
+        }
 
         impl Serialize for $type {
             fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -104,13 +62,8 @@ macro_rules! name {
             ///
             /// # Errors
             /// [`NameError`] unless it has 1 to 255 bytes and no control character.
-            pub fn new(name: impl Into<String>) -> Result<Self, NameError> {
-                let name = name.into();
-                if is_valid(&name) {
-                    Ok(Self(Text::Shared(name.into())))
-                } else {
-                    Err(NameError { length: name.len() })
-                }
+            pub fn new(name: impl AsRef<str>) -> Result<Self, NameError> {
+                checked(SmolStr::new(name)).map(Self)
             }
 
             /// A name written in the source; meant for constants, where a bad one fails the build.
@@ -120,7 +73,7 @@ macro_rules! name {
             #[must_use]
             pub const fn literal(name: &'static str) -> Self {
                 assert!(is_valid(name), "not a valid coordinator name");
-                Self(Text::Literal(name))
+                Self(SmolStr::new_static(name))
             }
 
             /// The name as text.
@@ -199,8 +152,21 @@ impl Group {
 }
 
 /// One life of a member or lock holder. Chosen by the client, so that repeating a command is harmless.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct SessionId(pub Uuid);
+
+/// The order of its bytes, found by comparing two numbers: every command looks sessions up.
+impl Ord for SessionId {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.0.as_u128().cmp(&other.0.as_u128())
+    }
+}
+
+impl PartialOrd for SessionId {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
 
 impl fmt::Display for SessionId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -260,7 +260,8 @@ async fn a_newer_snapshot_moves_watchers_forward_and_an_older_one_does_nothing()
     let mut newer = older.clone();
     apply(&mut newer, Index(50), &Command::Close { session: member.session() });
     let opening = Opening { session: SessionId(Uuid::from_u128(7)), ttl: TTL };
-    let joined = apply(&mut newer, Index(60), &Command::Join { opening, group: GROUP, member: me() });
+    let joined =
+        apply(&mut newer, Index(60), &Command::Join { opening, group: GROUP, member: Box::new(me()) });
     assert_eq!(joined.reply, Reply::Joined(Epoch::new(0, Index(60))));
 
     replica.ledger.install(newer);

@@ -38,7 +38,7 @@ fn command() -> impl Strategy<Value = (Command, u64)> {
         4 => (who.clone(), ttl.clone(), 0..2_usize).prop_map(move |(n, ttl, group)| Command::Join {
             opening: opening(n, ttl),
             group: GROUPS[group].clone(),
-            member: member.clone(),
+            member: Box::new(member.clone()),
         }),
         4 => (who.clone(), 0..2_usize).prop_map(|(n, group)| Command::HandOver {
             session: session(n),
@@ -316,7 +316,7 @@ fn a_join_or_a_leave_moves_one_share_however_many_there_are() {
     let join = |n: u64| Command::Join {
         opening: Opening { session: id(n), ttl: Duration::from_secs(9) },
         group: group.clone(),
-        member: Member::new(MemberId::literal("me"), "here"),
+        member: Box::new(Member::new(MemberId::literal("me"), "here")),
     };
     let share = |members: u64| usize::from(ALL).div_ceil(usize::try_from(members).unwrap());
     // Five thousand are dealt with beside the code, where they need not join one by one.

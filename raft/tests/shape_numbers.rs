@@ -121,7 +121,7 @@ fn commands() -> Vec<Command> {
     let group = Group::sharded(GroupName::literal("group"), 8);
     let member = Member::new(MemberId::literal("member"), "node");
     vec![
-        Command::Join { opening, group: group.clone(), member },
+        Command::Join { opening, group: group.clone(), member: Box::new(member) },
         Command::HandOver {
             session: session(1),
             group: group.name().clone(),

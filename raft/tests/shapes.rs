@@ -58,7 +58,7 @@ fn commands() -> Vec<Command> {
     let lock = LockName::literal("lock");
     let member = Member::new(MemberId::literal("member"), "node");
     vec![
-        Command::Join { opening: opening(), group: GROUP, member },
+        Command::Join { opening: opening(), group: GROUP, member: Box::new(member) },
         Command::HandOver {
             session: session(1),
             group: GROUP.name().clone(),

@@ -60,6 +60,10 @@ impl Decide for Node {
     fn copy(&self) -> &Ledger {
         &self.ledger
     }
+
+    fn leads(&self) -> bool {
+        self.standing.now().current_leader == Some(self.id)
+    }
 }
 
 impl Node {

@@ -45,25 +45,28 @@ impl Serve for Node {
         } else {
             Some(Refusal::OtherCluster { cluster: own })
         };
+        // What is seldom asked is boxed: every request takes as much room as the largest that is not.
         match (call.request, refusal) {
             (Request::Identify, _) => Response::Identity(self.identity()),
-            (Request::Operate(operation), _) => Response::Operated(self.operate(operation).await),
-            (Request::Claim(cluster), _) => self.claim(cluster).await,
-            (Request::Unclaim(cluster), _) => self.unclaim(cluster).await,
+            (Request::Operate(operation), _) => Response::Operated(Box::pin(self.operate(operation)).await),
+            (Request::Claim(cluster), _) => Box::pin(self.claim(cluster)).await,
+            (Request::Unclaim(cluster), _) => Box::pin(self.unclaim(cluster)).await,
             (_, Some(refusal)) => Response::Refused(refusal),
             (Request::Append(rpc), None) if !is_unbroken(&rpc) => {
                 let reason = "entries are missing before those that were sent".to_owned();
                 Response::Refused(Refusal::Unavailable { reason })
             }
             (Request::Append(rpc), None) => Response::Append(self.raft.append_entries(rpc).await),
-            (Request::Vote(rpc), None) => Response::Vote(self.raft.vote(rpc).await),
-            (Request::Snapshot(rpc), None) => Response::Snapshot(self.raft.install_snapshot(rpc).await),
+            (Request::Vote(rpc), None) => Response::Vote(Box::pin(self.raft.vote(rpc)).await),
+            (Request::Snapshot(rpc), None) => {
+                Response::Snapshot(Box::pin(self.raft.install_snapshot(rpc)).await)
+            }
             (Request::Submit(batch), None) => self.submitted(call.from, batch).await,
             (Request::ReadIndex, None) => {
                 self.read_index().await.map_or_else(Response::Refused, Response::Index)
             }
             (Request::Campaign, None) => self.campaign(),
-            (Request::Yield(vote), None) => self.yield_to(call.from, vote).await,
+            (Request::Yield(vote), None) => Box::pin(self.yield_to(call.from, vote)).await,
             (Request::Follow { after, wait }, None) => self.follow(after, wait).await,
             (Request::News { after, wait }, None) => self.tell(after, wait).await,
             (Request::Read { after }, None) => self.read(after).await,
