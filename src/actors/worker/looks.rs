@@ -28,7 +28,7 @@ type Waiting = (ZoneId, oneshot::Sender<Looked>);
 #[derive(Debug, Default)]
 pub(super) struct Looks {
     line: Mutex<VecDeque<Waiting>>,
-    /// Held by whoever looks at several zones: meanwhile the next ones come together.
+    /// Held by whoever looks while zones go together: meanwhile the next ones come together.
     turn: Turn<()>,
 }
 
@@ -64,7 +64,8 @@ async fn serve(core: Arc<Core>, place: Place, own: ZoneId) {
     let turn = if together > 1 { Some(core.looks.turn.lock().await) } else { None };
     let waiting = core.looks.next(own, together);
     let mut found = HashMap::new();
-    if waiting.len() > 1 {
+    // Even at one: it is mostly the first of many, which would each be alone as well if it let them pass.
+    if turn.is_some() && !waiting.is_empty() {
         let zones: Vec<ZoneId> = waiting.iter().map(|(zone, _)| *zone).collect();
         zones.iter().for_each(|zone| core.desk.heed(*zone));
         match look_at_free(&core, &zones).await {
