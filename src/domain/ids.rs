@@ -114,6 +114,14 @@ impl RecordsetId {
     pub fn made_at(now: Timestamp) -> Self {
         Self(beginning_with(now.millis()))
     }
+
+    /// So many of them, least first: rows that get them one after the other are listed in the order in which they lie.
+    #[must_use]
+    pub fn ascending(now: Timestamp, count: usize) -> Vec<Self> {
+        let mut ids: Vec<_> = (0..count).map(|_| Self::made_at(now)).collect();
+        ids.sort_unstable();
+        ids
+    }
 }
 
 impl ZoneId {
@@ -199,6 +207,8 @@ mod tests {
         let ids = [0, 1, 1_766_000_000_000, 1_766_000_000_001].map(made);
         assert!(ids.is_sorted());
         assert_ne!(made(1), made(1));
+        let many = RecordsetId::ascending(Timestamp::default(), 100);
+        assert!(many.len() == 100 && many.is_sorted_by(|one, next| one < next));
         assert!(ids.iter().all(|id| id.uuid().get_version_num() == 4));
     }
 

@@ -20,7 +20,7 @@ use super::tasks::{HOLD, ImportOrder};
 use super::zone_creation::{self, Imported, NewZone};
 use super::{CentralService, refusals};
 use crate::domain::identity::Identity;
-use crate::domain::ids::{TaskId, ZoneId};
+use crate::domain::ids::{RecordsetId, TaskId, ZoneId};
 use crate::domain::task::{TaskOutcome, TaskStatus};
 use crate::domain::ttl::Ttl;
 use crate::domain::zone::{SoaTimers, ZoneKind};
@@ -142,9 +142,13 @@ impl CentralService {
             let known = count.min(skip);
             skip -= known;
             let known = usize::try_from(known).unwrap_or(usize::MAX);
-            let now = self.clock.now();
-            let rows: Vec<_> =
-                piece.into_iter().skip(known).map(|set| imports::row(set, new, &zone, now)).collect();
+            let ids = RecordsetId::ascending(self.clock.now(), piece.len());
+            let rows: Vec<_> = piece
+                .into_iter()
+                .skip(known)
+                .zip(ids)
+                .map(|(set, id)| imports::row(set, new, &zone, id))
+                .collect();
             if rows.is_empty() {
                 continue;
             }

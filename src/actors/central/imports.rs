@@ -15,7 +15,6 @@ use crate::domain::name::Name;
 use crate::domain::quota::Resource;
 use crate::domain::recordset::Recordset;
 use crate::domain::recordset_rules::Placement;
-use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone_status::{Action, Status};
 use crate::store::Tx;
@@ -117,10 +116,10 @@ pub(super) async fn within_quota(
     if over.is_empty() { Ok(()) } else { Err(refusals::over_quota(&over).into()) }
 }
 
-/// A recordset as it is written at `now`; it counts as old as its zone.
-pub(super) fn row(set: ImportedSet, new: &NewZone, zone: &Zone, now: Timestamp) -> Recordset {
+/// A recordset as it is written; it counts as old as its zone.
+pub(super) fn row(set: ImportedSet, new: &NewZone, zone: &Zone, id: RecordsetId) -> Recordset {
     Recordset {
-        id: RecordsetId::made_at(now),
+        id,
         zone_id: zone.id,
         zone_name: zone.name.clone(),
         project_id: zone.project_id.clone(),
