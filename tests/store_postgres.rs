@@ -425,3 +425,19 @@ async fn who_reads_a_few_rows_shares_connections_which_outlive_a_restart() {
     until("reads go on", async || glance(&store, &zones[0]).await == Ok(true)).await;
     assert_eq!(all().await, vec![Ok(true); zones.len()]);
 }
+
+#[tokio::test]
+async fn a_writer_that_goes_by_keys_changes_how_its_own_statements_are_planned_and_no_others() {
+    let Some(postgres) = Postgres::shared() else { return };
+    let store = migrated(&postgres.database().await, Connections { pool: 1, ..Connections::default() }).await;
+    for (by_keys, planning) in [(true, "force_generic_plan off"), (false, "auto on")] {
+        let sql = "SELECT current_setting('plan_cache_mode') || ' ' || current_setting('enable_seqscan') AS planning";
+        let rows = store.transact(|tx| {
+            if by_keys {
+                tx.expect_few();
+            }
+            tx.query(sql.into(), Vec::new())
+        });
+        assert_eq!(rows.await.unwrap()[0].text("planning").unwrap(), planning);
+    }
+}

@@ -26,10 +26,19 @@ pub struct Row {
 }
 
 impl Row {
-    /// A row; `columns` names `values`, one to one.
-    #[must_use]
-    pub const fn new(columns: Arc<[String]>, values: Vec<Value>) -> Self {
-        Self { columns, values, next: 0 }
+    /// A row of these columns, whose values are asked for by their places.
+    ///
+    /// # Errors
+    /// The first that `value` has.
+    pub fn read<E>(
+        columns: &Arc<[String]>,
+        mut value: impl FnMut(usize) -> Result<Value, E>,
+    ) -> Result<Self, E> {
+        let mut values = Vec::with_capacity(columns.len());
+        for at in 0..columns.len() {
+            values.push(value(at)?);
+        }
+        Ok(Self { columns: Arc::clone(columns), values, next: 0 })
     }
 
     fn place(&mut self, column: &str) -> Result<usize, StoreError> {

@@ -2,6 +2,8 @@
 //!
 //! Invariants: values only ever enter as arguments; what is pushed as text is written in this program.
 
+use std::fmt::Write as _;
+
 use super::driver::Dialect;
 use super::value::Value;
 
@@ -28,8 +30,9 @@ impl Query {
 
     /// Appends a new argument.
     pub(crate) fn bind(&mut self, value: impl Into<Value>) -> &mut Self {
-        let argument = self.argument(value);
-        self.push(&argument)
+        self.args.push(value.into());
+        let _never_fails = write!(self.sql, "${}", self.args.len());
+        self
     }
 
     /// Takes in a new argument; what stands for it in the text.
@@ -109,6 +112,11 @@ fn successor(start: &str) -> Option<String> {
         }
     }
     None
+}
+
+/// The text of an INSERT up to VALUES.
+pub(crate) fn insert_into(table: &str, columns: &[&str]) -> String {
+    format!("INSERT INTO {table} ({}) VALUES", columns.join(", "))
 }
 
 /// Statements that insert many rows of as many values each: `insert` is the text up to VALUES.

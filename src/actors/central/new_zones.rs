@@ -89,6 +89,7 @@ impl CentralService {
         let Job { cx, new, .. } = job;
         self.once::<CreateZone, _, _>(cx, |tx| {
             Box::pin(async {
+                tx.expect_few();
                 let created = zone_creation::create(tx, new).await?;
                 self.follow_up(tx, cx, &created.zone, new.now).await?;
                 Ok(created)
@@ -104,6 +105,7 @@ impl CentralService {
         project: &ProjectId,
         jobs: &[Arc<Job>],
     ) -> Result<Vec<Option<Created>>, StoreError> {
+        tx.expect_few();
         let limits = self.limits();
         let mut names: Vec<&Name> = Vec::with_capacity(jobs.len());
         let places: Vec<_> = jobs

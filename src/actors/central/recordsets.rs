@@ -8,13 +8,12 @@ use super::error::CentralError;
 use super::together::Change;
 use super::{CentralService, placement, refusals};
 use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::page::{Page, RecordsetFilter, Scope};
+use crate::domain::page::{Page, Scope};
 use crate::domain::policy::{Rule, Target};
 use crate::domain::recordset::Recordset;
 use crate::domain::recordset_rules;
 use crate::domain::zone::Zone;
 use crate::store::repo::recordsets::{self, Within};
-use crate::store::repo::zones;
 use crate::transport::{Cx, Fault, FaultCode, Handle};
 
 impl Handle<CreateRecordset> for CentralService {
@@ -81,36 +80,26 @@ impl CentralService {
 
 impl Handle<FindRecordsets> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindRecordsets) -> Result<Page<Recordset>, Fault> {
+        if let Err(refusal) =
+            self.allow(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))
+        {
+            // A zone that the caller may not see does not exist, whatever he may do.
+            if let Some(id) = m.zone_id {
+                self.visible_zone(cx, id).await?;
+            }
+            return Err(refusal);
+        }
         let scope = scope(cx);
-        let page = self
-            .store
-            .read(|tx| {
-                Box::pin(async {
-                    let all_of = m.zone_id.filter(|_| m.filter == RecordsetFilter::default());
-                    if let (Some(id), None) = (all_of, m.page.marker) {
-                        let found = recordsets::first_of_zone(tx, id, &scope, &m.page).await?;
-                        let found = found.ok_or_else(refusals::zone_not_found)?;
-                        self.allow(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))?;
-                        return Ok(found);
-                    }
-                    if all_of.is_some() {
-                        recordsets::expect_short(tx, &m.page);
-                    }
-                    let zone = match m.zone_id {
-                        // Whoever sees the zone sees all that is in it.
-                        Some(id) => {
-                            Some(zones::get(tx, id, &scope).await?.ok_or_else(refusals::zone_not_found)?)
-                        }
-                        None => None,
-                    };
-                    let within = zone.as_ref().map_or(Within::Owned(&scope), Within::Zone);
-                    self.allow(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))?;
-                    let found = recordsets::find(tx, within, &m.filter, &m.page).await?;
-                    Ok::<_, CentralError>(found)
+        let found = self.store.read(|tx| {
+            Box::pin(async {
+                Ok::<_, CentralError>(match m.zone_id {
+                    // Whoever sees the zone sees all that is in it.
+                    Some(id) => recordsets::find_in_zone(tx, id, &scope, &m.filter, &m.page).await?,
+                    None => Some(recordsets::find(tx, Within::Owned(&scope), &m.filter, &m.page).await?),
                 })
             })
-            .await?;
-        Ok(page)
+        });
+        found.await?.ok_or_else(refusals::zone_not_found)
     }
 }
 

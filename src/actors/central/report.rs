@@ -68,6 +68,7 @@ impl CentralService {
         let kept = self.store.transact_within(turn, |tx| {
             let (first, ids) = (&first, &ids);
             Box::pin(async move {
+                tx.expect_few();
                 let mut free = zones::lock_free(tx, ids).await?;
                 free.retain(|zone| !zone.progress.is_deleting());
                 let kept: Vec<ZoneId> = free.iter().map(|zone| zone.id).collect();

@@ -192,6 +192,7 @@ impl CentralService {
         jobs: &[Arc<Job>],
         waits: bool,
     ) -> Result<Vec<Option<Recordset>>, StoreError> {
+        tx.expect_few();
         let changes: Vec<_> = jobs.iter().map(|job| (job.change.zone(), job.change.subject())).collect();
         let rules = self.config.quota_rules();
         let grounds = match waits {

@@ -21,6 +21,7 @@ pub(super) use self::postgres::failure;
 pub use self::sqlite::SqliteDriver;
 use super::error::StoreError;
 use super::row::Row;
+use super::sql::{Query, insert_many};
 use super::value::Value;
 use super::vault::Vault;
 
@@ -88,7 +89,8 @@ pub trait Tx: Send {
     fn expect_one(&mut self) {}
 
     /// The rows that are read are few and found by their keys: an embedded database does not leave that to another thread, and one
-    /// that is not may answer on a connection that others use at the same time.
+    /// that is not may answer on a connection that others use at the same time. A writer says so before its first statement, and of
+    /// all of them: they need not be planned for their arguments.
     fn expect_few(&mut self) {}
 
     /// Runs a statement and gives its rows.
@@ -134,6 +136,20 @@ pub trait Tx: Send {
                 }
                 None => Ok(()),
             }
+        })
+    }
+
+    /// Inserts a few rows as [`Self::later`] runs a statement; `insert` is the text up to VALUES.
+    fn insert_later(
+        &mut self,
+        insert: Cow<'static, str>,
+        rows: Vec<Vec<Value>>,
+    ) -> BoxFuture<'_, Result<(), StoreError>> {
+        Box::pin(async move {
+            for Query { sql, args } in insert_many(&insert, rows) {
+                self.later(sql.into(), args, None).await?;
+            }
+            Ok(())
         })
     }
 

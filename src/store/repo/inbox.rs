@@ -6,7 +6,6 @@
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
-use crate::store::sql::{Query, insert_many};
 use crate::store::value::args;
 
 /// The constraint that a second outcome under a key violates.
@@ -29,11 +28,8 @@ pub async fn settle(tx: &mut dyn Tx, key: &str, reply: &str, now: Timestamp) -> 
 /// # Errors
 /// If the database fails.
 pub async fn keep(tx: &mut dyn Tx, outcomes: &[(String, String)], now: Timestamp) -> Result<(), StoreError> {
-    let rows = outcomes.iter().map(|(key, reply)| args![key.as_str(), reply.as_str(), now]);
-    for Query { sql, args } in insert_many("INSERT INTO inbox (once_key, reply, claimed_at) VALUES", rows) {
-        tx.soon(sql, args).await?;
-    }
-    Ok(())
+    let rows = outcomes.iter().map(|(key, reply)| args![key.as_str(), reply.as_str(), now]).collect();
+    tx.insert_later("INSERT INTO inbox (once_key, reply, claimed_at) VALUES".into(), rows).await
 }
 
 /// True for the first of all transactions that do what has this name and no outcome to keep; any other does nothing.

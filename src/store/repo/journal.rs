@@ -42,10 +42,8 @@ pub struct Line {
 /// If the database fails.
 pub async fn add(tx: &mut dyn Tx, lines: &[Line]) -> Result<(), StoreError> {
     let rows = lines.iter().map(|Line { zone, entry, at, author }| values(*zone, entry, 0, *at, author));
-    for Query { sql, args } in insert_many(INSERT, rows.collect::<Result<Vec<_>, _>>()?) {
-        tx.soon(sql, args).await?;
-    }
-    Ok(())
+    let rows = rows.collect::<Result<_, _>>()?;
+    tx.insert_later(INSERT.into(), rows).await
 }
 
 /// Appends lines to a zone's journal of which the service is the author.

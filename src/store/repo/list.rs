@@ -3,6 +3,8 @@
 //! Invariants: the order is by the sort expression, then by id, so it is total; a sort expression is never NULL, so that
 //! comparing keys finds every row; a page starts after its marker's place, even if filters no longer match the marker.
 
+use uuid::Uuid;
+
 use crate::domain::page::{Direction, PageRequest};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
@@ -52,37 +54,47 @@ impl List {
         self,
         tx: &mut dyn Tx,
         scope: Query,
-        mut matching: Query,
+        matching: Query,
         page: &PageRequest<K>,
     ) -> Result<Vec<Row>, StoreError>
     where
         K: Sync,
     {
-        let Self { from, id, sort, .. } = self;
-        if let Some(marker) = page.marker {
-            let mut find = scope;
-            find.push(" AND ").push(id).push(" = ").bind(marker);
-            let sql = format!("SELECT {sort} AS k FROM {from}{}", find.sql);
-            let mut row = tx.row(sql, find.args).await?.ok_or(StoreError::MarkerNotFound)?;
-            let after = match page.direction {
-                Direction::Ascending => ">",
-                Direction::Descending => "<",
-            };
-            matching.push(&format!(" AND ({sort}, {id}) {after} ("));
-            matching.bind(row.value("k")?).push(", ").bind(marker).push(")");
-        }
-        let Query { sql, args } = self.top(matching, page);
-        tx.rows(sql, args).await
+        let Query { sql, args } = self.query(&scope, matching, page);
+        let rows = tx.rows(sql, args).await?;
+        self.checked(tx, scope, page.marker, rows).await
     }
 
-    /// The query of the first rows of those that match.
-    pub(super) fn top<K>(self, mut matching: Query, page: &PageRequest<K>) -> Query {
+    /// The query of [`Self::rows`]. What it finds is to be [`Self::checked`].
+    pub(super) fn query<K>(self, scope: &Query, mut matching: Query, page: &PageRequest<K>) -> Query {
         let Self { columns, from, id, sort } = self;
-        let dir = match page.direction {
-            Direction::Ascending => "ASC",
-            Direction::Descending => "DESC",
+        let (after, dir) = match page.direction {
+            Direction::Ascending => (">", "ASC"),
+            Direction::Descending => ("<", "DESC"),
         };
+        if let Some(marker) = page.marker {
+            // `matching` begins with the scope, so its arguments have the same numbers there.
+            let marker = matching.argument(marker);
+            let place = format!("(SELECT {sort} FROM {from}{} AND {id} = {marker})", scope.sql);
+            matching.push(&format!(" AND ({sort}, {id}) {after} ({place}, {marker})"));
+        }
         matching.push(&format!(" ORDER BY {sort} {dir}, {id} {dir} LIMIT ")).bind(page.limit);
         Query { sql: format!("SELECT {columns} FROM {from}{}", matching.sql), args: matching.args }
+    }
+
+    /// Tells the end of a list from a marker that is not in it: no rows come after either.
+    pub(super) async fn checked(
+        self,
+        tx: &mut dyn Tx,
+        mut scope: Query,
+        marker: Option<Uuid>,
+        rows: Vec<Row>,
+    ) -> Result<Vec<Row>, StoreError> {
+        if let Some(marker) = marker.filter(|_| rows.is_empty()) {
+            scope.push(" AND ").push(self.id).push(" = ").bind(marker);
+            let sql = format!("SELECT 1 AS one FROM {}{}", self.from, scope.sql);
+            tx.row(sql, scope.args).await?.ok_or(StoreError::MarkerNotFound)?;
+        }
+        Ok(rows)
     }
 }

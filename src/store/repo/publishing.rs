@@ -56,6 +56,7 @@ async fn sights(
     ids: &[ZoneId],
     now: Timestamp,
 ) -> Result<Vec<Sight>, StoreError> {
+    tx.expect_few();
     let mut around = Query::new(&format!(
         "SELECT z.id AS seen_id, c.worker, p.created_at AS pool_created_at, p.version AS pool_version, {} FROM zones z \
          LEFT JOIN zone_claims c ON c.zone_id = z.id AND c.expires_at > ",

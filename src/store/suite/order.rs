@@ -174,6 +174,17 @@ pub async fn recordsets_page_in_a_total_order(bench: Bench) {
     let count = all.iter().filter(|r| r.zone_id == all[0].zone_id).count();
     let key = RecordsetSortKey::CreatedAt;
     page_through!(bench, key, count, |tx, page| recordsets::find(tx, Within::Zone(zone), filter, page));
+    let anybody = &Scope::AllProjects;
+    page_through!(bench, key, count, |tx, page| async move {
+        recordsets::find_in_zone(tx, zone.id, anybody, filter, page).await.map(Option::unwrap)
+    });
+    let foreign = all.iter().find(|set| set.zone_id != zone.id).unwrap();
+    let page = &PageRequest { marker: Some(foreign.id.uuid()), ..first(3, key) };
+    for (scope, told) in [(anybody, Err(StoreError::MarkerNotFound)), (&of("stranger"), Ok(None))] {
+        let found =
+            bench.store.read(|tx| Box::pin(recordsets::find_in_zone(tx, zone.id, scope, filter, page)));
+        assert_eq!(found.await, told);
+    }
 }
 
 /// Without a time of update a row comes before all others, last when descending.

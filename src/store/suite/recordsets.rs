@@ -52,10 +52,9 @@ async fn page_of(
             Box::pin(async move {
                 let zone = zones::get_any(tx, zone).await?.unwrap();
                 let found = recordsets::find(tx, Within::Zone(&zone), filter, page).await?;
-                if page.marker.is_none() && *filter == RecordsetFilter::default() {
-                    let first = recordsets::first_of_zone(tx, zone.id, &Scope::AllProjects, page).await?;
-                    assert_eq!(first.as_ref(), Some(&found));
-                }
+                let at_once =
+                    recordsets::find_in_zone(tx, zone.id, &Scope::AllProjects, filter, page).await?;
+                assert_eq!(at_once.as_ref(), Some(&found));
                 Ok(found)
             })
         })

@@ -7,7 +7,6 @@
 //! row fails in the database if it does not; whether a COMMIT arrived is never guessed.
 
 use std::borrow::Cow;
-use std::sync::Arc;
 
 use deadpool_postgres::Object;
 use futures::future::{BoxFuture, join, join_all, try_join_all};
@@ -71,7 +70,7 @@ pub(super) enum Answer {
     /// Rows were changed.
     Changed(u64),
     /// Rows were found.
-    Found(Arc<[String]>, Vec<tokio_postgres::Row>),
+    Found(Vec<tokio_postgres::Row>),
 }
 
 impl Answer {
@@ -83,12 +82,10 @@ impl Answer {
     }
 
     pub(super) fn rows(self) -> Result<Vec<Row>, Error> {
-        let Self::Found(columns, rows) = self else { return Ok(Vec::new()) };
-        let read = |row: &tokio_postgres::Row| {
-            let values = (0..columns.len()).map(|at| row.try_get(at)).collect::<Result<_, _>>();
-            values.map(|values| Row::new(Arc::clone(&columns), values))
-        };
-        rows.iter().map(read).collect()
+        let Self::Found(rows) = self else { return Ok(Vec::new()) };
+        let Some(first) = rows.first() else { return Ok(Vec::new()) };
+        let columns = first.columns().iter().map(|column| column.name().to_owned()).collect();
+        rows.into_iter().map(|row| Row::read(&columns, |at| row.try_get(at))).collect()
     }
 }
 
@@ -202,8 +199,7 @@ fn send<'c>(
         Box::pin(async move {
             let args: Vec<_> = step.args.iter().map(|value| value as &(dyn ToSql + Sync)).collect();
             if step.has_rows {
-                let columns = statement.columns().iter().map(|column| column.name().to_owned()).collect();
-                Ok(Answer::Found(columns, connection.query(statement, &args).await?))
+                connection.query(statement, &args).await.map(Answer::Found)
             } else {
                 connection.execute(statement, &args).await.map(Answer::Changed)
             }

@@ -26,6 +26,12 @@ use crate::store::vault::Vault;
 /// Statements that may wait to be sent together.
 const MOST_WAITING: usize = 128;
 
+/// Of a writer that finds all its rows by their keys. PostgreSQL would plan each statement anew the first five times on each
+/// connection, and one with a list of keys mostly every time, which takes as long as running it. A plan that stays has to go along
+/// an index, however small its table is now.
+const BEGIN_BY_KEYS: &str = "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; SET LOCAL plan_cache_mode = force_generic_plan; \
+                             SET LOCAL enable_seqscan = off; SET LOCAL random_page_cost = 1; SET LOCAL jit = off";
+
 /// A transaction.
 pub(super) struct PostgresTx {
     /// `None` before a reader needs one of its own, and once it has ended.
@@ -93,6 +99,7 @@ impl PostgresTx {
         };
         let begin = (!self.begun && !alone).then_some(match self.mode {
             Mode::Read => "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY",
+            Mode::Write if self.few => BEGIN_BY_KEYS,
             Mode::Write => "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE",
         });
         self.busy = true;

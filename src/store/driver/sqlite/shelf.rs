@@ -26,8 +26,9 @@ use crate::store::error::StoreError;
 
 /// How long a statement waits for another process's lock on the file.
 const BUSY: Duration = Duration::from_secs(5);
-/// After about so many rows the log is brought into the main file: some thousand pages.
-const LOG: usize = 1000;
+/// After about so many rows the log is brought into the main file: up to some 30 MB. Writers wait meanwhile, mostly for the
+/// same pages each time.
+const LOG: usize = 4000;
 /// A transaction of at most so many rows is committed in place.
 const LIGHT: usize = 64;
 
@@ -97,7 +98,8 @@ impl Shelf {
         // Otherwise a kept statement is planned anew whenever an argument that an index looks for changes.
         connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
         let synchronous = if self.file.flush.is_some() { "NORMAL" } else { "OFF" };
-        let query_only = if self.mode == Mode::Read { "ON" } else { "OFF" };
+        // A commit after pages were split goes through all of the cache, so that of the writer is small.
+        let (query_only, cache_kib) = if self.mode == Mode::Read { ("ON", 16_384) } else { ("OFF", 3072) };
         if self.mode == Mode::Write {
             connection.execute_batch(
                 "PRAGMA journal_mode = WAL; PRAGMA journal_size_limit = 67108864; \
@@ -106,7 +108,7 @@ impl Shelf {
         }
         connection.execute_batch(&format!(
             "PRAGMA synchronous = {synchronous}; PRAGMA foreign_keys = ON; PRAGMA temp_store = MEMORY; \
-             PRAGMA cache_size = -16384; PRAGMA query_only = {query_only};"
+             PRAGMA cache_size = -{cache_kib}; PRAGMA query_only = {query_only};"
         ))?;
         Ok(connection)
     }

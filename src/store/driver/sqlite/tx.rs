@@ -9,7 +9,6 @@
 //! than that, and on a busy machine much longer, while every other writer waits.
 
 use std::borrow::Cow;
-use std::sync::Arc;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
@@ -23,6 +22,7 @@ use super::shelf::{Flushing, Lease};
 use crate::store::driver::{Dialect, Kept, Mode, Tx, kept};
 use crate::store::error::StoreError;
 use crate::store::row::Row;
+use crate::store::sql::insert_into;
 use crate::store::value::Value;
 use crate::store::vault::Vault;
 
@@ -203,19 +203,18 @@ impl Tx for SqliteTx {
         rows: Vec<Vec<Value>>,
     ) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
-            let places: Vec<_> = (1..=columns.len()).map(|at| format!("?{at}")).collect();
-            let sql = format!("INSERT INTO {table} ({}) VALUES ({})", columns.join(", "), places.join(", "));
             self.rows = self.rows.saturating_add(rows.len().max(HEAVY));
-            let all = move |connection: &mut Desk| {
-                let mut statement = connection.prepare_cached(&sql)?;
-                for row in &rows {
-                    bind(&mut statement, row)?;
-                    statement.raw_execute()?;
-                }
-                Ok(())
-            };
-            self.run_on_pool(all).await
+            self.run_on_pool(move |desk| insert_each(desk, &insert_into(table, columns), &rows)).await
         })
+    }
+
+    fn insert_later(
+        &mut self,
+        insert: Cow<'static, str>,
+        rows: Vec<Vec<Value>>,
+    ) -> BoxFuture<'_, Result<(), StoreError>> {
+        self.rows = self.rows.saturating_add(rows.len());
+        Box::pin(self.run(rows.len() <= HEAVY, move |desk| insert_each(desk, &insert, &rows)))
     }
 
     fn doomed(&self) -> Option<&StoreError> {
@@ -285,8 +284,7 @@ fn query(desk: &mut Desk, sql: &str, args: &[Value]) -> Result<Vec<Row>, rusqlit
     let mut rows = statement.raw_query();
     let mut found = Vec::new();
     while let Some(row) = rows.next()? {
-        let values = (0..columns.len()).map(|at| row.get_ref(at).and_then(|value| owned(at, value)));
-        found.push(Row::new(Arc::clone(&columns), values.collect::<Result<_, _>>()?));
+        found.push(Row::read(&columns, |at| owned(at, row.get_ref(at)?))?);
     }
     Ok(found)
 }
@@ -298,6 +296,18 @@ fn execute(connection: &mut Desk, sql: &str, args: &[Value]) -> Result<u64, rusq
         statement.discard();
     }
     Ok(u64::try_from(changed).unwrap_or(u64::MAX))
+}
+
+/// Row by row: for a statement of several SQLite copies every page that it changes, to be able to undo that statement alone.
+fn insert_each(connection: &Connection, insert: &str, rows: &[Vec<Value>]) -> Result<(), rusqlite::Error> {
+    let Some(first) = rows.first() else { return Ok(()) };
+    let mut statement =
+        connection.prepare_cached(&format!("{insert} ({})", vec!["?"; first.len()].join(", ")))?;
+    for row in rows {
+        bind(&mut statement, row)?;
+        statement.raw_execute()?;
+    }
+    Ok(())
 }
 
 /// The statement with its arguments bound, from the connection's cache if it was used before.

@@ -73,33 +73,36 @@ pub async fn find(
     Ok(Page { items, total: Some(total) })
 }
 
-/// Tells of a page of all that a zone has, if it is short and in the order of an index, that its rows are few.
-pub fn expect_short(tx: &mut dyn Tx, page: &PageRequest<RecordsetSortKey>) {
-    if page.limit <= FEW && page.sort_key == RecordsetSortKey::CreatedAt {
-        tx.expect_few();
-    }
-}
-
-/// The first page of a zone's recordsets; `None` if the caller may not see the zone. In one look.
+/// A page of a zone's recordsets; `None` if the caller may not see the zone. Without a filter in one look.
 ///
 /// # Errors
-/// If the database fails.
-pub async fn first_of_zone(
+/// As [`find`].
+pub async fn find_in_zone(
     tx: &mut dyn Tx,
     zone: ZoneId,
     scope: &Scope,
+    filter: &RecordsetFilter,
     page: &PageRequest<RecordsetSortKey>,
 ) -> Result<Option<Page<Recordset>>, StoreError> {
-    expect_short(tx, page);
+    if *filter != RecordsetFilter::default() {
+        let Some(zone) = zones::get(tx, zone, scope).await? else { return Ok(None) };
+        return find(tx, Within::Zone(&zone), filter, page).await.map(Some);
+    }
+    if page.limit <= FEW && page.sort_key == RecordsetSortKey::CreatedAt {
+        tx.expect_few();
+    }
     let list = List { columns: OWN_COLUMNS, from: "recordsets r", id: "r.id", sort: sort(page.sort_key) };
     let mut of_zone = Query::default();
     of_zone.push(" WHERE r.zone_id = ").bind(zone);
-    let Query { sql, args } = list.top(of_zone, page);
+    let Query { sql, args } = list.query(&of_zone, of_zone.clone(), page);
     let mut answers = tx.query_all(vec![zones::get_query(zone), (sql.into(), args)]).await?.into_iter();
-    let mut next = || answers.next().unwrap_or_default().into_iter();
-    let (zone, rows) = (next().next().map(zones::read).transpose()?, next());
+    let mut next = || answers.next().unwrap_or_default();
+    let (zone, rows) = (next().pop().map(zones::read).transpose()?, next());
     let Some(zone) = zones::seen_by(tx, zone, scope).await? else { return Ok(None) };
-    let items = rows.map(|row| row::of_zone(row, &zone)).collect::<Result<_, _>>()?;
+    let mut items = Vec::with_capacity(rows.len());
+    for row in list.checked(tx, of_zone, page.marker, rows).await? {
+        items.push(row::of_zone(row, &zone)?);
+    }
     Ok(Some(Page { items, total: Some(zone.recordset_count) }))
 }
 

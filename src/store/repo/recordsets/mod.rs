@@ -12,7 +12,7 @@ mod past;
 mod row;
 mod spread;
 
-pub use self::find::{Within, expect_short, find, first_of_zone};
+pub use self::find::{Within, find, find_in_zone};
 pub use self::generated::{Generated, generated, set_generated, set_generated_over};
 pub use self::ground::{Ground, Subject, free_grounds, ground, grounds};
 pub use self::past::{PastPage, PastSet, page_at};
@@ -66,10 +66,9 @@ const WRITTEN: [&str; 15] = [
 /// # Errors
 /// [`TAKEN`] if its zone has one of that name and type.
 pub async fn insert(tx: &mut dyn Tx, set: &Recordset) -> Result<(), StoreError> {
-    for Query { sql, args } in written(&[set])? {
-        tx.run(sql, args).await?;
-    }
-    Ok(())
+    let mut query = Query::new(&sql::insert_into("recordsets", &WRITTEN));
+    query.bind_list(values(set)?);
+    tx.run(query.sql, query.args).await.map(drop)
 }
 
 /// Writes new recordsets without being waited for: for whoever holds their zones and saw that there are none like them.
@@ -77,15 +76,8 @@ pub async fn insert(tx: &mut dyn Tx, set: &Recordset) -> Result<(), StoreError> 
 /// # Errors
 /// If the database fails.
 pub async fn add(tx: &mut dyn Tx, sets: &[&Recordset]) -> Result<(), StoreError> {
-    for Query { sql, args } in written(sets)? {
-        tx.soon(sql, args).await?;
-    }
-    Ok(())
-}
-
-fn written(sets: &[&Recordset]) -> Result<Vec<Query>, StoreError> {
-    let rows: Vec<_> = sets.iter().map(|set| values(set)).collect::<Result<_, _>>()?;
-    Ok(sql::insert_many(&format!("INSERT INTO recordsets ({}) VALUES", WRITTEN.join(", ")), rows))
+    let rows = sets.iter().map(|set| values(set)).collect::<Result<_, _>>()?;
+    tx.insert_later(sql::insert_into("recordsets", &WRITTEN).into(), rows).await
 }
 
 /// Writes new recordsets, some thousands at a time.
@@ -157,7 +149,7 @@ pub async fn get_with_zone(
     Ok(Some((zone, set)))
 }
 
-/// The zones and the recordsets of these ids that are there, whoever owns them, in no particular order. In one look.
+/// The zones of these ids that are there and those of the recordsets that are in them, whoever owns them, in no particular order. In one look.
 ///
 /// # Errors
 /// If the database fails.
@@ -166,13 +158,19 @@ pub async fn get_all_with_zones(
     zones: &[ZoneId],
     ids: &[RecordsetId],
 ) -> Result<(Vec<Zone>, Vec<Recordset>), StoreError> {
-    let mut sets = Query::new(&format!("SELECT {COLUMNS} FROM {FROM} AND r.id IN "));
+    let mut sets = Query::new(&format!("SELECT r.zone_id, {OWN_COLUMNS} FROM recordsets r WHERE r.id IN "));
     sets.bind_set(ids.iter().copied().map(Value::from).collect());
     let queries = vec![zones::lock_all_query("", zones), (sets.sql.into(), sets.args)];
     let mut answers = tx.query_all(queries).await?.into_iter();
-    let zones = answers.next().unwrap_or_default().into_iter().map(zones::read).collect::<Result<_, _>>()?;
-    let sets =
-        answers.next().unwrap_or_default().into_iter().map(row::recordset).collect::<Result<_, _>>()?;
+    let mut next = || answers.next().unwrap_or_default().into_iter();
+    let zones: Vec<Zone> = next().map(zones::read).collect::<Result<_, _>>()?;
+    let mut sets = Vec::with_capacity(ids.len());
+    for mut row in next() {
+        let within: ZoneId = row.id("zone_id")?;
+        if let Some(zone) = zones.iter().find(|zone| zone.id == within) {
+            sets.push(row::of_zone(row, zone)?);
+        }
+    }
     Ok((zones, sets))
 }
 

@@ -1,6 +1,6 @@
 //! A recordset's row.
 
-use crate::domain::ids::ProjectId;
+use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::name::Name;
 use crate::domain::record_type::RecordType;
 use crate::domain::recordset::Recordset;
@@ -14,14 +14,14 @@ pub(super) const FROM: &str = "recordsets r JOIN zones z ON z.id = r.zone_id WHE
 
 macro_rules! own {
     () => {
-        "r.id, r.zone_id, r.project_id, r.name, r.kind, r.ttl, r.description, r.records, r.managed, r.generation, \
+        "r.id, r.project_id, r.name, r.kind, r.ttl, r.description, r.records, r.managed, r.generation, \
          r.change, r.version, r.created_at, r.updated_at"
     };
 }
 
 /// What [`recordset`] reads.
 pub(in crate::store::repo) const COLUMNS: &str =
-    concat!(own!(), ", z.name AS zone_name, z.propagated_generation, z.failed_generation");
+    concat!("z.propagated_generation, z.failed_generation, r.zone_id, z.name AS zone_name, ", own!());
 
 /// What [`of_zone`] reads, from `recordsets r` alone.
 pub(super) const OWN_COLUMNS: &str = own!();
@@ -63,19 +63,19 @@ pub(in crate::store::repo) fn recordset(mut row: Row) -> Result<Recordset, Store
         failed: row.generation("failed_generation")?,
         ..Progress::created()
     };
-    let zone_name = row.name("zone_name")?;
-    read(row, zone_name, progress)
+    let (zone_id, zone_name) = (row.id("zone_id")?, row.name("zone_name")?);
+    read(row, zone_id, zone_name, progress)
 }
 
 /// Reads a row of [`OWN_COLUMNS`], of this zone.
 pub(super) fn of_zone(row: Row, zone: &Zone) -> Result<Recordset, StoreError> {
-    read(row, zone.name.clone(), zone.progress)
+    read(row, zone.id, zone.name.clone(), zone.progress)
 }
 
-fn read(mut row: Row, zone_name: Name, progress: Progress) -> Result<Recordset, StoreError> {
+fn read(mut row: Row, zone_id: ZoneId, zone_name: Name, progress: Progress) -> Result<Recordset, StoreError> {
     let mut set = Recordset {
         id: row.id("id")?,
-        zone_id: row.id("zone_id")?,
+        zone_id,
         zone_name,
         project_id: row.text_opt("project_id")?.map(ProjectId::new),
         name: row.name("name")?,
