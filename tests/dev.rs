@@ -158,15 +158,14 @@ fn a_failure_that_only_sqlite_is_told_of_counts_too() {
     let kept = create(&server, "kept.example.");
     let order = disk.with_file_name("fails-writer");
     std::fs::write(&order, "").unwrap();
-    // It syncs its log before it brings that into the database file.
+    // It syncs its log before it brings that into the database file. No quota ends changes of the zone itself.
     for number in 0.. {
+        assert!(number < 10_000, "the log is never brought there");
+        let (status, answer) = server.request("PATCH", &kept, Some(&json!({"ttl": 1000 + number})));
         if !order.exists() {
             break;
         }
-        assert!(number < 2000, "the log is never brought there");
-        let name = format!("host{number}.kept.example.");
-        let records = json!({"name": name, "type": "A", "records": ["192.0.2.1"]});
-        server.request("POST", &format!("{kept}/recordsets"), Some(&records));
+        assert_eq!(status, 202, "{answer}");
     }
     expect_refusals(&mut server, &kept);
 }
