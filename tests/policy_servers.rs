@@ -187,3 +187,30 @@ fn each_change_of_a_changeset_is_asked_about() {
     let refused = apply("delete", &json!({}));
     assert_eq!((refused.status, judge.asked().len()), (403, 20), "{}", refused.body);
 }
+
+#[test]
+fn a_rule_is_told_the_same_of_a_recordset_whoever_reads_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let judge = Judge::start();
+    let fields = "%(project_id)s/%(zone_id)s/%(zone_name)s/%(zone_type)s/%(recordset_name)s/%(zone_shared)s";
+    let server = serve(folder.path(), &format!("get_recordset: 'http://{}/yes/{fields}'\n", judge.at), "");
+    let (_, zone) = create(&server, "a.example.", "owner", &[]);
+    let id = zone["id"].as_str().unwrap();
+    let ask = |project: &str, method: &str, path: &str, body: Option<&Value>| {
+        let member = [("X-Roles", "member,reader"), ("X-Auth-Project-ID", project)];
+        send(server.api(), method, &format!("/v2/zones/{id}/{path}"), &member, body)
+    };
+    assert_eq!(ask("owner", "POST", "shares", Some(&json!({"target_project_id": "guest"}))).status, 201);
+    let new = json!({"name": "www.a.example.", "type": "A", "records": ["192.0.2.1"]});
+    let set = ask("guest", "POST", "recordsets", Some(&new)).json();
+    let path = format!("recordsets/{}", set["id"].as_str().unwrap());
+    for (project, shared) in [("owner", "False"), ("guest", "True")] {
+        assert_eq!(ask(project, "GET", &path, None).status, 200);
+        assert_eq!(
+            judge.asked()[0][0],
+            format!("/yes/owner/{id}/a.example./PRIMARY/www.a.example./{shared}")
+        );
+    }
+    assert_eq!(ask("stranger", "GET", &path, None).json()["type"], "zone_not_found");
+    assert!(judge.asked().is_empty());
+}

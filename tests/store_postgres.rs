@@ -94,6 +94,25 @@ async fn a_database_that_is_not_utf8_is_refused() {
 }
 
 #[tokio::test]
+async fn looks_by_keys_keep_their_connection_and_their_plan() {
+    let Some(postgres) = Postgres::shared() else { return };
+    let store = migrated(&postgres.database().await, Connections::default()).await;
+    let by_keys = async || {
+        let mut tx = store.begin(Mode::Read).await.unwrap();
+        tx.expect_one();
+        tx.expect_few();
+        tx
+    };
+    for _ in 0..10 {
+        zones::get_all(&mut *by_keys().await, &[ZoneId::random(), ZoneId::random()]).await.unwrap();
+    }
+    let sql =
+        "SELECT generic_plans, custom_plans FROM pg_prepared_statements WHERE statement LIKE 'SELECT z.id%'";
+    let mut plans = by_keys().await.query(sql.into(), Vec::new()).await.unwrap().remove(0);
+    assert_eq!((plans.int("generic_plans"), plans.int("custom_plans")), (Ok(10), Ok(0)));
+}
+
+#[tokio::test]
 async fn statements_and_locks_are_waited_for_so_long_and_no_longer() {
     let Some(postgres) = Postgres::shared() else { return };
     let short = Duration::from_millis(200);

@@ -9,6 +9,7 @@ use crate::domain::page::Scope;
 use crate::domain::policy::{Decision, Rule, Target};
 use crate::domain::recordset::Recordset;
 use crate::domain::zone::Zone;
+use crate::store::repo::recordsets::Located;
 use crate::transport::{Cx, Fault};
 
 /// Whose rows the caller sees.
@@ -18,6 +19,11 @@ pub(super) fn scope(cx: &Cx) -> Scope {
     } else {
         Scope::Project(cx.caller.project.clone())
     }
+}
+
+/// True if the caller sees the zones of this owner without any being shared.
+pub(super) fn is_at_home(cx: &Cx, owner: Option<&ProjectId>) -> bool {
+    cx.caller.flags.all_projects || owner == cx.caller.project.as_ref()
 }
 
 impl CentralService {
@@ -59,24 +65,45 @@ impl CentralService {
         zone: &Zone,
         recordset: &Recordset,
     ) -> Result<(), Fault> {
-        let (zone_id, id) = (zone.id.to_string(), recordset.id.to_string());
+        self.allow_within(cx, rule, zone_target(cx, zone, &zone.id.to_string()), recordset)
+    }
+
+    /// As [`Self::allow_recordset`], for a caller who [`is_at_home`] in its zone.
+    pub(super) fn allow_at_home(&self, cx: &Cx, rule: Rule, found: &Located) -> Result<(), Fault> {
+        let id = found.set.zone_id.to_string();
+        let zone = Target {
+            zone_id: Some(&id),
+            zone_name: Some(found.set.zone_name.as_str()),
+            zone_type: Some(found.zone_kind.as_str()),
+            ..Target::owned_by(found.zone_owner.as_ref())
+        };
+        self.allow_within(cx, rule, zone, &found.set)
+    }
+
+    fn allow_within(
+        &self,
+        cx: &Cx,
+        rule: Rule,
+        zone: Target<'_>,
+        recordset: &Recordset,
+    ) -> Result<(), Fault> {
+        let id = recordset.id.to_string();
         let target = Target {
             recordset_id: Some(&id),
             recordset_name: Some(recordset.name.as_str()),
             recordset_project_id: recordset.project_id.as_ref().map(ProjectId::as_str),
-            ..zone_target(cx, zone, &zone_id)
+            ..zone
         };
         self.allow(cx, rule, &target)
     }
 }
 
 fn zone_target<'a>(cx: &Cx, zone: &'a Zone, id: &'a str) -> Target<'a> {
-    let own = zone.project_id == cx.caller.project;
     Target {
         zone_id: Some(id),
         zone_name: Some(zone.name.as_str()),
         zone_type: Some(zone.kind.as_str()),
-        zone_shared: zone.shared && !own && !cx.caller.flags.all_projects,
+        zone_shared: zone.shared && !is_at_home(cx, zone.project_id.as_ref()),
         ..Target::owned_by(zone.project_id.as_ref())
     }
 }

@@ -3,105 +3,131 @@
 //!
 //! Invariant: a look begins after all those it is for have asked.
 
-use std::collections::{BTreeSet, HashMap};
+use std::fmt::Debug;
+use std::hash::Hash;
+use std::marker::PhantomData;
 
 use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 
+use super::CentralService;
 use super::error::CentralError;
 use super::lines::{self, Line, Lines, Turn};
-use super::{CentralService, refusals};
 use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::page::Scope;
-use crate::domain::recordset::Recordset;
 use crate::domain::zone::Zone;
-use crate::store::repo::{recordsets, zones};
+use crate::store::repo::recordsets::{self, Located};
+use crate::store::repo::zones;
+use crate::store::{StoreError, Tx};
 use crate::transport::Fault;
 
-/// The line of those who want to see a zone.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct Looking;
+/// The id of something that can be looked at.
+pub(super) trait Key: Copy + Ord + Hash + Debug + Send + Sync + 'static {
+    /// What is seen.
+    type Seen: Clone + Debug + Send;
 
-/// A zone, and its recordset if one was asked for and is there.
-type Seen = (Zone, Option<Recordset>);
+    /// The id of that.
+    fn of(seen: &Self::Seen) -> Self;
 
-/// Who wants to see a zone, and perhaps one of its recordsets.
-#[derive(Debug)]
-pub(super) struct Waiting {
-    zone: ZoneId,
-    recordset: Option<RecordsetId>,
-    to: oneshot::Sender<Result<Option<Seen>, Fault>>,
+    /// Where those stand who want to see one.
+    fn lines(looks: &Looks) -> &Lines<Looking<Self>>;
+
+    /// Those that are there, by one statement.
+    fn read(
+        tx: &mut dyn Tx,
+        ids: &[Self],
+    ) -> impl Future<Output = Result<Vec<Self::Seen>, StoreError>> + Send;
 }
 
-impl Line for Looking {
-    type Waiting = Waiting;
+impl Key for ZoneId {
+    type Seen = Zone;
 
-    fn lines(central: &CentralService) -> &Lines<Self> {
-        &central.looks
+    fn of(seen: &Zone) -> Self {
+        seen.id
     }
 
-    fn serve(self, central: &CentralService, waiting: Vec<Waiting>, turn: Turn<Self>) -> BoxFuture<'_, ()> {
+    fn lines(looks: &Looks) -> &Lines<Looking<Self>> {
+        &looks.zones
+    }
+
+    async fn read(tx: &mut dyn Tx, ids: &[Self]) -> Result<Vec<Zone>, StoreError> {
+        zones::get_all(tx, ids).await
+    }
+}
+
+impl Key for RecordsetId {
+    type Seen = Located;
+
+    fn of(seen: &Located) -> Self {
+        seen.set.id
+    }
+
+    fn lines(looks: &Looks) -> &Lines<Looking<Self>> {
+        &looks.recordsets
+    }
+
+    async fn read(tx: &mut dyn Tx, ids: &[Self]) -> Result<Vec<Located>, StoreError> {
+        recordsets::locate(tx, ids).await
+    }
+}
+
+/// All who want to see something.
+#[derive(Debug, Default)]
+pub(super) struct Looks {
+    zones: Lines<Looking<ZoneId>>,
+    recordsets: Lines<Looking<RecordsetId>>,
+}
+
+/// The line of those who ask by one kind of id.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct Looking<K>(PhantomData<K>);
+
+impl<K: Key> Line for Looking<K> {
+    type Waiting = (K, oneshot::Sender<Result<Option<K::Seen>, Fault>>);
+
+    fn lines(central: &CentralService) -> &Lines<Self> {
+        K::lines(&central.looks)
+    }
+
+    fn serve(
+        self,
+        central: &CentralService,
+        waiting: Vec<Self::Waiting>,
+        turn: Turn<Self>,
+    ) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            central.look_for(waiting).await;
+            let mut ids: Vec<K> = waiting.iter().map(|(id, _)| *id).collect();
+            ids.sort_unstable();
+            ids.dedup();
+            let found = central.look_at_all(&ids).await;
+            for (id, to) in waiting {
+                let own = found.as_ref().map(|all| all.iter().find(|seen| K::of(seen) == id).cloned());
+                // Whoever went away does not want it.
+                drop(to.send(own.map_err(Fault::clone)));
+            }
             drop(turn);
         })
     }
 }
 
 impl CentralService {
-    /// What a caller of this scope sees of a zone and a recordset of it, read with what others ask for. `None` if it takes more to
-    /// say that, or if looks are not worth sharing.
-    pub(super) async fn look_at(
-        &self,
-        zone: ZoneId,
-        recordset: Option<RecordsetId>,
-        scope: &Scope,
-    ) -> Result<Option<Seen>, Fault> {
+    /// What has this id, whoever owns it.
+    pub(super) async fn look_at<K: Key>(&self, id: K) -> Result<Option<K::Seen>, Fault> {
         if !self.store.is_worth_sharing() {
-            return Ok(None);
+            return Ok(self.look_at_all(&[id]).await?.pop());
         }
         let (to, outcome) = oneshot::channel();
-        self.stand_in(Looking, Waiting { zone, recordset, to }).await;
-        let seen = lines::outcome(outcome).await?.ok_or_else(refusals::zone_not_found)?;
-        if zones::is_own(&seen.0, scope) {
-            return Ok(Some(seen));
-        }
-        // Of others' zones only those that are shared are looked up by whom they are shared with.
-        if seen.0.shared { Ok(None) } else { Err(refusals::zone_not_found()) }
+        self.stand_in(Looking::<K>(PhantomData), (id, to)).await;
+        lines::outcome(outcome).await
     }
 
-    async fn look_for(&self, waiting: Vec<Waiting>) {
-        let zones: BTreeSet<ZoneId> = waiting.iter().map(|one| one.zone).collect();
-        let sets: BTreeSet<RecordsetId> = waiting.iter().filter_map(|one| one.recordset).collect();
-        let (zones, sets): (&Vec<_>, &Vec<_>) = (&zones.into_iter().collect(), &sets.into_iter().collect());
-        let found = self
-            .store
-            .read(|tx| {
-                Box::pin(async move {
-                    tx.expect_one();
-                    tx.expect_few();
-                    if sets.is_empty() {
-                        return Ok((zones::get_all(tx, zones).await?, Vec::new()));
-                    }
-                    recordsets::get_all_with_zones(tx, zones, sets).await
-                })
+    async fn look_at_all<K: Key>(&self, ids: &[K]) -> Result<Vec<K::Seen>, Fault> {
+        let found = self.store.read(|tx| {
+            Box::pin(async move {
+                tx.expect_one();
+                tx.expect_few();
+                K::read(tx, ids).await.map_err(CentralError::Store)
             })
-            .await;
-        let found = found.map(|(zones, sets)| {
-            let zones: HashMap<ZoneId, Zone> = zones.into_iter().map(|zone| (zone.id, zone)).collect();
-            let sets: HashMap<RecordsetId, Recordset> = sets.into_iter().map(|set| (set.id, set)).collect();
-            (zones, sets)
         });
-        for Waiting { zone, recordset, to } in waiting {
-            let outcome = match &found {
-                Ok((zones, sets)) => {
-                    let set = recordset.and_then(|id| sets.get(&id)).filter(|set| set.zone_id == zone);
-                    Ok(zones.get(&zone).map(|zone| (zone.clone(), set.cloned())))
-                }
-                Err(error) => Err(CentralError::Store(error.clone()).into()),
-            };
-            // Whoever went away does not want it.
-            drop(to.send(outcome));
-        }
+        Ok(found.await?)
     }
 }

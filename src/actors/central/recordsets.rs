@@ -3,16 +3,15 @@
 use super::api::recordsets::{
     CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset,
 };
-use super::authorize::scope;
+use super::authorize::{is_at_home, scope};
 use super::error::CentralError;
 use super::together::Change;
 use super::{CentralService, placement, refusals};
-use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::page::{Page, Scope};
+use crate::domain::ids::RecordsetId;
+use crate::domain::page::Page;
 use crate::domain::policy::{Rule, Target};
 use crate::domain::recordset::Recordset;
 use crate::domain::recordset_rules;
-use crate::domain::zone::Zone;
 use crate::store::repo::recordsets::{self, Within};
 use crate::transport::{Cx, Fault, FaultCode, Handle};
 
@@ -26,55 +25,23 @@ impl Handle<CreateRecordset> for CentralService {
 
 impl Handle<GetRecordset> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetRecordset) -> Result<Recordset, Fault> {
-        if let Some(zone_id) = m.zone_id {
-            let (zone, found) = self.visible_recordset(cx, zone_id, m.id).await?;
-            let found = found.ok_or_else(refusals::recordset_not_found)?;
-            self.allow_recordset(cx, Rule::GetRecordset, &zone, &found)?;
-            return Ok(found);
+        let found = self.look_at(m.id).await?;
+        let Some(found) = found.filter(|found| m.zone_id.is_none_or(|zone| zone == found.set.zone_id)) else {
+            if let Some(zone) = m.zone_id {
+                self.visible_zone(cx, zone).await?;
+            }
+            return Err(refusals::recordset_not_found());
+        };
+        if is_at_home(cx, found.zone_owner.as_ref()) {
+            self.allow_at_home(cx, Rule::GetRecordset, &found)?;
+            return Ok(found.set);
         }
-        let everybody = Scope::AllProjects;
-        let found = self
-            .store
-            .read(|tx| {
-                Box::pin(async {
-                    tx.expect_few();
-                    Ok::<_, CentralError>(recordsets::get_visible(tx, m.id, &everybody).await?)
-                })
-            })
-            .await?
-            .ok_or_else(refusals::recordset_not_found)?;
-        let zone = self.visible_zone(cx, found.zone_id).await.map_err(|fault| match fault.code {
-            FaultCode::NotFound => refusals::recordset_not_found(),
+        let zone = self.visible_zone(cx, found.set.zone_id).await.map_err(|fault| match fault.code {
+            FaultCode::NotFound if m.zone_id.is_none() => refusals::recordset_not_found(),
             _ => fault,
         })?;
-        self.allow_recordset(cx, Rule::GetRecordset, &zone, &found)?;
-        Ok(found)
-    }
-}
-
-impl CentralService {
-    /// The zone, if the caller may see it, otherwise it does not exist; and its recordset of this id.
-    async fn visible_recordset(
-        &self,
-        cx: &Cx,
-        zone: ZoneId,
-        id: RecordsetId,
-    ) -> Result<(Zone, Option<Recordset>), Fault> {
-        let scope = scope(cx);
-        if let Some(seen) = self.look_at(zone, Some(id), &scope).await? {
-            return Ok(seen);
-        }
-        let seen = self
-            .store
-            .read(|tx| {
-                Box::pin(async {
-                    tx.expect_one();
-                    tx.expect_few();
-                    Ok::<_, CentralError>(recordsets::get_with_zone(tx, zone, id, &scope).await?)
-                })
-            })
-            .await?;
-        seen.ok_or_else(refusals::zone_not_found)
+        self.allow_recordset(cx, Rule::GetRecordset, &zone, &found.set)?;
+        Ok(found.set)
     }
 }
 

@@ -215,14 +215,16 @@ impl CentralService {
     /// The zone, if the caller may see it; otherwise it does not exist.
     pub(super) async fn visible_zone(&self, cx: &Cx, id: ZoneId) -> Result<Zone, Fault> {
         let scope = scope(cx);
-        if let Some((zone, _)) = self.look_at(id, None, &scope).await? {
-            return Ok(zone);
+        match self.look_at(id).await? {
+            Some(zone) if zones::is_own(&zone, &scope) => return Ok(zone),
+            // Of others' zones only those that are shared are looked up by whom they are shared with.
+            Some(zone) if zone.shared => {}
+            _ => return Err(refusals::zone_not_found()),
         }
         let zone = self
             .store
             .read(|tx| {
                 Box::pin(async {
-                    // Only a zone of others is looked up among those that are shared.
                     tx.expect_one();
                     tx.expect_few();
                     Ok::<_, CentralError>(zones::get(tx, id, &scope).await?)

@@ -55,6 +55,7 @@ pub(super) fn routes() -> Routes {
     floating_ips::routes(&mut routes);
     // Before `/zones/{zone_id}`, so that these words are not taken for malformed ids.
     routes.at("/zones/tasks", no_such_path);
+    routes.at("/zones/tasks/recordsets", no_such_path);
     routes.at("/zones/nameservers", nothing_below);
     for path in ["/zones/recordsets", "/zones/shares"] {
         routes.at(path, nothing_below).refuse(Method::POST, no_such_path);
@@ -63,6 +64,8 @@ pub(super) fn routes() -> Routes {
         .at("/zones//{rest:.*}", method_not_allowed)
         .refuse(Method::GET, id_is_empty)
         .refuse(Method::POST, id_is_empty);
+    // Patterns are tried one after the other, and most requests are for recordsets.
+    recordsets::routes(&mut routes);
     transfer_requests::routes(&mut routes);
     transfer_accepts::routes(&mut routes);
     imports::routes(&mut routes);
@@ -71,7 +74,6 @@ pub(super) fn routes() -> Routes {
     changesets::routes(&mut routes);
     changes::routes(&mut routes);
     shares::routes(&mut routes);
-    recordsets::routes(&mut routes);
     zones::routes(&mut routes);
     routes
 }

@@ -176,7 +176,7 @@ macro_rules! store_suite {
                 an_unknown_marker_is_told, a_marker_need_not_match_the_filter;
             recordsets: every_field_of_a_set_comes_back, a_name_and_type_are_taken_once_per_zone,
                 status_follows_the_zone, filters_select_sets, data_is_found_once_per_set, owners_list_their_sets,
-                who_sees_a_set, an_outdated_set_is_not_written, types_at_a_name, going_through_a_zone_misses_nothing,
+                sets_are_located, an_outdated_set_is_not_written, types_at_a_name, going_through_a_zone_misses_nothing,
                 generated_sets_stay_the_same_row, many_sets_are_written_at_once, a_ptr_is_of_one_floating_ip;
             journal: lines_keep_their_order, lines_of_many_zones_are_added_at_once, generations_are_cut_out, trimming_forgets_versions_it_breaks,
                 unpublished_lines_are_not_trimmed, the_newest_lines_have_a_horizon, another_default_ttl_forgets_versions,

@@ -12,7 +12,7 @@ use crate::domain::zone::Zone;
 use crate::domain::zone_status::{Action, Status};
 use crate::store::StoreError;
 use crate::store::repo::recordsets::{Generated, Place, Within, managed};
-use crate::store::repo::{recordsets, shares, zones};
+use crate::store::repo::{recordsets, zones};
 
 async fn insert(bench: &Bench, zone: &Zone, sets: &[Recordset]) {
     let zone = &Zone { recordset_count: sets.len() as u64, ..zone.clone() };
@@ -92,19 +92,6 @@ pub async fn every_field_of_a_set_comes_back(bench: Bench) {
             })
             .await;
         assert_eq!(named, Some(one.clone()));
-        let (with_zone, together) = bench
-            .read(|tx| {
-                Box::pin(async {
-                    let everybody = &Scope::AllProjects;
-                    let with_zone = recordsets::get_with_zone(tx, zone.id, one.id, everybody).await?;
-                    let ids = &[one.id, RecordsetId::random(), one.id];
-                    Ok((with_zone, recordsets::get_all_with_zones(tx, &[zone.id], ids).await?))
-                })
-            })
-            .await;
-        let (found, set) = with_zone.unwrap();
-        assert_eq!((found.id, set.as_ref()), (zone.id, Some(&one)));
-        assert_eq!(together, (vec![found], vec![one.clone()]));
         assert!(bench.read(|tx| Box::pin(recordsets::get(tx, ZoneId::random(), one.id))).await.is_none());
         assert!(bench.write(|tx| Box::pin(recordsets::delete(tx, one.id))).await);
         assert!(!bench.write(|tx| Box::pin(recordsets::delete(tx, one.id))).await);
@@ -229,21 +216,17 @@ pub async fn owners_list_their_sets(bench: Bench) {
     assert_eq!(bench.read(|tx| Box::pin(recordsets::count_of_project(tx, zone, p2))).await, 1);
 }
 
-/// A set is seen by its owner and by whoever sees its zone.
-pub async fn who_sees_a_set(bench: Bench) {
+/// A set is found by its id alone, once, with the owner of its zone; not when that zone is gone.
+pub async fn sets_are_located(bench: Bench) {
     let zone = zone("example.org.");
-    let one =
+    let set =
         Recordset { project_id: Some(project("p2")), ..set(&zone, "a.example.org.", RecordType::A, &[]) };
-    insert(&bench, &zone, std::slice::from_ref(&one)).await;
-    let sees = async |scope: Scope| {
-        let scope = &scope;
-        bench.read(|tx| Box::pin(recordsets::get_visible(tx, one.id, scope))).await.is_some()
-    };
-    assert!(sees(of("p1")).await && sees(of("p2")).await && sees(Scope::AllProjects).await);
-    assert!(!sees(of("p3")).await && !sees(Scope::Project(None)).await);
-    let (owner, target) = (&project("p1"), &project("p3"));
-    bench.write(|tx| Box::pin(shares::insert(tx, uuid::Uuid::new_v4(), zone.id, owner, target, at(1)))).await;
-    assert!(sees(of("p3")).await);
+    insert(&bench, &zone, std::slice::from_ref(&set)).await;
+    let ids = &[set.id, RecordsetId::random(), set.id];
+    let wanted = recordsets::Located { zone_owner: Some(project("p1")), zone_kind: zone.kind, set };
+    assert_eq!(bench.read(|tx| Box::pin(recordsets::locate(tx, ids))).await, [wanted]);
+    bench.write(|tx| Box::pin(async { zones::mark_gone(tx, &zone, at(2)).await })).await;
+    assert_eq!(bench.read(|tx| Box::pin(recordsets::locate(tx, ids))).await, []);
 }
 
 /// An update writes all that can change, unless the set was changed since it was read.

@@ -122,3 +122,18 @@ fn session(bounds: &Connections) -> String {
         alive = KEEPALIVE.as_secs(),
     )
 }
+
+/// The settings for statements that find all their rows by their keys, each made by `$set`. PostgreSQL would plan a statement anew the
+/// first five times on each connection, and one with a list of keys mostly every time, which takes as long as running it. A plan
+/// that stays has to go along an index, however small its table is now.
+macro_rules! by_keys {
+    ($set:literal) => {
+        concat!(
+            concat!($set, " plan_cache_mode = force_generic_plan; "),
+            concat!($set, " enable_seqscan = off; "),
+            concat!($set, " random_page_cost = 1; "),
+            concat!($set, " jit = off"),
+        )
+    };
+}
+pub(super) use by_keys;

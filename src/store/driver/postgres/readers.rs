@@ -12,6 +12,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use deadpool_postgres::{Object, Pool};
 use tokio::sync::Mutex;
 
+use super::connect::by_keys;
+use super::failure;
+use crate::store::driver::Mode;
 use crate::store::error::StoreError;
 
 /// Of so many connections one is shared.
@@ -37,9 +40,12 @@ impl Readers {
         Self { pool, shared, turn: AtomicUsize::new(0) }
     }
 
-    /// One of them; `None` if there are none.
+    /// The first that nobody uses, whose server has all it needs in the processor's cache, or else each in turn; `None` if there are none.
     pub(super) async fn next(&self) -> Result<Option<Arc<Object>>, StoreError> {
-        let turn = self.turn.fetch_add(1, Ordering::Relaxed);
+        let unused = self.shared.iter().position(|place| {
+            place.try_lock().is_ok_and(|place| place.as_ref().is_none_or(|open| Arc::strong_count(open) == 1))
+        });
+        let turn = unused.unwrap_or_else(|| self.turn.fetch_add(1, Ordering::Relaxed));
         let Some(place) = turn.checked_rem(self.shared.len()).and_then(|at| self.shared.get(at)) else {
             return Ok(None);
         };
@@ -50,6 +56,7 @@ impl Readers {
         // The pool finds a closed one out when it is back.
         drop(place.take());
         let opened = Arc::new(super::lease(&self.pool).await?);
+        opened.batch_execute(by_keys!("SET")).await.map_err(|error| failure::read(&error, Mode::Read))?;
         *place = Some(Arc::clone(&opened));
         Ok(Some(opened))
     }

@@ -15,6 +15,7 @@ use futures::future::{BoxFuture, try_join};
 use tokio_postgres::Error;
 
 use super::batch::{self, Answer, Failed, Step};
+use super::connect::by_keys;
 use super::copy;
 use super::readers::Readers;
 use crate::store::driver::{Dialect, Mode, Must, Tx};
@@ -26,11 +27,9 @@ use crate::store::vault::Vault;
 /// Statements that may wait to be sent together.
 const MOST_WAITING: usize = 128;
 
-/// Of a writer that finds all its rows by their keys. PostgreSQL would plan each statement anew the first five times on each
-/// connection, and one with a list of keys mostly every time, which takes as long as running it. A plan that stays has to go along
-/// an index, however small its table is now.
-const BEGIN_BY_KEYS: &str = "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; SET LOCAL plan_cache_mode = force_generic_plan; \
-                             SET LOCAL enable_seqscan = off; SET LOCAL random_page_cost = 1; SET LOCAL jit = off";
+/// Of a writer that finds all its rows by their keys.
+const BEGIN_BY_KEYS: &str =
+    concat!("BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; ", by_keys!("SET LOCAL"));
 
 /// A transaction.
 pub(super) struct PostgresTx {

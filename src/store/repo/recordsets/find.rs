@@ -50,9 +50,6 @@ pub async fn find(
     };
     let list = List { columns, from, id: "r.id", sort: sort(page.sort_key) };
     let (rows, total) = match within {
-        Within::Zone(zone) if *filter == RecordsetFilter::default() => {
-            (list.rows(tx, scope.clone(), scope, page).await?, zone.recordset_count)
-        }
         // Every page would count every row there is.
         Within::Owned(Scope::AllProjects) if *filter == RecordsetFilter::default() => {
             let total = "SELECT CAST(COALESCE(SUM(z.recordset_count), 0) AS BIGINT) AS n FROM zones z \

@@ -7,6 +7,7 @@
 mod find;
 mod generated;
 mod ground;
+mod located;
 pub mod managed;
 mod past;
 mod row;
@@ -15,6 +16,7 @@ mod spread;
 pub use self::find::{Within, find, find_in_zone};
 pub use self::generated::{Generated, generated, set_generated, set_generated_over};
 pub use self::ground::{Ground, Subject, free_grounds, ground, grounds};
+pub use self::located::{Located, locate};
 pub use self::past::{PastPage, PastSet, page_at};
 pub use self::row::Place;
 pub(super) use self::row::{COLUMNS, recordset as read};
@@ -25,14 +27,12 @@ use std::borrow::Cow;
 use self::row::{FROM, OWN_COLUMNS};
 use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
 use crate::domain::name::Name;
-use crate::domain::page::Scope;
 use crate::domain::record_type::RecordType;
 use crate::domain::recordset::Recordset;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
-use crate::store::repo::zones;
 use crate::store::sql::{self, Query};
 use crate::store::value::{Value, args, json};
 
@@ -127,77 +127,6 @@ pub async fn get(tx: &mut dyn Tx, zone: ZoneId, id: RecordsetId) -> Result<Optio
 fn get_query(zone: ZoneId, id: RecordsetId) -> (Cow<'static, str>, Vec<Value>) {
     let sql = format!("SELECT {COLUMNS} FROM {FROM} AND r.id = $1 AND r.zone_id = $2");
     (sql.into(), args![id, zone])
-}
-
-/// A zone and its recordset of an id, if it has one; `None` if the caller may not see the zone. In one look.
-///
-/// # Errors
-/// If the database fails.
-pub async fn get_with_zone(
-    tx: &mut dyn Tx,
-    zone: ZoneId,
-    id: RecordsetId,
-    scope: &Scope,
-) -> Result<Option<(Zone, Option<Recordset>)>, StoreError> {
-    let own = format!("SELECT {OWN_COLUMNS} FROM recordsets r WHERE r.id = $1 AND r.zone_id = $2");
-    let queries = vec![zones::get_query(zone), (own.into(), args![id, zone])];
-    let mut answers = tx.query_all(queries).await?.into_iter();
-    let mut first = || answers.next().and_then(|rows| rows.into_iter().next());
-    let (zone, row) = (first().map(zones::read).transpose()?, first());
-    let Some(zone) = zones::seen_by(tx, zone, scope).await? else { return Ok(None) };
-    let set = row.map(|row| row::of_zone(row, &zone)).transpose()?;
-    Ok(Some((zone, set)))
-}
-
-/// The zones of these ids that are there and those of the recordsets that are in them, whoever owns them, in no particular order. In one look.
-///
-/// # Errors
-/// If the database fails.
-pub async fn get_all_with_zones(
-    tx: &mut dyn Tx,
-    zones: &[ZoneId],
-    ids: &[RecordsetId],
-) -> Result<(Vec<Zone>, Vec<Recordset>), StoreError> {
-    let mut sets = Query::new(&format!("SELECT r.zone_id, {OWN_COLUMNS} FROM recordsets r WHERE r.id IN "));
-    sets.bind_set(ids.iter().copied().map(Value::from).collect());
-    let queries = vec![zones::lock_all_query("", zones), (sets.sql.into(), sets.args)];
-    let mut answers = tx.query_all(queries).await?.into_iter();
-    let mut next = || answers.next().unwrap_or_default().into_iter();
-    let zones: Vec<Zone> = next().map(zones::read).collect::<Result<_, _>>()?;
-    let mut sets = Vec::with_capacity(ids.len());
-    for mut row in next() {
-        let within: ZoneId = row.id("zone_id")?;
-        if let Some(zone) = zones.iter().find(|zone| zone.id == within) {
-            sets.push(row::of_zone(row, zone)?);
-        }
-    }
-    Ok((zones, sets))
-}
-
-/// A recordset of whatever zone, if the caller may see it: its project owns it or may see its zone.
-///
-/// # Errors
-/// If the database fails.
-pub async fn get_visible(
-    tx: &mut dyn Tx,
-    id: RecordsetId,
-    scope: &Scope,
-) -> Result<Option<Recordset>, StoreError> {
-    let mut query = Query::new(&format!("SELECT {COLUMNS} FROM {FROM} AND r.id = "));
-    query.bind(id);
-    match scope {
-        Scope::AllProjects => {}
-        Scope::Project(None) => {
-            query.push(" AND r.project_id IS NULL");
-        }
-        Scope::Project(Some(project)) => {
-            query.push(" AND (r.project_id = ").bind(project).push(" OR z.project_id = ").bind(project);
-            query
-                .push(" OR EXISTS (SELECT 1 FROM shares s WHERE s.zone_id = z.id AND s.target_project_id = ");
-            query.bind(project).push("))");
-        }
-    }
-    tx.row(query.sql, query.args).await?.map(row::recordset).transpose()
 }
 
 /// The recordset of a name and type in a zone.

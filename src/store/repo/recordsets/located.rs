@@ -1,0 +1,44 @@
+//! Recordsets by their ids alone.
+//!
+//! Invariant: a recordset and what is told of its zone are of the same moment, since they are one statement.
+
+use super::row::{self, COLUMNS, FROM};
+use crate::domain::ids::{ProjectId, RecordsetId};
+use crate::domain::recordset::Recordset;
+use crate::domain::zone::ZoneKind;
+use crate::store::driver::Tx;
+use crate::store::error::StoreError;
+use crate::store::row::Row;
+use crate::store::sql::Query;
+use crate::store::value::Value;
+
+/// A recordset, with what it takes to decide whether the owner of its zone may see it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Located {
+    /// Who owns its zone.
+    pub zone_owner: Option<ProjectId>,
+    /// The type of its zone.
+    pub zone_kind: ZoneKind,
+    /// The recordset.
+    pub set: Recordset,
+}
+
+/// The recordsets of these ids that are there, whoever owns them, in no particular order.
+///
+/// # Errors
+/// If the database fails.
+pub async fn locate(tx: &mut dyn Tx, ids: &[RecordsetId]) -> Result<Vec<Located>, StoreError> {
+    let mut query = Query::new(&format!(
+        "SELECT z.project_id AS zone_owner, z.kind AS zone_kind, {COLUMNS} FROM {FROM} AND r.id IN "
+    ));
+    query.bind_set(ids.iter().copied().map(Value::from).collect());
+    tx.rows(query.sql, query.args).await?.into_iter().map(read).collect()
+}
+
+fn read(mut row: Row) -> Result<Located, StoreError> {
+    Ok(Located {
+        zone_owner: row.text_opt("zone_owner")?.map(ProjectId::new),
+        zone_kind: row.parsed("zone_kind", ZoneKind::from_text)?,
+        set: row::recordset(row)?,
+    })
+}
