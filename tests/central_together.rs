@@ -163,9 +163,8 @@ fn recordsets_that_are_asked_for_at_the_same_time_share_a_look() {
         assert_eq!(elsewhere.unwrap_err().kind, "recordset_not_found");
         assert_eq!(unknown.unwrap_err().kind, "zone_not_found");
         assert_eq!(foreign.unwrap_err().kind, "zone_not_found");
-        // Zones have looks of their own, and those who are refused a recordset look at its zone afterwards.
         let looks = begun.load(Ordering::SeqCst) - before;
-        assert!((2..=5).contains(&looks), "{looks}");
+        assert!((1..=3).contains(&looks), "{looks}");
     });
 }
 

@@ -160,7 +160,7 @@ fn a_failure_that_only_sqlite_is_told_of_counts_too() {
     std::fs::write(&order, "").unwrap();
     // It syncs its log before it brings that into the database file. No quota ends changes of the zone itself.
     for number in 0.. {
-        assert!(number < 10_000, "the log is never brought there");
+        assert!(number < 2000, "the log is never brought there");
         let (status, answer) = server.request("PATCH", &kept, Some(&json!({"ttl": 1000 + number})));
         if !order.exists() {
             break;
