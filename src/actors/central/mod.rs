@@ -94,7 +94,7 @@ pub struct CentralService {
     changes: Arc<Lines<together::Whose>>,
     /// Zones that are to be.
     new_zones: Arc<Lines<new_zones::For>>,
-    /// Zones that somebody wants to see.
+    /// Zones and recordsets that somebody wants to see.
     looks: Arc<looks::Looks>,
     /// What workers say of zones.
     reports: Arc<Lines<report::On>>,

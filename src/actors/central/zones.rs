@@ -215,19 +215,19 @@ impl CentralService {
     /// The zone, if the caller may see it; otherwise it does not exist.
     pub(super) async fn visible_zone(&self, cx: &Cx, id: ZoneId) -> Result<Zone, Fault> {
         let scope = scope(cx);
-        match self.look_at(id).await? {
+        let zone = match self.look_at(id).await? {
             Some(zone) if zones::is_own(&zone, &scope) => return Ok(zone),
             // Of others' zones only those that are shared are looked up by whom they are shared with.
-            Some(zone) if zone.shared => {}
+            Some(zone) if zone.shared => zone,
             _ => return Err(refusals::zone_not_found()),
-        }
+        };
         let zone = self
             .store
             .read(|tx| {
                 Box::pin(async {
                     tx.expect_one();
                     tx.expect_few();
-                    Ok::<_, CentralError>(zones::get(tx, id, &scope).await?)
+                    Ok::<_, CentralError>(zones::seen_by(tx, Some(zone), &scope).await?)
                 })
             })
             .await?;

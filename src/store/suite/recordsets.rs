@@ -92,6 +92,8 @@ pub async fn every_field_of_a_set_comes_back(bench: Bench) {
             })
             .await;
         assert_eq!(named, Some(one.clone()));
+        let ids = &[one.id];
+        assert_eq!(bench.read(|tx| Box::pin(recordsets::locate(tx, ids))).await[0].set, one);
         assert!(bench.read(|tx| Box::pin(recordsets::get(tx, ZoneId::random(), one.id))).await.is_none());
         assert!(bench.write(|tx| Box::pin(recordsets::delete(tx, one.id))).await);
         assert!(!bench.write(|tx| Box::pin(recordsets::delete(tx, one.id))).await);

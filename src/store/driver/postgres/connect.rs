@@ -1,4 +1,4 @@
-//! Opens connections.
+//! Opens connections, and has the settings of their sessions.
 //!
 //! Invariants: a connection belongs to the runtime that made the connector, since that of a caller may end before it; a
 //! session has its time-outs before anybody uses it.

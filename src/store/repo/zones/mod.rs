@@ -146,11 +146,10 @@ pub async fn get(tx: &mut dyn Tx, id: ZoneId, scope: &Scope) -> Result<Option<Zo
 }
 
 /// The zone, if there is one and the caller may see it, as [`get`] has it.
-pub(super) async fn seen_by(
-    tx: &mut dyn Tx,
-    zone: Option<Zone>,
-    scope: &Scope,
-) -> Result<Option<Zone>, StoreError> {
+///
+/// # Errors
+/// If the database fails.
+pub async fn seen_by(tx: &mut dyn Tx, zone: Option<Zone>, scope: &Scope) -> Result<Option<Zone>, StoreError> {
     let Some(zone) = zone else { return Ok(None) };
     let is_visible = is_own(&zone, scope)
         || match scope {
