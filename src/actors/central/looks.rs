@@ -3,10 +3,6 @@
 //!
 //! Invariant: a look begins after all those it is for have asked.
 
-use std::fmt::Debug;
-use std::hash::Hash;
-use std::marker::PhantomData;
-
 use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 
@@ -17,115 +13,92 @@ use crate::domain::ids::{RecordsetId, ZoneId};
 use crate::domain::zone::Zone;
 use crate::store::repo::recordsets::{self, Located};
 use crate::store::repo::zones;
-use crate::store::{StoreError, Tx};
 use crate::transport::Fault;
 
-/// The id of something that can be looked at.
-pub(super) trait Key: Copy + Ord + Hash + Debug + Send + Sync + 'static {
-    /// What is seen.
-    type Seen: Clone + Debug + Send;
-
-    /// The id of that.
-    fn of(seen: &Self::Seen) -> Self;
-
-    /// Where those stand who want to see one.
-    fn lines(looks: &Looks) -> &Lines<Looking<Self>>;
-
-    /// Those that are there, by one statement.
-    fn read(
-        tx: &mut dyn Tx,
-        ids: &[Self],
-    ) -> impl Future<Output = Result<Vec<Self::Seen>, StoreError>> + Send;
-}
-
-impl Key for ZoneId {
-    type Seen = Zone;
-
-    fn of(seen: &Zone) -> Self {
-        seen.id
-    }
-
-    fn lines(looks: &Looks) -> &Lines<Looking<Self>> {
-        &looks.zones
-    }
-
-    async fn read(tx: &mut dyn Tx, ids: &[Self]) -> Result<Vec<Zone>, StoreError> {
-        zones::get_all(tx, ids).await
-    }
-}
-
-impl Key for RecordsetId {
-    type Seen = Located;
-
-    fn of(seen: &Located) -> Self {
-        seen.set.id
-    }
-
-    fn lines(looks: &Looks) -> &Lines<Looking<Self>> {
-        &looks.recordsets
-    }
-
-    async fn read(tx: &mut dyn Tx, ids: &[Self]) -> Result<Vec<Located>, StoreError> {
-        recordsets::locate(tx, ids).await
-    }
-}
-
-/// All who want to see something.
-#[derive(Debug, Default)]
-pub(super) struct Looks {
-    zones: Lines<Looking<ZoneId>>,
-    recordsets: Lines<Looking<RecordsetId>>,
-}
-
-/// The line of those who ask by one kind of id.
+/// The line of those who want to see something.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct Looking<K>(PhantomData<K>);
+pub(super) struct Looking;
 
-impl<K: Key> Line for Looking<K> {
-    type Waiting = (K, oneshot::Sender<Result<Option<K::Seen>, Fault>>);
+/// What has an id, if anything has.
+type Seen<T> = Result<Option<T>, Fault>;
+
+/// Who wants to see something.
+#[derive(Debug)]
+pub(super) enum Waiting {
+    Zone(ZoneId, oneshot::Sender<Seen<Zone>>),
+    Recordset(RecordsetId, oneshot::Sender<Seen<Located>>),
+}
+
+impl Line for Looking {
+    type Waiting = Waiting;
 
     fn lines(central: &CentralService) -> &Lines<Self> {
-        K::lines(&central.looks)
+        &central.looks
     }
 
-    fn serve(
-        self,
-        central: &CentralService,
-        waiting: Vec<Self::Waiting>,
-        turn: Turn<Self>,
-    ) -> BoxFuture<'_, ()> {
+    fn serve(self, central: &CentralService, waiting: Vec<Waiting>, turn: Turn<Self>) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let mut ids: Vec<K> = waiting.iter().map(|(id, _)| *id).collect();
-            ids.sort_unstable();
-            ids.dedup();
-            let found = central.look_at_all(&ids).await;
-            for (id, to) in waiting {
-                let own = found.as_ref().map(|all| all.iter().find(|seen| K::of(seen) == id).cloned());
-                // Whoever went away does not want it.
-                drop(to.send(own.map_err(Fault::clone)));
-            }
+            central.look_for(waiting).await;
             drop(turn);
         })
     }
 }
 
 impl CentralService {
-    /// What has this id, whoever owns it.
-    pub(super) async fn look_at<K: Key>(&self, id: K) -> Result<Option<K::Seen>, Fault> {
+    /// The zone, whoever owns it.
+    pub(super) async fn look_at_zone(&self, id: ZoneId) -> Seen<Zone> {
         if !self.store.is_worth_sharing() {
-            return Ok(self.look_at_all(&[id]).await?.pop());
+            return Ok(self.look(&[id], &[]).await?.0.pop());
         }
         let (to, outcome) = oneshot::channel();
-        self.stand_in(Looking::<K>(PhantomData), (id, to)).await;
+        self.stand_in(Looking, Waiting::Zone(id, to)).await;
         lines::outcome(outcome).await
     }
 
-    async fn look_at_all<K: Key>(&self, ids: &[K]) -> Result<Vec<K::Seen>, Fault> {
+    /// The recordset, whoever owns it.
+    pub(super) async fn look_at_recordset(&self, id: RecordsetId) -> Seen<Located> {
+        if !self.store.is_worth_sharing() {
+            return Ok(self.look(&[], &[id]).await?.1.pop());
+        }
+        let (to, outcome) = oneshot::channel();
+        self.stand_in(Looking, Waiting::Recordset(id, to)).await;
+        lines::outcome(outcome).await
+    }
+
+    async fn look_for(&self, waiting: Vec<Waiting>) {
+        let (mut zones, mut sets) = (Vec::new(), Vec::new());
+        for one in &waiting {
+            match one {
+                Waiting::Zone(id, _) if !zones.contains(id) => zones.push(*id),
+                Waiting::Recordset(id, _) if !sets.contains(id) => sets.push(*id),
+                _ => {}
+            }
+        }
+        let found = self.look(&zones, &sets).await;
+        for one in waiting {
+            let found = found.as_ref().map_err(Fault::clone);
+            // Whoever went away does not want it.
+            match one {
+                Waiting::Zone(id, to) => {
+                    drop(to.send(found.map(|(zones, _)| zones.iter().find(|zone| zone.id == id).cloned())));
+                }
+                Waiting::Recordset(id, to) => {
+                    drop(to.send(found.map(|(_, sets)| sets.iter().find(|one| one.set.id == id).cloned())));
+                }
+            }
+        }
+    }
+
+    /// Those that are there, by one statement for each kind that is asked for.
+    async fn look(&self, zones: &[ZoneId], sets: &[RecordsetId]) -> Result<(Vec<Zone>, Vec<Located>), Fault> {
         let found = self.store.read(|tx| {
             Box::pin(async move {
-                tx.expect_one();
                 tx.expect_few();
-                K::read(tx, ids).await.map_err(CentralError::Store)
+                tx.expect_one();
+                let zones = if zones.is_empty() { Vec::new() } else { zones::get_all(tx, zones).await? };
+                tx.expect_one();
+                let sets = if sets.is_empty() { Vec::new() } else { recordsets::locate(tx, sets).await? };
+                Ok::<_, CentralError>((zones, sets))
             })
         });
         Ok(found.await?)

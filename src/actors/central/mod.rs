@@ -95,7 +95,7 @@ pub struct CentralService {
     /// Zones that are to be.
     new_zones: Arc<Lines<new_zones::For>>,
     /// Zones and recordsets that somebody wants to see.
-    looks: Arc<looks::Looks>,
+    looks: Arc<Lines<looks::Looking>>,
     /// What workers say of zones.
     reports: Arc<Lines<report::On>>,
 }

@@ -25,7 +25,7 @@ impl Handle<CreateRecordset> for CentralService {
 
 impl Handle<GetRecordset> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetRecordset) -> Result<Recordset, Fault> {
-        let found = self.look_at(m.id).await?;
+        let found = self.look_at_recordset(m.id).await?;
         let Some(found) = found.filter(|found| m.zone_id.is_none_or(|zone| zone == found.set.zone_id)) else {
             if let Some(zone) = m.zone_id {
                 self.visible_zone(cx, zone).await?;

@@ -215,7 +215,7 @@ impl CentralService {
     /// The zone, if the caller may see it; otherwise it does not exist.
     pub(super) async fn visible_zone(&self, cx: &Cx, id: ZoneId) -> Result<Zone, Fault> {
         let scope = scope(cx);
-        let zone = match self.look_at(id).await? {
+        let zone = match self.look_at_zone(id).await? {
             Some(zone) if zones::is_own(&zone, &scope) => return Ok(zone),
             // Of others' zones only those that are shared are looked up by whom they are shared with.
             Some(zone) if zone.shared => zone,
