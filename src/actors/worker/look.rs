@@ -59,9 +59,9 @@ pub(super) enum Finding {
 }
 
 impl Finding {
-    /// True if the zone is to be brought somewhere, or taken away.
-    pub(super) const fn is_work(&self) -> bool {
-        matches!(self, Self::Version { .. } | Self::Deletion { .. })
+    /// True if changes of the zone are to be brought somewhere: more of them may follow, unlike with one that is new or goes.
+    pub(super) fn is_change(&self) -> bool {
+        matches!(self, Self::Version { zone, .. } if zone.progress.generation != Generation::FIRST)
     }
 }
 

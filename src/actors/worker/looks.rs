@@ -10,7 +10,6 @@ use std::sync::Arc;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as Turn, oneshot};
-use tokio::time::sleep;
 
 use super::core::Core;
 use super::look::{Finding, look, look_at_free};
@@ -78,7 +77,7 @@ async fn serve(core: Arc<Core>, place: Place, own: ZoneId) {
     for (zone, to) in waiting {
         match found.remove(&zone) {
             Some(finding) => {
-                published += u32::from(finding.is_work());
+                published += u32::from(finding.is_change());
                 // Whoever went away does not want it.
                 drop(to.send(Ok(finding)));
             }
@@ -88,18 +87,17 @@ async fn serve(core: Arc<Core>, place: Place, own: ZoneId) {
     published += join_all(others).await.into_iter().map(u32::from).sum::<u32>();
     if published > 0 {
         // None means that the worker stops.
-        let _: Option<()> =
-            core.tools.stop.run_until_cancelled(sleep(core.pace.published(&place, published))).await;
+        let _: Option<()> = core.tools.stop.run_until_cancelled(core.pace.rest(place, published)).await;
     }
 }
 
-/// Looks at a zone however long somebody holds it. Says whether there is work.
+/// Looks at a zone however long somebody holds it. Says whether changes of it were published.
 async fn look_at_one(core: &Core, zone: ZoneId, to: oneshot::Sender<Looked>) -> bool {
     core.desk.heed(zone);
     let found = look(core, zone, false).await;
-    let is_work = found.as_ref().is_ok_and(Finding::is_work);
+    let is_change = found.as_ref().is_ok_and(Finding::is_change);
     drop(to.send(found));
-    is_work
+    is_change
 }
 
 #[cfg(test)]

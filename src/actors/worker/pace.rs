@@ -8,14 +8,17 @@
 //! nothing, nor while everything is quick. And never is a rest so long that the line would not be through within the longest
 //! time a change is to wait.
 //!
+//! What a zone would gather is known only of those that were published lately. So a place does not rest for zones that are new or
+//! go, and a rest ends when many more zones line up: they may be such.
+//!
 //! Invariant: first come, first served.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::Instant;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::time::{Instant, timeout};
 
 /// Zones looked at and published at once.
 const PLACES: u32 = 4;
@@ -27,6 +30,8 @@ const FEW: f64 = 1.5;
 /// by the square of that time: twice the time is four times the rest.
 const REST: f64 = 2.0;
 const LONGEST_REST: Duration = Duration::from_secs(1);
+/// A rest ends when the line has grown by so many zones.
+const CROWD: u32 = 32;
 /// The share of the newest figure in an average is one of so many.
 const MEMORY: f64 = 8.0;
 /// Seconds between two publishes of a zone at least, for the sake of the arithmetic.
@@ -38,16 +43,17 @@ pub(super) struct Pace {
     places: Arc<Semaphore>,
     longest: Duration,
     seen: Mutex<Seen>,
+    /// How many stand in line.
+    waiting: watch::Sender<u32>,
 }
 
-/// What there was to do lately, and who stands in line.
+/// What there was to do lately.
 #[derive(Debug)]
 struct Seen {
     /// How long a published zone takes to be on its name servers, in seconds.
     takes: f64,
     /// Changes that a zone would be published with if it waited for the longest time.
     changes: f64,
-    waiting: u32,
 }
 
 /// The right to look at zones and to publish them.
@@ -63,22 +69,23 @@ struct Waiting<'a>(&'a Pace);
 
 impl<'a> Waiting<'a> {
     fn new(pace: &'a Pace) -> Self {
-        pace.seen.lock().waiting += 1;
+        pace.waiting.send_modify(|waiting| *waiting += 1);
         Self(pace)
     }
 }
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        self.0.seen.lock().waiting -= 1;
+        self.0.waiting.send_modify(|waiting| *waiting -= 1);
     }
 }
 
 impl Pace {
     /// The line is to be through within `longest` if that can be helped.
     pub(super) fn new(longest: Duration) -> Self {
-        let seen = Seen { takes: 0.0, changes: 1.0, waiting: 0 };
-        Self { places: Arc::new(Semaphore::new(PLACES as usize)), longest, seen: Mutex::new(seen) }
+        let seen = Mutex::new(Seen { takes: 0.0, changes: 1.0 });
+        let places = Arc::new(Semaphore::new(PLACES as usize));
+        Self { places, longest, seen, waiting: watch::Sender::new(0) }
     }
 
     /// A zone is being published with so many changes, after so long a time; none if it never was before.
@@ -108,13 +115,22 @@ impl Pace {
         seen.takes += (took.min(LONGEST_REST).as_secs_f64() - seen.takes) / MEMORY;
     }
 
-    /// So many zones were published from this place: how long it is to stay empty now.
-    pub(super) fn published(&self, place: &Place, zones: u32) -> Duration {
+    /// So many changed zones were published from this place: keeps it empty for as long as is good.
+    pub(super) async fn rest(&self, place: Place, zones: u32) {
+        let mut waiting = self.waiting.subscribe();
+        let crowd = waiting.borrow().saturating_add(CROWD);
+        let crowded = waiting.wait_for(|waiting| *waiting >= crowd);
+        drop(timeout(self.published(&place, zones), crowded).await);
+    }
+
+    /// How long a place is to stay empty after so many zones, at most.
+    fn published(&self, place: &Place, zones: u32) -> Duration {
         let seen = self.seen.lock();
         let saves = REST * seen.takes.powi(2) * (seen.changes - 1.0);
-        // So long each place may take for one of those in line.
-        let allowed = f64::from(PLACES) * self.longest.as_secs_f64() / f64::from(seen.waiting.max(1));
         drop(seen);
+        // So long each place may take for one of those in line.
+        let waiting = *self.waiting.borrow();
+        let allowed = f64::from(PLACES) * self.longest.as_secs_f64() / f64::from(waiting.max(1));
         let zones = f64::from(zones);
         let rest = (zones * saves).min(zones * allowed - place.begun.elapsed().as_secs_f64()).max(0.0);
         Duration::try_from_secs_f64(rest).unwrap_or(LONGEST_REST).min(LONGEST_REST)
@@ -168,6 +184,26 @@ mod tests {
         assert_eq!(pace.published(&slow, 1), Duration::ZERO, "there is no time to rest");
         drop(line);
         assert_eq!(after(&pace, 100, Some(1000), 500), 1000);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_rest_ends_when_many_more_line_up() {
+        let pace = Pace::new(millis(10_000));
+        let mut places: Vec<Place> = join_all((0..PLACES).map(|_| pace.place())).await;
+        let line_up = |count: u32| {
+            let mut line: Vec<_> = (0..count).map(|_| Box::pin(pace.place())).collect();
+            assert!(line.iter_mut().all(|one| one.now_or_never().is_none()));
+            line
+        };
+        let mut before = line_up(5);
+        assert_eq!(after(&pace, 100, Some(1000), 500), 1000);
+        let mut rest = Box::pin(pace.rest(places.pop().unwrap(), 1));
+        assert!((&mut rest).now_or_never().is_none());
+        let _some = line_up(CROWD - 1);
+        assert!((&mut rest).now_or_never().is_none(), "those who stood there before do not count");
+        let _last = line_up(1);
+        assert!(rest.now_or_never().is_some());
+        assert!(before.remove(0).now_or_never().is_some(), "the place is free for the first");
     }
 
     #[tokio::test]

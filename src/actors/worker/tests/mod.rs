@@ -266,6 +266,23 @@ fn more_zones_than_permits_publish_at_once_and_propagate_in_turn() {
 }
 
 #[test]
+fn new_zones_do_not_wait_because_others_had_many_changes() {
+    run_paused(async {
+        let ground = Ground::new().await;
+        let worker = ground.worker().await;
+        let pace = &worker.service.core.pace;
+        pace.publishes(1000, Some(Duration::from_millis(100)));
+        pace.arrived(Duration::from_secs(1));
+        for number in 1..=20 {
+            let (zone, begun) = (ground.create(&format!("zone{number}.example.")).await, Instant::now());
+            ground.nudge(&zone).await;
+            assert_eq!(ground.reported(&zone, number).await, (1, Outcome::Propagated));
+            assert!(begun.elapsed() < Duration::from_millis(100), "{number}: {:?}", begun.elapsed());
+        }
+    });
+}
+
+#[test]
 fn zones_that_wait_for_a_silent_server_keep_nobody_waiting_for_a_permit() {
     run_paused(async {
         let ground = Ground::new().await;
