@@ -8,6 +8,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 
+use crate::steal::Ticks;
 use crate::support::server::LIMIT;
 
 /// One connection; it is opened again if the server closes it after an answer.
@@ -118,6 +119,8 @@ pub(crate) struct Load {
     pub(crate) times: Vec<Duration>,
     /// From the first to the last.
     pub(crate) took: Duration,
+    /// The share of processor time that the host gave to others meanwhile, in percent.
+    pub(crate) stolen: u64,
 }
 
 /// Lets `clients` do something over and over for `span`.
@@ -143,7 +146,7 @@ pub(crate) async fn repeat_with<F>(
 where
     F: Future<Output = Client>,
 {
-    let begun = Instant::now();
+    let (begun, ticks) = (Instant::now(), Ticks::now());
     let work = &work;
     let running = clients.into_iter().enumerate().map(|(number, mut client)| async move {
         let mut times = Vec::new();
@@ -156,5 +159,5 @@ where
     });
     let mut times = futures::future::join_all(running).await.concat();
     times.sort_unstable();
-    Load { times, took: begun.elapsed() }
+    Load { times, took: begun.elapsed(), stolen: ticks.stolen_since() }
 }

@@ -27,6 +27,7 @@ mod seasoned;
 mod seed;
 mod size;
 mod start;
+mod steal;
 #[path = "../../tests/support/mod.rs"]
 mod support;
 mod table;

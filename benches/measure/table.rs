@@ -85,7 +85,8 @@ impl Load {
 
 impl fmt::Display for Load {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:.0}/s, {} / {}", self.rate(), millis(self.at(50)), millis(self.at(99)))
+        write!(f, "{:.0}/s, {} / {}", self.rate(), millis(self.at(50)), millis(self.at(99)))?;
+        if self.stolen > 0 { write!(f, " ({} % stolen)", self.stolen) } else { Ok(()) }
     }
 }
 
