@@ -29,6 +29,9 @@ pub(crate) const ROWS: [&str; 7] = [
     "GETs of a page of 100 of 10 000 recordsets (PowerDNS: of the zone)",
 ];
 
+/// So many of them, the first ones, write.
+const WRITING: usize = 3;
+
 /// Whose requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Api {
@@ -43,55 +46,83 @@ struct Zone {
     name: String,
 }
 
+/// A server that is measured.
+#[derive(Debug)]
+struct Side {
+    server: SocketAddr,
+    /// One for each client.
+    zones: Vec<Zone>,
+    /// What each of the rows that read asks for.
+    readings: Vec<Vec<String>>,
+}
+
 impl Api {
-    /// Does what each of [`ROWS`] says for a while; every answer is checked. The names that it makes contain `mark`.
-    pub(crate) async fn measure(self, server: SocketAddr, mark: &str) -> Vec<Load> {
-        let mut client = self.client(server).await;
-        let mut zones = Vec::new();
-        for number in 0..CLIENTS {
-            zones.push(self.create_zone(&mut client, format!("{mark}{number}.example.")).await);
+    /// Does what each of [`ROWS`] says for a while; every answer is checked.
+    pub(crate) async fn measure(self, server: SocketAddr) -> Vec<Load> {
+        self.by_turns(&[server], 1, SPAN).await.concat().concat()
+    }
+
+    /// The same for each row in so many rounds, in which one server follows the other; by row, round and server.
+    pub(crate) async fn by_turns(
+        self,
+        servers: &[SocketAddr],
+        rounds: usize,
+        span: Duration,
+    ) -> Vec<Vec<Vec<Load>>> {
+        let mut sides = Vec::new();
+        for &server in servers {
+            let (mut client, mut zones) = (self.client(server).await, Vec::new());
+            for number in 0..CLIENTS {
+                zones.push(self.create_zone(&mut client, format!("own{number}.example.")).await);
+            }
+            sides.push(Side { server, zones, readings: Vec::new() });
         }
-        let (mut loads, zones) = (Vec::new(), &zones);
-        for spread in [false, true] {
-            let load = self.repeat(server, |mut client, number, turn| async move {
-                let zone = &zones[if spread { number } else { 0 }];
-                let name = format!("{spread}-{number}-{turn}.{}", zone.name);
-                self.create_address(&mut client, zone, &name).await;
-                client
-            });
-            loads.push(load.await);
-            self.settle(&mut client).await;
+        let mut rows = Vec::new();
+        for row in 0..ROWS.len() {
+            for side in sides.iter_mut().filter(|_| row == WRITING) {
+                let mut client = self.client(side.server).await;
+                let filled = self.filled(&mut client, "filled.example.".to_owned()).await;
+                side.readings = self.readings(&mut client, &side.zones[1], &filled).await;
+            }
+            let mut loads = vec![Vec::new(); rounds];
+            for (round, loads) in loads.iter_mut().enumerate() {
+                for side in &sides {
+                    loads.push(self.load(side, row, round, span).await);
+                }
+            }
+            rows.push(loads);
         }
-        let load = self.repeat(server, |mut client, number, turn| async move {
-            self.create_zone(&mut client, format!("new-{number}-{turn}.{mark}.example.")).await;
+        rows
+    }
+
+    /// One round of one of [`ROWS`].
+    async fn load(self, side: &Side, row: usize, round: usize, span: Duration) -> Load {
+        let clients = futures::future::join_all((0..CLIENTS).map(|_| self.client(side.server))).await;
+        let load = repeat_with(clients, span, |mut client, number, turn| async move {
+            match row {
+                0 | 1 => {
+                    let zone = &side.zones[if row == 0 { 0 } else { number }];
+                    let name = format!("set{row}-{round}-{number}-{turn}.{}", zone.name);
+                    self.create_address(&mut client, zone, &name).await;
+                }
+                2 => {
+                    self.create_zone(&mut client, format!("new{round}-{number}-{turn}.many.example.")).await;
+                }
+                _ => {
+                    let paths = &side.readings[row - WRITING];
+                    client.expect(200, "GET", &paths[(number + turn) % paths.len()], "").await;
+                }
+            }
             client
         });
-        loads.push(load.await);
-        self.settle(&mut client).await;
-        let filled = self.filled(&mut client, format!("{mark}-filled.example.")).await;
-        for paths in self.readings(&mut client, &zones[1], &filled).await {
-            let paths = &paths;
-            let load = self.repeat(server, |mut client, number, turn| async move {
-                client.expect(200, "GET", &paths[(number + turn) % paths.len()], "").await;
-                client
-            });
-            loads.push(load.await);
-        }
-        loads
+        let load = load.await;
+        self.settle(&mut self.client(side.server).await).await;
+        load
     }
 
     async fn client(self, server: SocketAddr) -> Client {
         let headers = if self == Self::Ours { "" } else { "X-API-Key: measured\r\n" };
         Client::with_headers(server, headers).await
-    }
-
-    async fn repeat<F: Future<Output = Client>>(
-        self,
-        server: SocketAddr,
-        work: impl Fn(Client, usize, usize) -> F,
-    ) -> Load {
-        let clients = (0..CLIENTS).map(|_| self.client(server));
-        repeat_with(futures::future::join_all(clients).await, SPAN, work).await
     }
 
     async fn create_zone(self, client: &mut Client, name: String) -> Zone {
@@ -131,7 +162,7 @@ impl Api {
     async fn readings(self, client: &mut Client, zone: &Zone, filled: &Zone) -> Vec<Vec<String>> {
         let path = &zone.path;
         if self == Self::PowerDns {
-            let one = format!("{path}?rrset_name=true-1-0.{}&rrset_type=A", zone.name);
+            let one = format!("{path}?rrset_name=set1-0-1-0.{}&rrset_type=A", zone.name);
             let small = self.create_zone(client, format!("small.{}", zone.name)).await;
             for number in 0..18 {
                 self.create_address(client, &small, &format!("host-{number}.{}", small.name)).await;

@@ -12,10 +12,10 @@ pub(crate) async fn measure(table: &mut Table) {
     table.compare(&["16 at a time, a second, median / 99th percentile", "ours", "PowerDNS"]);
     let folder = tempfile::tempdir().unwrap();
     let ours = Server::serve_natively(folder.path(), UNLIMITED);
-    let own = Api::Ours.measure(ours.api(), "one").await;
+    let own = Api::Ours.measure(ours.api()).await;
     drop(ours);
     let theirs = PowerDns::on_sqlite();
-    let other = Api::PowerDns.measure(theirs.api(), "one").await;
+    let other = Api::PowerDns.measure(theirs.api()).await;
     drop(theirs);
     for (what, (own, other)) in ROWS.iter().zip(own.iter().zip(&other)) {
         table.beside(vec![format!("SQLite: {what}"), own.to_string(), other.to_string()]);
@@ -23,10 +23,10 @@ pub(crate) async fn measure(table: &mut Table) {
     let Some(postgres) = seasoned().await else { return };
     let folder = tempfile::tempdir().unwrap();
     let ours = Server::on_database_with(folder.path(), &postgres.database().await, UNLIMITED);
-    let own = Api::Ours.measure(ours.api(), "one").await;
+    let own = Api::Ours.measure(ours.api()).await;
     drop(ours);
     let theirs = PowerDns::on_postgres(&postgres).await;
-    let other = Api::PowerDns.measure(theirs.api(), "one").await;
+    let other = Api::PowerDns.measure(theirs.api()).await;
     for (what, (own, other)) in ROWS.iter().zip(own.iter().zip(&other)) {
         table.beside(vec![format!("PostgreSQL: {what}"), own.to_string(), other.to_string()]);
     }

@@ -21,10 +21,11 @@ const TOLD: &str = "log.level = \"info,ordain::actors::reconcile=debug\"\n";
 const START: Duration = Duration::from_secs(300);
 /// How long the idle server's passes are watched.
 const IDLE: Duration = Duration::from_secs(20);
-/// How often each is measured, by turns. The best counts: what else a machine has to do only ever makes it slower.
-const ROUNDS: usize = 5;
+/// How often each row is measured on both, and for how long: briefly, since the speed of a machine changes within seconds.
+const ROUNDS: usize = 15;
+const ROUND: Duration = Duration::from_secs(1);
 
-/// On PostgreSQL: so many zones of the caller's own project.
+/// On PostgreSQL: so many zones of the caller's own project. Of each row the round with the median change is shown.
 pub(crate) async fn measure(table: &mut Table) {
     let Some(postgres) = seasoned().await else { return };
     let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
@@ -51,35 +52,20 @@ pub(crate) async fn measure(table: &mut Table) {
     }
     let ticks = ticks.into_iter().map(|(took, _)| took).collect();
     let small = Server::on_database_with(folders[1].path(), &postgres.database().await, UNLIMITED);
-    let (mut few, mut many) = (Vec::new(), Vec::new());
-    for round in 0..ROUNDS {
-        few.push(Api::Ours.measure(small.api(), &format!("few{round}")).await);
-        many.push(Api::Ours.measure(server.api(), &format!("many{round}")).await);
-    }
-    let (few, many) = (best(few), best(many));
+    let rows = Api::Ours.by_turns(&[small.api(), server.api()], ROUNDS, ROUND).await;
     let full = format!("with {ZONES} zones of {RECORDSETS} recordsets");
-    table.compare(&["PostgreSQL, 16 at a time, a second, median / 99th percentile", "few zones", &full, ""]);
-    for (what, (few, many)) in ROWS.iter().zip(few.iter().zip(&many)) {
-        let share = format!("{:+.0} %", (many.rate() / few.rate() - 1.0) * 100.0);
-        table.beside(vec![(*what).to_owned(), few.to_string(), many.to_string(), share]);
+    let what = "PostgreSQL, 16 at a time, a second, median / 99th percentile";
+    table.compare(&[what, "few zones", &full, "change: median (quartiles)"]);
+    let change = |pair: &[Load]| (pair[1].rate() / pair[0].rate() - 1.0) * 100.0;
+    for (what, mut rounds) in ROWS.iter().zip(rows) {
+        rounds.sort_by(|one, other| change(one).total_cmp(&change(other)));
+        let [low, median, high] = [1, 2, 3].map(|quarter| &rounds[ROUNDS * quarter / 4]);
+        let share = format!("{:+.0} % ({:+.0} to {:+.0})", change(median), change(low), change(high));
+        table.beside(vec![(*what).to_owned(), median[0].to_string(), median[1].to_string(), share]);
     }
     table.row(format!("start {full}, until it answers"), format!("{:.1} s", started.as_secs_f64()));
     table.row("… resident memory", memory(server.pid().unwrap(), "VmRSS"));
     table.times("… a pass of an idle producer or any other", ticks);
-}
-
-/// Of each row that of the round with the highest rate.
-fn best(rounds: Vec<Vec<Load>>) -> Vec<Load> {
-    let mut rounds = rounds.into_iter();
-    let mut best = rounds.next().unwrap_or_default();
-    for round in rounds {
-        for (best, load) in best.iter_mut().zip(round) {
-            if load.rate() > best.rate() {
-                *best = load;
-            }
-        }
-    }
-    best
 }
 
 /// Copies the sample over and over, as if each were made by the API, one a second until now.
