@@ -8,7 +8,6 @@
 pub mod actors;
 pub mod clock;
 pub mod config;
-pub mod config_load;
 pub mod deployment;
 pub mod dns;
 pub mod domain;
@@ -16,7 +15,12 @@ pub mod health;
 pub mod http;
 pub mod remote;
 pub mod store;
+mod sync;
 pub mod telemetry;
 #[cfg(feature = "testing")]
 pub mod testing;
 pub mod transport;
+
+// Module paths of release 0.1.0.
+#[doc(hidden)]
+pub use self::config::load as config_load;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use ordain::actors::worker::backends::{Backend, BackendError, Backends, Effect, ZoneSpec};
 use ordain::clock::Clock;
 use ordain::dns::client::{Notify, NotifyPolicy, PollAnswer, SocketExchange, notify, poll_serial};
-use ordain::domain::host_port::HostPort;
+use ordain::domain::dns::host_port::HostPort;
 use ordain::domain::ids::{TargetId, ZoneId};
 use ordain::domain::pool::Target;
 use support::bind::{Bind, KEY_NAME};

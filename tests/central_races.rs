@@ -10,8 +10,8 @@ use ordain::actors::central::api::recordsets::{DeleteRecordset, UpdateRecordset}
 use ordain::actors::central::api::zones::{DeleteZone, UpdateZone};
 use ordain::config::{CentralConfig, Config};
 use ordain::domain::ids::ProjectId;
-use ordain::domain::quota::{QuotaRules, Quotas};
-use ordain::domain::recordset::RecordsetChanges;
+use ordain::domain::tenancy::quota::{QuotaRules, Quotas};
+use ordain::domain::zone::recordset::RecordsetChanges;
 use ordain::domain::zone::{Zone, ZoneChanges};
 use ordain::store::repo::zones::{self, Wish};
 use ordain::store::{Mode, Store, StoreError};

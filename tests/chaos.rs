@@ -1,4 +1,4 @@
-//! Whole regions under chaos, and that the oracle notices what it is there for. The long run is `examples/chaos.rs`;
+//! Whole regions under chaos, and that the oracle notices what it is there for. The long run is `tools/chaos.rs`;
 //! `ORDAIN_SEEDS` says how many seeds are played here.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

@@ -8,16 +8,16 @@ use hickory_proto::rr::RecordType;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::services::SweepServiceStatuses;
 use ordain::actors::central::api::zones::PurgeZones;
-use ordain::actors::central::pools::{Options, apply};
+use ordain::actors::central::pools::apply::{Options, apply};
 use ordain::config::TaskName;
-use ordain::config::pool_file::TargetSpec;
-use ordain::domain::host_port::HostPort;
-use ordain::domain::name::Name;
+use ordain::config::files::pool_file::TargetSpec;
+use ordain::domain::dns::host_port::HostPort;
+use ordain::domain::dns::name::Name;
+use ordain::domain::dns::serial::Serial;
 use ordain::domain::pool::Target;
-use ordain::domain::serial::Serial;
-use ordain::domain::shard::Shard;
-use ordain::domain::shard_lease::ShardLease;
-use ordain::domain::tick::Tick;
+use ordain::domain::service::shard::Shard;
+use ordain::domain::service::shard_lease::ShardLease;
+use ordain::domain::service::tick::Tick;
 use ordain::store::repo::pools;
 use ordain::testing::{Failure, Manner, Spec, World, run};
 use ordain::transport::Cx;
@@ -282,7 +282,7 @@ fn a_name_server_that_was_set_up_anew_gets_all_zones_without_a_change() {
             world.nameserver(1).remove_zone(&name(&zone.name));
         }
         let pool = ordain::domain::ids::PoolId::DEFAULT;
-        assert_eq!(ordain::actors::central::recheck::recheck(world.store(), pool).await?, 2);
+        assert_eq!(ordain::actors::central::pools::recheck::recheck(world.store(), pool).await?, 2);
         for zone in &zones {
             world.zone_becomes(&zone.id, "ACTIVE").await?;
             assert!(world.nameserver(1).has_zone(&name(&zone.name)));
@@ -298,7 +298,7 @@ fn a_name_server_that_was_set_up_anew_gets_all_zones_without_a_change() {
             options: target.options,
             tsigkey_id: target.tsigkey_id,
         };
-        let mut specs = ordain::config::pool_file::parse("- name: default")?;
+        let mut specs = ordain::config::files::pool_file::parse("- name: default")?;
         specs[0].targets = found.map(|pool| pool.targets.into_iter().map(spec).collect());
         apply(world.store(), world.clock(), &specs, Options::default()).await?;
         let are_there = async || -> Result<(), Failure> {
@@ -407,7 +407,7 @@ fn old_lines_of_the_journal_are_forgotten_and_transfers_go_on() {
         world.zone_becomes(&zone.id, "ACTIVE").await?;
         let id: ordain::domain::ids::ZoneId = zone.id.parse()?;
         let lines = async || -> Result<usize, Failure> {
-            let first = ordain::domain::generation::Generation::NEVER;
+            let first = ordain::domain::zone::generation::Generation::NEVER;
             let read =
                 world.store().read(|tx| Box::pin(ordain::store::repo::journal::since(tx, id, first))).await?;
             Ok(read.len())

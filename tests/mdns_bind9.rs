@@ -9,20 +9,20 @@ use std::time::Duration;
 
 use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::{Name as HickoryName, RData as HickoryData, Record, RecordType as HickoryType};
-use ordain::dns::answer::{Authority, Peer};
-use ordain::dns::catalog::Catalog;
+use ordain::dns::authority::zone_table::Catalog;
+use ordain::dns::authority::{Authority, Peer};
 use ordain::dns::client::{
     Ask, Exchange as _, Notify, NotifyPolicy, PollAnswer, SocketExchange, notify, poll_serial,
 };
 use ordain::dns::server::{InMemory, Limits, Responder, Server};
 use ordain::dns::zone::{RrSet, ZoneData, ZoneEdit, ZoneVersion};
-use ordain::domain::generation::Generation;
-use ordain::domain::host_port::HostPort;
+use ordain::domain::dns::host_port::HostPort;
+use ordain::domain::dns::name::Name;
+use ordain::domain::dns::serial::Serial;
+use ordain::domain::dns::ttl::Ttl;
+use ordain::domain::dns::zonefile;
 use ordain::domain::ids::{PoolId, ZoneId};
-use ordain::domain::name::Name;
-use ordain::domain::serial::Serial;
-use ordain::domain::ttl::Ttl;
-use ordain::domain::zonefile;
+use ordain::domain::zone::generation::Generation;
 use support::bind::Bind;
 use tokio::time::timeout;
 

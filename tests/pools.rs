@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
-use ordain::actors::central::pools::{Change, Notices, Options, PoolUpdateError, apply};
-use ordain::config::pool_file::{self, PoolSpec};
+use ordain::actors::central::pools::apply::{Change, Notices, Options, PoolUpdateError, apply};
+use ordain::config::files::pool_file::{self, PoolSpec};
+use ordain::domain::dns::record_type::RecordType as ZoneType;
+use ordain::domain::dns::ttl::Ttl;
 use ordain::domain::ids::{NsRecordId, PoolId, ZoneId};
 use ordain::domain::pool::{self, Pool};
-use ordain::domain::record_type::RecordType as ZoneType;
 use ordain::domain::time::Timestamp;
-use ordain::domain::ttl::Ttl;
 use ordain::store::StoreError;
 use ordain::store::repo::{outbox, pool_work, pools, recordsets, zones};
 use ordain::testing::{Failure, Spec, World, run};

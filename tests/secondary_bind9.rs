@@ -4,7 +4,7 @@
 mod support;
 
 use hickory_proto::rr::RecordType;
-use ordain::domain::host_port::HostPort;
+use ordain::domain::dns::host_port::HostPort;
 use serde_json::{Value, json};
 use support::bind::Bind;
 use support::dns::answer;

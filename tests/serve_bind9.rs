@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RecordType;
-use ordain::domain::host_port::HostPort;
+use ordain::domain::dns::host_port::HostPort;
 use serde_json::json;
 use support::bind::{Bind, pool_of};
 use support::dns::answer;

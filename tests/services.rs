@@ -10,7 +10,7 @@ use ordain::actors::api::api::{Api, Describe, Readmit, Traffic, Withdraw};
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::services::Heartbeat as Beat;
 use ordain::actors::heartbeat::Heartbeat;
-use ordain::domain::service_status::Health;
+use ordain::domain::service::status::Health;
 use ordain::testing::{Failure, Spec, World, run};
 use ordain::transport::{Cx, Fake, InProcess, Place, TransportExt as _, run_paused};
 use tokio_util::sync::CancellationToken;
@@ -146,7 +146,8 @@ fn a_drained_deployment_says_goodbye() {
             sort_key: ordain::domain::page::ServiceSortKey::ServiceName,
             direction: ordain::domain::page::Direction::Ascending,
         };
-        let rows = store.read(|tx| Box::pin(ordain::store::repo::statuses::find(tx, &filter, &page))).await?;
+        let rows =
+            store.read(|tx| Box::pin(ordain::store::repo::admin::statuses::find(tx, &filter, &page))).await?;
         assert_eq!(rows.items.len(), 5);
         assert!(rows.items.iter().all(|row| row.health.as_str() == "STOPPED"), "{rows:?}");
         Ok(())

@@ -3,9 +3,9 @@
 
 mod support;
 
-use ordain::actors::central::pools::{Options, PoolUpdateError, apply};
+use ordain::actors::central::pools::apply::{Options, PoolUpdateError, apply};
 use ordain::clock::Clock;
-use ordain::config::pool_file;
+use ordain::config::files::pool_file;
 use ordain::domain::ids::PoolId;
 use ordain::store::repo::pools;
 use ordain::store::{Store, StoreError};

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use ordain::domain::time::Timestamp;
-use ordain::store::repo::inbox;
+use ordain::store::repo::idempotency;
 use ordain::store::suite::{Bench, Rig};
 use ordain::store::{Connections, Mode, Store, StoreError};
 use tokio::time::Instant;
@@ -68,8 +68,9 @@ async fn a_paused_clock_waits_for_the_database() {
     let claims = async {
         for n in 0..50 {
             let key = &format!("{n}");
-            let claimed: Result<bool, StoreError> =
-                store.transact(|tx| Box::pin(inbox::settle(tx, key, "", Timestamp::from_micros(1)))).await;
+            let claimed: Result<bool, StoreError> = store
+                .transact(|tx| Box::pin(idempotency::settle(tx, key, "", Timestamp::from_micros(1))))
+                .await;
             assert!(claimed.unwrap());
         }
     };
@@ -125,8 +126,9 @@ fn a_commit_survives_a_kill() {
     runtime.block_on(async {
         let store = open(&path).await;
         for key in &told {
-            let again: Result<bool, StoreError> =
-                store.transact(|tx| Box::pin(inbox::settle(tx, key, "", Timestamp::from_micros(1)))).await;
+            let again: Result<bool, StoreError> = store
+                .transact(|tx| Box::pin(idempotency::settle(tx, key, "", Timestamp::from_micros(1))))
+                .await;
             assert!(!again.unwrap(), "{key} is lost");
         }
     });
@@ -138,7 +140,7 @@ async fn write_until_killed(path: &Path) {
     for n in 0_u64.. {
         let key = &format!("committed-{n}");
         let claimed: Result<bool, StoreError> =
-            store.transact(|tx| Box::pin(inbox::settle(tx, key, "", Timestamp::from_micros(1)))).await;
+            store.transact(|tx| Box::pin(idempotency::settle(tx, key, "", Timestamp::from_micros(1)))).await;
         assert!(claimed.unwrap());
         println!("\n{key}");
     }

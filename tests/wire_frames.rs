@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use ordain::domain::identity::{Identity, TokenScope};
+use ordain::domain::auth::identity::{Identity, TokenScope};
 use ordain::domain::ids::{ProjectId, RequestId};
 use ordain::transport::suite::probe::{Probe, ProbeState, Renamed, Renaming, routes};
 use ordain::transport::{

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use ordain::clock::Clock;
-use ordain::domain::generation::Generation;
+use ordain::domain::dns::name::Name;
+use ordain::domain::dns::record_type::RecordType;
+use ordain::domain::dns::serial::Serial;
+use ordain::domain::dns::ttl::Ttl;
 use ordain::domain::ids::{PoolId, RecordsetId, ZoneId};
-use ordain::domain::name::Name;
-use ordain::domain::record_type::RecordType;
-use ordain::domain::recordset::Recordset;
-use ordain::domain::serial::Serial;
-use ordain::domain::ttl::Ttl;
+use ordain::domain::zone::generation::Generation;
+use ordain::domain::zone::recordset::Recordset;
+use ordain::domain::zone::status::{Action, Progress, Status};
 use ordain::domain::zone::{SoaTimers, Zone, ZoneKind};
-use ordain::domain::zone_status::{Action, Progress, Status};
 use ordain::store::repo::{recordsets, versions, zones};
 use ordain::store::{Store, StoreError};
 

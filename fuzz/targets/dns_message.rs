@@ -5,16 +5,16 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, LazyLock};
 
 use libfuzzer_sys::fuzz_target;
-use ordain::dns::answer::{Authority, Carrier, Outcome, Peer};
-use ordain::dns::catalog::Catalog;
+use ordain::dns::authority::{Authority, Carrier, Outcome, Peer};
+use ordain::dns::authority::zone_table::Catalog;
 use ordain::dns::wire::Request;
 use ordain::dns::zone::{RrSet, ZoneEdit, ZoneVersion};
-use ordain::domain::generation::Generation;
+use ordain::domain::zone::generation::Generation;
 use ordain::domain::ids::{PoolId, ZoneId};
-use ordain::domain::name::Name;
-use ordain::domain::serial::Serial;
-use ordain::domain::ttl::Ttl;
-use ordain::domain::zonefile;
+use ordain::domain::dns::name::Name;
+use ordain::domain::dns::serial::Serial;
+use ordain::domain::dns::ttl::Ttl;
+use ordain::domain::dns::zonefile;
 
 static AUTHORITY: LazyLock<Authority> = LazyLock::new(|| {
     let file = zonefile::parse(include_str!("../seeds/zone_file/example.zone"), None).expect("a zone file");

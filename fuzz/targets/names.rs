@@ -2,9 +2,9 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use ordain::domain::host_port::HostPort;
-use ordain::domain::hostname;
-use ordain::domain::name::Name;
+use ordain::domain::dns::host_port::HostPort;
+use ordain::domain::dns::hostname;
+use ordain::domain::dns::name::Name;
 
 fn check(name: &Name) {
     let again = Name::parse(name.as_str()).expect("a name prints as one");

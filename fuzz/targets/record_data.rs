@@ -2,9 +2,9 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use ordain::domain::rdata::RData;
-use ordain::domain::record_type::RecordType;
-use ordain::domain::zonefile::{read_stored, to_stored};
+use ordain::domain::dns::rdata::RData;
+use ordain::domain::dns::record_type::RecordType;
+use ordain::domain::dns::zonefile::{read_stored, to_stored};
 
 fn check(kind: RecordType, data: &RData) {
     let wire = data.to_wire();

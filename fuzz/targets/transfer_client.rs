@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use libfuzzer_sys::fuzz_target;
 use ordain::dns::client::{TransferLimits, fuzzing};
-use ordain::domain::name::Name;
+use ordain::domain::dns::name::Name;
 
 fuzz_target!(|octets: &[u8]| {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");

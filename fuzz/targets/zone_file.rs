@@ -2,9 +2,9 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use ordain::domain::name::Name;
-use ordain::domain::ttl::Ttl;
-use ordain::domain::zonefile::{ZoneFile, parse, write_header, write_record};
+use ordain::domain::dns::name::Name;
+use ordain::domain::dns::ttl::Ttl;
+use ordain::domain::dns::zonefile::{ZoneFile, parse, write_header, write_record};
 
 fn written(file: &ZoneFile) -> String {
     let mut text = String::new();

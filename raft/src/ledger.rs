@@ -15,15 +15,13 @@ use tokio::{
     time::Instant,
 };
 
-use crate::{
-    GroupName, Index, Pace, Read, SessionId, View,
-    command::{Command, Ending, Entry, Event, Outcome, Reply},
-    expiry::Timers,
-    hub::{Fate, Hub},
-    machine::{self, State},
-    milestones::Milestones,
-    news::News,
-};
+use crate::command::{Command, Ending, Entry, Event, Outcome, Reply};
+use crate::events::News;
+use crate::expiry::Timers;
+use crate::index_waiters::Milestones;
+use crate::machine::{self, State};
+use crate::watchers::{Fate, Hub};
+use crate::{GroupName, Index, Pace, Read, SessionId, View};
 
 #[derive(Debug, Default)]
 struct Inner {

@@ -15,41 +15,37 @@
 #![forbid(unsafe_code)]
 
 mod api;
-mod chance;
 mod client;
+mod clock_rate;
 pub mod cluster;
 pub mod command;
 mod counter;
 mod error;
+mod events;
 mod expiry;
-mod hub;
-mod keeper;
-mod lease;
+mod index_waiters;
 mod ledger;
 pub mod machine;
-mod membership;
-mod milestones;
 mod names;
-mod news;
-mod pace;
 mod replica;
-mod session;
+mod rng;
 mod solo;
 mod suspension;
 #[cfg(feature = "testing")]
 pub mod testing;
 mod view;
+mod watchers;
 
 pub use api::{Coordinator, LockStatus, Member, Read, Terms};
 pub use client::Client;
+pub use client::lease::Lease;
+pub use client::membership::Membership;
+pub use clock_rate::Pace;
 pub use counter::{CounterError, last_token};
 pub use error::{CoordError, Lost};
-pub use lease::Lease;
+pub use events::News;
 pub use ledger::Ledger;
-pub use membership::Membership;
 pub use names::{Epoch, Group, GroupName, Index, LockName, MemberId, NameError, SessionId, Token};
-pub use news::News;
-pub use pace::Pace;
 pub use replica::{Applied, Replica};
 pub use solo::Solo;
 pub use view::{Holding, Seat, Span, View};

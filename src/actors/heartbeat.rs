@@ -18,7 +18,7 @@ use super::central::api::Central;
 use super::central::api::services::Heartbeat as Beat;
 use super::reconcile::{Cadence, Reconcile, Reconciler};
 use crate::domain::ids::InstanceId;
-use crate::domain::service_status::{Health, LEASE};
+use crate::domain::service::status::{Health, LEASE};
 use crate::health::Condition;
 use crate::transport::{Cx, Fault, RetryPolicy, ServiceRef};
 

@@ -7,7 +7,6 @@ pub mod central;
 pub mod heartbeat;
 pub mod lifecycle;
 pub mod mdns;
-mod places;
 pub mod producer;
 pub mod reconcile;
 pub mod worker;

@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
-use crate::domain::chance;
+use crate::domain::rng;
 use crate::health::Complaint;
 use crate::transport::{Cx, Fault, FaultCode};
 
@@ -58,7 +58,7 @@ impl Cadence {
     }
 
     fn tick(&self) -> Duration {
-        self.every + self.every.mul_f64(self.jitter.clamp(0.0, 1.0) * chance::random::<f64>())
+        self.every + self.every.mul_f64(self.jitter.clamp(0.0, 1.0) * rng::random::<f64>())
     }
 }
 

@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use ordain::deployment::open_store;
 use ordain::store::Store;
-use ordain::store::repo::secrets;
+use ordain::store::repo::admin::secrets;
 
 use super::Configured;
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use clap::Args;
-use ordain::config_load::Sources;
+use ordain::config::load::Sources;
 use ordain::deployment::{Deployment, Edges, ServiceKind};
 use ordain::telemetry;
 

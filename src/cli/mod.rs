@@ -23,7 +23,7 @@ use actix_rt::System;
 use anyhow::Context;
 use clap::{Args, Parser, Subcommand};
 use ordain::config::Config;
-use ordain::config_load::{ConfigError, Sources};
+use ordain::config::load::{ConfigError, Sources};
 use ordain::deployment::{StartError, singleton};
 use ordain::store::Store;
 

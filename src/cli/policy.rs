@@ -5,10 +5,10 @@ use std::process::ExitCode;
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use ordain::deployment::policy::load_with_origins;
-use ordain::domain::identity::{CallerFlags, Identity, TokenScope};
+use ordain::domain::auth::identity::{CallerFlags, Identity, TokenScope};
+use ordain::domain::auth::policy::{Decision, PolicyInForce, Rule, Target};
 use ordain::domain::ids::ProjectId;
-use ordain::domain::policy::{Decision, PolicyInForce, Rule, Target};
-use ordain::remote::referee::Referee;
+use ordain::remote::policy::Referee;
 
 use super::Configured;
 

@@ -7,10 +7,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
-use ordain::actors::central::pools::{self, Change, Notices, Options};
-use ordain::actors::central::recheck;
+use ordain::actors::central::pools::apply::{self, Change, Notices, Options};
+use ordain::actors::central::pools::recheck;
 use ordain::clock::Clock;
-use ordain::config::{Config, pool_text};
+use ordain::config::Config;
+use ordain::config::files::pool_text;
 use ordain::deployment::{StartError, open_store, read_pools, singleton};
 use ordain::domain::ids::PoolId;
 use ordain::domain::pool::Pool;
@@ -141,7 +142,7 @@ impl Update {
         let ttl = config.coordinator.lease_ttl;
         let apply = async |token| {
             let changes =
-                pools::apply(&store, Clock::system(), &specs, Options { token, ..options.clone() }).await;
+                apply::apply(&store, Clock::system(), &specs, Options { token, ..options.clone() }).await;
             changes.map_err(StartError::from)
         };
         let changes = singleton::alone(arbiter.as_deref(), &singleton::POOLS, ttl, apply).await?;

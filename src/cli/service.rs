@@ -11,8 +11,8 @@ use ordain::config::TransportKind;
 use ordain::deployment::open_store;
 use ordain::domain::ids::InstanceId;
 use ordain::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
-use ordain::domain::service_status::ServiceStatus;
-use ordain::store::repo::statuses;
+use ordain::domain::service::status::ServiceStatus;
+use ordain::store::repo::admin::statuses;
 use ordain::transport::{Amqp, Cx, Message, ServiceRef};
 
 use super::Configured;

@@ -6,11 +6,11 @@ use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use ordain::clock::Clock;
 use ordain::deployment::open_store;
+use ordain::domain::auth::static_token::{SecretToken, StaticToken, TokenHash};
 use ordain::domain::ids::{ProjectId, StaticTokenId};
-use ordain::domain::static_token::{SecretToken, StaticToken, TokenHash};
 use ordain::domain::time::Timestamp;
 use ordain::store::StoreError;
-use ordain::store::repo::static_tokens;
+use ordain::store::repo::admin::static_tokens;
 
 use super::Configured;
 

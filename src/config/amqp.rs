@@ -11,8 +11,8 @@ use std::time::Duration;
 use lapin::uri::{AMQPScheme, AMQPUri};
 use serde_json::Value;
 
-use super::reader::Section;
-use super::setting::Setting;
+use super::parse::reader::Section;
+use super::parse::setting::Setting;
 
 /// Where a broker is, and who we are to it.
 #[derive(Clone, PartialEq, Eq)]

@@ -5,9 +5,9 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::network::Network;
-use super::reader::Section;
-use super::setting::choices;
+use super::parse::network::Network;
+use super::parse::reader::Section;
+use super::parse::setting::choices;
 
 choices! {
     /// A part of `/admin`.

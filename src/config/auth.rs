@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::reader::Section;
-use super::setting::{Setting, choices, expected};
+use super::parse::reader::Section;
+use super::parse::setting::{Setting, choices, expected};
 
 choices! {
     /// How callers prove who they are.

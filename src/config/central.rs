@@ -2,13 +2,13 @@
 //!
 //! Invariants: the range of the SOA refresh is not empty; a quota below zero means unlimited.
 
-use super::reader::Section;
-use super::setting::choices;
-use crate::domain::hostname::check_email;
+use super::parse::reader::Section;
+use super::parse::setting::choices;
+use crate::domain::dns::hostname::check_email;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{PoolId, ProjectId};
-use crate::domain::quota::{QuotaRules, Quotas};
-use crate::domain::record_type::RecordType;
-use crate::domain::scheduler::Filter;
+use crate::domain::pool::scheduler::Filter;
+use crate::domain::tenancy::quota::{QuotaRules, Quotas};
 
 choices! {
     /// A step of choosing a zone's pool.

@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::reader::Section;
-use super::setting::{Setting, choices};
-use crate::domain::host_port::HostPort;
+use super::parse::reader::Section;
+use super::parse::setting::{Setting, choices};
+use crate::domain::dns::host_port::HostPort;
 
 /// Shortest secret, in bytes.
 const MIN_SECRET: usize = 16;

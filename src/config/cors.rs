@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::reader::Section;
+use super::parse::reader::Section;
 
 /// `[cors]`
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::reader::Section;
-use super::setting::{Setting, expected};
+use super::parse::reader::Section;
+use super::parse::setting::{Setting, expected};
 
 /// Where the database is.
 #[derive(Debug, Clone, PartialEq, Eq)]

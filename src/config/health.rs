@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use super::reader::Section;
+use super::parse::reader::Section;
 
 /// `[health]`
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,8 +5,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::network::Network;
-use super::reader::Section;
+use super::parse::network::Network;
+use super::parse::reader::Section;
 
 /// `[mdns]`
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::reader::Section;
-use super::setting::{Setting, choices, expected};
+use super::parse::reader::Section;
+use super::parse::setting::{Setting, choices, expected};
 
 choices! {
     /// Which of a service's addresses in the catalogue.

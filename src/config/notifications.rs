@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use super::BrokerUrl;
-use super::reader::Section;
-use super::setting::choices;
+use super::parse::reader::Section;
+use super::parse::setting::choices;
 
 choices! {
     /// How notifications are sent.

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::reader::Section;
-use super::setting::choices;
-use crate::domain::policy::Defaults;
+use super::parse::reader::Section;
+use super::parse::setting::choices;
+use crate::domain::auth::policy::Defaults;
 
 /// `[policy]`
 #[derive(Debug, Clone, PartialEq, Eq)]

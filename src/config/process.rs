@@ -5,9 +5,9 @@
 use std::time::Duration;
 
 use super::amqp::AmqpConfig;
-use super::reader::Section;
+use super::parse::reader::Section;
+use super::parse::setting::choices;
 use super::schema_ceiling::SchemaCeiling;
-use super::setting::choices;
 
 /// `[node]`
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use super::reader::Section;
-use super::setting::choices;
+use super::parse::reader::Section;
+use super::parse::setting::choices;
 
 choices! {
     /// A periodic task of the producer.

@@ -5,7 +5,7 @@
 
 use serde_json::Value;
 
-use super::setting::{Setting, expected};
+use super::parse::setting::{Setting, expected};
 
 /// The newest schema that one message is sent in.
 #[derive(Debug, Clone, PartialEq, Eq)]

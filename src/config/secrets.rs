@@ -9,8 +9,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::Value;
 
-use super::reader::Section;
-use super::setting::Setting;
+use super::parse::reader::Section;
+use super::parse::setting::Setting;
 
 /// Octets of a key.
 const KEY_LENGTH: usize = 32;

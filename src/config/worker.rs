@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use super::reader::Section;
+use super::parse::reader::Section;
 
 /// `[worker]`
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -18,7 +18,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::StartError;
-use super::estate::{self, Heir};
+use super::stale_sessions::{self, Heir};
 use crate::config::{Config, RaftConfig};
 
 /// Between two looks at whether there is a cluster.
@@ -78,7 +78,7 @@ impl Cluster {
         };
         let node = Node::open(Arc::new(disk), me, link, timing).await?;
         let before = {
-            let file = folder.join(super::opening::TOKENS);
+            let file = folder.join(super::connect::TOKENS);
             let read = spawn_blocking(move || coordinator::last_token(&file)).await;
             read.map_err(std::io::Error::other).map_err(failed(path))??
         };
@@ -93,7 +93,7 @@ impl Cluster {
             tokio::spawn(found(Arc::clone(&node), stranger, peers(raft), before.unwrap_or_default()));
         let replica: Arc<dyn Replica> = node.clone();
         let (coordinator, left) = Heir::of(folder.clone(), Arc::clone(&replica)).await;
-        let settling = tokio::spawn(estate::settle(Arc::clone(&replica), folder, left));
+        let settling = tokio::spawn(stale_sessions::settle(Arc::clone(&replica), folder, left));
         let member = MemberParts { node, server, founding, settling };
         Ok(Self { coordinator: Arc::new(coordinator), replica, member: Some(member) })
     }

@@ -7,11 +7,11 @@ use std::net::SocketAddr;
 
 use thiserror::Error;
 
-use crate::actors::central::pools::PoolUpdateError;
-use crate::config::policy_file::PolicyFileError;
-use crate::config::pool_file::PoolFileError;
+use crate::actors::central::pools::apply::PoolUpdateError;
+use crate::config::files::policy_file::PolicyFileError;
+use crate::config::files::pool_file::PoolFileError;
 use crate::dns::server::BindError;
-use crate::domain::policy::PolicyError;
+use crate::domain::auth::policy::PolicyError;
 use crate::remote::http::TrustError;
 use crate::store::StoreError;
 use crate::transport::amqp::AmqpError;

@@ -5,10 +5,10 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use crate::config::pool_file::{NameserverSpec, NsRecordSpec, PoolSpec, TargetSpec};
+use crate::config::files::pool_file::{NameserverSpec, NsRecordSpec, PoolSpec, TargetSpec};
 use crate::config::{Config, TransportKind};
-use crate::domain::host_port::HostPort;
-use crate::domain::name::Name;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 use crate::domain::pool::Pool;
 use crate::store::repo::pools;
 use crate::store::{Store, StoreError};

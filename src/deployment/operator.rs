@@ -5,8 +5,10 @@
 
 use std::time::Duration;
 
+pub use coordinator::cluster::admin::operation::{
+    GroupLine, LockLine, MemberStatus, Operated, Operation, Status,
+};
 use coordinator::cluster::net::Network;
-pub use coordinator::cluster::operation::{GroupLine, LockLine, MemberStatus, Operated, Operation, Status};
 use coordinator::cluster::{Call, Identity, Link, LinkError, NodeId, OperateError, Peer, Request, Response};
 use serde::Serialize;
 use thiserror::Error;

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use super::StartError;
 use crate::config::Config;
-use crate::config::policy_file::{self, RuleLine};
-use crate::domain::policy::Policy;
+use crate::config::files::policy_file::{self, RuleLine};
+use crate::domain::auth::policy::Policy;
 
 /// Where a rule is from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -86,8 +86,8 @@ fn unreadable(path: &Path, source: io::Error) -> StartError {
 mod tests {
     use super::*;
     use crate::config::PolicyConfig;
-    use crate::domain::identity::Identity;
-    use crate::domain::policy::{Rule, Target};
+    use crate::domain::auth::identity::Identity;
+    use crate::domain::auth::policy::{Rule, Target};
 
     fn with(folder: &Path, files: &[(&str, &str)]) -> Config {
         let dir = folder.join("policy.d");

@@ -15,8 +15,10 @@ use tokio::sync::OnceCell;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::patience::patiently;
-use super::{Edges, ServiceKind, StartError, emission, opening, pooling, singleton, token_floor, watch};
+use super::startup_retry::patiently;
+use super::{
+    Edges, ServiceKind, StartError, connect, health_probe, notifications, pools, singleton, token_floor,
+};
 use crate::actors::api::{self, ApiService};
 use crate::actors::central::api::Central;
 use crate::actors::central::{self, CentralService, Inquiring};
@@ -30,10 +32,10 @@ use crate::actors::worker::api::Worker;
 use crate::actors::worker::{self, WorkerParts, WorkerService};
 use crate::config::{Config, CoordinatorKind};
 use crate::dns::server::Responder;
-use crate::domain::policy::PolicyInForce;
+use crate::domain::auth::policy::PolicyInForce;
 use crate::health::{Condition, Health};
 use crate::http::Api;
-use crate::remote::referee::Referee;
+use crate::remote::policy::Referee;
 use crate::store::Store;
 use crate::transport::{
     Cx, Endpoint, Host, HostConfig, Place, QueueLimits, Routes, Service, Transport, TransportExt,
@@ -212,7 +214,7 @@ impl Assembly {
         };
         let Some(store) = store else { return Ok(()) };
         let (clock, config) = (self.edges.clock, &self.config);
-        let settle = |token| pooling::settle(&store, clock, config, &listening, token);
+        let settle = |token| pools::settle(&store, clock, config, &listening, token);
         self.alone(&singleton::POOLS, settle).await
     }
 
@@ -241,7 +243,7 @@ impl Assembly {
         let condition = self.health.condition("database");
         let store = match self.edges.store.clone() {
             Some(store) => store,
-            None => opening::open_store(&self.config).await?,
+            None => connect::open_store(&self.config).await?,
         };
         let migrate = self.config.database.migrate;
         patiently(&condition, || async {
@@ -256,7 +258,7 @@ impl Assembly {
         condition.fine();
         self.state.lock().store = Some(store.clone());
         let stop = CancellationToken::new();
-        let watching = self.runtime().spawn(watch::database(store.clone(), condition, stop.clone()));
+        let watching = self.runtime().spawn(health_probe::database(store.clone(), condition, stop.clone()));
         self.state.lock().lifecycle.task(Tier::Ground, "database watch", stop, watching);
         Ok(store)
     }
@@ -328,8 +330,8 @@ impl Assembly {
             if let Some(coordinator) = self.edges.coordinator.clone() {
                 return Ok(coordinator);
             }
-            let opening::Opened { coordinator, replica, cluster } =
-                patiently(condition, || opening::open_coordinator(&self.config)).await?;
+            let connect::Opened { coordinator, replica, cluster } =
+                patiently(condition, || connect::open_coordinator(&self.config)).await?;
             self.state.lock().replica = Some(replica);
             if let Some(cluster) = cluster {
                 // Leases are given back before the one that they are kept with ends.
@@ -354,7 +356,7 @@ impl Assembly {
             worker: self.transport.service_ref(),
             seat,
             clock: self.edges.clock,
-            emission: emission::open(&self.config),
+            emission: notifications::open(&self.config),
         };
         // Its shards are given up as soon as a drain begins, while the rest says goodbye.
         let stop = self.draining.child_token();

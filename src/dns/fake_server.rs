@@ -17,9 +17,9 @@ use parking_lot::Mutex;
 use tokio::time::sleep;
 
 use super::client::{Ask, Exchange, ExchangeError};
-use crate::domain::host_port::HostPort;
-use crate::domain::name::Name;
-use crate::domain::serial::Serial;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::serial::Serial;
 
 /// Where the servers transfer zones from.
 #[async_trait]
@@ -273,5 +273,4 @@ impl fmt::Debug for FakeServer {
 }
 
 #[cfg(test)]
-#[path = "fake_server_tests.rs"]
 mod tests;

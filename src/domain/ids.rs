@@ -14,7 +14,7 @@ use super::time::Timestamp;
 /// A random UUID of version 4. It comes from the generator of this thread: asking the system itself takes
 /// longer than all else that is done with most ids.
 fn random() -> Uuid {
-    uuid::Builder::from_random_bytes(super::chance::random()).into_uuid()
+    uuid::Builder::from_random_bytes(super::rng::random()).into_uuid()
 }
 
 macro_rules! uuid_ids {
@@ -100,7 +100,7 @@ uuid_ids! {
 
 /// Random but for its first 48 bits, the last ones of this number. It looks like any other.
 fn beginning_with(start: u64) -> Uuid {
-    let mut octets: [u8; 16] = super::chance::random();
+    let mut octets: [u8; 16] = super::rng::random();
     for (octet, given) in octets.iter_mut().zip(start.to_be_bytes().into_iter().skip(2)) {
         *octet = given;
     }
@@ -130,7 +130,7 @@ impl ZoneId {
     #[must_use]
     pub fn made_at(now: Timestamp) -> Self {
         let millis = now.millis();
-        let (place, turn) = (super::chance::random::<u64>() >> 58, (millis >> 16) & 63);
+        let (place, turn) = (super::rng::random::<u64>() >> 58, (millis >> 16) & 63);
         Self(beginning_with((place << 42) | (turn << 36) | ((millis >> 6) & ((1 << 36) - 1))))
     }
 }

@@ -11,14 +11,14 @@ use actix_web::http::Method;
 use actix_web::{FromRequest, HttpMessage, HttpRequest, web};
 
 use super::Api;
-use super::accept::{DNS, HTML, JSON, JSON_PATCH, Media, TEXT, accepts};
 use super::error::{ApiError, Readable};
+use super::extract::accept::{DNS, HTML, JSON, JSON_PATCH, Media, TEXT, accepts};
+use super::extract::query::Query;
 use super::links;
-use super::query::Query;
 use crate::actors::central::api::Central;
-use crate::domain::credentials::Catalogue;
+use crate::domain::auth::credentials::Catalogue;
+use crate::domain::auth::policy::{Decision, Rule, Target};
 use crate::domain::ids::ProjectId;
-use crate::domain::policy::{Decision, Rule, Target};
 use crate::remote::http::Token;
 use crate::transport::{Cx, Fault, FaultCode, Message, Service};
 

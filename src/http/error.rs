@@ -13,7 +13,7 @@ use serde::{Serialize, Serializer};
 
 use crate::domain::ids::RequestId;
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
-use crate::remote::referee::NoAnswer;
+use crate::remote::policy::NoAnswer;
 use crate::transport::{Fault, FaultCode};
 
 /// Seconds after which a client may try again when a part of the service is not there or has too much to do.
@@ -32,7 +32,7 @@ const KNOWN_INTERNAL: [&str; 6] = [
 
 /// Why a request is not answered as asked.
 #[derive(Debug)]
-pub(super) enum ApiError {
+pub(crate) enum ApiError {
     /// Anything with a code and a type.
     Fault(Fault),
     /// The client takes nothing that we have, but would read this.
@@ -51,7 +51,7 @@ pub(super) enum ApiError {
 
 /// How a client is told that there is nothing for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Readable {
+pub(crate) enum Readable {
     Json,
     Html,
     Text,
@@ -311,7 +311,7 @@ enum Wanted<'a> {
 }
 
 /// A value that goes into JSON as it prints.
-pub(super) struct Printed<T>(pub(super) T);
+pub(crate) struct Printed<T>(pub(super) T);
 
 impl<T: fmt::Display> Serialize for Printed<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -17,8 +17,8 @@ use actix_web::{HttpRequest, HttpResponse, web};
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::accept::{JSON, TEXT, accepts};
 use super::error::json;
+use super::extract::accept::{JSON, TEXT, accepts};
 use super::openapi::Operation;
 use super::root::not_allowed;
 use super::routes::Routes;

@@ -6,7 +6,7 @@ use actix_web::HttpRequest;
 use actix_web::http::header::HOST;
 use actix_web::http::uri::Authority;
 
-use super::forwarded::{Origin, is_host};
+use super::middleware::forwarded::{Origin, is_host};
 use super::settings::ApiSettings;
 
 /// The base of a request's links, such as `http://dns.example:9001` or `https://cloud.example/dns`.

@@ -16,7 +16,8 @@ use actix_web::{App, Error};
 use bytes::Bytes;
 use futures::future::LocalBoxFuture;
 
-use super::{Api, configure, cors};
+use super::middleware::cors;
+use super::{Api, configure};
 
 type Called = LocalBoxFuture<'static, Result<ServiceResponse<BoxBody>, Error>>;
 

@@ -3,38 +3,24 @@
 //! Invariants: a request is checked for its shape here and for its meaning in central; types of responses are
 //! separate from those of messages; nothing here holds state between requests, so any number of instances may run.
 
-mod accept;
 mod admin;
 mod auth;
-mod body;
-mod connections;
 mod context;
-mod cors;
 mod error;
-mod forwarded;
+mod extract;
 mod health;
 mod health_server;
-mod identity;
 mod links;
 #[cfg(feature = "testing")]
 mod local;
-mod moment;
+mod middleware;
 mod openapi;
-mod paging;
-mod path_id;
-mod pipeline;
-mod query;
-mod rate;
 mod root;
 mod routes;
 mod server;
 mod settings;
-mod shallow;
-mod shape;
-mod switches;
-mod traffic;
+mod timestamp;
 mod v2;
-mod value;
 
 use std::sync::Arc;
 
@@ -48,11 +34,11 @@ pub use local::{LocalApi, Reply};
 pub use server::{ApiServer, ServerHandle};
 pub use settings::ApiSettings;
 
-use self::rate::Rates;
-use self::traffic::Counters;
+use self::middleware::rate_limit::Rates;
+use self::middleware::traffic::Counters;
 use crate::actors::central::api::Central;
 use crate::remote::neutron::Neutron;
-use crate::remote::referee::Referee;
+use crate::remote::policy::Referee;
 use crate::transport::ServiceRef;
 
 /// What all requests share.

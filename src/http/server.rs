@@ -13,8 +13,9 @@ use actix_web::dev::Server;
 use actix_web::middleware::from_fn;
 use actix_web::{App, HttpServer};
 
-use super::connections::{Connections, in_use};
-use super::{Api, configure, cors};
+use super::middleware::connections::{Connections, in_use};
+use super::middleware::cors;
+use super::{Api, configure};
 
 /// How many connections may wait to be accepted.
 const BACKLOG: u32 = 4096;

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use crate::config::{AdminExtension, Config, CorsConfig, Network};
-use crate::domain::record_type::RecordType;
+use crate::domain::dns::record_type::RecordType;
 
 /// What an item of a change set may need.
 const BYTES_OF_AN_ITEM: usize = 1024;

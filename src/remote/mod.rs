@@ -6,4 +6,8 @@
 pub mod http;
 pub mod keystone;
 pub mod neutron;
-pub mod referee;
+pub mod policy;
+
+// Module paths of release 0.1.0.
+#[doc(hidden)]
+pub use self::policy as referee;

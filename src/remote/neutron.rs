@@ -13,9 +13,9 @@ use tokio::sync::Semaphore;
 
 use super::http::{Answer, Ask, HttpClient, HttpError, Token, TrustError, encoded};
 use crate::config::NeutronConfig;
-use crate::domain::credentials::Catalogue;
-use crate::domain::floating_ip::{Address, FloatingIp};
+use crate::domain::auth::credentials::Catalogue;
 use crate::domain::ids::{FloatingIpId, ProjectId};
+use crate::domain::zone::floating_ip::{Address, FloatingIp};
 
 /// What the service is called in catalogues.
 const SERVICE: &str = "network";

@@ -27,7 +27,7 @@ pub use self::error::StoreError;
 pub use self::row::Row;
 pub use self::value::Value;
 pub use self::vault::Vault;
-use crate::domain::chance;
+use crate::domain::rng;
 
 /// Runs of one transaction before a collision is given to the caller.
 const ATTEMPTS: u32 = 20;
@@ -234,5 +234,5 @@ impl Store {
 /// A random pause that grows with the attempts, so that colliding transactions part.
 fn pause(attempt: u32) -> Duration {
     let most = Duration::from_millis(1_u64 << attempt.min(7)).min(LONGEST_PAUSE);
-    chance::here().random_range(Duration::from_micros(100)..=most)
+    rng::here().random_range(Duration::from_micros(100)..=most)
 }

@@ -10,11 +10,11 @@ use uuid::Uuid;
 
 use super::error::StoreError;
 use super::value::Value;
-use crate::domain::generation::Generation;
-use crate::domain::name::Name;
-use crate::domain::record_type::RecordType;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::ttl::Ttl;
 use crate::domain::time::Timestamp;
-use crate::domain::ttl::Ttl;
+use crate::domain::zone::generation::Generation;
 
 /// A row.
 #[derive(Debug)]

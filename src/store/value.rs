@@ -6,17 +6,17 @@
 use uuid::Uuid;
 
 use super::error::StoreError;
-use crate::domain::generation::Generation;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::serial::Serial;
+use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::{
     AlsoNotifyId, BlacklistId, FloatingIpId, InstanceId, NameserverId, NsRecordId, PoolId, ProjectId,
     RecordsetId, ServiceStatusId, ShareId, StaticTokenId, TargetId, TaskId, TldId, TransferAcceptId,
     TransferRequestId, TsigKeyId, ZoneId,
 };
-use crate::domain::record_type::RecordType;
-use crate::domain::serial::Serial;
-use crate::domain::shard::Shard;
+use crate::domain::service::shard::Shard;
 use crate::domain::time::Timestamp;
-use crate::domain::ttl::Ttl;
+use crate::domain::zone::generation::Generation;
 
 /// One argument or one column.
 #[derive(Debug, Clone, PartialEq)]

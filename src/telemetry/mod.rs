@@ -3,8 +3,8 @@
 //! Invariants: only [`init`] touches the process-wide subscriber, and only `main` calls it, so that a test may have
 //! one of its own; a bad level is an error before the first line is written.
 
+mod buffer;
 mod json;
-mod lines;
 
 use std::io::{self, IsTerminal};
 
@@ -16,8 +16,8 @@ use tracing_subscriber::fmt::format::FmtSpan;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry, fmt};
 
-use self::lines::Lines;
-pub use self::lines::Logging;
+use self::buffer::Lines;
+pub use self::buffer::Logging;
 use crate::config::{LogConfig, LogFormat};
 
 /// The broker client writes whole messages, and at its finest the way it logs in: none of it is for a log.

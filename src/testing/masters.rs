@@ -18,11 +18,11 @@ use crate::dns::client::{
 };
 use crate::dns::fake_server::Manner;
 use crate::dns::tsig::SignedBy;
-use crate::domain::host_port::HostPort;
-use crate::domain::name::Name;
-use crate::domain::rdata::{RData, Soa};
-use crate::domain::ttl::Ttl;
-use crate::domain::zonefile::{self, ZoneFile};
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::rdata::{RData, Soa};
+use crate::domain::dns::ttl::Ttl;
+use crate::domain::dns::zonefile::{self, ZoneFile};
 
 /// All masters, found by where they are asked.
 #[derive(Debug, Clone, Default)]

@@ -24,7 +24,7 @@
 //! stay PENDING until the test says what became of them, and time stands still on every wire:
 //!
 //! ```
-//! use ordain::domain::zone_status::Outcome;
+//! use ordain::domain::zone::status::Outcome;
 //! use ordain::testing::{Failure, Spec, Wire, World};
 //!
 //! fn a_zone_is_pending_until_it_is_propagated(wire: &Wire) -> Result<(), Failure> {

@@ -11,13 +11,13 @@ use hickory_proto::op::{Message, OpCode, Query};
 use hickory_proto::rr::{DNSClass, Name as WireName, Record, RecordType};
 
 use super::masters::Masters;
-use crate::dns::answer::{Carrier, Peer};
+use crate::dns::authority::{Carrier, Peer};
 use crate::dns::client::{Arrived, Ask, Exchange, ExchangeError, TransferError, TransferLimits, Transfers};
 use crate::dns::fake_server::{FakeNet, TransferSource};
 use crate::dns::server::Responder;
 use crate::dns::tsig::SignedBy;
-use crate::domain::host_port::HostPort;
-use crate::domain::name::Name;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 
 /// Where the deployment's own name server is found in a world.
 pub(super) const OWN: &str = "mdns.world";

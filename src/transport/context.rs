@@ -13,9 +13,9 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::domain::chance;
-use crate::domain::identity::Identity;
+use crate::domain::auth::identity::Identity;
 use crate::domain::ids::RequestId;
+use crate::domain::rng;
 
 /// The context of one request; cheap to clone.
 #[derive(Debug, Clone)]
@@ -155,7 +155,7 @@ pub(crate) struct OnceKeys {
 impl Default for OnceKeys {
     fn default() -> Self {
         // Half of the range is left: nobody counts that far.
-        Self { origin: chance::random(), last: AtomicU64::new(chance::random::<u64>() >> 1) }
+        Self { origin: rng::random(), last: AtomicU64::new(rng::random::<u64>() >> 1) }
     }
 }
 
@@ -181,7 +181,7 @@ impl TraceParent {
     /// The start of a new trace.
     #[must_use]
     pub fn new_root() -> Self {
-        Self { trace: chance::random::<u128>().max(1), span: new_span(), flags: 1 }
+        Self { trace: rng::random::<u128>().max(1), span: new_span(), flags: 1 }
     }
 
     /// A new span in the same trace.
@@ -204,7 +204,7 @@ impl TraceParent {
 }
 
 fn new_span() -> u64 {
-    chance::random::<u64>().max(1)
+    rng::random::<u64>().max(1)
 }
 
 impl fmt::Display for TraceParent {

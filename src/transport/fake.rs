@@ -13,11 +13,11 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::Transport;
+use super::executor::Place;
 use super::fault::Fault;
 use super::host::{Host, HostConfig};
 use super::message::{Message, Service};
 use super::payload::Payload;
-use super::place::Place;
 use super::routes::Routes;
 use super::serving::Serving;
 

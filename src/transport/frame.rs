@@ -16,7 +16,7 @@ use std::time::Duration;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
-use crate::domain::identity::{Identity, TokenScope};
+use crate::domain::auth::identity::{Identity, TokenScope};
 use crate::domain::ids::RequestId;
 
 use super::codec::{self, CodecError, MAX_BODY};

@@ -24,6 +24,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument;
 
+use super::executor::Place;
 use super::fault::{Fault, FaultCode};
 use super::inbox::{Begun, Delivery, Direct, Inbox, Living, Shared};
 use super::layers::admit::{Admission, Permit, QueueLimits};
@@ -32,7 +33,6 @@ use super::layers::lanes::{Lanes, Turn};
 use super::layers::meter::Meter;
 use super::layers::trace;
 use super::payload::{Parcel, Payload};
-use super::place::Place;
 use super::routes::Routes;
 
 /// The limits of one instance.
@@ -377,5 +377,4 @@ fn log_fault(fault: &Fault) {
 }
 
 #[cfg(test)]
-#[path = "host_tests.rs"]
 mod tests;

@@ -23,6 +23,7 @@ mod answer;
 pub mod chaos;
 pub mod codec;
 mod context;
+mod executor;
 #[cfg(feature = "testing")]
 pub mod fake;
 mod fault;
@@ -34,7 +35,6 @@ mod layers;
 mod message;
 mod mixed;
 mod payload;
-mod place;
 mod routes;
 mod schemas;
 mod service_ref;
@@ -53,6 +53,9 @@ pub use answer::Answer;
 #[cfg(feature = "testing")]
 pub use chaos::{Chaos, ChaosPlan};
 pub use context::{Cx, InvalidTraceParent, OnceKey, TraceParent};
+pub use executor::{NoSystem, Place};
+#[cfg(feature = "testing")]
+pub use executor::{run_paused, run_threaded};
 #[cfg(feature = "testing")]
 pub use fake::{Fake, Faked};
 pub use fault::{Fault, FaultCode};
@@ -65,9 +68,6 @@ pub use layers::retry::RetryPolicy;
 pub use message::{Handle, LaneKey, Message, Older, Service};
 pub use mixed::Mixed;
 pub use payload::{Body, Encoded, MethodName, Parcel, Payload, Want};
-pub use place::{NoSystem, Place};
-#[cfg(feature = "testing")]
-pub use place::{run_paused, run_threaded};
 pub use routes::Routes;
 pub use schemas::SchemaCeilings;
 pub use service_ref::ServiceRef;

@@ -7,8 +7,8 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
-use crate::domain::chance;
 use crate::domain::ids::InstanceId;
+use crate::domain::rng;
 
 use super::Transport;
 use super::address::Address;
@@ -114,7 +114,7 @@ impl<S: Service> ServiceRef<S> {
                 Err(fault) => fault,
             };
             maybe_done = fault.maybe_done;
-            let pause = self.retry.pause(attempt, &fault, may_repeat, cx.remaining(), chance::random());
+            let pause = self.retry.pause(attempt, &fault, may_repeat, cx.remaining(), rng::random());
             let (Some(again), Some(pause)) = (spare, pause) else { return Err(fault) };
             tracing::debug!(service = S::NAME, method = M::NAME, %fault, ?pause, "trying again");
             tokio::time::sleep(pause).await;

@@ -1,8 +1,8 @@
 //! From a request to the answers of name servers, with every service at work, on every wire.
 
 use hickory_proto::rr::RecordType;
-use ordain::domain::name::Name;
-use ordain::domain::serial::Serial;
+use ordain::domain::dns::name::Name;
+use ordain::domain::dns::serial::Serial;
 use ordain::testing::{Failure, Manner, Spec, Wire, World, run};
 use serde_json::json;
 
@@ -67,11 +67,11 @@ fn a_held_world_keeps_changes_until_they_are_reported() {
         let zone = world.api().create_zone("example.org.").await?;
         world.advance(std::time::Duration::from_secs(3600)).await;
         assert_eq!(world.api().zone(&zone.id).await?.status, "PENDING");
-        world.report(&zone.id, ordain::domain::zone_status::Outcome::Failed, Vec::new()).await?;
+        world.report(&zone.id, ordain::domain::zone::status::Outcome::Failed, Vec::new()).await?;
         assert_eq!(world.api().zone(&zone.id).await?.status, "ERROR");
         let unknown = "11111111-2222-4333-8444-555555555555";
         assert!(
-            world.report(unknown, ordain::domain::zone_status::Outcome::Failed, Vec::new()).await.is_err()
+            world.report(unknown, ordain::domain::zone::status::Outcome::Failed, Vec::new()).await.is_err()
         );
         let free = World::start(Spec::all_in_one()).await?;
         assert!(free.held_worker().is_err());

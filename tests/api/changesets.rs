@@ -96,7 +96,7 @@ fn many_recordsets_change_together_or_not_at_all(wire: &Wire) {
         let same = json!({"changes": [
             {"op": "replace", "name": "up.example.org.", "type": "TXT", "records": ["\"y\""]}]});
         assert_eq!(apply(&member, &zone, same).await.status, 200);
-        rig.report(&zone, ordain::domain::zone_status::Outcome::Propagated).await;
+        rig.report(&zone, ordain::domain::zone::status::Outcome::Propagated).await;
         assert_eq!(member.get(&format!("/v2/zones/{zone}")).await.body["status"], "ACTIVE");
     });
 }

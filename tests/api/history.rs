@@ -256,7 +256,7 @@ fn there_is_no_way_back_past_the_journal(wire: &Wire) {
         // Another default TTL cannot be told in DNS, but it can be gone back past.
         api.update_zone(zone, &json!({"ttl": 77})).await?;
         scene.serial().await?;
-        let (id, upto) = (zone.parse().unwrap(), ordain::domain::generation::Generation::new(2));
+        let (id, upto) = (zone.parse().unwrap(), ordain::domain::zone::generation::Generation::new(2));
         for (serial, since) in [(first, 3), (second, 2)] {
             let dry = json!({"serial": serial, "dry_run": true});
             assert_eq!(scene.roll_back(dry).await?.0, 200);

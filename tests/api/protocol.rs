@@ -11,7 +11,7 @@ use ordain::actors::central::api::zones::{FindZones, GetQuotas, GetZone, GetZone
 use ordain::config::Config;
 use ordain::deployment::ServiceKind;
 use ordain::domain::page::Page;
-use ordain::domain::quota::Quotas;
+use ordain::domain::tenancy::quota::Quotas;
 use ordain::testing::{Reply, Spec, Wire, World};
 use ordain::transport::{Fake, Faked, Fault};
 use serde_json::{Value, json};

@@ -2,9 +2,9 @@
 
 use ordain::actors::worker::api::PublishZone;
 use ordain::domain::ids::ProjectId;
-use ordain::domain::zone_status::Outcome;
+use ordain::domain::zone::status::Outcome;
 use ordain::store::StoreError;
-use ordain::store::repo::shares;
+use ordain::store::repo::ownership::shares;
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! Secondary zones: when a worker is told that their masters are to be asked, and what is written for that.
 
 use ordain::actors::worker::api::RefreshZone;
-use ordain::domain::zone_status::Outcome;
+use ordain::domain::zone::status::Outcome;
 use ordain::store::StoreError;
 use ordain::store::repo::refreshes::{self, Refresh};
 use ordain::testing::Wire;

@@ -1,6 +1,6 @@
 //! `/v2/zones/tasks/transfer_requests` and `…/transfer_accepts`: zones change hands.
 
-use ordain::domain::zone_status::Outcome;
+use ordain::domain::zone::status::Outcome;
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 

@@ -1,11 +1,11 @@
 //! The rules for recordsets and their data, as a client meets them.
 
-use ordain::domain::generation::Generation;
+use ordain::domain::dns::name::Name;
+use ordain::domain::dns::record_type::RecordType;
 use ordain::domain::ids::{ProjectId, RecordsetId};
-use ordain::domain::name::Name;
-use ordain::domain::record_type::RecordType;
-use ordain::domain::recordset::Recordset;
-use ordain::domain::zone_status::{Action, Outcome, Status};
+use ordain::domain::zone::generation::Generation;
+use ordain::domain::zone::recordset::Recordset;
+use ordain::domain::zone::status::{Action, Outcome, Status};
 use ordain::store::StoreError;
 use ordain::store::repo::recordsets;
 use ordain::testing::Wire;

@@ -1,9 +1,9 @@
 //! The rules for zones, as a client meets them: status, type and text of each refusal.
 
 use ordain::domain::ids::ProjectId;
-use ordain::domain::zone_status::Outcome;
+use ordain::domain::zone::status::Outcome;
 use ordain::store::StoreError;
-use ordain::store::repo::shares;
+use ordain::store::repo::ownership::shares;
 use ordain::testing::{Failure, Spec, Wire, World};
 use serde_json::{Value, json};
 

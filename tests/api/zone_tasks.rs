@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::tasks::{CreateImport, RunTasks};
-use ordain::domain::identity::Identity;
+use ordain::domain::auth::identity::Identity;
 use ordain::domain::ids::{ProjectId, TaskId};
 use ordain::domain::page::Scope;
-use ordain::domain::task::{Task, TaskKind, TaskStatus};
 use ordain::domain::time::Timestamp;
+use ordain::domain::zone::task::{Task, TaskKind, TaskStatus};
 use ordain::store::StoreError;
 use ordain::store::repo::tasks;
 use ordain::testing::{Spec, Wire, World};

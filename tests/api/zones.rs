@@ -1,12 +1,13 @@
 //! `/v2/zones`: operations, rules, lists, and every error they can give.
 
 use ordain::actors::worker::api::PublishZone;
-use ordain::domain::consensus::Answer;
+use ordain::domain::dns::serial::Serial;
 use ordain::domain::ids::{NameserverId, PoolId, ProjectId};
-use ordain::domain::serial::Serial;
-use ordain::domain::zone_status::Outcome;
+use ordain::domain::pool::threshold::Answer;
+use ordain::domain::zone::status::Outcome;
 use ordain::store::StoreError;
-use ordain::store::repo::{nameserver_states, pools, shares};
+use ordain::store::repo::ownership::shares;
+use ordain::store::repo::{nameserver_states, pools};
 use ordain::testing::Wire;
 use serde_json::{Value, json};
 

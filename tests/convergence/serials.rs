@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ordain::dns::client::{PollAnswer, SocketExchange, poll_serial};
-use ordain::domain::host_port::HostPort;
-use ordain::domain::name::Name;
+use ordain::domain::dns::host_port::HostPort;
+use ordain::domain::dns::name::Name;
 
 const PAUSE: Duration = Duration::from_millis(10);
 const PATIENCE: Duration = Duration::from_millis(300);

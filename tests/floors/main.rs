@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails loudly")]
 
 /// Examples have no tests of their own.
-#[path = "../../examples/reliability/page.rs"]
+#[path = "../../tools/reliability/page.rs"]
 mod page;
 mod paths;
 mod rules;
@@ -77,7 +77,7 @@ fn imports_go_downward_only() {
 #[test]
 fn every_file_opens_with_its_purpose_and_stays_short() {
     let mut breaches = Vec::new();
-    for file in sources(&["src", "raft", "tests", "examples"]) {
+    for file in sources(&["src", "raft", "tests", "examples", "tools", "benches"]) {
         let text = text_of(&file);
         breaches.extend(shape(&text).into_iter().map(|why| format!("{}: {why}", file.display())));
     }

@@ -15,7 +15,7 @@ fn floor(path: &[String]) -> Option<u8> {
         "dns" if path.get(1).is_some_and(|part| DNS_BELOW.contains(&part.as_str())) => 3,
         "http" | "actors" | "dns" => 4,
         "store" | "transport" | "remote" => 3,
-        "domain" | "clock" | "telemetry" | "health" | "config" | "config_load" => 2,
+        "domain" | "clock" | "telemetry" | "health" | "config" | "sync" => 2,
         "coordinator!" => 1,
         _ => return None,
     })
@@ -87,7 +87,7 @@ mod tests {
             ("dns::server", "actors::mdns::api"),
             ("dns::server", "dns::convert"),
             ("dns::client", "clock"),
-            ("config_load", "config::Mistake"),
+            ("config::load", "config::Mistake"),
             ("telemetry", "config"),
             ("config", "domain::ids"),
             ("store::repo", "SomeMacro"),

@@ -6,7 +6,7 @@ use std::path::Path;
 use actix_web::http::Method;
 use ordain::config::{AdminExtension, Config};
 use ordain::domain::ids::{PoolId, ProjectId, ZoneId};
-use ordain::store::repo::shares;
+use ordain::store::repo::ownership::shares;
 use ordain::testing::{ApiClient, Spec, World};
 use serde_json::{Value, json};
 

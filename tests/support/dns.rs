@@ -5,7 +5,7 @@ use std::time::Duration;
 use hickory_proto::op::{Message, Query, ResponseCode};
 use hickory_proto::rr::{Name, RecordType};
 use ordain::dns::client::{Ask, Exchange as _, SocketExchange};
-use ordain::domain::host_port::HostPort;
+use ordain::domain::dns::host_port::HostPort;
 
 /// How long to wait for one answer.
 const LIMIT: Duration = Duration::from_secs(5);

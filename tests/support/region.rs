@@ -21,7 +21,7 @@ use coordinator::cluster::net::Network;
 use coordinator::cluster::{Call, Link as _, Operated, Operation, Peer, Remote, Request, Response, Status};
 use coordinator::{Client, Coordinator as _, LockName, Terms};
 use ordain::config::Config;
-use ordain::config_load::Sources;
+use ordain::config::load::Sources;
 use ordain::deployment::cluster::network;
 use serde_json::json;
 use tokio::task::JoinHandle;

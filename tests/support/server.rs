@@ -11,7 +11,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use ordain::domain::host_port::HostPort;
+use ordain::domain::dns::host_port::HostPort;
 use serde_json::Value;
 use tokio::time::Instant;
 

@@ -15,14 +15,14 @@ use openraft::{
     StoredMembership, storage::RaftStateMachine,
 };
 
-use super::{
-    feed::Feed,
-    journal::{JournalError, LogEntry},
-    log::Log,
-    snapshot::{self, Meta, SnapshotFile, Stored},
-    types::{Answer, LogId, NodeId, Peer, TypeConfig},
-};
-use crate::{Index, Ledger, Pace, machine::State, milestones::Milestones};
+use super::feed::Feed;
+use super::storage::log::Log;
+use super::storage::snapshot::{self, Meta, SnapshotFile, Stored};
+use super::storage::wal::{JournalError, LogEntry};
+use super::types::{Answer, LogId, NodeId, Peer, TypeConfig};
+use crate::index_waiters::Milestones;
+use crate::machine::State;
+use crate::{Index, Ledger, Pace};
 
 /// Applies what was committed.
 #[derive(Debug)]

@@ -17,16 +17,14 @@ use futures::{
 use openraft::{ServerState, Snapshot, raft::VoteRequest};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{
-    network::CallError,
-    node::Node,
-    operate::failed,
-    operation::OperateError,
-    peer::{LinkError, Request, Response},
-    snapshot::Meta,
-    standing::Metrics,
-    types::{NodeId, Peer, Vote},
-};
+use super::admin::execute::failed;
+use super::admin::operation::OperateError;
+use super::network::CallError;
+use super::node::Node;
+use super::node_state::Metrics;
+use super::peer::{LinkError, Request, Response};
+use super::storage::snapshot::Meta;
+use super::types::{NodeId, Peer, Vote};
 
 /// How long a successor may take to get the last entries.
 const LAST_ENTRIES: Duration = Duration::from_secs(2);

@@ -15,13 +15,11 @@ use super::{
     node::Node,
     peer::{Refusal, Response},
 };
-use crate::{
-    Index, News,
-    command::Outcome,
-    machine::{Snapshot, State},
-    milestones::Milestones,
-    news::{self, Kept},
-};
+use crate::command::Outcome;
+use crate::events::{self, Kept};
+use crate::index_waiters::Milestones;
+use crate::machine::{Snapshot, State};
+use crate::{Index, News};
 
 /// News kept.
 const KEPT: usize = 4096;
@@ -77,7 +75,7 @@ impl Feed {
         }
         for (at, outcome) in (first.0..).zip(outcomes) {
             recent.upto = at;
-            recent.news.extend(news::of(outcome).map(|one| (at, one)));
+            recent.news.extend(events::of(outcome).map(|one| (at, one)));
         }
         while recent.news.len() > KEPT {
             // The news of a command are told together or not at all.

@@ -1,49 +1,42 @@
 //! A cluster of processes that agree on one log.
 //!
 //! **Invariants**: nothing outside this folder knows openraft. The network is behind [`Link`] and [`Serve`].
+pub mod admin;
 mod apply;
-mod backup;
+mod batch;
+mod bootstrap;
 mod campaign;
 mod commands;
-pub mod disk;
 mod feed;
-mod founding;
-mod gather;
-mod init;
-pub(crate) mod journal;
-mod log;
-mod members;
 pub mod net;
 mod network;
 mod node;
-mod operate;
-pub mod operation;
+mod node_state;
 pub mod peer;
 mod propose;
 mod remote;
 mod runtime;
 mod serve;
-mod shapes;
-pub(crate) mod snapshot;
-mod speak;
-mod standing;
-mod status;
+pub mod storage;
 mod timing;
 pub mod types;
-mod writer;
+mod version_upgrade;
+mod versions;
 
-pub use self::{
-    disk::{Disk, DiskFile, Folder},
-    journal::JournalError,
-    node::{Node, OpenError},
-    operation::{OperateError, Operated, Operation, Status},
-    peer::{Call, Identity, Link, LinkError, Refusal, Request, Response, Serve},
-    remote::Remote,
-    runtime::Runtime,
-    shapes::{Incompatible, Readable, Shapes},
-    timing::Timing,
-    types::{Batch, ClusterId, NodeId, Peer},
-};
+// Module paths of release 0.1.0.
+#[doc(hidden)]
+pub use self::{admin::operation, storage::disk};
+
+pub use self::admin::operation::{OperateError, Operated, Operation, Status};
+pub use self::node::{Node, OpenError};
+pub use self::peer::{Call, Identity, Link, LinkError, Refusal, Request, Response, Serve};
+pub use self::remote::Remote;
+pub use self::runtime::Runtime;
+pub use self::storage::disk::{Disk, DiskFile, Folder};
+pub use self::storage::wal::JournalError;
+pub use self::timing::Timing;
+pub use self::types::{Batch, ClusterId, NodeId, Peer};
+pub use self::versions::{Incompatible, Readable, Shapes};
 
 #[cfg(test)]
 mod tests;

@@ -17,12 +17,10 @@ use openraft::{
 
 use tokio::time::{sleep, timeout};
 
-use super::{
-    journal::LogEntry,
-    log::Log,
-    peer::{Call, Link, LinkError, Refusal, Request, Response},
-    types::{NodeId, Peer, TypeConfig},
-};
+use super::peer::{Call, Link, LinkError, Refusal, Request, Response};
+use super::storage::log::Log;
+use super::storage::wal::LogEntry;
+use super::types::{NodeId, Peer, TypeConfig};
 
 /// The first wait after a peer could not be reached, and the longest.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));

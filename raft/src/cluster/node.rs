@@ -18,30 +18,25 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use super::{
-    apply::Machine,
-    disk::Disk,
-    feed::Feed,
-    founding::FoundingFile,
-    gather::{self, Gathering},
-    journal::JournalError,
-    log::Log,
-    members,
-    network::{Network, Voice},
-    peer::{Identity, Link, Refusal, Request, Response},
-    snapshot::SnapshotFile,
-    speak,
-    standing::Standing,
-    timing::Timing,
-    types::{self, NodeId, Peer},
-};
-use crate::{
-    Applied, Client, CoordError, Index, Ledger, Replica, Token, chance,
-    command::{Command, Entry},
-    expiry,
-    machine::State,
-    milestones::Milestones,
-};
+use super::admin::members;
+use super::apply::Machine;
+use super::batch::{self, Gathering};
+use super::bootstrap::record::FoundingFile;
+use super::feed::Feed;
+use super::network::{Network, Voice};
+use super::node_state::Standing;
+use super::peer::{Identity, Link, Refusal, Request, Response};
+use super::storage::disk::Disk;
+use super::storage::log::Log;
+use super::storage::snapshot::SnapshotFile;
+use super::storage::wal::JournalError;
+use super::timing::Timing;
+use super::types::{self, NodeId, Peer};
+use super::version_upgrade;
+use crate::command::{Command, Entry};
+use crate::index_waiters::Milestones;
+use crate::machine::State;
+use crate::{Applied, Client, CoordError, Index, Ledger, Replica, Token, expiry, rng};
 
 /// How often it is checked whether a snapshot is due.
 const SNAPSHOT_CHECK: Duration = Duration::from_millis(500);
@@ -127,7 +122,7 @@ impl Node {
         let raft = Raft::new(id, config, Network(voice.clone()), log.clone(), machine)
             .await
             .map_err(|error| failed(io::Error::other(error)))?;
-        let (gathering, gathered) = gather::queue();
+        let (gathering, gathered) = batch::queue();
         let standing = Standing::of(&raft);
         let node = Arc::new_cyclic(|this| Self {
             id,
@@ -155,11 +150,11 @@ impl Node {
         let weak = Arc::downgrade(&node);
         node.tasks.get_or_init(|| {
             vec![
-                tokio::spawn(gather::run(weak.clone(), gathered)),
+                tokio::spawn(batch::run(weak.clone(), gathered)),
                 tokio::spawn(standing.clone().tell()),
                 tokio::spawn(lead(weak.clone(), standing.clone())),
                 tokio::spawn(members::run(weak.clone(), standing)),
-                tokio::spawn(speak::run(weak.clone())),
+                tokio::spawn(version_upgrade::run(weak.clone())),
                 tokio::spawn(make_snapshots(weak, since)),
             ]
         });
@@ -283,7 +278,7 @@ impl Node {
 #[async_trait]
 impl Replica for Node {
     async fn submit(&self, command: Command) -> Result<Applied, CoordError> {
-        gather::submit(self, &self.gathering, command, Instant::now() + self.timing.limit).await
+        batch::submit(self, &self.gathering, command, Instant::now() + self.timing.limit).await
     }
 
     async fn catch_up(&self) -> Result<(), CoordError> {
@@ -324,7 +319,7 @@ impl Drop for Node {
 
 /// An id that no other disk has.
 fn fresh_id() -> NodeId {
-    let (high, low) = chance::uuid().as_u64_pair();
+    let (high, low) = rng::uuid().as_u64_pair();
     // 53 bits, which every reader of JSON takes for what they are, and never 0.
     ((high ^ low) >> 11).max(1)
 }

@@ -16,9 +16,9 @@ use openraft::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::operation::{OperateError, Operated, Operation};
-use super::shapes::{Incompatible, Shapes};
+use super::admin::operation::{OperateError, Operated, Operation};
 use super::types::{Answer, Batch, ClusterId, NodeId, Peer, TypeConfig, Vote};
+use super::versions::{Incompatible, Shapes};
 use crate::{
     Index, LockName, LockStatus, News,
     command::{Entry, Spoken},

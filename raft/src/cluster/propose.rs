@@ -6,13 +6,11 @@ use std::time::Duration;
 use openraft::error::{ClientWriteError, RaftError};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{
-    gather::{Decide, unavailable, unknown},
-    network::CallError,
-    node::Node,
-    peer::{LinkError, Refusal, Request, Response},
-    types::{Answer, Batch, NodeId, Peer},
-};
+use super::batch::{Decide, unavailable, unknown};
+use super::network::CallError;
+use super::node::Node;
+use super::peer::{LinkError, Refusal, Request, Response};
+use super::types::{Answer, Batch, NodeId, Peer};
 use crate::{CoordError, Ledger, command::Command};
 
 /// How long to wait for a leader to be known.

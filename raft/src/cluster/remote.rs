@@ -15,15 +15,12 @@ use std::{
 use async_trait::async_trait;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{
-    Batch, Call, ClusterId, Identity, Link, LinkError, Peer, Refusal, Request, Response,
-    gather::{self, Decide, Gathering, unknown},
-    types::Answer,
-};
-use crate::{
-    Applied, CoordError, Ledger, LockName, LockStatus, Pace, Replica, SessionId, chance, command::Command,
-    machine::State,
-};
+use super::batch::{self, Decide, Gathering, unknown};
+use super::types::Answer;
+use super::{Batch, Call, ClusterId, Identity, Link, LinkError, Peer, Refusal, Request, Response};
+use crate::command::Command;
+use crate::machine::State;
+use crate::{Applied, CoordError, Ledger, LockName, LockStatus, Pace, Replica, SessionId, rng};
 
 /// How long a command or a read may take.
 const LIMIT: Duration = Duration::from_secs(8);
@@ -61,18 +58,18 @@ impl Remote {
     /// The same in a process whose clock is not quite right.
     #[must_use]
     pub fn paced(link: Arc<dyn Link>, peers: Vec<Peer>, pace: Pace) -> Arc<Self> {
-        let (gathering, gathered) = gather::queue();
+        let (gathering, gathered) = batch::queue();
         let this = Arc::new(Self {
             link,
             peers,
             cluster: OnceLock::new(),
             leader: Mutex::default(),
-            turn: AtomicUsize::new(chance::number()),
+            turn: AtomicUsize::new(rng::number()),
             ledger: Ledger::mirror(pace),
             gathering,
             seated: Mutex::default(),
         });
-        tokio::spawn(gather::run(Arc::downgrade(&this), gathered));
+        tokio::spawn(batch::run(Arc::downgrade(&this), gathered));
         tokio::spawn(follow(Arc::downgrade(&this)));
         this
     }
@@ -240,7 +237,7 @@ impl Decide for Remote {
 #[async_trait]
 impl Replica for Remote {
     async fn submit(&self, command: Command) -> Result<Applied, CoordError> {
-        gather::submit(self, &self.gathering, command, Instant::now() + LIMIT).await
+        batch::submit(self, &self.gathering, command, Instant::now() + LIMIT).await
     }
 
     async fn catch_up(&self) -> Result<(), CoordError> {

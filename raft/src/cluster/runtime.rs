@@ -5,7 +5,7 @@ use std::{future::Future, time::Duration};
 
 use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
 
-use crate::chance::Chance;
+use crate::rng::Chance;
 
 /// Tokio, but for the generator.
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -200,10 +200,9 @@ impl From<Stored> for Shards {
 }
 
 #[cfg(test)]
-mod crowd;
-
-#[cfg(test)]
 mod tests {
+    mod scale;
+
     use uuid::Uuid;
 
     use super::*;

@@ -22,7 +22,7 @@ pub use self::{
     disk::MemoryDisk,
     net::MemoryNet,
 };
-pub use crate::chance::seeded::seed;
+pub use crate::rng::seeded::seed;
 
 use std::{fmt, future::Future, sync::Arc, time::Duration};
 

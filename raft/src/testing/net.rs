@@ -12,11 +12,9 @@ use async_trait::async_trait;
 use openraft::EntryPayload;
 use tokio::time::timeout;
 
-use crate::cluster::{
-    Call, Link, LinkError, NodeId, Peer, Request, Response, Serve, Shapes,
-    journal::{decode, encode},
-    snapshot::schema_of,
-};
+use crate::cluster::storage::snapshot::schema_of;
+use crate::cluster::storage::wal::{decode, encode};
+use crate::cluster::{Call, Link, LinkError, NodeId, Peer, Request, Response, Serve, Shapes};
 
 /// The network; clones share it.
 #[derive(Debug, Clone, Default)]

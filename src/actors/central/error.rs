@@ -9,7 +9,7 @@ use crate::transport::Fault;
 
 /// Why a transaction was given up; it left nothing behind.
 #[derive(Debug, Error)]
-pub(super) enum CentralError {
+pub(crate) enum CentralError {
     /// The database failed.
     #[error(transparent)]
     Store(#[from] StoreError),

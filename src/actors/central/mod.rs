@@ -5,54 +5,24 @@
 //! side by side: only the database decides between them.
 
 pub mod api;
-
-mod admission;
-mod authorize;
-mod blacklists;
-mod changes;
-mod changeset;
-mod error;
-mod export;
-mod floating_ips;
-mod import;
-mod import_file;
-mod imports;
-mod inquiry;
-mod lag;
-mod leases;
-mod lines;
-mod looks;
-mod new_zones;
-mod notify;
-mod once;
-mod outbox;
-mod placement;
-mod pool_resource;
-mod pool_work;
 pub mod pools;
-mod quotas;
-pub mod recheck;
-mod recordset_writes;
+
+mod admin;
+mod batched_reads;
+mod batching;
+mod error;
+mod idempotency;
+mod notifications;
+mod ownership;
+mod policy;
 mod recordsets;
 mod refusals;
-mod report;
-mod reports;
-mod rollback;
-mod secondaries;
-mod service_statuses;
-mod shares;
-mod sheet;
-mod static_tokens;
-mod tasks;
-mod tlds;
-mod together;
-mod transfer_accepts;
-mod transfer_requests;
-mod tsig_keys;
-mod zone_creation;
-mod zone_moves;
-mod zone_writes;
+mod zone_files;
 mod zones;
+
+// Module paths of release 0.1.0.
+#[doc(hidden)]
+pub use self::pools::recheck;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,17 +30,17 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tracing::Instrument as _;
 
-pub use self::inquiry::Inquiring;
-use self::lag::Lag;
-use self::lines::Lines;
-use self::notify::Emitter;
-use crate::actors::places::Places;
+use self::batching::Lines;
+use self::notifications::Emitter;
+pub use self::policy::remote::Inquiring;
+use self::zones::wakeup::Lag;
 use crate::actors::worker::api::{PublishZone, Worker};
 use crate::clock::Clock;
 use crate::config::{CentralConfig, NotificationsConfig};
 use crate::domain::ids::{ProjectId, ZoneId};
-use crate::remote::referee::Referee;
+use crate::remote::policy::Referee;
 use crate::store::Store;
+use crate::sync::keyed_semaphore::Places;
 use crate::transport::{Cx, ServiceRef};
 
 /// How long a worker may take to accept a nudge; nobody waits for the work itself.
@@ -91,13 +61,13 @@ pub struct CentralService {
     /// And those of each project that has any.
     jobs_of_each: Arc<Places<Option<ProjectId>>>,
     /// Changes of recordsets that wait for others.
-    changes: Arc<Lines<together::Whose>>,
+    changes: Arc<Lines<recordsets::batch::Whose>>,
     /// Zones that are to be.
-    new_zones: Arc<Lines<new_zones::For>>,
+    new_zones: Arc<Lines<zones::create_batch::For>>,
     /// Zones and recordsets that somebody wants to see.
-    looks: Arc<Lines<looks::Looking>>,
+    looks: Arc<Lines<batched_reads::Looking>>,
     /// What workers say of zones.
-    reports: Arc<Lines<report::On>>,
+    reports: Arc<Lines<zones::status::On>>,
 }
 
 impl CentralService {
@@ -118,8 +88,8 @@ impl CentralService {
             worker,
             emitter: None,
             outbox_age: Duration::from_secs(86_400),
-            jobs: Arc::new(Semaphore::new(tasks::AT_ONCE)),
-            jobs_of_each: Arc::new(Places::of_each(tasks::AT_ONCE / 2)),
+            jobs: Arc::new(Semaphore::new(zone_files::jobs::AT_ONCE)),
+            jobs_of_each: Arc::new(Places::of_each(zone_files::jobs::AT_ONCE / 2)),
             changes: Arc::default(),
             new_zones: Arc::default(),
             looks: Arc::default(),

@@ -3,11 +3,11 @@
 //! Invariants: every refusal of a rule is made here, so that one type is never spelt two ways; a thing that the caller
 //! may not see is refused as one that does not exist.
 
-use crate::domain::quota::Resource;
-use crate::domain::serial::Serial;
-use crate::domain::task::TaskKind;
-use crate::domain::tsig_key::TsigScope;
+use crate::domain::dns::serial::Serial;
+use crate::domain::dns::tsig_key::TsigScope;
+use crate::domain::tenancy::quota::Resource;
 use crate::domain::zone::Zone;
+use crate::domain::zone::task::TaskKind;
 use crate::transport::{Fault, FaultCode};
 
 pub(super) fn zone_not_found() -> Fault {

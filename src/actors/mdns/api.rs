@@ -5,8 +5,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::generation::Generation;
 use crate::domain::ids::ZoneId;
+use crate::domain::zone::generation::Generation;
 use crate::rpcs;
 use crate::transport::{Older, Service, codec};
 

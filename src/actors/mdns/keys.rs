@@ -10,7 +10,7 @@ use tokio::sync::Mutex as Turns;
 use tokio::time::Instant;
 
 use crate::dns::tsig::Keyring;
-use crate::store::repo::tsig_keys::{self, Mark};
+use crate::store::repo::admin::tsig_keys::{self, Mark};
 use crate::store::{Store, StoreError};
 
 /// Keys in memory; more are not known.

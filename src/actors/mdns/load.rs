@@ -11,19 +11,19 @@ use futures::stream::{StreamExt as _, TryStreamExt as _};
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as Turns, Semaphore};
 
-use super::newcomers::Newcomers;
+use super::initial_load::Newcomers;
+use super::ixfr_cache::{Steps, is_small};
 use super::read;
-use super::steps::{Steps, is_small};
-use crate::dns::catalog::Catalog;
+use crate::dns::authority::zone_table::Catalog;
 use crate::dns::wire::QName;
 use crate::dns::zone::{EditError, RrSet, ZoneData, ZoneEdit, ZoneVersion};
-use crate::domain::delta::{self, JournalEntry};
-use crate::domain::generation::Generation;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
-use crate::domain::name::Name;
-use crate::domain::record_type::RecordType;
-use crate::domain::serial::Serial;
-use crate::store::repo::transfer::{self, PublishedSet, PublishedZone, Renewal};
+use crate::domain::zone::delta::{self, JournalEntry};
+use crate::domain::zone::generation::Generation;
+use crate::store::repo::published::{self, PublishedSet, PublishedZone, Renewal};
 use crate::store::{Store, StoreError, Tx};
 
 /// Zones that load at once.
@@ -224,7 +224,7 @@ impl Loader {
         }
         let wanted = ids.as_slice();
         let permit = self.permits.acquire().await;
-        let found = self.store.read(|tx| Box::pin(transfer::small(tx, wanted, SMALL))).await?;
+        let found = self.store.read(|tx| Box::pin(published::small(tx, wanted, SMALL))).await?;
         // Whoever has its turn may wait for a permit, so nobody with a permit waits for a turn.
         drop(permit);
         let mut rest: BTreeSet<ZoneId> = ids.into_iter().collect();
@@ -260,7 +260,7 @@ impl Loader {
                         .collect();
                     let asked: Vec<Name> = read.iter().flatten().cloned().collect();
                     tx.expect_one();
-                    let mut found = transfer::find_all(tx, &asked).await?.into_iter();
+                    let mut found = published::find_all(tx, &asked).await?.into_iter();
                     let mut stale = Vec::with_capacity(names.len());
                     for (qname, name) in names.iter().zip(read) {
                         stale.push(match name.and_then(|_| found.next()) {
@@ -287,7 +287,7 @@ impl Loader {
         let mut seen: Vec<Stale> =
             published.into_iter().map(|zone| Stale { id: zone.id, published: Some(zone) }).collect();
         if let Some(id) = above {
-            seen.push(Stale { id, published: transfer::published_zone(tx, id).await? });
+            seen.push(Stale { id, published: published::published_zone(tx, id).await? });
         }
         seen.retain(|stale| !stale.published.as_ref().is_some_and(|zone| self.is_current(zone)));
         Ok(seen)
@@ -310,7 +310,7 @@ async fn look(
 ) -> Result<Seen, StoreError> {
     if let Some(known) = known {
         let old = known.version();
-        let renewal = transfer::since(tx, id, (old.serial, old.generation), MOST_LINES).await?;
+        let renewal = published::since(tx, id, (old.serial, old.generation), MOST_LINES).await?;
         let Some(renewal) = renewal else { return Ok(Seen::NotServed(None)) };
         let Some(version) = read::version(renewal.zone.clone()) else {
             return Ok(Seen::NotServed(Some(renewal.zone)));
@@ -328,7 +328,7 @@ async fn look(
         }
     }
     let Some((version, soa, mut transfer)) = read::open(tx, id).await? else {
-        return Ok(Seen::NotServed(transfer::published_zone(tx, id).await?));
+        return Ok(Seen::NotServed(published::published_zone(tx, id).await?));
     };
     let mut edit = ZoneEdit::new(version.clone(), 0);
     put(&mut edit, &version.origin, soa);

@@ -8,36 +8,35 @@
 //! loaded once.
 
 pub mod api;
-mod changes;
-mod follow;
-mod fresh;
-mod gather;
+mod change_feed;
+mod freshness;
+mod initial_load;
+mod ixfr;
+mod ixfr_cache;
 mod keys;
 mod load;
-mod newcomers;
-mod notified;
+mod notify_in;
 mod read;
-mod steps;
 
 use std::sync::Arc;
 
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
 use crate::config::MdnsConfig;
-use crate::dns::answer::{Authority, Peer};
-use crate::dns::catalog::Catalog;
+use crate::dns::authority::zone_table::Catalog;
+use crate::dns::authority::{Authority, Peer};
 use crate::dns::server::{BindError, Limits, Responder, Server};
 use crate::store::{Store, StoreError};
 use crate::transport::{Cx, Fault, Handle, ServiceRef};
 
-pub use follow::Follower;
+pub use change_feed::Follower;
 
 use api::ZonePublished;
-use changes::Changes;
-use fresh::Freshness;
+use freshness::Freshness;
+use ixfr::Changes;
 use keys::Keys;
 use load::Loader;
-use notified::Notified;
+use notify_in::Notified;
 
 /// Transfers at a time where records are not kept in memory.
 const TRANSFERS_FROM_DATABASE: usize = 8;

@@ -7,11 +7,11 @@ use async_trait::async_trait;
 
 use crate::dns::server::{BackingError, Sets, ZoneReader};
 use crate::dns::zone::{RrSet, ZoneVersion};
-use crate::domain::name::Name;
-use crate::domain::record_type::RecordType;
-use crate::domain::serial::Serial;
-use crate::domain::ttl::Ttl;
-use crate::store::repo::transfer::{self, PublishedSet, PublishedZone, Transfer};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::serial::Serial;
+use crate::domain::dns::ttl::Ttl;
+use crate::store::repo::published::{self, PublishedSet, PublishedZone, Transfer};
 use crate::store::{Store, StoreError, Tx};
 
 /// Rows read at a time.
@@ -43,7 +43,7 @@ pub(super) async fn open(
     tx: &mut dyn Tx,
     id: crate::domain::ids::ZoneId,
 ) -> Result<Option<(ZoneVersion, RrSet, Transfer)>, StoreError> {
-    let Some(mut transfer) = transfer::open(tx, id).await? else { return Ok(None) };
+    let Some(mut transfer) = published::open(tx, id).await? else { return Ok(None) };
     let Some(version) = version(transfer.zone.clone()) else { return Ok(None) };
     let Some(soa) = soa(&version, transfer.soa.take()) else { return Ok(None) };
     Ok(Some((version, soa, transfer)))
@@ -64,7 +64,7 @@ pub(super) fn soa(version: &ZoneVersion, stored: Option<PublishedSet>) -> Option
 /// The next sets of a transfer; none at the end.
 pub(super) async fn next(tx: &mut dyn Tx, transfer: &mut Transfer) -> Result<Sets, StoreError> {
     loop {
-        let page = transfer::next_page(tx, transfer, PAGE).await?;
+        let page = published::next_page(tx, transfer, PAGE).await?;
         if page.is_empty() {
             return Ok(Vec::new());
         }

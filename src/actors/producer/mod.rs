@@ -5,7 +5,7 @@
 
 pub mod api;
 mod jobs;
-mod outlet;
+mod notifier;
 mod ownership;
 mod tasks;
 #[cfg(test)]
@@ -23,7 +23,7 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use self::api::RunTask;
-pub use self::outlet::{AmqpOutlet, Emission, LogOutlet, Outlet};
+pub use self::notifier::{AmqpOutlet, Emission, LogOutlet, Outlet};
 use self::ownership::Ownership;
 use crate::actors::central::api::Central;
 use crate::actors::reconcile::{Cadence, Nudge, Reconcile, Reconciler};
@@ -153,7 +153,7 @@ impl ProducerService {
         if let Some(emission) = peers.emission.clone() {
             let (ownership, central, interval) =
                 (ownership.clone(), peers.central.clone(), emission.interval);
-            let outbox = outlet::Outbox { ownership, central, emission };
+            let outbox = notifier::Outbox { ownership, central, emission };
             tasks.push(reconciler(outbox, interval, stop, runtime));
         }
         let tell = tasks.iter().map(|task| task.nudge().clone()).collect();

@@ -18,10 +18,10 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::actors::reconcile::Nudge;
-use crate::domain::chance;
-use crate::domain::shard::Shard;
-use crate::domain::shard_lease::ShardLease;
-use crate::domain::tick::Tick;
+use crate::domain::rng;
+use crate::domain::service::shard::Shard;
+use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::tick::Tick;
 use crate::health::Condition;
 
 /// The group of all producers of a deployment.
@@ -67,7 +67,7 @@ impl Default for Ownership {
     fn default() -> Self {
         // Runs of an earlier life are known by their numbers, too, and not only by tokens, which a coordinator without a folder
         // gives out again.
-        let ticks = Arc::new(AtomicU64::new(u64::from(chance::random::<u32>()) << 31));
+        let ticks = Arc::new(AtomicU64::new(u64::from(rng::random::<u32>()) << 31));
         Self { seat: Arc::default(), at_work: Arc::default(), ticks }
     }
 }

@@ -24,8 +24,8 @@ use crate::actors::worker::api::{RecoverShards, Worker};
 use crate::clock::Clock;
 use crate::config::{ExistsConfig, RecoveryConfig, TaskConfig};
 use crate::domain::ids::ZoneId;
-use crate::domain::shard::Shard;
-use crate::domain::shard_lease::ShardLease;
+use crate::domain::service::shard::Shard;
+use crate::domain::service::shard_lease::ShardLease;
 use crate::transport::{Cx, Fault, ServiceRef};
 
 /// How often statuses are compared with leases while no lease comes or goes.

@@ -16,7 +16,7 @@ use crate::actors::central::api::services::SweepServiceStatuses;
 use crate::actors::central::api::zones::PurgeZones;
 use crate::actors::worker::api::{RecoverShards, Recovered};
 use crate::config::Config;
-use crate::domain::shard::Shard;
+use crate::domain::service::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::health::Condition;
 use crate::transport::fake::{Fake, Faked};

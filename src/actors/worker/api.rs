@@ -5,10 +5,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::host_port::HostPort;
+use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::ZoneId;
-use crate::domain::shard_lease::ShardLease;
-use crate::domain::tick::Tick;
+use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::tick::Tick;
 use crate::rpcs;
 use crate::transport::Service;
 

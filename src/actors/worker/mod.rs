@@ -5,27 +5,15 @@
 //! Invariants: one task per zone at a time; a thousand zones may wait for their name servers without a thread or a
 //! transaction between them; everything begun here is found again by recovery if it is cut short.
 
-mod announcer;
 pub mod api;
-mod attendance;
 pub mod backends;
-mod backoff;
-mod core;
-mod desk;
-mod inbound;
-mod kit;
-mod leftover;
-mod look;
-mod looks;
-mod masters;
-mod pace;
-mod propagation;
-mod push;
+mod context;
+mod propagate;
+mod publish;
 mod recover;
-mod removal;
-mod signers;
-mod tools;
-mod wants;
+mod secondary;
+mod task_registry;
+mod zone_task;
 
 use std::sync::Arc;
 
@@ -35,25 +23,25 @@ use tokio_util::task::TaskTracker;
 use tracing::Instrument as _;
 
 use self::api::{PublishZone, Worker};
-use self::attendance::Attendance;
 use self::backends::Backends;
-use self::core::Core;
-use self::desk::{Desk, Rung, Turn};
-use self::inbound::Inbound;
-use self::kit::PoolKits;
-use self::looks::Looks;
-use self::masters::Masters;
-use self::pace::Pace;
-use self::signers::Signers;
-use self::tools::Tools;
+use self::backends::pool_cache::PoolKits;
+use self::context::Core;
+use self::propagate::context::Tools;
+use self::propagate::master_health::Masters;
+use self::propagate::tsig::Signers;
+use self::publish::queue::Looks;
+use self::publish::throttle::Pace;
+use self::secondary::Inbound;
+use self::task_registry::{Desk, Rung, Turn};
+use self::zone_task::Attendance;
 use crate::actors::central::api::{Central, Emitter};
 use crate::actors::mdns::api::Mdns;
-use crate::actors::places::Places;
 use crate::clock::Clock;
 use crate::config::{NotificationsConfig, RecoveryConfig, WorkerConfig};
 use crate::dns::client::{Exchange, Transfers};
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::store::Store;
+use crate::sync::keyed_semaphore::Places;
 use crate::transport::{Cx, Fault, Handle, RetryPolicy, Service as _, ServiceRef};
 
 /// Zones attended to for each one that may be propagated at the same time; the others publish and wait.

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use super::WorkerService;
 use super::api::{RecoverShards, Recovered};
-use super::backoff::Backoff;
 use crate::config::RecoveryConfig;
-use crate::domain::shard::Shard;
-use crate::domain::shard_lease::ShardLease;
+use crate::domain::service::shard::Shard;
+use crate::domain::service::shard_lease::ShardLease;
 use crate::store::StoreError;
 use crate::store::repo::zones::{self, Lagging};
-use crate::store::repo::{fences, inbox};
+use crate::store::repo::{fences, idempotency};
+use crate::sync::backoff::Backoff;
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<RecoverShards> for WorkerService {
@@ -54,7 +54,7 @@ impl WorkerService {
                         let all = attended.iter().chain(due);
                         let shards = all.map(|lagging| Shard::of(lagging.zone.id)).collect();
                         fences::claim_shards(tx, leases, shards).await?;
-                        if !inbox::claim(tx, tick.as_str(), now).await? {
+                        if !idempotency::claim(tx, tick.as_str(), now).await? {
                             return Ok(());
                         }
                         for Lagging { zone, attempts, .. } in attended {

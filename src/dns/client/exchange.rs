@@ -12,7 +12,7 @@ use hickory_proto::op::{Message, MessageType, ResponseCode};
 use thiserror::Error;
 
 use crate::dns::tsig::{AnswerError, Answers, SignedBy};
-use crate::domain::host_port::HostPort;
+use crate::domain::dns::host_port::HostPort;
 
 /// Why there is no answer.
 #[derive(Debug, Error)]

@@ -22,7 +22,7 @@ pub use self::socket::SocketExchange;
 #[doc(hidden)]
 pub use self::transfer::fuzzing;
 pub use self::transfer::{Arrived, ArrivedSet, Assembly, TransferError, TransferLimits, Transfers};
-use crate::domain::name::Name;
+use crate::domain::dns::name::Name;
 
 /// The name as hickory has it.
 fn wire_name(name: &Name) -> Result<rr::Name, ExchangeError> {

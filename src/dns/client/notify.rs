@@ -12,9 +12,9 @@ use tokio::time::{Instant, sleep_until};
 
 use super::exchange::{Ask, Exchange, ExchangeError};
 use super::wire_name;
-use crate::domain::chance;
-use crate::domain::host_port::HostPort;
-use crate::domain::name::Name;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
+use crate::domain::rng;
 
 /// Why a server does not know of the change.
 #[derive(Debug, Error)]
@@ -96,7 +96,7 @@ pub async fn notify(
 }
 
 fn question(what: &Notify) -> Result<Message, ExchangeError> {
-    let mut message = Message::new(chance::random(), MessageType::Query, OpCode::Notify);
+    let mut message = Message::new(rng::random(), MessageType::Query, OpCode::Notify);
     message.metadata.authoritative = true;
     message.add_query(Query::query(wire_name(&what.zone)?, RecordType::SOA));
     message.add_answers(what.soa.clone());
@@ -104,5 +104,4 @@ fn question(what: &Notify) -> Result<Message, ExchangeError> {
 }
 
 #[cfg(test)]
-#[path = "notify_tests.rs"]
 mod tests;

@@ -10,10 +10,10 @@ use hickory_proto::rr::{RData, RecordType};
 
 use super::exchange::{Ask, Exchange, ExchangeError};
 use super::wire_name;
-use crate::domain::consensus::Answer;
-use crate::domain::host_port::HostPort;
-use crate::domain::name::Name;
-use crate::domain::serial::Serial;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::serial::Serial;
+use crate::domain::pool::threshold::Answer;
 
 /// What a name server said about a zone.
 #[derive(Debug)]
@@ -80,5 +80,4 @@ pub async fn poll_serial(
 }
 
 #[cfg(test)]
-#[path = "poll_tests.rs"]
 mod tests;

@@ -24,8 +24,8 @@ use tokio::time::timeout;
 use super::exchange::{Ask, Exchange, ExchangeError, mismatch, written};
 use super::transfer::{Arrived, TransferError, TransferLimits, Transfers, transfer_from};
 use crate::dns::tsig::{AnswerError, Answers, SignedBy};
-use crate::domain::host_port::HostPort;
-use crate::domain::name::Name;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 
 /// Most sockets at once of one instance.
 const MAX_SOCKETS: usize = 1024;
@@ -221,5 +221,4 @@ async fn over_tcp(
 }
 
 #[cfg(test)]
-#[path = "socket_tests.rs"]
 mod tests;

@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Limits;
 use super::responder::{Reply, Responder};
-use crate::dns::answer::{Outcome, Peer};
+use crate::dns::authority::{Outcome, Peer};
 
 /// Requests of one connection that wait for the database, or are transfers, at once.
 const UNDER_WAY: usize = 32;

@@ -6,12 +6,12 @@
 
 mod connection;
 mod datagrams;
-mod parked;
+#[cfg(feature = "testing")]
+mod in_memory;
+mod pending_soa;
 mod responder;
 mod tcp;
 mod udp;
-#[cfg(feature = "testing")]
-mod unplugged;
 
 use std::io;
 use std::net::SocketAddr;
@@ -27,12 +27,12 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use datagrams::Datagrams;
-use parked::Parked;
+use pending_soa::Parked;
 
 pub use connection::serve_connection;
-pub use responder::{Backing, BackingError, InMemory, Reply, Responder, Sets, ZoneReader};
 #[cfg(feature = "testing")]
-pub use unplugged::Unplugged;
+pub use in_memory::Unplugged;
+pub use responder::{Backing, BackingError, InMemory, Reply, Responder, Sets, ZoneReader};
 
 use crate::config::MdnsConfig;
 
@@ -188,5 +188,4 @@ fn listen_tcp(address: SocketAddr, only_v6: bool) -> io::Result<TcpListener> {
 }
 
 #[cfg(test)]
-#[path = "server_tests.rs"]
 mod tests;

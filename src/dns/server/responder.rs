@@ -11,16 +11,16 @@ use thiserror::Error;
 use tokio::sync::{Semaphore, mpsc};
 
 use crate::clock::Clock;
-use crate::dns::answer::{Authority, Carrier, Outcome, Peer};
-use crate::dns::difference::Difference;
-use crate::dns::packed::PackedZones;
-use crate::dns::transfer::{Frames, Seal, TransferRequest, in_one_datagram, what_changed, whole_zone};
+use crate::dns::authority::{Authority, Carrier, Outcome, Peer};
 use crate::dns::tsig::{Keyring, Rejection, Verified, verify};
 use crate::dns::wire::{Opcode, QName, Rcode, Request, Unreadable, kind};
+use crate::dns::xfr::axfr_cache::PackedZones;
+use crate::dns::xfr::ixfr::Difference;
+use crate::dns::xfr::{Frames, Seal, TransferRequest, in_one_datagram, what_changed, whole_zone};
 use crate::dns::zone::RrSet;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
-use crate::domain::name::Name;
-use crate::domain::serial::Serial;
 
 /// How long a transfer waits for one of those under way to end.
 const TRANSFER_PATIENCE: Duration = Duration::from_secs(10);
@@ -400,7 +400,7 @@ enum TransferError {
     #[error(transparent)]
     Unreadable(#[from] BackingError),
     #[error(transparent)]
-    TooLarge(#[from] crate::dns::transfer::TooLarge),
+    TooLarge(#[from] crate::dns::xfr::TooLarge),
     #[error("the zone is there no longer")]
     Gone,
     #[error("the client has gone")]

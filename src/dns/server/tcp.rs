@@ -16,7 +16,7 @@ use tokio_util::task::TaskTracker;
 use super::Limits;
 use super::connection::serve_connection;
 use super::responder::Responder;
-use crate::dns::answer::{Carrier, Peer};
+use crate::dns::authority::{Carrier, Peer};
 
 /// Pause after a failure to accept, such as for want of file descriptors.
 const ERROR_PAUSE: Duration = Duration::from_millis(50);

@@ -12,9 +12,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::datagrams::{Datagrams, Sender};
-use super::parked::Parked;
+use super::pending_soa::Parked;
 use super::responder::{Reply, Responder};
-use crate::dns::answer::{Carrier, Outcome, Peer};
+use crate::dns::authority::{Carrier, Outcome, Peer};
 
 /// Octets of a request that are looked at. There is no good reason for longer ones.
 const LONGEST_REQUEST: usize = 4096;

@@ -6,7 +6,7 @@ use std::fmt;
 
 use hmac::{Hmac, Mac as _};
 
-use crate::domain::tsig_key::TsigAlgorithm;
+use crate::domain::dns::tsig_key::TsigAlgorithm;
 
 /// The name by which messages call an algorithm (RFC 8945, section 6), in lower-case wire form.
 pub(super) const fn wire_name(algorithm: TsigAlgorithm) -> &'static [u8] {

@@ -9,8 +9,8 @@ use base64::engine::general_purpose::STANDARD;
 use thiserror::Error;
 
 use super::algorithm::{Mac, length, wire_name};
-use crate::domain::name::Name;
-use crate::domain::tsig_key::{TsigAlgorithm, TsigKey};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey};
 
 /// Why a key cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]

@@ -6,7 +6,7 @@
 use thiserror::Error;
 
 use super::algorithm::Mac;
-use crate::domain::name::MAX_WIRE;
+use crate::domain::dns::name::MAX_WIRE;
 
 const TSIG: u16 = 250;
 const CLASS_ANY: u16 = 255;

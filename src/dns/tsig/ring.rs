@@ -7,8 +7,8 @@ use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
 use super::key::Key;
+use crate::domain::dns::tsig_key::{TsigKey, TsigScope};
 use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::tsig_key::{TsigKey, TsigScope};
 
 /// What may be seen by who has a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

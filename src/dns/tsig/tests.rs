@@ -4,8 +4,8 @@ use base64::Engine as _;
 
 use super::*;
 use crate::clock::Clock;
+use crate::domain::dns::tsig_key::TsigAlgorithm;
 use crate::domain::ids::PoolId;
-use crate::domain::tsig_key::TsigAlgorithm;
 
 const NAME: &str = "Key.example";
 const SECRET: &str = "YSBzaGFyZWQgc2VjcmV0IG9mIDMyIG9jdGV0cy4uLi4=";

@@ -3,7 +3,7 @@
 //! Invariants: an entry is the offset, below 2^14, of a name inside the message being written; searching and adding
 //! take a bounded number of steps whatever names a tenant invents.
 
-use crate::domain::name::MAX_WIRE;
+use crate::domain::dns::name::MAX_WIRE;
 
 /// Most entries looked at for one suffix.
 const PROBES: usize = 8;

@@ -4,7 +4,7 @@
 //! OPT record, owned by the root (RFC 6891, section 6.1.1); a TSIG record is the last one (RFC 8945, section 5.1).
 
 use crate::dns::tsig::Scope;
-use crate::domain::serial::Serial;
+use crate::domain::dns::serial::Serial;
 
 use super::header::{Opcode, Rcode, flag, kind};
 use super::qname::QName;

@@ -11,7 +11,7 @@ use thiserror::Error;
 use super::node::{Node, NodeRef, RrSet};
 use super::{ZoneData, ZoneVersion, is_meta, soa_minimum};
 use crate::dns::wire::{QName, kind};
-use crate::domain::name::Name;
+use crate::domain::dns::name::Name;
 
 /// Names per shard that a new zone aims at; a shard is what a change copies.
 const SHARD_NAMES: usize = 256;

@@ -15,11 +15,11 @@ use node::NodeRef;
 pub use node::{Node, RrSet};
 pub use part::{Part, PartMark};
 
-use crate::domain::generation::Generation;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::serial::Serial;
+use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::name::Name;
-use crate::domain::serial::Serial;
-use crate::domain::ttl::Ttl;
+use crate::domain::zone::generation::Generation;
 
 use super::wire::kind;
 
@@ -153,5 +153,4 @@ const fn is_meta(number: u16) -> bool {
 }
 
 #[cfg(test)]
-#[path = "zone_tests.rs"]
 mod tests;

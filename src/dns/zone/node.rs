@@ -10,10 +10,10 @@ use std::hint::black_box;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use crate::domain::rdata::RDataError;
-use crate::domain::record_type::RecordType;
-use crate::domain::ttl::Ttl;
-use crate::domain::zonefile::read_stored;
+use crate::domain::dns::rdata::RDataError;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::ttl::Ttl;
+use crate::domain::dns::zonefile::read_stored;
 
 /// A name that exists: it has records, or a name below it does.
 #[derive(Debug, Clone)]

@@ -10,9 +10,9 @@ use actix_web::middleware::from_fn;
 use actix_web::web;
 
 use super::context::DnsCtx;
+use super::extract::path_id::ZonePath;
+use super::middleware::pipeline;
 use super::openapi::Operation;
-use super::path_id::ZonePath;
-use super::pipeline;
 use super::routes::Routes;
 use super::v2::{Answer, method_not_allowed, no_such_path, zone_file};
 use crate::actors::central::api::tasks::ExportOf;

@@ -12,11 +12,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::actors::central::api::quotas::{GetProjectQuotas, ResetQuotas, SetQuotas};
-use crate::domain::policy::{Decision, Rule, Target};
-use crate::domain::quota::{Quotas, Resource};
-use crate::http::body::Object;
+use crate::domain::auth::policy::{Decision, Rule, Target};
+use crate::domain::tenancy::quota::{Quotas, Resource};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
+use crate::http::extract::body::Object;
 use crate::http::v2::{Answer, QuotasView, method_not_allowed, project_in_path};
 
 const MOST: i64 = 2_147_483_647;

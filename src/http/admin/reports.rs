@@ -1,7 +1,7 @@
 //! `/admin/reports`: how many zones, records and projects there are.
 
+use crate::http::extract::query::encode_segment;
 use crate::http::openapi::{Operation, Parameter};
-use crate::http::query::encode_segment;
 use crate::http::routes::Routes;
 use schemars::JsonSchema;
 use std::collections::BTreeMap;
@@ -85,7 +85,7 @@ async fn tenant(ctx: Ctx, request: HttpRequest) -> Answer {
     let project = project_in_path(&request)?;
     let zones = ctx.central(GetTenant { project: project.clone() }).await?;
     let links = Links { own: Printed(Url { base: ctx.api.base_uri(), project: Some(&project) }) };
-    let zones: Vec<&str> = zones.iter().map(crate::domain::name::Name::as_str).collect();
+    let zones: Vec<&str> = zones.iter().map(crate::domain::dns::name::Name::as_str).collect();
     Ok(json(&mut HttpResponse::Ok(), &Report { id: &project, zones_count: zones.len(), zones, links }))
 }
 

@@ -6,7 +6,7 @@ use std::hash::Hash;
 
 /// At most `capacity` values by key.
 #[derive(Debug)]
-pub(in crate::http) struct Bounded<K, V> {
+pub(crate) struct Bounded<K, V> {
     capacity: usize,
     values: HashMap<K, (u64, V)>,
     /// Keys in the order they were put in.
@@ -15,11 +15,11 @@ pub(in crate::http) struct Bounded<K, V> {
 }
 
 impl<K: Hash + Eq + Clone, V> Bounded<K, V> {
-    pub(in crate::http) fn new(capacity: usize) -> Self {
+    pub(crate) fn new(capacity: usize) -> Self {
         Self { capacity: capacity.max(1), values: HashMap::new(), order: BTreeMap::new(), next: 0 }
     }
 
-    pub(in crate::http) fn get_mut<Q: Hash + Eq + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
+    pub(crate) fn get_mut<Q: Hash + Eq + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
     {
@@ -27,7 +27,7 @@ impl<K: Hash + Eq + Clone, V> Bounded<K, V> {
     }
 
     /// Puts it in as the newest; what was under that key is gone.
-    pub(in crate::http) fn put(&mut self, key: K, value: V) {
+    pub(crate) fn put(&mut self, key: K, value: V) {
         self.remove(&key);
         while self.values.len() >= self.capacity {
             let Some((_, oldest)) = self.order.pop_first() else { break };
@@ -38,7 +38,7 @@ impl<K: Hash + Eq + Clone, V> Bounded<K, V> {
         self.next += 1;
     }
 
-    pub(in crate::http) fn remove<Q: Hash + Eq + ?Sized>(&mut self, key: &Q) -> Option<V>
+    pub(crate) fn remove<Q: Hash + Eq + ?Sized>(&mut self, key: &Q) -> Option<V>
     where
         K: Borrow<Q>,
     {
@@ -48,7 +48,7 @@ impl<K: Hash + Eq + Clone, V> Bounded<K, V> {
     }
 
     /// Forgets what is not wanted.
-    pub(in crate::http) fn retain(&mut self, mut wanted: impl FnMut(&V) -> bool) {
+    pub(crate) fn retain(&mut self, mut wanted: impl FnMut(&V) -> bool) {
         self.values.retain(|_, (_, value)| wanted(value));
         let values = &self.values;
         self.order.retain(|_, key| values.contains_key(key));

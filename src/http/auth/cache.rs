@@ -20,7 +20,7 @@ use tokio::time::{Instant, timeout};
 
 use super::bounded::Bounded;
 use crate::clock::Clock;
-use crate::domain::credentials::{Revocation, Verified};
+use crate::domain::auth::credentials::{Revocation, Verified};
 use crate::domain::time::Timestamp;
 
 /// How long a token that could not be asked about counts before that is tried again.
@@ -30,29 +30,29 @@ const WAIT_KNOWN: (Duration, Duration) = (Duration::from_millis(500), Duration::
 
 /// Who knows tokens.
 #[async_trait]
-pub(in crate::http) trait TokenSource: fmt::Debug + Send + Sync + 'static {
+pub(crate) trait TokenSource: fmt::Debug + Send + Sync + 'static {
     /// What the token is good for; `None` if it is not good. Bounded in time.
     async fn ask(&self, token: &str, even_expired: bool) -> Result<Option<Verified>, NobodyKnows>;
 }
 
 /// Nobody can say whether a token is good.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::http) struct NobodyKnows;
+pub(crate) struct NobodyKnows;
 
 /// What is known of a token: good for something, or not good.
-pub(in crate::http) type Outcome = Result<Option<Arc<Verified>>, NobodyKnows>;
+pub(crate) type Outcome = Result<Option<Arc<Verified>>, NobodyKnows>;
 
 /// How much is remembered, and how long.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::http) struct Limits {
-    pub(in crate::http) ttl: Duration,
-    pub(in crate::http) negative_ttl: Duration,
-    pub(in crate::http) grace: Duration,
-    pub(in crate::http) capacity: usize,
+pub(crate) struct Limits {
+    pub(crate) ttl: Duration,
+    pub(crate) negative_ttl: Duration,
+    pub(crate) grace: Duration,
+    pub(crate) capacity: usize,
     /// Questions under way at once.
-    pub(in crate::http) questions: usize,
+    pub(crate) questions: usize,
     /// How long a question may wait for its turn.
-    pub(in crate::http) patience: Duration,
+    pub(crate) patience: Duration,
 }
 
 /// The hash of a token, and of whether it may have ended.
@@ -60,7 +60,7 @@ type Key = [u8; 32];
 
 /// Cheap to clone.
 #[derive(Debug, Clone)]
-pub(in crate::http) struct TokenCache(Arc<Shelf>);
+pub(crate) struct TokenCache(Arc<Shelf>);
 
 struct Shelf {
     source: Arc<dyn TokenSource>,
@@ -96,12 +96,7 @@ impl fmt::Debug for Shelf {
 
 impl TokenCache {
     /// An empty one; questions run on `runtime`.
-    pub(in crate::http) fn new(
-        source: Arc<dyn TokenSource>,
-        limits: Limits,
-        clock: Clock,
-        runtime: Handle,
-    ) -> Self {
+    pub(crate) fn new(source: Arc<dyn TokenSource>, limits: Limits, clock: Clock, runtime: Handle) -> Self {
         let state = State {
             good: Bounded::new(limits.capacity),
             bad: Bounded::new(limits.capacity),
@@ -113,7 +108,7 @@ impl TokenCache {
     }
 
     /// What is known of the token, from memory or by asking.
-    pub(in crate::http) async fn look_up(&self, token: &str, even_expired: bool) -> Outcome {
+    pub(crate) async fn look_up(&self, token: &str, even_expired: bool) -> Outcome {
         let key = self.0.key(token, even_expired);
         let (question, known) = {
             let mut state = self.0.state.lock();
@@ -146,7 +141,7 @@ impl TokenCache {
     }
 
     /// Forgets the tokens that a revocation may concern.
-    pub(in crate::http) fn forget(&self, revocations: &[Revocation]) {
+    pub(crate) fn forget(&self, revocations: &[Revocation]) {
         if revocations.is_empty() {
             return;
         }

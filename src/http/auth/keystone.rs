@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 
 use super::cache::{NobodyKnows, TokenSource};
-use crate::domain::credentials::Verified;
+use crate::domain::auth::credentials::Verified;
 use crate::remote::keystone::Keystone;
 
 #[async_trait]

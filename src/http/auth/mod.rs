@@ -6,6 +6,7 @@
 mod bounded;
 mod cache;
 mod keystone;
+pub(crate) mod noauth;
 mod revocations;
 mod static_tokens;
 
@@ -21,12 +22,11 @@ use self::cache::{Limits, TokenCache, TokenSource};
 pub use self::revocations::RevocationWatch;
 use self::static_tokens::StaticTokens;
 use super::error::ApiError;
-use super::identity;
 use crate::actors::central::api::Central;
 use crate::clock::Clock;
 use crate::config::{AuthConfig, AuthStrategy};
-use crate::domain::credentials::{Catalogue, Verified};
-use crate::domain::identity::Identity;
+use crate::domain::auth::credentials::{Catalogue, Verified};
+use crate::domain::auth::identity::Identity;
 use crate::domain::ids::ProjectId;
 use crate::remote::http::{Token, TrustError};
 use crate::remote::keystone::Keystone;
@@ -150,7 +150,7 @@ impl Authentication {
     pub(super) async fn caller(&self, request: &RequestHead) -> Result<Caller, ApiError> {
         match &self.0 {
             Kind::Claims => Ok(Caller {
-                identity: identity::claimed(request.headers()),
+                identity: noauth::claimed(request.headers()),
                 catalogue: Arc::default(),
                 token: None,
             }),

@@ -8,9 +8,9 @@ use async_trait::async_trait;
 use super::cache::{NobodyKnows, TokenSource};
 use crate::actors::central::api::Central;
 use crate::actors::central::api::static_tokens::FindStaticToken;
-use crate::domain::credentials::Verified;
-use crate::domain::identity::Identity;
-use crate::domain::static_token::TokenHash;
+use crate::domain::auth::credentials::Verified;
+use crate::domain::auth::identity::Identity;
+use crate::domain::auth::static_token::TokenHash;
 use crate::transport::{Cx, ServiceRef};
 
 /// Asks central, which has the hashes.

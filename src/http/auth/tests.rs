@@ -10,8 +10,8 @@ use tokio::time::{Instant, sleep};
 
 use super::cache::NobodyKnows;
 use super::*;
-use crate::domain::access_rule::{AccessRule, PathPattern};
-use crate::domain::credentials::{Endpoint, Revocation};
+use crate::domain::auth::access_rule::{AccessRule, PathPattern};
+use crate::domain::auth::credentials::{Endpoint, Revocation};
 use crate::domain::ids::ProjectId;
 use crate::domain::time::Timestamp;
 

@@ -21,9 +21,9 @@ const PIPELINE: [u16; 8] = [401, 403, 406, 413, 429, 500, 503, 504];
 
 /// How the API is configured, as far as the document shows it.
 #[derive(Debug, Clone, Copy)]
-pub(in crate::http) struct Manner {
+pub(crate) struct Manner {
     /// Callers bring tokens.
-    pub(in crate::http) by_token: bool,
+    pub(crate) by_token: bool,
 }
 
 struct Builder {

@@ -6,13 +6,13 @@
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 
 use super::parameters::Parameter;
-use crate::http::shape::{Access, Shape};
+use crate::http::extract::fields::{Access, Shape};
 
 /// Makes a schema, and those that it refers to.
 type Make = fn(&mut SchemaGenerator) -> Schema;
 
 /// What is said of an operation.
-pub(in crate::http) struct Operation {
+pub(crate) struct Operation {
     pub(super) id: &'static str,
     pub(super) summary: &'static str,
     pub(super) parameters: Vec<Parameter>,
@@ -40,7 +40,7 @@ pub(super) enum Content {
 
 /// Whether a list tells how many match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::http) enum Count {
+pub(crate) enum Count {
     /// It does not.
     Untold,
     /// It does.
@@ -52,7 +52,7 @@ pub(in crate::http) enum Count {
 }
 
 /// What a client sends.
-pub(in crate::http) struct Body {
+pub(crate) struct Body {
     pub(super) content: Vec<(&'static str, Sent)>,
     pub(super) required: bool,
 }
@@ -73,27 +73,27 @@ fn make<T: JsonSchema>(generator: &mut SchemaGenerator) -> Schema {
 
 impl Operation {
     /// An operation that passes the pipeline.
-    pub(in crate::http) const fn new(id: &'static str, summary: &'static str) -> Self {
+    pub(crate) const fn new(id: &'static str, summary: &'static str) -> Self {
         Self { id, summary, parameters: Vec::new(), body: None, answers: Vec::new(), failures: Vec::new() }
     }
 
     /// It answers a thing as `T` is rendered.
-    pub(in crate::http) fn answers<T: JsonSchema>(self, status: u16) -> Self {
+    pub(crate) fn answers<T: JsonSchema>(self, status: u16) -> Self {
         self.answer(status, vec![("application/json", Content::Of(make::<T>))])
     }
 
     /// It answers nothing but a status.
-    pub(in crate::http) fn done(self, status: u16) -> Self {
+    pub(crate) fn done(self, status: u16) -> Self {
         self.answer(status, Vec::new())
     }
 
     /// It answers a text of some type.
-    pub(in crate::http) fn text(self, status: u16, media: &'static str) -> Self {
+    pub(crate) fn text(self, status: u16, media: &'static str) -> Self {
         self.add(status, media, Content::Text)
     }
 
     /// It answers a page of a list.
-    pub(in crate::http) fn lists<T: JsonSchema>(self, collection: &'static str, count: Count) -> Self {
+    pub(crate) fn lists<T: JsonSchema>(self, collection: &'static str, count: Count) -> Self {
         let content = Content::List { collection, item: make::<T>, count };
         let mut list = self.answer(200, vec![("application/json", content)]);
         if count != Count::Unpaged {
@@ -107,13 +107,13 @@ impl Operation {
     }
 
     /// The items of the list are numbered, and its marker is a number.
-    pub(in crate::http) fn numbered(mut self) -> Self {
+    pub(crate) fn numbered(mut self) -> Self {
         self.parameters.retain(|parameter| *parameter != Parameter::Marker);
         self.with(Parameter::Number)
     }
 
     /// The last answer says where the new thing is.
-    pub(in crate::http) fn located(mut self) -> Self {
+    pub(crate) fn located(mut self) -> Self {
         if let Some(answer) = self.answers.last_mut() {
             answer.located = true;
         }
@@ -121,38 +121,38 @@ impl Operation {
     }
 
     /// The list can be sorted by these keys.
-    pub(in crate::http) fn sorted<K>(mut self, keys: &[(&'static str, K)]) -> Self {
+    pub(crate) fn sorted<K>(mut self, keys: &[(&'static str, K)]) -> Self {
         self.parameters.push(Parameter::SortKey(keys.iter().map(|(name, _)| *name).collect()));
         self
     }
 
     /// The list can be filtered by these members.
-    pub(in crate::http) fn filtered(mut self, names: &[&'static str]) -> Self {
+    pub(crate) fn filtered(mut self, names: &[&'static str]) -> Self {
         self.parameters.extend(names.iter().map(|name| Parameter::Filter(name)));
         self
     }
 
     /// It takes a body.
-    pub(in crate::http) fn takes(mut self, body: Body) -> Self {
+    pub(crate) fn takes(mut self, body: Body) -> Self {
         self.failures.extend([400, 408, 413, 415]);
         self.body = Some(body);
         self
     }
 
     /// It takes this header or query item.
-    pub(in crate::http) fn with(mut self, parameter: Parameter) -> Self {
+    pub(crate) fn with(mut self, parameter: Parameter) -> Self {
         self.parameters.push(parameter);
         self
     }
 
     /// It may be refused in these ways, too.
-    pub(in crate::http) fn fails(mut self, statuses: &[u16]) -> Self {
+    pub(crate) fn fails(mut self, statuses: &[u16]) -> Self {
         self.failures.extend(statuses);
         self
     }
 
     /// The same as JSON, as `T` is rendered.
-    pub(in crate::http) fn or<T: JsonSchema>(self, status: u16) -> Self {
+    pub(crate) fn or<T: JsonSchema>(self, status: u16) -> Self {
         self.add(status, "application/json", Content::Of(make::<T>))
     }
 
@@ -174,31 +174,28 @@ impl Operation {
 
 impl Body {
     /// A new thing: the members of `shape` that a client may set, each as `T` renders it.
-    pub(in crate::http) fn new<T: JsonSchema>(
-        shape: &'static Shape,
-        required: &'static [&'static str],
-    ) -> Self {
+    pub(crate) fn new<T: JsonSchema>(shape: &'static Shape, required: &'static [&'static str]) -> Self {
         Self::json(Sent::Members { of: make::<T>, shape, new: true, required })
     }
 
     /// Changes of a thing: the members of `shape` that may change.
-    pub(in crate::http) fn changes<T: JsonSchema>(shape: &'static Shape) -> Self {
+    pub(crate) fn changes<T: JsonSchema>(shape: &'static Shape) -> Self {
         Self::json(Sent::Members { of: make::<T>, shape, new: false, required: &[] })
     }
 
     /// A JSON object as `T` is read.
-    pub(in crate::http) fn of<T: JsonSchema>() -> Self {
+    pub(crate) fn of<T: JsonSchema>() -> Self {
         Self::json(Sent::Of(make::<T>))
     }
 
     /// Or a text of some type.
-    pub(in crate::http) fn or_text(mut self, media: &'static str) -> Self {
+    pub(crate) fn or_text(mut self, media: &'static str) -> Self {
         self.content.push((media, Sent::Text));
         self
     }
 
     /// It may be left out.
-    pub(in crate::http) const fn optional(mut self) -> Self {
+    pub(crate) const fn optional(mut self) -> Self {
         self.required = false;
         self
     }

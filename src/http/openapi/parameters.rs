@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 /// A parameter that is not in the path.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::http) enum Parameter {
+pub(crate) enum Parameter {
     /// How many items of a list.
     Limit,
     /// The item after which the page begins.

@@ -7,20 +7,20 @@ use std::borrow::Cow;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Value, json};
 
-use crate::domain::changeset::{Effect, Step};
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigScope};
 use crate::domain::ids::{
     BlacklistId, PoolId, ProjectId, RecordsetId, ServiceStatusId, ShareId, TaskId, TldId, TransferAcceptId,
     TransferRequestId, TsigKeyId, ZoneId,
 };
-use crate::domain::record_type::RecordType;
-use crate::domain::service_status::Health;
-use crate::domain::task::TaskStatus;
-use crate::domain::transfer::TransferStatus;
-use crate::domain::tsig_key::{TsigAlgorithm, TsigScope};
+use crate::domain::service::status::Health;
+use crate::domain::tenancy::ownership_transfer::TransferStatus;
 use crate::domain::zone::ZoneKind;
-use crate::domain::zone_status::{Action, Status};
+use crate::domain::zone::changeset::{Effect, Step};
+use crate::domain::zone::status::{Action, Status};
+use crate::domain::zone::task::TaskStatus;
 use crate::http::error::Printed;
-use crate::http::moment::Moment;
+use crate::http::timestamp::Moment;
 
 /// An id that stands in examples.
 pub(super) const EXAMPLE_ID: &str = "a86dba58-0043-4cc6-a1bb-69d5e86f3ca3";
@@ -75,31 +75,31 @@ inline! {
 }
 
 /// Any UUID.
-pub(in crate::http) struct AnyId;
+pub(crate) struct AnyId;
 /// The status of a zone or a recordset.
-pub(in crate::http) struct StatusWord;
+pub(crate) struct StatusWord;
 /// What is under way with it.
-pub(in crate::http) struct ActionWord;
+pub(crate) struct ActionWord;
 /// The type of a zone.
-pub(in crate::http) struct ZoneKindWord;
+pub(crate) struct ZoneKindWord;
 /// The type of a recordset.
-pub(in crate::http) struct RecordTypeWord;
+pub(crate) struct RecordTypeWord;
 /// The status of an import or export.
-pub(in crate::http) struct TaskStatusWord;
+pub(crate) struct TaskStatusWord;
 /// The status of a transfer.
-pub(in crate::http) struct TransferStatusWord;
+pub(crate) struct TransferStatusWord;
 /// The algorithm of a TSIG key.
-pub(in crate::http) struct TsigAlgorithmWord;
+pub(crate) struct TsigAlgorithmWord;
 /// What a TSIG key is for.
-pub(in crate::http) struct TsigScopeWord;
+pub(crate) struct TsigScopeWord;
 /// How a service is.
-pub(in crate::http) struct HealthWord;
+pub(crate) struct HealthWord;
 /// What a change set is to do with a recordset.
-pub(in crate::http) struct StepWord;
+pub(crate) struct StepWord;
 /// What it did with it.
-pub(in crate::http) struct EffectWord;
+pub(crate) struct EffectWord;
 /// A host, with a port or without.
-pub(in crate::http) struct Hosts;
+pub(crate) struct Hosts;
 
 inline! {
     [] AnyId => id();

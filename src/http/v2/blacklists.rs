@@ -13,18 +13,18 @@ use super::{Answer, method_not_allowed};
 use crate::actors::central::api::blacklists::{
     CreateBlacklist, DeleteBlacklist, FindBlacklists, GetBlacklist, UpdateBlacklist,
 };
-use crate::domain::blacklist::is_pattern;
-use crate::domain::blacklist_entry::{Blacklist, BlacklistChanges};
-use crate::domain::hostname::MAX_TEXT;
+use crate::domain::dns::hostname::MAX_TEXT;
 use crate::domain::ids::BlacklistId;
 use crate::domain::page::NamedSortKey;
-use crate::http::body::Object;
+use crate::domain::tenancy::blacklist::is_pattern;
+use crate::domain::tenancy::blacklist_entry::{Blacklist, BlacklistChanges};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
-use crate::http::moment::Moment;
-use crate::http::path_id::BlacklistPath;
-use crate::http::shape::{Access, Shape, required};
-use crate::http::value::{MAX_DESCRIPTION, bad_value, optional_text, text};
+use crate::http::extract::body::Object;
+use crate::http::extract::fields::{Access, Shape, required};
+use crate::http::extract::path_id::BlacklistPath;
+use crate::http::extract::value::{MAX_DESCRIPTION, bad_value, optional_text, text};
+use crate::http::timestamp::Moment;
 
 const PATH: &str = "/v2/blacklists";
 const SHAPE: Shape = Shape {

@@ -12,7 +12,7 @@ use uuid::Uuid;
 use crate::domain::page::{NamedSortKey, Page, PageRequest, PlainSortKey};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, Printed};
-use crate::http::paging::{Count, List, only, page};
+use crate::http::extract::paging::{Count, List, only, page};
 
 /// Sort keys of things with a name.
 pub(super) const BY_NAME: [(&str, NamedSortKey); 4] = named("name");

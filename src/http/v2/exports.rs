@@ -24,11 +24,11 @@ use crate::actors::central::api::tasks::{
 };
 use crate::domain::ids::{ProjectId, TaskId, ZoneId};
 use crate::domain::page::{PlainSortKey, TaskFilter};
-use crate::domain::task::{Task, TaskKind};
+use crate::domain::zone::task::{Task, TaskKind};
 use crate::http::context::{Ctx, DnsCtx};
 use crate::http::error::{ApiError, Printed, json};
-use crate::http::moment::Moment;
-use crate::http::path_id::{ExportPath, ZoneExportPath, ZonePath};
+use crate::http::extract::path_id::{ExportPath, ZoneExportPath, ZonePath};
+use crate::http::timestamp::Moment;
 use crate::transport::RetryPolicy;
 
 const PATH: &str = "/v2/zones/tasks/exports";
@@ -84,7 +84,7 @@ async fn file(DnsCtx(ctx): DnsCtx, path: ExportPath) -> Answer {
 }
 
 /// The file of a zone, sent while it is read.
-pub(in crate::http) async fn zone_file(ctx: Ctx, of: ExportOf) -> Answer {
+pub(crate) async fn zone_file(ctx: Ctx, of: ExportOf) -> Answer {
     let first = ctx.central(ReadExport { of, after: None }).await?;
     let ctx = Rc::new(ctx);
     let rest = stream::try_unfold(first.next, move |after| {

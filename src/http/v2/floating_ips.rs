@@ -13,18 +13,18 @@ use tokio::time::Instant;
 
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::floating_ips::{FindPtrs, Gone, SetPtr, UnsetPtr};
-use crate::domain::floating_ip::{Address, FloatingIp, Ptr};
-use crate::domain::hostname::parse_domain;
+use crate::domain::dns::hostname::parse_domain;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::FloatingIpId;
-use crate::domain::name::Name;
-use crate::domain::ttl::Ttl;
-use crate::http::body::Object;
+use crate::domain::zone::floating_ip::{Address, FloatingIp, Ptr};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, Printed, json};
+use crate::http::extract::body::Object;
+use crate::http::extract::fields::{Access, Shape};
+use crate::http::extract::value::{MAX_DESCRIPTION, bad_value, optional_text, optional_ttl, text};
 use crate::http::openapi::{Body, Operation};
 use crate::http::routes::Routes;
-use crate::http::shape::{Access, Shape};
-use crate::http::value::{MAX_DESCRIPTION, bad_value, optional_text, optional_ttl, text};
 use crate::remote::neutron::{Asker, NeutronError};
 use crate::transport::{Fault, FaultCode};
 

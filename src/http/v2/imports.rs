@@ -11,19 +11,20 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::collection::{PLAIN, Shown, Url, filter, wanted};
-use super::zone_view::ZoneUrl;
+use super::zones::body;
 use super::zones::locate;
-use super::{Answer, method_not_allowed, no_such_path, nothing_to_read, zone_body};
+use super::zones::view::ZoneUrl;
+use super::{Answer, method_not_allowed, no_such_path, nothing_to_read};
 use crate::actors::central::api::tasks::{CreateImport, DeleteTask, FindTasks, GetTask};
 use crate::domain::ids::{ProjectId, TaskId, ZoneId};
 use crate::domain::page::{PlainSortKey, TaskFilter};
-use crate::domain::task::{Task, TaskKind};
-use crate::http::body::{Raw, unsupported};
+use crate::domain::zone::task::{Task, TaskKind};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, Printed, json};
-use crate::http::moment::Moment;
-use crate::http::path_id::{self, ImportPath, ZoneImportPath};
-use crate::http::shallow::Shallow;
+use crate::http::extract::body::{Raw, unsupported};
+use crate::http::extract::bounded_json::Shallow;
+use crate::http::extract::path_id::{self, ImportPath, ZoneImportPath};
+use crate::http::timestamp::Moment;
 
 const PATH: &str = "/v2/zones/tasks/imports";
 
@@ -92,7 +93,7 @@ fn order(body: &[u8]) -> Result<CreateImport, ApiError> {
     };
     let attributes = match body.get("attributes") {
         None | Some(Value::Null) => BTreeMap::new(),
-        Some(given) => zone_body::attributes(given)?,
+        Some(given) => body::attributes(given)?,
     };
     Ok(CreateImport { zonefile: text(zonefile.as_bytes().to_vec())?, attributes })
 }

@@ -4,7 +4,6 @@
 
 mod blacklists;
 mod changes;
-mod changeset_body;
 mod changesets;
 mod collection;
 mod exports;
@@ -13,8 +12,6 @@ mod imports;
 mod limits;
 mod pools;
 mod quotas;
-mod recordset_body;
-mod recordset_view;
 mod recordsets;
 mod service_statuses;
 mod shares;
@@ -22,9 +19,6 @@ mod tlds;
 mod transfer_accepts;
 mod transfer_requests;
 mod tsigkeys;
-mod zone_body;
-mod zone_tasks;
-mod zone_view;
 mod zones;
 
 use actix_web::dev::HttpServiceFactory;
@@ -33,7 +27,7 @@ use actix_web::middleware::from_fn;
 use actix_web::{HttpRequest, HttpResponse, web};
 
 use super::error::ApiError;
-use super::pipeline;
+use super::middleware::pipeline;
 use super::routes::Routes;
 use crate::transport::{Fault, FaultCode};
 
@@ -70,7 +64,7 @@ pub(super) fn routes() -> Routes {
     transfer_accepts::routes(&mut routes);
     imports::routes(&mut routes);
     exports::routes(&mut routes);
-    zone_tasks::routes(&mut routes);
+    zones::tasks::routes(&mut routes);
     changesets::routes(&mut routes);
     changes::routes(&mut routes);
     shares::routes(&mut routes);

@@ -12,23 +12,26 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::collection::{BY_NAME, SelfLink, Shown, Url, filter, wanted};
+use super::zones::body;
 use super::zones::locate;
-use super::{Answer, method_not_allowed, zone_body};
+use super::{Answer, method_not_allowed};
 use crate::actors::central::api::pools::{
     CreatePool, DeletePool, FindPools, GetPool, PoolChanges, UpdatePool,
 };
-use crate::domain::hostname::{MAX_TEXT, parse_domain};
+use crate::domain::dns::hostname::{MAX_TEXT, parse_domain};
+use crate::domain::dns::name::Name;
 use crate::domain::ids::{PoolId, ProjectId};
-use crate::domain::name::Name;
 use crate::domain::page::NamedSortKey;
 use crate::domain::pool::Pool;
-use crate::http::body::Object;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
-use crate::http::moment::Moment;
-use crate::http::path_id::PoolPath;
-use crate::http::shape::{Access, Shape, missing, required};
-use crate::http::value::{MAX_DESCRIPTION, bad_value, integer, optional_text, rejected, text, type_name};
+use crate::http::extract::body::Object;
+use crate::http::extract::fields::{Access, Shape, missing, required};
+use crate::http::extract::path_id::PoolPath;
+use crate::http::extract::value::{
+    MAX_DESCRIPTION, bad_value, integer, optional_text, rejected, text, type_name,
+};
+use crate::http::timestamp::Moment;
 use crate::transport::Fault;
 
 const PATH: &str = "/v2/pools";
@@ -130,7 +133,7 @@ fn set(given: &mut PoolChanges, member: &str, value: &Value) -> Result<(), ApiEr
         "project_id" => given.project = optional_text(value, member, MAX_PROJECT)?.map(ProjectId::new),
         "name" => given.name = Some(text(value, "name", MAX_NAME)?.into_owned()),
         "description" => given.description = Some(optional_text(value, "description", MAX_DESCRIPTION)?),
-        "attributes" => given.attributes = Some(zone_body::attributes(value)?),
+        "attributes" => given.attributes = Some(body::attributes(value)?),
         _ => given.ns_records = Some(ns_records(value)?),
     }
     Ok(())

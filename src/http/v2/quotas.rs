@@ -12,12 +12,12 @@ use serde_json::Value;
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::quotas::{GetProjectQuotas, ResetQuotas, SetQuotas};
 use crate::domain::ids::ProjectId;
-use crate::domain::quota::{Quotas, Resource};
-use crate::http::body::Object;
+use crate::domain::tenancy::quota::{Quotas, Resource};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
-use crate::http::shape::{Access, Shape};
-use crate::http::value::{bad_value, integer};
+use crate::http::extract::body::Object;
+use crate::http::extract::fields::{Access, Shape};
+use crate::http::extract::value::{bad_value, integer};
 use crate::transport::Fault;
 
 /// Least and greatest limit; below zero means none.
@@ -101,7 +101,7 @@ fn limit(resource: Resource, value: &Value) -> Result<(Resource, i64), ApiError>
 }
 
 /// The project in the path: any text, but one that a database holds.
-pub(in crate::http) fn project(request: &HttpRequest) -> Result<ProjectId, ApiError> {
+pub(crate) fn project(request: &HttpRequest) -> Result<ProjectId, ApiError> {
     let text = request.match_info().query("project_id");
     if text.contains('\0') {
         return Err(ApiError::bad_request("A project ID has no NUL character"));
@@ -112,7 +112,7 @@ pub(in crate::http) fn project(request: &HttpRequest) -> Result<ProjectId, ApiEr
 /// The limits as clients see them.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "Quotas")]
-pub(in crate::http) struct View {
+pub(crate) struct View {
     #[schemars(range(min = -1, max = 2147483647), example = 100)]
     zones: i64,
     #[schemars(range(min = -1, max = 2147483647), example = 100)]
@@ -126,7 +126,7 @@ pub(in crate::http) struct View {
 }
 
 impl View {
-    pub(in crate::http) const fn of(quotas: &Quotas) -> Self {
+    pub(crate) const fn of(quotas: &Quotas) -> Self {
         Self {
             zones: quotas.zones,
             zone_recordsets: quotas.zone_recordsets,

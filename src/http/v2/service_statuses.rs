@@ -15,12 +15,12 @@ use super::{Answer, method_not_allowed};
 use crate::actors::central::api::services::{FindServiceStatuses, GetServiceStatus};
 use crate::domain::ids::ServiceStatusId;
 use crate::domain::page::{ServiceFilter, ServiceSortKey};
-use crate::domain::service_status::ServiceStatus;
+use crate::domain::service::status::ServiceStatus;
 use crate::http::context::Ctx;
 use crate::http::error::{Printed, json};
-use crate::http::moment::Moment;
-use crate::http::paging::{Count, List, only, page};
-use crate::http::path_id::ServicePath;
+use crate::http::extract::paging::{Count, List, only, page};
+use crate::http::extract::path_id::ServicePath;
+use crate::http::timestamp::Moment;
 
 const SORT_KEYS: [(&str, ServiceSortKey); 6] = [
     ("created_at", ServiceSortKey::CreatedAt),

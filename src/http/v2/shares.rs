@@ -10,19 +10,19 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::collection::{BY_TIME, Shown, filter, wanted};
-use super::zone_view::ZoneUrl;
+use super::zones::view::ZoneUrl;
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::shares::{FindShares, GetShare, ShareZone, UnshareZone};
 use crate::domain::ids::{ProjectId, ShareId, ZoneId};
 use crate::domain::page::PlainSortKey;
-use crate::domain::share::Share;
-use crate::http::body::Object;
+use crate::domain::tenancy::share::Share;
 use crate::http::context::Ctx;
 use crate::http::error::{Printed, json};
-use crate::http::moment::Moment;
-use crate::http::path_id::{SharePath, ZonePath};
-use crate::http::shape::{Access, Shape, required};
-use crate::http::value::text;
+use crate::http::extract::body::Object;
+use crate::http::extract::fields::{Access, Shape, required};
+use crate::http::extract::path_id::{SharePath, ZonePath};
+use crate::http::extract::value::text;
+use crate::http::timestamp::Moment;
 
 /// Most characters of a project's id.
 const MAX_PROJECT: usize = 36;

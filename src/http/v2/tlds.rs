@@ -11,17 +11,17 @@ use super::collection::{BY_NAME, SelfLink, Shown, Url, filter, wanted};
 use super::zones::locate;
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::tlds::{CreateTld, DeleteTld, FindTlds, GetTld, UpdateTld};
-use crate::domain::hostname::{MAX_TEXT, check_tld};
+use crate::domain::dns::hostname::{MAX_TEXT, check_tld};
 use crate::domain::ids::TldId;
 use crate::domain::page::NamedSortKey;
-use crate::domain::tld::{Tld, TldChanges};
-use crate::http::body::Object;
+use crate::domain::tenancy::tld::{Tld, TldChanges};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
-use crate::http::moment::Moment;
-use crate::http::path_id::TldPath;
-use crate::http::shape::{Access, Shape, required};
-use crate::http::value::{MAX_DESCRIPTION, bad_value, optional_text, text};
+use crate::http::extract::body::Object;
+use crate::http::extract::fields::{Access, Shape, required};
+use crate::http::extract::path_id::TldPath;
+use crate::http::extract::value::{MAX_DESCRIPTION, bad_value, optional_text, text};
+use crate::http::timestamp::Moment;
 
 const PATH: &str = "/v2/tlds";
 const SHAPE: Shape = Shape {

@@ -11,20 +11,20 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::collection::{PLAIN, Shown, Url, filter, wanted};
-use super::zone_view::ZoneUrl;
 use super::zones::locate;
+use super::zones::view::ZoneUrl;
 use super::{Answer, method_not_allowed, no_such_path, nothing_to_read};
 use crate::actors::central::api::transfers::{AcceptTransfer, FindTransferAccepts, GetTransferAccept};
 use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
 use crate::domain::page::PlainSortKey;
-use crate::domain::transfer::{TransferAccept, TransferKey};
-use crate::http::body::Object;
+use crate::domain::tenancy::ownership_transfer::{TransferAccept, TransferKey};
 use crate::http::context::Ctx;
 use crate::http::error::{Printed, json};
-use crate::http::moment::Moment;
-use crate::http::path_id::TransferAcceptPath;
-use crate::http::shape::{Access, Shape, missing};
-use crate::http::value::{text, uuid};
+use crate::http::extract::body::Object;
+use crate::http::extract::fields::{Access, Shape, missing};
+use crate::http::extract::path_id::TransferAcceptPath;
+use crate::http::extract::value::{text, uuid};
+use crate::http::timestamp::Moment;
 use crate::transport::Fault;
 
 const PATH: &str = "/v2/zones/tasks/transfer_accepts";

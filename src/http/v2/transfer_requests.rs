@@ -19,13 +19,13 @@ use crate::actors::central::api::transfers::{
 };
 use crate::domain::ids::{ProjectId, TransferRequestId, ZoneId};
 use crate::domain::page::PlainSortKey;
-use crate::http::body::{MaybeObject, Object};
 use crate::http::context::Ctx;
 use crate::http::error::json;
-use crate::http::moment::Moment;
-use crate::http::path_id::{TransferRequestPath, ZonePath};
-use crate::http::shape::{Access, Shape};
-use crate::http::value::{MAX_DESCRIPTION, optional_text};
+use crate::http::extract::body::{MaybeObject, Object};
+use crate::http::extract::fields::{Access, Shape};
+use crate::http::extract::path_id::{TransferRequestPath, ZonePath};
+use crate::http::extract::value::{MAX_DESCRIPTION, optional_text};
+use crate::http::timestamp::Moment;
 use crate::transport::Fault;
 
 pub(super) const PATH: &str = "/v2/zones/tasks/transfer_requests";

@@ -16,17 +16,17 @@ use super::{Answer, method_not_allowed};
 use crate::actors::central::api::tsig_keys::{
     CreateTsigKey, DeleteTsigKey, FindTsigKeys, GetTsigKey, UpdateTsigKey,
 };
+use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigKeyChanges, TsigScope, TsigSecret};
 use crate::domain::ids::TsigKeyId;
 use crate::domain::page::NamedSortKey;
-use crate::domain::tsig_key::{TsigAlgorithm, TsigKey, TsigKeyChanges, TsigScope, TsigSecret};
 use crate::domain::violation::{PathElement, Violation};
-use crate::http::body::Object;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
-use crate::http::moment::Moment;
-use crate::http::path_id::TsigKeyPath;
-use crate::http::shape::{Access, Shape, list, missing, name_at};
-use crate::http::value::{one_of, text, uuid};
+use crate::http::extract::body::Object;
+use crate::http::extract::fields::{Access, Shape, list, missing, name_at};
+use crate::http::extract::path_id::TsigKeyPath;
+use crate::http::extract::value::{one_of, text, uuid};
+use crate::http::timestamp::Moment;
 use crate::transport::Fault;
 
 const PATH: &str = "/v2/tsigkeys";

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use super::http::{Answer, Ask, HttpClient, HttpError, Token, TrustError, encoded};
 use crate::clock::Clock;
 use crate::config::KeystoneConfig;
-use crate::domain::credentials::{Revocation, Verified};
+use crate::domain::auth::credentials::{Revocation, Verified};
 use crate::domain::ids::ProjectId;
 use crate::domain::time::Timestamp;
 

@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 
-use crate::domain::access_rule::{AccessRule, PathPattern};
-use crate::domain::credentials::{Catalogue, Endpoint, Revocation, Verified};
-use crate::domain::identity::{Identity, TokenScope};
+use crate::domain::auth::access_rule::{AccessRule, PathPattern};
+use crate::domain::auth::credentials::{Catalogue, Endpoint, Revocation, Verified};
+use crate::domain::auth::identity::{Identity, TokenScope};
 use crate::domain::ids::ProjectId;
 use crate::domain::time::Timestamp;
 

@@ -3,9 +3,9 @@
 //! Invariants: how much it is is known before any of it is read; a serial that is unknown, or that the journal no longer reaches
 //! back to, is none.
 
-use crate::domain::generation::Generation;
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
-use crate::domain::serial::Serial;
+use crate::domain::zone::generation::Generation;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::value::args;

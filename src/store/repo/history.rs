@@ -8,14 +8,14 @@
 use std::collections::HashMap;
 
 use super::{journal, versions};
-use crate::domain::delta::{JournalEntry, RrSet, fold};
-use crate::domain::generation::Generation;
-use crate::domain::history::{Author, ChangeFilter, ChangePage, ChangedSet, MOST, Since, ZoneChange};
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::page::{Direction, Page};
-use crate::domain::record_type::RecordType;
-use crate::domain::serial::Serial;
 use crate::domain::time::Timestamp;
+use crate::domain::zone::delta::{JournalEntry, RrSet, fold};
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::history::{Author, ChangeFilter, ChangePage, ChangedSet, MOST, Since, ZoneChange};
 use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;
 use crate::store::sql::Query;

@@ -7,13 +7,13 @@ use std::borrow::Cow;
 
 use super::recordsets::Place;
 use super::versions::GENERATION;
-use crate::domain::delta::{JournalEntry, RrSet};
-use crate::domain::generation::Generation;
-use crate::domain::history::Author;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
-use crate::domain::name::Name;
-use crate::domain::record_type::RecordType;
 use crate::domain::time::Timestamp;
+use crate::domain::zone::delta::{JournalEntry, RrSet};
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::history::Author;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::row::Row;

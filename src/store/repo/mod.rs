@@ -11,34 +11,34 @@ use super::value::Value;
 mod list;
 mod shards;
 
-pub mod blacklists;
+pub mod admin;
 pub mod claims;
 pub mod differences;
 pub mod fences;
 pub mod history;
-pub mod inbox;
+pub mod idempotency;
 pub mod journal;
 pub mod nameserver_states;
 pub mod outbox;
+pub mod ownership;
 pub mod pool_work;
 pub mod pools;
+pub mod published;
 pub mod publishing;
-pub mod quotas;
 pub mod recordsets;
 pub mod refreshes;
-pub mod reports;
-pub mod secrets;
-pub mod shares;
-pub mod static_tokens;
-pub mod statuses;
 pub mod tasks;
-pub mod tlds;
-pub mod transfer;
-pub mod transfer_accepts;
-pub mod transfer_requests;
-pub mod tsig_keys;
 pub mod versions;
 pub mod zones;
+
+// Module paths of release 0.1.0.
+#[doc(hidden)]
+pub use self::{
+    admin::{blacklists, quotas, reports, secrets, static_tokens, statuses, tlds, tsig_keys},
+    idempotency as inbox,
+    ownership::{shares, transfer_accepts, transfer_requests},
+    published as transfer,
+};
 
 /// A query and its arguments.
 type Asked = (Cow<'static, str>, Vec<Value>);

@@ -2,9 +2,9 @@
 //!
 //! Invariants: one row per zone and name server, the newest observation.
 
-use crate::domain::consensus::Answer;
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{NameserverId, ZoneId};
-use crate::domain::serial::Serial;
+use crate::domain::pool::threshold::Answer;
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;

@@ -4,14 +4,15 @@
 //! name, a name server and a NOTIFY receiver their address, a target its driver and where it is notified); a pool's
 //! version grows exactly when something of it changed.
 
+use super::admin::secrets;
 use super::list::List;
 use super::zones::hold_pools;
-use super::{Answers, Asked, pool_work, secrets};
-use crate::domain::host_port::HostPort;
+use super::{Answers, Asked, pool_work};
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::soa;
 use crate::domain::ids::{PoolId, ProjectId, TargetId};
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
 use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool, Target};
-use crate::domain::soa;
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;

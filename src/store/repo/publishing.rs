@@ -6,9 +6,9 @@ use std::collections::HashMap;
 
 use super::{recordsets, zones};
 use crate::domain::ids::{InstanceId, ZoneId};
-use crate::domain::recordset::Recordset;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
+use crate::domain::zone::recordset::Recordset;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::row::Row;

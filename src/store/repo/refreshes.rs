@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 use super::shards;
 use crate::domain::ids::ZoneId;
-use crate::domain::shard::Shard;
+use crate::domain::service::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;

@@ -4,7 +4,7 @@
 
 use std::ops::RangeInclusive;
 
-use crate::domain::shard::Shard;
+use crate::domain::service::shard::Shard;
 use crate::store::sql::Query;
 
 /// Appends ` AND column lies in one of the ranges`.

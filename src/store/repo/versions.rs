@@ -6,10 +6,10 @@
 
 use std::borrow::Cow;
 
-use crate::domain::generation::Generation;
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
-use crate::domain::serial::Serial;
 use crate::domain::time::Timestamp;
+use crate::domain::zone::generation::Generation;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::sql::{Query, insert_many};

@@ -2,14 +2,15 @@
 
 use super::Bench;
 use super::fixtures::{at, name, pool, set, ttl, zone};
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::domain::pool::Pool;
-use crate::domain::quota::{QuotaRules, Quotas, Resource};
-use crate::domain::record_type::RecordType;
+use crate::domain::tenancy::quota::{QuotaRules, Quotas, Resource};
 use crate::domain::zone::Zone;
+use crate::store::repo::admin::quotas;
 use crate::store::repo::publishing::{self, Sight};
 use crate::store::repo::recordsets::{self, Ground, Subject};
-use crate::store::repo::{claims, inbox, pools, quotas, versions, zones};
+use crate::store::repo::{claims, idempotency, pools, versions, zones};
 use crate::store::value::args;
 use crate::store::{Mode, Must, Store, StoreError, Tx};
 
@@ -103,21 +104,21 @@ pub async fn a_failure_nobody_waited_for_undoes_all(bench: Bench) {
     create(&bench.store, &zone).await;
     let outcomes = ["first", "second"].map(|reply| [("key".to_owned(), reply.to_owned())]);
     let [first, second] = &outcomes;
-    bench.write(|tx| Box::pin(inbox::keep(tx, first, at(1)))).await;
+    bench.write(|tx| Box::pin(idempotency::keep(tx, first, at(1)))).await;
     let taken: Result<(), StoreError> = bench
         .store
         .transact(|tx| {
             Box::pin(async move {
                 zones::lock(tx, zone.id).await?;
                 tx.later(COUNT.into(), args![1_i64, zone.id], None).await?;
-                inbox::keep(tx, second, at(2)).await?;
+                idempotency::keep(tx, second, at(2)).await?;
                 tx.later(COUNT.into(), args![2_i64, zone.id], None).await
             })
         })
         .await;
-    assert!(taken.as_ref().is_err_and(|error| error.is_unique(inbox::KEY_TAKEN)), "{taken:?}");
+    assert!(taken.as_ref().is_err_and(|error| error.is_unique(idempotency::KEY_TAKEN)), "{taken:?}");
     assert_eq!(digits(&bench, zone.id).await, 0);
-    let reply = bench.read(|tx| Box::pin(inbox::reply(tx, "key"))).await;
+    let reply = bench.read(|tx| Box::pin(idempotency::reply(tx, "key"))).await;
     assert_eq!(reply.as_deref(), Some("first"));
 }
 

@@ -2,22 +2,22 @@
 
 use std::collections::BTreeMap;
 
-use crate::domain::delta::{JournalEntry, RrSet};
-use crate::domain::generation::Generation;
-use crate::domain::host_port::HostPort;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::serial::Serial;
+use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::{
     AlsoNotifyId, NameserverId, NsRecordId, PoolId, ProjectId, RecordsetId, TargetId, ZoneId,
 };
-use crate::domain::name::Name;
 use crate::domain::page::{Direction, PageRequest, Scope};
 use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool, Target};
-use crate::domain::record_type::RecordType;
-use crate::domain::recordset::Recordset;
-use crate::domain::serial::Serial;
 use crate::domain::time::Timestamp;
-use crate::domain::ttl::Ttl;
+use crate::domain::zone::delta::{JournalEntry, RrSet};
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::recordset::Recordset;
+use crate::domain::zone::status::{Action, Progress, Status};
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
-use crate::domain::zone_status::{Action, Progress, Status};
 
 /// A moment.
 #[must_use]

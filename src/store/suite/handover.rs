@@ -2,14 +2,17 @@
 
 use super::Bench;
 use super::fixtures::{at, first, name, of, project, set, zone};
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ShareId, TransferAcceptId, TransferRequestId};
 use crate::domain::page::{PlainSortKey, Scope};
-use crate::domain::record_type::RecordType;
+use crate::domain::tenancy::ownership_transfer::{
+    TransferAccept, TransferKey, TransferRequest, TransferStatus,
+};
 use crate::domain::time::Timestamp;
-use crate::domain::transfer::{TransferAccept, TransferKey, TransferRequest, TransferStatus};
 use crate::domain::zone::Zone;
 use crate::store::StoreError;
-use crate::store::repo::{recordsets, shares, transfer_accepts, transfer_requests, zones};
+use crate::store::repo::ownership::{shares, transfer_accepts, transfer_requests};
+use crate::store::repo::{recordsets, zones};
 
 async fn insert(bench: &Bench, zone: &Zone, now: Timestamp) {
     bench.write(|tx| Box::pin(zones::insert(tx, zone, now))).await;

@@ -2,12 +2,12 @@
 
 use super::Bench;
 use super::fixtures::{at, line, ttl, zone};
-use crate::domain::delta::JournalEntry;
-use crate::domain::generation::Generation;
-use crate::domain::history::Author;
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
-use crate::domain::serial::Serial;
 use crate::domain::zone::Zone;
+use crate::domain::zone::delta::JournalEntry;
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::history::Author;
 use crate::store::repo::journal::{self, Line};
 use crate::store::repo::{versions, zones};
 

@@ -20,6 +20,7 @@ pub mod batches;
 pub mod fixtures;
 pub mod handover;
 pub mod journal;
+pub mod maintenance;
 pub mod names;
 pub mod order;
 pub mod pools;
@@ -31,8 +32,11 @@ pub mod transactions;
 pub mod transfer;
 pub mod tree;
 pub mod types;
-pub mod upkeep;
 pub mod zones;
+
+// Module paths of release 0.1.0.
+#[doc(hidden)]
+pub use self::maintenance as upkeep;
 
 use std::any::Any;
 use std::sync::Arc;

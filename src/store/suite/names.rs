@@ -4,19 +4,20 @@ use uuid::Uuid;
 
 use super::Bench;
 use super::fixtures::{at, first, name, pool, project, zone};
-use crate::domain::blacklist_entry::Blacklist;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::serial::Serial;
+use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret};
 use crate::domain::ids::{BlacklistId, PoolId, TldId, TsigKeyId};
-use crate::domain::name::Name;
 use crate::domain::page::NamedSortKey;
-use crate::domain::quota::{QuotaRules, Quotas, Resource};
-use crate::domain::serial::Serial;
-use crate::domain::tld::Tld;
-use crate::domain::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret};
+use crate::domain::tenancy::blacklist_entry::Blacklist;
+use crate::domain::tenancy::quota::{QuotaRules, Quotas, Resource};
+use crate::domain::tenancy::tld::Tld;
 use crate::domain::zone::Zone;
 use crate::store::StoreError;
-use crate::store::repo::tlds::Verdict;
+use crate::store::repo::admin::tlds::Verdict;
+use crate::store::repo::admin::{blacklists, quotas, tlds, tsig_keys};
 use crate::store::repo::zones::{Plot, Wish};
-use crate::store::repo::{blacklists, pools, quotas, tlds, tsig_keys, zones};
+use crate::store::repo::{pools, zones};
 
 fn tld(text: &str, micros: i64) -> Tld {
     Tld {

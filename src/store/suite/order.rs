@@ -6,14 +6,14 @@ use uuid::Uuid;
 
 use super::Bench;
 use super::fixtures::{at, first, of, project, set, ttl, zone};
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::serial::Serial;
 use crate::domain::page::{
     Direction, PageRequest, RecordsetFilter, RecordsetSortKey, Scope, ZoneFilter, ZoneSortKey,
 };
-use crate::domain::record_type::RecordType;
-use crate::domain::recordset::Recordset;
-use crate::domain::serial::Serial;
 use crate::domain::zone::Zone;
-use crate::domain::zone_status::Status;
+use crate::domain::zone::recordset::Recordset;
+use crate::domain::zone::status::Status;
 use crate::store::StoreError;
 use crate::store::repo::recordsets::Within;
 use crate::store::repo::{recordsets, zones};

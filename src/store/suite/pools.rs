@@ -2,7 +2,7 @@
 
 use super::Bench;
 use super::fixtures::{at, name, pool};
-use crate::domain::host_port::HostPort;
+use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::{AlsoNotifyId, NameserverId, NsRecordId, PoolId, TargetId, TsigKeyId, ZoneId};
 use crate::domain::pool::{NsRecord, Pool};
 use crate::domain::time::Timestamp;

@@ -2,14 +2,14 @@
 
 use super::Bench;
 use super::fixtures::{at, first, name, of, project, rrset, set, ttl, zone};
-use crate::domain::floating_ip::FloatingIp;
-use crate::domain::generation::Generation;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{FloatingIpId, RecordsetId, ZoneId};
 use crate::domain::page::{Page, PageRequest, RecordsetFilter, RecordsetSortKey, Scope};
-use crate::domain::record_type::RecordType;
-use crate::domain::recordset::Recordset;
 use crate::domain::zone::Zone;
-use crate::domain::zone_status::{Action, Status};
+use crate::domain::zone::floating_ip::FloatingIp;
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::recordset::Recordset;
+use crate::domain::zone::status::{Action, Status};
 use crate::store::StoreError;
 use crate::store::repo::recordsets::{Generated, Place, Within, managed};
 use crate::store::repo::{recordsets, zones};

@@ -2,13 +2,13 @@
 
 use super::Bench;
 use super::fixtures::{at, set, zone};
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
-use crate::domain::record_type::RecordType;
-use crate::domain::shard::Shard;
+use crate::domain::service::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::refreshes::{self, Refresh};
-use crate::store::repo::{recordsets, transfer, zones};
+use crate::store::repo::{published, recordsets, zones};
 
 async fn secondary(bench: &Bench, name: &str) -> Zone {
     let zone = Zone { kind: ZoneKind::Secondary, ..zone(name) };
@@ -106,8 +106,8 @@ pub async fn a_zone_from_elsewhere_is_withheld_until_it_came(bench: Bench) {
     bench.write(|tx| Box::pin(recordsets::insert(tx, soa))).await;
     ask(&bench, id, true, at(1)).await;
     let seen = async |after: i64| {
-        let published = bench.read(|tx| Box::pin(transfer::published_zone(tx, id))).await.unwrap();
-        let small = bench.read(|tx| Box::pin(async move { transfer::small(tx, &[id], 10).await })).await;
+        let published = bench.read(|tx| Box::pin(published::published_zone(tx, id))).await.unwrap();
+        let small = bench.read(|tx| Box::pin(async move { published::small(tx, &[id], 10).await })).await;
         assert_eq!(small.is_empty(), published.withheld);
         let feed = bench.read(|tx| Box::pin(super::published_since(tx, after, 10))).await;
         assert!(feed.iter().all(|step| step.withdrawn == published.withheld));

@@ -2,9 +2,10 @@
 
 use super::Bench;
 use super::fixtures::{at, pool};
+use crate::domain::auth::static_token::{StaticToken, TokenHash};
 use crate::domain::ids::{ProjectId, StaticTokenId, TsigKeyId};
-use crate::domain::static_token::{StaticToken, TokenHash};
-use crate::store::repo::{pools, secrets, static_tokens, tsig_keys};
+use crate::store::repo::admin::{secrets, static_tokens, tsig_keys};
+use crate::store::repo::pools;
 use crate::store::value::args;
 use crate::store::vault::KEY_LENGTH;
 use crate::store::{Store, Vault};

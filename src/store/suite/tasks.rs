@@ -2,11 +2,11 @@
 
 use super::Bench;
 use super::fixtures::{at, first, of, pool, project, set, zone};
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{TaskId, ZoneId};
 use crate::domain::page::{NamedSortKey, PlainSortKey, Scope, TaskFilter};
-use crate::domain::record_type::RecordType;
-use crate::domain::shard::Shard;
-use crate::domain::task::{Task, TaskKind, TaskOutcome, TaskStatus};
+use crate::domain::service::shard::Shard;
+use crate::domain::zone::task::{Task, TaskKind, TaskOutcome, TaskStatus};
 use crate::store::StoreError;
 use crate::store::repo::{pools, recordsets, tasks, zones};
 

@@ -7,8 +7,8 @@ use futures::FutureExt as _;
 
 use super::Bench;
 use super::fixtures::{at, set, zone};
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
-use crate::domain::record_type::RecordType;
 use crate::domain::zone::Zone;
 use crate::store::repo::{recordsets, zones};
 use crate::store::{Mode, Store, StoreError};

@@ -2,14 +2,14 @@
 
 use super::Bench;
 use super::fixtures::{at, line, name, set, ttl, zone};
-use crate::domain::generation::Generation;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::record_type::RecordType;
-use crate::domain::recordset::Recordset;
-use crate::domain::serial::Serial;
 use crate::domain::zone::Zone;
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::recordset::Recordset;
+use crate::store::repo::published::{self, PublishedSet, Transfer};
 use crate::store::repo::recordsets::Place;
-use crate::store::repo::transfer::{self, PublishedSet, Transfer};
 use crate::store::repo::{journal, recordsets, versions, zones};
 use crate::store::{Mode, StoreError, Tx};
 
@@ -17,7 +17,7 @@ use crate::store::{Mode, StoreError, Tx};
 async fn drain(tx: &mut dyn Tx, transfer: &mut Transfer, limit: u32) -> Result<Vec<String>, StoreError> {
     let mut lines = Vec::new();
     loop {
-        let page = transfer::next_page(tx, transfer, limit).await?;
+        let page = published::next_page(tx, transfer, limit).await?;
         if page.is_empty() {
             lines.sort();
             return Ok(lines);
@@ -34,7 +34,7 @@ async fn published(bench: &Bench, zone: ZoneId, limit: u32) -> Vec<String> {
     bench
         .read(|tx| {
             Box::pin(async move {
-                let mut transfer = transfer::open(tx, zone).await?.unwrap();
+                let mut transfer = published::open(tx, zone).await?.unwrap();
                 drain(tx, &mut transfer, limit).await
             })
         })
@@ -199,7 +199,7 @@ pub async fn a_publish_shows_them(bench: Bench) {
         ];
         assert_eq!(published(&bench, zone.id, limit).await, wanted, "{limit}");
     }
-    let header = bench.read(|tx| Box::pin(transfer::published_zone(tx, zone.id))).await.unwrap();
+    let header = bench.read(|tx| Box::pin(published::published_zone(tx, zone.id))).await.unwrap();
     assert_eq!((header.serial, header.generation), (Serial::new(101), Generation::new(10)));
 }
 
@@ -233,21 +233,21 @@ pub async fn the_default_ttl_is_that_of_the_publish(bench: Bench) {
 /// The SOA set is in the head of the transfer, not in its pages; a zone that is not there has no transfer.
 pub async fn the_soa_comes_apart(bench: Bench) {
     let zone = created(&bench).await;
-    let transfer = bench.read(|tx| Box::pin(transfer::open(tx, zone.id))).await.unwrap();
+    let transfer = bench.read(|tx| Box::pin(published::open(tx, zone.id))).await.unwrap();
     let soa = transfer.soa.as_ref().map(told);
     assert_eq!(soa.as_deref(), Some("example.org. 3600 SOA ns1. a. 100 1 2 3 4"));
     assert_eq!((transfer.zone.serial, transfer.zone.ttl), (zone.serial, zone.ttl));
-    assert!(bench.read(|tx| Box::pin(transfer::open(tx, ZoneId::random()))).await.is_none());
+    assert!(bench.read(|tx| Box::pin(published::open(tx, ZoneId::random()))).await.is_none());
     bench.write(|tx| Box::pin(async { zones::mark_gone(tx, &zone, at(2)).await })).await;
-    assert!(bench.read(|tx| Box::pin(transfer::open(tx, zone.id))).await.is_none());
+    assert!(bench.read(|tx| Box::pin(published::open(tx, zone.id))).await.is_none());
 }
 
 /// What others write and publish during a transfer is not in it.
 pub async fn a_transfer_is_of_one_state(bench: Bench) {
     let zone = created(&bench).await;
     let mut tx = bench.store.begin(Mode::Read).await.unwrap();
-    let mut transfer = transfer::open(&mut *tx, zone.id).await.unwrap().unwrap();
-    let first = transfer::next_page(&mut *tx, &mut transfer, 2).await.unwrap();
+    let mut transfer = published::open(&mut *tx, zone.id).await.unwrap().unwrap();
+    let first = published::next_page(&mut *tx, &mut transfer, 2).await.unwrap();
     many_changes(&bench, &zone).await;
     publish(&bench, &zone).await;
     let mut lines: Vec<_> = first.iter().map(told).collect();
@@ -266,12 +266,12 @@ pub async fn names_find_their_zones(bench: Bench) {
         ..zone("EXAMPLE.org.")
     };
     bench.write(|tx| Box::pin(zones::insert(tx, elsewhere, at(1)))).await;
-    let found = bench.read(|tx| Box::pin(async { transfer::find(tx, &name("Example.ORG.")).await })).await;
+    let found = bench.read(|tx| Box::pin(async { published::find(tx, &name("Example.ORG.")).await })).await;
     assert_eq!(
         found.iter().map(|z| (z.id, z.pool_id, z.withheld)).collect::<Vec<_>>(),
         [(one.id, one.pool_id, false), (elsewhere.id, elsewhere.pool_id, true)]
     );
-    assert!(bench.read(|tx| Box::pin(async { transfer::find(tx, &name("org.")).await })).await.is_empty());
+    assert!(bench.read(|tx| Box::pin(async { published::find(tx, &name("org.")).await })).await.is_empty());
 }
 
 /// Small zones without news come together, whole or not at all; the others are left out.
@@ -302,7 +302,7 @@ pub async fn small_zones_come_together(bench: Bench) {
         .await;
     let ids: Vec<ZoneId> = zones_made.iter().map(|zone| zone.id).collect();
     let ids = ids.as_slice();
-    let look = async |most| bench.read(|tx| Box::pin(transfer::small(tx, ids, most))).await;
+    let look = async |most| bench.read(|tx| Box::pin(published::small(tx, ids, most))).await;
     for (zone, mut sets) in look(4).await {
         sets.sort_by_key(|set| set.kind.to_string());
         let origin = zone.name.to_string();
@@ -314,5 +314,5 @@ pub async fn small_zones_come_together(bench: Bench) {
     let some = look(3).await;
     assert!((3..7).contains(&some.len()), "twelve rows are of four zones at most: {}", some.len());
     assert!(some.iter().all(|(_, sets)| sets.len() == 2));
-    assert!(bench.read(|tx| Box::pin(transfer::small(tx, &[], 10))).await.is_empty());
+    assert!(bench.read(|tx| Box::pin(published::small(tx, &[], 10))).await.is_empty());
 }

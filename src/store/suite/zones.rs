@@ -6,15 +6,16 @@ use uuid::Uuid;
 
 use super::Bench;
 use super::fixtures::{at, first, name, of, project, ttl, zone};
-use crate::domain::generation::Generation;
-use crate::domain::host_port::HostPort;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::page::{Scope, ZoneFilter, ZoneSortKey};
-use crate::domain::serial::Serial;
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::status::{Action, Outcome, Progress, Status, Verdict};
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
-use crate::domain::zone_status::{Action, Outcome, Progress, Status, Verdict};
 use crate::store::StoreError;
-use crate::store::repo::{shares, zones};
+use crate::store::repo::ownership::shares;
+use crate::store::repo::zones;
 
 async fn insert(bench: &Bench, zones: &[&Zone]) {
     bench

@@ -13,11 +13,11 @@ use hickory_proto::rr::RecordType;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use super::dice::Dice;
 use super::model::{Request, Set, Standing, Verdict, Zone};
 use super::region::{Region, SERVERS};
-use crate::domain::name::Name;
-use crate::domain::serial::Serial;
+use super::schedule_rng::Dice;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::serial::Serial;
 
 /// How long a client waits for an answer.
 const PATIENCE: Duration = Duration::from_secs(70);

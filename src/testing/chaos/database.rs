@@ -16,10 +16,10 @@ use parking_lot::Mutex;
 use tokio::task::unconstrained;
 use tokio::time::sleep;
 
-use super::dice::Dice;
-use super::life::Life;
+use super::commit_oracle::{Truth, Writer};
+use super::liveness::Life;
 use super::mutants::Mutant;
-use super::truth::{Truth, Writer};
+use super::schedule_rng::Dice;
 use crate::store::driver::SqliteDriver;
 use crate::store::{Dialect, Driver, Mode, Row, StoreError, Tx, Value, Vault};
 

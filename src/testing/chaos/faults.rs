@@ -11,8 +11,8 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::database::Sea;
-use super::dice::Dice;
 use super::region::{Region, SERVERS};
+use super::schedule_rng::Dice;
 use crate::dns::fake_server::Manner;
 use crate::transport::ChaosPlan;
 

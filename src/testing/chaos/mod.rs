@@ -17,18 +17,18 @@
 #![expect(clippy::indexing_slicing, reason = "places and JSON are what this module makes of them")]
 
 mod clients;
+mod commit_oracle;
 mod database;
-mod dice;
-mod ending;
 mod faults;
-mod life;
-mod line;
+mod final_checks;
+mod links;
+mod liveness;
 mod model;
 mod mutants;
 mod region;
+mod schedule_rng;
 mod servers;
 mod trace;
-mod truth;
 
 use std::cell::RefCell;
 use std::ops::RangeInclusive;
@@ -40,14 +40,14 @@ use futures::future::join_all;
 use tokio::time::sleep;
 
 use self::clients::Client;
-use self::dice::Dice;
-use self::ending::Judge;
 use self::faults::Gremlin;
+use self::final_checks::Judge;
 use self::model::Zone;
 pub use self::mutants::Mutant;
 use self::region::Region;
+use self::schedule_rng::Dice;
 use self::trace::Trace;
-use crate::domain::chance;
+use crate::domain::rng;
 use crate::testing::Failure;
 use crate::transport::run_paused;
 
@@ -85,10 +85,10 @@ pub struct Report {
 /// Plays the run of a seed, as the product is or with a defect. To be called outside of any runtime.
 #[must_use]
 pub fn play(seed: u64, mutant: Option<Mutant>) -> Report {
-    chance::seeded::seed(Some(seed));
+    rng::seeded::seed(Some(seed));
     coordinator::testing::seed(Some(seed));
     let report = run_paused(run(seed, mutant));
-    chance::seeded::seed(None);
+    rng::seeded::seed(None);
     coordinator::testing::seed(None);
     report
 }

@@ -13,15 +13,15 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
+use super::commit_oracle::{Truth, Writer};
 use super::database::{Database, Sea, at_once};
-use super::dice::Dice;
-use super::life::Life;
-use super::line::{Ether, Gate, Line};
+use super::links::{Ether, Gate, Line};
+use super::liveness::Life;
 use super::mutants::Mutant;
+use super::schedule_rng::Dice;
 use super::servers::{Asking, Orders, Source};
 use super::trace::Trace;
-use super::truth::{Truth, Writer};
-use crate::actors::central::pools::{self, Options};
+use crate::actors::central::pools::apply::{self, Options};
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
 use crate::config::{Config, TaskName};
@@ -118,7 +118,7 @@ impl Region {
             &Arc::default(),
         ));
         store.migrate().await?;
-        pools::apply(&store, region.clock(Duration::ZERO), &[pool(&spec)?], Options::default()).await?;
+        apply::apply(&store, region.clock(Duration::ZERO), &[pool(&spec)?], Options::default()).await?;
         Ok(Rc::new(region))
     }
 

@@ -11,14 +11,14 @@ use hickory_proto::op::Message;
 use hickory_proto::rr::{RData, Record};
 use parking_lot::Mutex;
 
-use super::life::Life;
+use super::liveness::Life;
 use super::mutants::Mutant;
 use super::trace::Trace;
 use crate::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
 use crate::dns::client::{Ask, Exchange, ExchangeError};
 use crate::dns::fake_server::{FakeServer, TransferSource};
-use crate::domain::host_port::HostPort;
-use crate::domain::name::Name;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 use crate::testing::net::{OwnServer, WorldNet};
 
 /// Versions of zones by name and serial.

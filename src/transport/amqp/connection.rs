@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 use super::publisher::Publisher;
 use super::replies::{self, Waiting};
 use super::topology::Topology;
-use super::{presence, properties, tls};
+use super::{liveness, properties, tls};
 use crate::config::{AmqpConfig, BrokerUrl};
 use crate::health::Condition;
 
@@ -108,7 +108,7 @@ impl Session {
             ended: ended.clone(),
         });
         let (watched, keeping) = (Arc::downgrade(&session), Arc::clone(&session.publisher).keep());
-        let watching = presence::watch(Arc::clone(&session), Arc::clone(&waiting), topology.clone());
+        let watching = liveness::watch(Arc::clone(&session), Arc::clone(&waiting), topology.clone());
         drop(tokio::spawn(async move {
             let listening = events.for_each(|event| {
                 if let Some(session) = watched.upgrade() {

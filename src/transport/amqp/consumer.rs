@@ -18,8 +18,8 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::age::Ages;
 use super::connection::{Link, Session};
-use super::goodbye::{Consumers, Goodbye, buffered};
 use super::handling::{Handling, Queue};
+use super::shutdown::{Consumers, Goodbye, buffered};
 use super::topology::Topology;
 use crate::transport::address::Endpoint;
 use crate::transport::inbox::Inbox;

@@ -17,11 +17,11 @@ use lapin::{BasicProperties, Channel, Confirmation};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use super::acks::{Settling, Writing};
 use super::age::Ages;
 use super::error;
-use super::gathering::{self, Answer, Gathering};
 use super::properties::{self, ReturnAddress};
-use super::settling::{Settling, Writing};
+use super::reply_batch::{self, Answer, Gathering};
 use super::topology::{Topology, name};
 use crate::transport::address::Endpoint;
 use crate::transport::fault::{Fault, FaultCode};
@@ -308,7 +308,9 @@ impl Handling {
         let answers = self.gathering.take(&to.queue);
         let writing = match answers.as_slice() {
             [answer] => self.write(to, answer.frame.clone()),
-            _ => self.publish(to.queue.clone(), gathering::write(&answers), properties::several(&self.name)),
+            _ => {
+                self.publish(to.queue.clone(), reply_batch::write(&answers), properties::several(&self.name))
+            }
         };
         let tags = answers.iter().filter_map(|answer| answer.tag).collect();
         self.settling.answer(writing, tags).await

@@ -7,20 +7,20 @@
 //!
 //! Invariants: nothing waits without a limit in number and time; credentials are in no log line and no fault.
 
+mod acks;
 mod age;
 mod confirms;
 mod connection;
 mod consumer;
 mod error;
-mod gathering;
-mod goodbye;
 mod handling;
+mod liveness;
 mod notifier;
-mod presence;
 mod properties;
 mod publisher;
 mod replies;
-mod settling;
+mod reply_batch;
+mod shutdown;
 mod slot;
 mod tls;
 mod topology;

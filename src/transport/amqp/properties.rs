@@ -8,7 +8,7 @@ use std::time::Duration;
 use lapin::BasicProperties;
 use lapin::types::{AMQPValue, FieldTable, ShortString};
 
-use super::gathering::SEVERAL;
+use super::reply_batch::SEVERAL;
 use super::topology::name;
 use crate::domain::ids::RequestId;
 use crate::transport::context::Cx;

@@ -14,9 +14,9 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::presence::{Served, Standing};
+use super::liveness::{Served, Standing};
 use super::slot::Slot;
-use super::{error, gathering, properties};
+use super::{error, properties, reply_batch};
 use crate::domain::ids::InstanceId;
 use crate::transport::address::{Address, Endpoint};
 use crate::transport::fault::{Fault, FaultCode};
@@ -272,7 +272,7 @@ pub(super) async fn hand_out(mut answers: Consumer, waiting: Arc<Waiting>) {
     while let Some(Ok(answer)) = answers.next().await {
         let (by, body) = (answer.properties.app_id().as_ref(), Bytes::from(answer.data));
         if properties::has_several(&answer.properties) {
-            for (number, frame) in gathering::read(body) {
+            for (number, frame) in reply_batch::read(body) {
                 waiting.answer(number, by, frame::read_reply(&frame));
             }
         } else if let Some(number) = properties::number(&answer.properties) {

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::probe::{Echo, EchoFromTheFuture, PassGate, Refuse, Show, Unknown};
 use super::{Bench, patient, until};
-use crate::domain::identity::Identity;
+use crate::domain::auth::identity::Identity;
 use crate::domain::ids::{InstanceId, ProjectId};
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::transport::{Cx, Fault, FaultCode, HostConfig, OnceKey, RetryPolicy, codec};

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, watch};
 
-use crate::domain::identity::Identity;
+use crate::domain::auth::identity::Identity;
 use crate::domain::ids::RequestId;
 use crate::transport::{Cx, Fault, Handle, Message, Older, OnceKey, Service, codec};
 

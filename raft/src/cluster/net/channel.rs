@@ -23,10 +23,8 @@ use super::{
     handshake::{self, HandshakeError, Party},
     tls::{Stream, is_about_certificates},
 };
-use crate::{
-    chance,
-    cluster::{ClusterId, Incompatible, NodeId},
-};
+use crate::cluster::{ClusterId, Incompatible, NodeId};
+use crate::rng;
 
 /// Of which cluster a caller is, and which node.
 type Caller = (Option<ClusterId>, Option<NodeId>);
@@ -163,7 +161,7 @@ impl Shared {
                     one_more(&this.wire.counters.unreachable);
                     tracing::debug!(address = this.address, reason = %why, "a node cannot be reached");
                     let pause = PAUSES.0.saturating_mul(2_u32.saturating_pow(failed)).min(PAUSES.1);
-                    let pause = pause.mul_f64(0.75 + 0.5 * chance::part());
+                    let pause = pause.mul_f64(0.75 + 0.5 * rng::part());
                     let not_before = Some(Instant::now() + pause);
                     this.set(State::Idle { not_before, failed: failed.saturating_add(1), why: Some(why) });
                 }

@@ -27,11 +27,9 @@ use super::{
     frame::{FrameError, FrameReader, Seal},
     secret::{Keyed, Secret},
 };
-use crate::{
-    chance,
-    cluster::{Incompatible, Shapes},
-    command::Spoken,
-};
+use crate::cluster::{Incompatible, Shapes};
+use crate::command::Spoken;
+use crate::rng;
 
 /// First bytes of everything that is said.
 const MAGIC: [u8; 8] = *b"coordn\r\n";
@@ -269,7 +267,7 @@ pub(crate) async fn call<S: AsyncRead + AsyncWrite>(
         versions,
         me: own.me.clone(),
         keyed: own.secret.is_some(),
-        nonce: chance::bytes(),
+        nonce: rng::bytes(),
     };
     let hello = talk.say(&hello).await?;
     let (challenge, heard) = talk.hear().await?;
@@ -337,7 +335,7 @@ pub(crate) async fn answer<S: AsyncRead + AsyncWrite>(
             return Err(HandshakeError::WeRefuse(why));
         }
     };
-    let challenge = Challenge::Go { version, me: own.me.clone(), nonce: chance::bytes() };
+    let challenge = Challenge::Go { version, me: own.me.clone(), nonce: rng::bytes() };
     let challenge = talk.say(&challenge).await?;
     let derived = Derived::new(own.secret.as_ref(), heard, challenge);
     let (Proof(proof), _) = talk.hear().await?;

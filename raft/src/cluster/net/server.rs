@@ -30,11 +30,9 @@ use super::{
     outbox::Outbox,
     tls::{Stream, is_about_certificates},
 };
-use crate::cluster::{
-    ClusterId, Incompatible, NodeId,
-    operation::Operated,
-    peer::{self, Call, Refusal, Response, Serve},
-};
+use crate::cluster::admin::operation::Operated;
+use crate::cluster::peer::{self, Call, Refusal, Response, Serve};
+use crate::cluster::{ClusterId, Incompatible, NodeId};
 
 /// Vital requests of one connection under way at once.
 const VITAL: usize = 64;

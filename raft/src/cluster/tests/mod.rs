@@ -2,7 +2,7 @@
 mod appending;
 mod damage;
 mod electing;
-mod resting;
+mod idle;
 mod suite;
 mod writing;
 
@@ -10,12 +10,10 @@ use std::sync::Arc;
 
 use openraft::{EntryPayload, storage::RaftLogStorageExt as _};
 
-use super::{
-    disk::Disk,
-    journal::{JournalError, LogEntry},
-    log::Log,
-    types::{Batch, LogId, Vote},
-};
+use super::storage::disk::Disk;
+use super::storage::log::Log;
+use super::storage::wal::{JournalError, LogEntry};
+use super::types::{Batch, LogId, Vote};
 use crate::{command::Command, testing::MemoryDisk};
 
 const NODE: u64 = 7;

@@ -7,17 +7,13 @@ use openraft::{
 };
 use tempfile::TempDir;
 
-use crate::{
-    Pace,
-    cluster::{
-        apply::Machine,
-        disk::{Disk, Folder},
-        log::Log,
-        snapshot::SnapshotFile,
-        types::{NodeId, TypeConfig},
-    },
-    testing::MemoryDisk,
-};
+use crate::Pace;
+use crate::cluster::apply::Machine;
+use crate::cluster::storage::disk::{Disk, Folder};
+use crate::cluster::storage::log::Log;
+use crate::cluster::storage::snapshot::SnapshotFile;
+use crate::cluster::types::{NodeId, TypeConfig};
+use crate::testing::MemoryDisk;
 
 fn open(disk: Arc<dyn Disk>) -> (Log, Machine) {
     (Log::open(&disk, 1).unwrap(), Machine::open(SnapshotFile::new(disk), Pace::default()).unwrap())

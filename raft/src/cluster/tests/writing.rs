@@ -5,14 +5,10 @@ use openraft::storage::{RaftLogStorage as _, RaftStateMachine as _};
 use tokio::time::{Instant, timeout};
 
 use super::*;
-use crate::{
-    Coordinator as _, LockName, Pace, Terms,
-    cluster::{
-        apply::Machine,
-        snapshot::{self, Meta, SnapshotFile, Stored},
-    },
-    testing::{LIMIT, Machines},
-};
+use crate::cluster::apply::Machine;
+use crate::cluster::storage::snapshot::{self, Meta, SnapshotFile, Stored};
+use crate::testing::{LIMIT, Machines};
+use crate::{Coordinator as _, LockName, Pace, Terms};
 
 const WRITE: Duration = Duration::from_millis(10);
 const LOCK: LockName = LockName::literal("writing");

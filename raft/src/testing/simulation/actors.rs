@@ -6,7 +6,11 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::{GROUP, LOCKS, TTLS, dice::Dice, mutants::Mutant, truth::short, world::World};
+use super::mutants::Mutant;
+use super::oracle::short;
+use super::rng::Dice;
+use super::world::World;
+use super::{GROUP, LOCKS, TTLS};
 use crate::{
     Client, CoordError, Coordinator as _, Epoch, Lease, LockName, Member, MemberId, Membership, Terms, Token,
     testing::linear::Step,

@@ -5,12 +5,10 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::sleep;
 
-use super::{
-    dice::Dice,
-    hosts::{Death, Hosts, peer},
-    mutants::Mutant,
-    net::Weather,
-};
+use super::hosts::{Death, Hosts, peer};
+use super::mutants::Mutant;
+use super::net::Weather;
+use super::rng::Dice;
 use crate::cluster::{Operated, Operation};
 
 /// How far wall clocks jump, in seconds.

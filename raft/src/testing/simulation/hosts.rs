@@ -12,14 +12,12 @@ use tokio::{
     task::JoinHandle,
 };
 
-use super::{
-    RATES,
-    actors::{Actor, Role},
-    dice::Dice,
-    mutants::{Gate, MutantDisk},
-    net::Weather,
-    world::World,
-};
+use super::RATES;
+use super::actors::{Actor, Role};
+use super::mutants::{Gate, MutantDisk};
+use super::net::Weather;
+use super::rng::Dice;
+use super::world::World;
 use crate::{
     Client, Pace, Replica,
     cluster::{

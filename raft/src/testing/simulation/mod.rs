@@ -8,36 +8,32 @@
 //! **Invariants**: a seed always goes the same way ([`Report::hash`]). Everything is judged from outside, by what nodes apply and
 //! clients are told.
 mod actors;
-mod beliefs;
 mod database;
-mod dice;
-mod ending;
 mod faults;
+mod final_checks;
+mod holders;
 mod hosts;
 mod mutants;
 mod net;
+mod oracle;
+mod rng;
 mod trace;
-mod truth;
 mod world;
 
 use std::{ops::RangeInclusive, sync::Arc, time::Duration};
 
 use tokio::{task::JoinSet, time::sleep};
 
+use self::actors::Role;
+use self::faults::Gremlin;
+use self::hosts::{Host, Hosts, peer};
 pub use self::mutants::Mutant;
-use self::{
-    actors::Role,
-    dice::Dice,
-    faults::Gremlin,
-    hosts::{Host, Hosts, peer},
-    net::Weather,
-    world::World,
-};
-use crate::{
-    Group, GroupName, LockName,
-    chance::seeded,
-    cluster::{Operated, Operation, Timing},
-};
+use self::net::Weather;
+use self::rng::Dice;
+use self::world::World;
+use crate::cluster::{Operated, Operation, Timing};
+use crate::rng::seeded;
+use crate::{Group, GroupName, LockName};
 
 /// Milliseconds that a clock shows in a second. Two of them differ by no more than what leases allow for.
 const RATES: RangeInclusive<u32> = 975..=1025;
@@ -92,7 +88,7 @@ async fn play(seed: u64, mutant: Option<Mutant>) -> Report {
     found(&hosts, voters).await;
     chaos(&hosts, voters, &mut dice).await;
     hosts.heal().await;
-    ending::end(&hosts).await;
+    final_checks::end(&hosts).await;
     let report = report(seed, &world);
     world.net.abandon();
     report

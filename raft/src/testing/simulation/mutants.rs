@@ -13,16 +13,12 @@ use std::{
 
 use async_trait::async_trait;
 
-use crate::{
-    Applied, Client, CoordError, Ledger, LockName, LockStatus, Replica, SessionId,
-    cluster::{
-        Disk, DiskFile,
-        journal::{Record, decode, encode, read_frame, write_frame},
-        snapshot::{self, Stored},
-        types::SCHEMA,
-    },
-    command::Command,
-};
+use crate::cluster::storage::snapshot::{self, Stored};
+use crate::cluster::storage::wal::{Record, decode, encode, read_frame, write_frame};
+use crate::cluster::types::SCHEMA;
+use crate::cluster::{Disk, DiskFile};
+use crate::command::Command;
+use crate::{Applied, Client, CoordError, Ledger, LockName, LockStatus, Replica, SessionId};
 
 /// A defect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

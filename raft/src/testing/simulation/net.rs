@@ -12,11 +12,10 @@ use std::{
 use async_trait::async_trait;
 use tokio::time::{sleep, timeout};
 
-use super::{dice::Dice, trace::Trace};
-use crate::cluster::{
-    Call, Link, LinkError, NodeId, Peer, Request, Response, Serve,
-    journal::{decode, encode},
-};
+use super::rng::Dice;
+use super::trace::Trace;
+use crate::cluster::storage::wal::{decode, encode};
+use crate::cluster::{Call, Link, LinkError, NodeId, Peer, Request, Response, Serve};
 
 /// After so much silence a caller takes its connection for dead.
 const SILENCE: Duration = Duration::from_secs(2);

@@ -9,14 +9,12 @@ use std::sync::{
 
 use tokio::time::Instant;
 
-use super::{
-    beliefs::Beliefs,
-    database::Database,
-    mutants::Mutant,
-    net::SimNet,
-    trace::Trace,
-    truth::{News, Truth, short},
-};
+use super::database::Database;
+use super::holders::Beliefs;
+use super::mutants::Mutant;
+use super::net::SimNet;
+use super::oracle::{News, Truth, short};
+use super::trace::Trace;
 use crate::{
     Epoch, GroupName, Index, LockName, Replica as _, SessionId, Token, View, cluster::Node, command::Entry,
     machine::State, testing::linear::Recorder,

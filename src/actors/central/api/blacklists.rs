@@ -3,9 +3,9 @@
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::blacklist_entry::{Blacklist, BlacklistChanges};
 use crate::domain::ids::BlacklistId;
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
+use crate::domain::tenancy::blacklist_entry::{Blacklist, BlacklistChanges};
 use crate::rpcs;
 
 rpcs! { Central;

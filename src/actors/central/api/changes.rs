@@ -3,11 +3,11 @@
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::changeset::{Applied, Item};
-use crate::domain::history::{ChangeFilter, ChangePage, ZoneChange};
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
 use crate::domain::page::Page;
-use crate::domain::serial::Serial;
+use crate::domain::zone::changeset::{Applied, Item};
+use crate::domain::zone::history::{ChangeFilter, ChangePage, ZoneChange};
 use crate::rpcs;
 
 rpcs! { Central;

@@ -5,10 +5,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::floating_ip::{FloatingIp, Ptr};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::FloatingIpId;
-use crate::domain::name::Name;
-use crate::domain::ttl::Ttl;
+use crate::domain::zone::floating_ip::{FloatingIp, Ptr};
 use crate::rpcs;
 use crate::transport::{Older, codec};
 

@@ -25,7 +25,7 @@ pub mod zones;
 
 /// For whoever changes a zone in a transaction of its own, as a worker does with what a master gave it: what others are told
 /// belongs into that transaction.
-pub(in crate::actors) use super::notify::{Emitter, Event};
+pub(in crate::actors) use super::notifications::{Emitter, Event};
 use crate::transport::{Routes, Service, Visit};
 
 /// The tag that callers of central name.

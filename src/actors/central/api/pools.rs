@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
+use crate::domain::dns::name::Name;
 use crate::domain::ids::{PoolId, ProjectId};
-use crate::domain::name::Name;
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
 use crate::domain::pool::Pool;
 use crate::rpcs;

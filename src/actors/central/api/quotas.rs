@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Central;
 use crate::domain::ids::ProjectId;
-use crate::domain::quota::{Quotas, Resource};
+use crate::domain::tenancy::quota::{Quotas, Resource};
 use crate::rpcs;
 
 rpcs! { Central;

@@ -3,12 +3,12 @@
 use serde::{Deserialize, Serialize};
 
 use super::Central;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::name::Name;
 use crate::domain::page::{Page, PageRequest, RecordsetFilter, RecordsetSortKey};
-use crate::domain::record_type::RecordType;
-use crate::domain::recordset::{Recordset, RecordsetChanges};
-use crate::domain::ttl::Ttl;
+use crate::domain::zone::recordset::{Recordset, RecordsetChanges};
 use crate::rpcs;
 
 rpcs! { Central;

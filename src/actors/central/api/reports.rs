@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::Central;
+use crate::domain::dns::name::Name;
 use crate::domain::ids::ProjectId;
-use crate::domain::name::Name;
 use crate::rpcs;
 
 rpcs! { Central;

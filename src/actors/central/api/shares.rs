@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::Central;
 use crate::domain::ids::{ProjectId, ShareId, ZoneId};
 use crate::domain::page::{Page, PageRequest, PlainSortKey};
-use crate::domain::share::Share;
+use crate::domain::tenancy::share::Share;
 use crate::rpcs;
 
 rpcs! { Central;

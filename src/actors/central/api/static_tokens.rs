@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::static_token::{StaticToken, TokenHash};
+use crate::domain::auth::static_token::{StaticToken, TokenHash};
 use crate::rpcs;
 
 rpcs! { Central;

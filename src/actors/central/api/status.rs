@@ -3,10 +3,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::consensus::Answer;
-use crate::domain::generation::Generation;
 use crate::domain::ids::{NameserverId, ZoneId};
-use crate::domain::zone_status::Outcome;
+use crate::domain::pool::threshold::Answer;
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::status::Outcome;
 use crate::rpcs;
 
 rpcs! { Central;

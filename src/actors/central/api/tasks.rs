@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::generation::Generation;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{TaskId, ZoneId};
-use crate::domain::name::Name;
 use crate::domain::page::{Page, PageRequest, PlainSortKey, TaskFilter};
-use crate::domain::record_type::RecordType;
-use crate::domain::task::{Task, TaskKind};
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::task::{Task, TaskKind};
 use crate::rpcs;
 
 rpcs! { Central;

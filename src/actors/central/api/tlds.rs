@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::Central;
 use crate::domain::ids::TldId;
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::tld::{Tld, TldChanges};
+use crate::domain::tenancy::tld::{Tld, TldChanges};
 use crate::rpcs;
 
 rpcs! { Central;

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::Central;
 use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
 use crate::domain::page::{Page, PageRequest, PlainSortKey};
-use crate::domain::transfer::{TransferAccept, TransferKey, TransferRequest};
+use crate::domain::tenancy::ownership_transfer::{TransferAccept, TransferKey, TransferRequest};
 use crate::rpcs;
 
 rpcs! { Central;

@@ -4,9 +4,9 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::Central;
+use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigKeyChanges, TsigScope, TsigSecret};
 use crate::domain::ids::TsigKeyId;
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
-use crate::domain::tsig_key::{TsigAlgorithm, TsigKey, TsigKeyChanges, TsigScope, TsigSecret};
 use crate::rpcs;
 
 rpcs! { Central;

@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::Central;
-use crate::domain::host_port::HostPort;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::{PoolId, ProjectId, ZoneId};
-use crate::domain::name::Name;
 use crate::domain::page::{Page, PageRequest, ZoneFilter, ZoneSortKey};
 use crate::domain::pool::NsRecord;
-use crate::domain::quota::Quotas;
-use crate::domain::shard_lease::ShardLease;
-use crate::domain::tick::Tick;
-use crate::domain::ttl::Ttl;
+use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::service::tick::Tick;
+use crate::domain::tenancy::quota::Quotas;
 use crate::domain::zone::{Zone, ZoneChanges, ZoneKind};
 use crate::rpcs;
 

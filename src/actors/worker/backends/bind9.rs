@@ -18,10 +18,10 @@ use rand::seq::SliceRandom as _;
 use super::rndc::{Key, KeySource, Reply, RndcClient, RndcConfig, RndcError, SessionError, syntax};
 use super::{Backend, BackendError, Effect, ZoneSpec};
 use crate::clock::Clock;
-use crate::domain::chance;
-use crate::domain::host_port::HostPort;
-use crate::domain::name::Name;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 use crate::domain::pool::Target;
+use crate::domain::rng;
 
 const DEFAULT_KEY_FILE: &str = "/etc/bind/rndc.key";
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -149,7 +149,7 @@ impl Backend for Bind9 {
             Verdict::NoSuchZone => "addzone",
             verdict => return Err(verdict.error(&shown)),
         };
-        masters.shuffle(&mut chance::here());
+        masters.shuffle(&mut rng::here());
         let reply =
             self.run(&format!("{verb} {subject} {}", body(zone, self.view.as_deref(), &masters)?)).await?;
         match Verdict::of(&reply) {
@@ -335,5 +335,4 @@ fn is_true(text: &str) -> bool {
 }
 
 #[cfg(test)]
-#[path = "bind9_tests.rs"]
 mod tests;

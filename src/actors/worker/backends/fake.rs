@@ -13,8 +13,8 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::{Backend, BackendError, Effect, ZoneSpec};
-use crate::domain::host_port::HostPort;
-use crate::domain::name::Name;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 
 /// What the driver does when it is called.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -10,6 +10,7 @@ mod fake;
 #[cfg(feature = "testing")]
 mod fake_server;
 mod native;
+pub(crate) mod pool_cache;
 pub mod rndc;
 
 use std::collections::BTreeMap;
@@ -23,9 +24,9 @@ pub use self::bind9::Bind9;
 pub use self::fake::{FakeBackend, Script};
 pub use self::native::Native;
 use crate::clock::Clock;
-use crate::domain::host_port::HostPort;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 use crate::domain::ids::ZoneId;
-use crate::domain::name::Name;
 use crate::domain::pool::Target;
 
 /// What a driver has to know about a zone.
@@ -175,7 +176,7 @@ impl fmt::Debug for Backends {
 /// Builds targets for the tests of the drivers.
 #[cfg(test)]
 fn target(driver: &str, options: &[(&str, &str)]) -> Target {
-    use crate::domain::host_port::HostPort;
+    use crate::domain::dns::host_port::HostPort;
     use crate::domain::ids::TargetId;
     Target {
         id: TargetId::random(),

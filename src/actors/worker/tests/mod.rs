@@ -1,25 +1,25 @@
 //! Workers on a paused clock, from a change in the database to the report and back.
 
-mod ground;
-mod inbound;
+mod fixture;
+mod secondary;
 
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout};
 
-use self::ground::{Ground, PATIENCE, nameserver, pool, recover_all};
+use self::fixture::{Ground, PATIENCE, nameserver, pool, recover_all};
 use super::*;
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::mdns::api::ZonePublished;
 use crate::config::Config;
 use crate::dns::fake_server::Manner;
-use crate::domain::consensus::Answer;
-use crate::domain::generation::Generation;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::PoolId;
 use crate::domain::pool::Pool;
-use crate::domain::record_type::RecordType;
+use crate::domain::pool::threshold::Answer;
 use crate::domain::time::Timestamp;
-use crate::domain::zone_status::{Action, Outcome, Status};
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::status::{Action, Outcome, Status};
 use crate::store::StoreError;
 use crate::store::repo::{claims, journal, pools, recordsets, versions};
 use crate::transport::run_paused;

@@ -7,10 +7,10 @@
 use std::collections::{HashMap, HashSet};
 
 use super::TransferError;
-use crate::domain::name::Name;
-use crate::domain::rdata::{RData, Soa};
-use crate::domain::record_type::RecordType;
-use crate::domain::ttl::Ttl;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::rdata::{RData, Soa};
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::ttl::Ttl;
 
 /// Type of signatures, RRSIG.
 const RRSIG: u16 = 46;

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::stream::read_zone;
 use super::{Arrived, TransferError, TransferLimits};
-use crate::domain::name::Name;
+use crate::domain::dns::name::Name;
 
 /// What comes of a master that sends these octets to a question with this id, and closes.
 ///

@@ -4,10 +4,10 @@
 //! length its record states.
 
 use super::TransferError;
-use crate::domain::name::{MAX_WIRE, Name};
-use crate::domain::rdata::RData;
-use crate::domain::record_type::RecordType;
-use crate::domain::ttl::Ttl;
+use crate::domain::dns::name::{MAX_WIRE, Name};
+use crate::domain::dns::rdata::RData;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::ttl::Ttl;
 
 /// The class of the Internet.
 const IN: u16 = 1;

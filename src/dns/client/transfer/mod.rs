@@ -24,8 +24,8 @@ use thiserror::Error;
 pub use self::assemble::{Arrived, ArrivedSet, Assembly};
 pub(super) use self::stream::transfer_from;
 use crate::dns::tsig::{AnswerError, SignedBy};
-use crate::domain::host_port::HostPort;
-use crate::domain::name::Name;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 
 /// What a transfer may take.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

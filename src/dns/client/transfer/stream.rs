@@ -14,8 +14,8 @@ use super::assemble::{Arrived, Assembly};
 use super::message::Incoming;
 use super::{TransferError, TransferLimits};
 use crate::dns::tsig::{AnswerError, SignedBy};
-use crate::domain::host_port::HostPort;
-use crate::domain::name::Name;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 
 /// Octets of a message's length in front of it.
 const PREFIX: usize = 2;

@@ -10,8 +10,8 @@ use tokio::time::{Duration, Instant};
 
 use super::stream::read_zone;
 use super::*;
-use crate::domain::record_type::RecordType;
-use crate::domain::zonefile::to_stored;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::zonefile::to_stored;
 
 const ID: u16 = 7;
 const LIMITS: TransferLimits = TransferLimits {

@@ -4,10 +4,10 @@
 //! on tokio's blocking pool, never on a thread of our own, so a paused clock waits for it; an in-memory database is a
 //! private directory that goes with its driver, so that readers and the writer are as independent as in a file.
 
-mod desk;
+mod connection;
 mod failure;
-mod flush;
-mod shelf;
+mod group_commit;
+mod pool;
 mod tx;
 
 use std::path::{Path, PathBuf};
@@ -18,8 +18,8 @@ use rusqlite::Connection;
 use tempfile::TempDir;
 use tokio::task::spawn_blocking;
 
-use self::flush::Flush;
-use self::shelf::{File, Shelf};
+use self::group_commit::Flush;
+use self::pool::{File, Shelf};
 use self::tx::SqliteTx;
 use super::{Driver, Mode, Tx};
 use crate::store::connections::Connections;

@@ -16,9 +16,9 @@ use rusqlite::types::{ToSql, ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Statement};
 use tokio::task::spawn_blocking;
 
-use super::desk::Desk;
+use super::connection::Desk;
 use super::failure;
-use super::shelf::{Flushing, Lease};
+use super::pool::{Flushing, Lease};
 use crate::store::driver::{Dialect, Kept, Mode, Tx, kept};
 use crate::store::error::StoreError;
 use crate::store::row::Row;

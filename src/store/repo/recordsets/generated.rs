@@ -3,14 +3,14 @@
 //! Invariants: they are managed, have no TTL of their own, and stay the same row for the zone's life.
 
 use super::{add, by_name_type, update};
-use crate::domain::delta::{JournalEntry, RrSet};
-use crate::domain::generation::Generation;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::RecordsetId;
-use crate::domain::record_type::RecordType;
-use crate::domain::recordset::Recordset;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
-use crate::domain::zone_status::{Action, Status};
+use crate::domain::zone::delta::{JournalEntry, RrSet};
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::recordset::Recordset;
+use crate::domain::zone::status::{Action, Status};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 

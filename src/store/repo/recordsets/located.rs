@@ -4,8 +4,8 @@
 
 use super::row::{self, COLUMNS, FROM};
 use crate::domain::ids::{ProjectId, RecordsetId};
-use crate::domain::recordset::Recordset;
 use crate::domain::zone::ZoneKind;
+use crate::domain::zone::recordset::Recordset;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::row::Row;

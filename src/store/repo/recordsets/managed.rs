@@ -4,12 +4,12 @@
 //! made for one project is found without looking at what was made for others.
 
 use super::row::{self, COLUMNS, FROM};
-use crate::domain::floating_ip::{Address, FloatingIp};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::{FloatingIpId, ProjectId, RecordsetId};
-use crate::domain::name::Name;
-use crate::domain::recordset::Recordset;
 use crate::domain::time::Timestamp;
-use crate::domain::ttl::Ttl;
+use crate::domain::zone::floating_ip::{Address, FloatingIp};
+use crate::domain::zone::recordset::Recordset;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::row::Row;

@@ -1,36 +1,36 @@
 //! Recordsets: one row each, its records in the row.
 //!
 //! Invariants: status and action are derived from the zone's progress, by the rule of
-//! [`Progress::of_recordset`](crate::domain::zone_status::Progress::of_recordset), and never stored; a row is written
+//! [`Progress::of_recordset`](crate::domain::zone::status::Progress::of_recordset), and never stored; a row is written
 //! only if it is still the version that was read.
 
+mod change_context;
+mod changeset_context;
 mod find;
 mod generated;
-mod ground;
 mod located;
 pub mod managed;
 mod past;
 mod row;
-mod spread;
 
+pub use self::change_context::{Ground, Subject, free_grounds, ground, grounds};
+pub use self::changeset_context::{Spread, spread};
 pub use self::find::{Within, find, find_in_zone};
 pub use self::generated::{Generated, generated, set_generated, set_generated_over};
-pub use self::ground::{Ground, Subject, free_grounds, ground, grounds};
 pub use self::located::{Located, locate};
 pub use self::past::{PastPage, PastSet, page_at};
 pub use self::row::Place;
 pub(super) use self::row::{COLUMNS, recordset as read};
-pub use self::spread::{Spread, spread};
 
 use std::borrow::Cow;
 
 use self::row::{FROM, OWN_COLUMNS};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
-use crate::domain::name::Name;
-use crate::domain::record_type::RecordType;
-use crate::domain::recordset::Recordset;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
+use crate::domain::zone::recordset::Recordset;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::sql::{self, Query};

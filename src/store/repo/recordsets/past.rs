@@ -6,11 +6,11 @@
 use std::collections::BTreeMap;
 
 use super::row::Place;
-use crate::domain::delta::RrSet;
-use crate::domain::generation::Generation;
-use crate::domain::name::Name;
-use crate::domain::record_type::RecordType;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::Zone;
+use crate::domain::zone::delta::RrSet;
+use crate::domain::zone::generation::Generation;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::{journal, versions};

@@ -1,11 +1,11 @@
 //! A recordset's row.
 
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::name::Name;
-use crate::domain::record_type::RecordType;
-use crate::domain::recordset::Recordset;
 use crate::domain::zone::Zone;
-use crate::domain::zone_status::{Action, Progress, Status};
+use crate::domain::zone::recordset::Recordset;
+use crate::domain::zone::status::{Action, Progress, Status};
 use crate::store::error::StoreError;
 use crate::store::row::Row;
 

@@ -3,24 +3,24 @@
 //! Invariants: a row is written only if it is still the version that was read; the change feed moves exactly when what
 //! DNS shows of a zone changes; a zone that is gone keeps its row until it is purged, but frees its name at once.
 
+mod create_context;
 mod find;
 mod hidden;
-mod hold;
-mod plot;
+mod locks;
+mod maintenance;
 mod row;
 mod tree;
-mod upkeep;
 
+pub use self::create_context::{Plot, Wish, plots};
 pub use self::find::find;
 pub use self::hidden::{discard, hide, reveal};
-pub use self::hold::{hold_for_create, hold_for_delete, hold_key_names, hold_pools};
-pub use self::plot::{Plot, Wish, plots};
-pub use self::tree::{
-    Around, ancestors, by_name, children_count, children_of_project, descendants, last_serial, reparent,
-};
-pub use self::upkeep::{
+pub use self::locks::{hold_for_create, hold_for_delete, hold_key_names, hold_pools};
+pub use self::maintenance::{
     Lagging, Published, doubt, empty, in_pool, in_shards, lagging, published_after, purge, purgeable,
     schedule, tell_feed,
+};
+pub use self::tree::{
+    Around, ancestors, by_name, children_count, children_of_project, descendants, last_serial, reparent,
 };
 
 pub(super) use self::row::zone as read;
@@ -28,10 +28,11 @@ pub(super) use self::row::zone as read;
 use std::borrow::Cow;
 
 use self::row::{COLUMNS, FROM};
-use super::{Asked, shares};
+use super::Asked;
+use super::ownership::shares;
 use crate::domain::ids::{PoolId, ProjectId, ZoneId};
 use crate::domain::page::Scope;
-use crate::domain::shard::Shard;
+use crate::domain::service::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::store::driver::Tx;

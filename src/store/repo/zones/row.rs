@@ -1,8 +1,8 @@
 //! A zone's row.
 
-use crate::domain::serial::Serial;
+use crate::domain::dns::serial::Serial;
+use crate::domain::zone::status::{Action, Progress, Status};
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
-use crate::domain::zone_status::{Action, Progress, Status};
 use crate::store::error::StoreError;
 use crate::store::row::Row;
 

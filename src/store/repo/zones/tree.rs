@@ -5,9 +5,9 @@
 use std::collections::BTreeSet;
 
 use super::row::{self, COLUMNS, FROM};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::name::Name;
-use crate::domain::serial::Serial;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::store::driver::Tx;

@@ -178,5 +178,4 @@ async fn read_with_includes(path: &Path) -> Result<String, RndcError> {
 }
 
 #[cfg(test)]
-#[path = "client_tests.rs"]
 mod tests;

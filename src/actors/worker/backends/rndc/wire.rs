@@ -235,5 +235,4 @@ impl<'a> Input<'a> {
 }
 
 #[cfg(test)]
-#[path = "wire_tests.rs"]
 mod tests;

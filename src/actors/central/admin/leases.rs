@@ -1,0 +1,16 @@
+//! Leases: the messages of [`crate::actors::central::api::leases`].
+
+use crate::actors::central::CentralService;
+use crate::actors::central::api::leases::FindGreatestToken;
+use crate::actors::central::error::CentralError;
+use crate::domain::auth::policy::{Rule, Target};
+use crate::store::repo::fences;
+use crate::transport::{Cx, Fault, Handle};
+
+impl Handle<FindGreatestToken> for CentralService {
+    async fn handle(&self, cx: &Cx, _: FindGreatestToken) -> Result<u64, Fault> {
+        self.allow(cx, Rule::PurgeZones, &Target::default())?;
+        let greatest = self.store.read(|tx| Box::pin(fences::greatest(tx))).await;
+        Ok(greatest.map_err(CentralError::Store)?)
+    }
+}

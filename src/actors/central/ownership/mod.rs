@@ -1,0 +1,5 @@
+//! Zone sharing and ownership transfers between projects.
+
+pub(crate) mod shares;
+pub(crate) mod transfer_accepts;
+pub(crate) mod transfer_requests;

@@ -1,0 +1,4 @@
+//! Policy enforcement for central's messages.
+
+pub(crate) mod authorize;
+pub(crate) mod remote;

@@ -1,0 +1,9 @@
+//! Pools: the API handlers, applying a pool file, and resynchronizing zones afterwards.
+
+pub mod apply;
+pub(crate) mod handlers;
+pub mod recheck;
+pub(crate) mod resume;
+
+#[doc(hidden)]
+pub use self::apply::*;

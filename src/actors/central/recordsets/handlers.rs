@@ -1,0 +1,84 @@
+//! Recordsets: the messages of [`crate::actors::central::api::recordsets`].
+
+use super::batch::Change;
+use super::placement;
+use crate::actors::central::api::recordsets::{
+    CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset,
+};
+use crate::actors::central::error::CentralError;
+use crate::actors::central::policy::authorize::{is_at_home, scope};
+use crate::actors::central::{CentralService, refusals};
+use crate::domain::auth::policy::{Rule, Target};
+use crate::domain::ids::RecordsetId;
+use crate::domain::page::Page;
+use crate::domain::zone::recordset::Recordset;
+use crate::domain::zone::recordset_rules;
+use crate::store::repo::recordsets::{self, Within};
+use crate::transport::{Cx, Fault, FaultCode, Handle};
+
+impl Handle<CreateRecordset> for CentralService {
+    async fn handle(&self, cx: &Cx, m: CreateRecordset) -> Result<Recordset, Fault> {
+        recordset_rules::check_creatable(m.kind, &m.name).map_err(|error| placement::refused(&error))?;
+        let id = RecordsetId::made_at(self.clock.now());
+        self.change_recordset(cx, Change::Create(id, m)).await
+    }
+}
+
+impl Handle<GetRecordset> for CentralService {
+    async fn handle(&self, cx: &Cx, m: GetRecordset) -> Result<Recordset, Fault> {
+        let found = self.look_at_recordset(m.id).await?;
+        let Some(found) = found.filter(|found| m.zone_id.is_none_or(|zone| zone == found.set.zone_id)) else {
+            if let Some(zone) = m.zone_id {
+                self.visible_zone(cx, zone).await?;
+            }
+            return Err(refusals::recordset_not_found());
+        };
+        if is_at_home(cx, found.zone_owner.as_ref()) {
+            self.allow_at_home(cx, Rule::GetRecordset, &found)?;
+            return Ok(found.set);
+        }
+        let zone = self.visible_zone(cx, found.set.zone_id).await.map_err(|fault| match fault.code {
+            FaultCode::NotFound if m.zone_id.is_none() => refusals::recordset_not_found(),
+            _ => fault,
+        })?;
+        self.allow_recordset(cx, Rule::GetRecordset, &zone, &found.set)?;
+        Ok(found.set)
+    }
+}
+
+impl Handle<FindRecordsets> for CentralService {
+    async fn handle(&self, cx: &Cx, m: FindRecordsets) -> Result<Page<Recordset>, Fault> {
+        if let Err(refusal) =
+            self.allow(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))
+        {
+            // A zone that the caller may not see does not exist, whatever he may do.
+            if let Some(id) = m.zone_id {
+                self.visible_zone(cx, id).await?;
+            }
+            return Err(refusal);
+        }
+        let scope = scope(cx);
+        let found = self.store.read(|tx| {
+            Box::pin(async {
+                Ok::<_, CentralError>(match m.zone_id {
+                    // Whoever sees the zone sees all that is in it.
+                    Some(id) => recordsets::find_in_zone(tx, id, &scope, &m.filter, &m.page).await?,
+                    None => Some(recordsets::find(tx, Within::Owned(&scope), &m.filter, &m.page).await?),
+                })
+            })
+        });
+        found.await?.ok_or_else(refusals::zone_not_found)
+    }
+}
+
+impl Handle<UpdateRecordset> for CentralService {
+    async fn handle(&self, cx: &Cx, m: UpdateRecordset) -> Result<Recordset, Fault> {
+        self.change_recordset(cx, Change::Update(m)).await
+    }
+}
+
+impl Handle<DeleteRecordset> for CentralService {
+    async fn handle(&self, cx: &Cx, m: DeleteRecordset) -> Result<Recordset, Fault> {
+        self.change_recordset(cx, Change::Delete(m)).await
+    }
+}

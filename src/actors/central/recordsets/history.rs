@@ -1,0 +1,66 @@
+//! Changes of a zone as a whole: the messages of [`crate::actors::central::api::changes`].
+
+use crate::actors::central::api::changes::{ApplyChangeset, FindZoneChanges, RollbackZone};
+use crate::actors::central::error::CentralError;
+use crate::actors::central::zones::wakeup::Lag;
+use crate::actors::central::{CentralService, refusals};
+use crate::domain::auth::policy::Rule;
+use crate::domain::ids::ZoneId;
+use crate::domain::page::Page;
+use crate::domain::zone::changeset::Applied;
+use crate::domain::zone::history::{Since, ZoneChange};
+use crate::store::repo::history;
+use crate::transport::{Cx, Fault, Handle};
+
+impl Handle<ApplyChangeset> for CentralService {
+    async fn handle(&self, cx: &Cx, m: ApplyChangeset) -> Result<Applied, Fault> {
+        if m.items.len() > self.config.max_changeset_items {
+            return Err(refusals::changeset_size(self.config.max_changeset_items));
+        }
+        let (id, lag) = (m.zone_id, Lag::default());
+        let applied = match m.dry_run {
+            true => self.store.transact(|tx| Box::pin(self.apply_in(tx, cx, &m, &lag))).await?,
+            false => {
+                self.once::<ApplyChangeset, _, _>(cx, |tx| Box::pin(self.apply_in(tx, cx, &m, &lag))).await?
+            }
+        };
+        self.tell_of(cx, id, &applied, &lag).await;
+        Ok(applied)
+    }
+}
+
+impl Handle<RollbackZone> for CentralService {
+    async fn handle(&self, cx: &Cx, m: RollbackZone) -> Result<Applied, Fault> {
+        let (id, lag) = (m.zone_id, Lag::default());
+        let applied = match m.dry_run {
+            true => self.store.transact(|tx| Box::pin(self.roll_back_in(tx, cx, &m, &lag))).await?,
+            false => {
+                self.once::<RollbackZone, _, _>(cx, |tx| Box::pin(self.roll_back_in(tx, cx, &m, &lag)))
+                    .await?
+            }
+        };
+        self.tell_of(cx, id, &applied, &lag).await;
+        Ok(applied)
+    }
+}
+
+impl Handle<FindZoneChanges> for CentralService {
+    async fn handle(&self, cx: &Cx, m: FindZoneChanges) -> Result<Page<ZoneChange>, Fault> {
+        let zone = self.visible_zone(cx, m.zone_id).await?;
+        self.allow_zone(cx, Rule::FindZoneChanges, &zone)?;
+        let found = self.store.read(|tx| Box::pin(history::find(tx, zone.id, &m.filter, &m.page))).await;
+        match (found.map_err(CentralError::Store)?, m.filter.since) {
+            (Some(page), _) => Ok(page),
+            (None, Some(Since::Serial(serial))) => Err(refusals::serial_out_of_reach(serial)),
+            (None, _) => Ok(Page { items: Vec::new(), total: Some(0) }),
+        }
+    }
+}
+
+impl CentralService {
+    async fn tell_of(&self, cx: &Cx, zone: ZoneId, applied: &Applied, lag: &Lag) {
+        if !applied.dry_run && applied.changes_anything() {
+            self.nudge_for(cx, zone, lag).await;
+        }
+    }
+}

@@ -1,0 +1,11 @@
+//! Recordsets: single changes, change sets, history, rollback and floating IP PTR records.
+
+pub(crate) mod batch;
+pub(crate) mod changeset;
+pub(crate) mod floating_ips;
+pub(crate) mod handlers;
+pub(crate) mod history;
+pub(crate) mod placement;
+pub(crate) mod rollback;
+pub(crate) mod write_set;
+pub(crate) mod writes;

@@ -1,0 +1,98 @@
+//! A zone as a file: [`crate::actors::central::api::tasks::ReadExport`].
+//!
+//! Invariants: SOA first, then by name and type; all parts are of the state that the first one found, whichever central reads
+//! them and whatever is changed meanwhile; a part is not much longer than [`PART`].
+
+use std::fmt::Write as _;
+
+use crate::actors::central::api::tasks::{ExportOf, ExportPart, ExportPlace, ReadExport};
+use crate::actors::central::error::CentralError;
+use crate::actors::central::policy::authorize::scope;
+use crate::actors::central::{CentralService, refusals};
+use crate::domain::auth::policy::{Rule, Target};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::zonefile::{to_zone_file, write_header};
+use crate::domain::ids::ZoneId;
+use crate::domain::zone::delta::RrSet;
+use crate::domain::zone::task::{TaskKind, TaskStatus};
+use crate::store::repo::recordsets::{self, Place};
+use crate::store::repo::zones;
+use crate::transport::{Cx, Fault, Handle};
+
+/// Octets after which a part ends.
+const PART: usize = 256 * 1024;
+/// Recordsets that are looked at together.
+const PAGE: u32 = 1000;
+
+impl Handle<ReadExport> for CentralService {
+    async fn handle(&self, cx: &Cx, m: ReadExport) -> Result<ExportPart, Fault> {
+        self.allow(cx, Rule::ZoneExport, &Target::owned_by(cx.caller.project.as_ref()))?;
+        let zone = match m.of {
+            ExportOf::Zone(zone) => zone,
+            ExportOf::Task(id) => {
+                let task = self.task(cx, TaskKind::Export, id).await?;
+                if task.status != TaskStatus::Complete {
+                    return Err(refusals::bad_request("The export is not complete"));
+                }
+                task.zone_id.ok_or_else(refusals::zone_not_found)?
+            }
+        };
+        let seen = self.visible_zone(cx, zone).await?;
+        self.allow_zone(cx, Rule::GetZone, &seen)?;
+        self.part(cx, zone, m).await
+    }
+}
+
+impl CentralService {
+    async fn part(&self, cx: &Cx, id: ZoneId, m: ReadExport) -> Result<ExportPart, Fault> {
+        let scope = scope(cx);
+        let read = self.store.read(|tx| {
+            Box::pin(async {
+                let zone = zones::get(tx, id, &scope).await?.ok_or_else(refusals::zone_not_found)?;
+                let mut text = String::new();
+                let (generation, mut after) = match m.after {
+                    Some(ExportPlace { generation, name, kind }) => (generation, Some((name, kind))),
+                    None => {
+                        let _ = write_header(&mut text, &zone.name, zone.ttl);
+                        let soa = recordsets::by_name_type(tx, id, &zone.name, RecordType::Soa).await?;
+                        if let Some(soa) = soa {
+                            write(
+                                &mut text,
+                                &soa.name,
+                                soa.kind,
+                                &RrSet { ttl: soa.ttl, records: soa.records },
+                            );
+                        }
+                        (zone.progress.generation, None)
+                    }
+                };
+                loop {
+                    let place = after.as_ref().map(|(name, kind)| Place::of(name, *kind));
+                    let page = recordsets::page_at(tx, &zone, generation, place.as_ref(), PAGE).await?;
+                    let page = page.ok_or_else(refusals::export_outdated)?;
+                    for past in page.sets.into_iter().filter(|past| past.kind != RecordType::Soa) {
+                        write(&mut text, &past.name, past.kind, &past.set);
+                        if text.len() >= PART {
+                            let next = ExportPlace { generation, name: past.name, kind: past.kind };
+                            return Ok(ExportPart { text, next: Some(next) });
+                        }
+                    }
+                    after = page.next;
+                    if after.is_none() {
+                        return Ok::<_, CentralError>(ExportPart { text, next: None });
+                    }
+                }
+            })
+        });
+        Ok(read.await?)
+    }
+}
+
+/// One line for each record.
+fn write(out: &mut String, name: &Name, kind: RecordType, set: &RrSet) {
+    let ttl = set.ttl.map(|ttl| ttl.to_string()).unwrap_or_default();
+    for data in &set.records {
+        let _ = writeln!(out, "{name} {ttl} IN {kind} {}", to_zone_file(kind, data));
+    }
+}

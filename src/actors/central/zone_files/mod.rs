@@ -1,0 +1,7 @@
+//! Zone file imports and exports, run as durable jobs.
+
+pub(crate) mod export;
+pub(crate) mod import;
+pub(crate) mod jobs;
+pub(crate) mod reader;
+pub(crate) mod validate;

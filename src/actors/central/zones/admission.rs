@@ -1,0 +1,254 @@
+//! May a zone of this name come into being?
+//!
+//! Invariants: the checks run in the order of the API's contract, so that of several mistakes always the same one is
+//! told; all of them read the transaction that inserts the zone.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::domain::dns::name::Name;
+use crate::domain::dns::serial::Serial;
+use crate::domain::dns::ttl::Ttl;
+use crate::domain::ids::{PoolId, ProjectId, ZoneId};
+use crate::domain::pool::Pool;
+use crate::domain::pool::scheduler::{self, Candidate, Filter, Undecided, Wish};
+use crate::domain::rng;
+use crate::domain::tenancy::blacklist;
+use crate::domain::tenancy::quota::{QuotaRules, Quotas, Resource};
+use crate::domain::zone::{Zone, ZoneKind};
+use crate::store::repo::admin::{quotas, tlds, tsig_keys};
+use crate::store::repo::zones::{Around, Plot};
+use crate::store::repo::{pools, zones};
+use crate::store::{StoreError, Tx};
+use crate::transport::Fault;
+
+use crate::actors::central::api::zones::CreateZone;
+use crate::actors::central::error::CentralError;
+use crate::actors::central::refusals;
+
+/// What the caller may do beyond the rules.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct Privileges {
+    /// Names that a blacklist pattern matches.
+    pub(crate) blacklisted_names: bool,
+    /// TTLs below the minimum.
+    pub(crate) low_ttl: bool,
+    /// To say which pool it is.
+    #[serde(default)]
+    pub(crate) named_pool: bool,
+}
+
+/// The configured limits that admission checks against.
+#[derive(Debug, Clone)]
+pub(crate) struct Limits {
+    pub(crate) max_name_length: usize,
+    pub(crate) min_ttl: u32,
+    pub(crate) default_pool: PoolId,
+    pub(crate) quotas: QuotaRules,
+    pub(crate) scheduler: Arc<[Filter]>,
+}
+
+impl Limits {
+    /// The pool of every new zone, if they all go to the same.
+    fn only_pool(&self) -> Option<PoolId> {
+        matches!(*self.scheduler, [Filter::DefaultPool]).then_some(self.default_pool)
+    }
+}
+
+/// Where an admitted zone goes.
+#[derive(Debug)]
+pub(crate) struct Admitted {
+    pub(crate) pool: Pool,
+    /// The nearest zone above it in the same pool.
+    pub(crate) parent: Option<ZoneId>,
+    /// The zones that it now is the nearest one above.
+    pub(crate) children: Vec<Zone>,
+    /// The serial that the last zone of this name ended with there.
+    pub(crate) last: Option<Serial>,
+}
+
+/// Runs every check. With `holds` the answer stands for whoever creates the zone next in this transaction.
+pub(crate) async fn admit(
+    tx: &mut dyn Tx,
+    limits: &Limits,
+    privileges: Privileges,
+    project: &ProjectId,
+    request: &CreateZone,
+    holds: bool,
+) -> Result<Admitted, CentralError> {
+    let mut found = survey(tx, limits, project, &[&request.name], holds).await?;
+    let plot = found.pop().ok_or_else(|| StoreError::corrupt("zone", "nothing was looked at"))?;
+    decide(tx, limits, privileges, project, request, plot).await
+}
+
+/// What zones of these names would be decided on; none is another one or lies below it.
+pub(crate) async fn survey(
+    tx: &mut dyn Tx,
+    limits: &Limits,
+    project: &ProjectId,
+    names: &[&Name],
+    holds: bool,
+) -> Result<Vec<Plot>, StoreError> {
+    let wish = zones::Wish { project, names, pool: limits.only_pool(), rules: limits.quotas };
+    zones::plots(tx, wish, holds).await
+}
+
+/// Runs every check on what [`survey`] found.
+pub(crate) async fn decide(
+    tx: &mut dyn Tx,
+    limits: &Limits,
+    privileges: Privileges,
+    project: &ProjectId,
+    request: &CreateZone,
+    plot: Plot,
+) -> Result<Admitted, CentralError> {
+    let name = &request.name;
+    room_for(&plot.quotas, plot.count, generated(request.kind))?;
+    admissible_name(limits, privileges, name, &plot)?;
+    admissible_ttl(limits.min_ttl, privileges.low_ttl, request.ttl)?;
+    no_conflict(project, &plot.around)?;
+    let pool = choose(plot.pools, limits, privileges, &request.attributes)?;
+    if pool.id != limits.default_pool && !tsig_keys::pool_has_one(tx, pool.id).await? {
+        return Err(refusals::pool_without_key().into());
+    }
+    let (parent, children) = neighbours(pool.id, plot.around)?;
+    if pool.ns_records.is_empty() {
+        return Err(refusals::no_servers().into());
+    }
+    let last = match limits.only_pool() {
+        Some(_) => plot.last,
+        None => zones::last_serial(tx, name).await?,
+    };
+    Ok(Admitted { pool, parent, children, last })
+}
+
+/// The pool that the configured filters choose.
+pub(crate) async fn pool_for(
+    tx: &mut dyn Tx,
+    limits: &Limits,
+    privileges: Privileges,
+    attributes: &BTreeMap<String, String>,
+) -> Result<Pool, CentralError> {
+    let pools = match limits.only_pool() {
+        Some(pool) => pools::get(tx, pool).await?.into_iter().collect(),
+        None => pools::list(tx).await?,
+    };
+    Ok(choose(pools, limits, privileges, attributes)?)
+}
+
+fn choose(
+    pools: Vec<Pool>,
+    limits: &Limits,
+    privileges: Privileges,
+    attributes: &BTreeMap<String, String>,
+) -> Result<Pool, Fault> {
+    let chosen = match limits.only_pool() {
+        Some(pool) => pool,
+        None => {
+            let candidates: Vec<_> =
+                pools.iter().map(|pool| Candidate { id: pool.id, attributes: &pool.attributes }).collect();
+            let wish = Wish {
+                attributes,
+                may_name_pool: privileges.named_pool,
+                default_pool: limits.default_pool,
+                dice: rng::random(),
+            };
+            scheduler::choose(&limits.scheduler, wish, &candidates).map_err(undecided)?
+        }
+    };
+    pools.into_iter().find(|pool| pool.id == chosen).ok_or_else(refusals::no_pool)
+}
+
+fn undecided(why: Undecided) -> Fault {
+    match why {
+        Undecided::NoFilters => Fault::internal("no_filters_configured", why.to_string()),
+        Undecided::NoPool => refusals::no_pool(),
+        Undecided::SeveralPools => Fault::internal("multiple_pools_found", why.to_string()),
+        Undecided::Forbidden => refusals::forbidden(),
+    }
+}
+
+/// Recordsets that a new zone has without being asked: SOA and, if it is ours, NS.
+const fn generated(kind: ZoneKind) -> u64 {
+    match kind {
+        ZoneKind::Primary => 2,
+        ZoneKind::Secondary | ZoneKind::Catalog => 1,
+    }
+}
+
+/// One more zone, with so many recordsets, must be within the project's quotas.
+pub(crate) async fn within_quota(
+    tx: &mut dyn Tx,
+    limits: &Limits,
+    project: &ProjectId,
+    recordsets: u64,
+) -> Result<(), CentralError> {
+    let quotas = quotas::effective(tx, project, limits.quotas).await?;
+    let count = match u32::try_from(quotas.zones) {
+        Ok(limit) => zones::count_for_project(tx, project, limit).await?,
+        // Negative, or more than there will ever be.
+        Err(_) => 0,
+    };
+    Ok(room_for(&quotas, count, recordsets)?)
+}
+
+/// One more than so many zones.
+fn room_for(quotas: &Quotas, zones: u64, recordsets: u64) -> Result<(), Fault> {
+    let over = quotas.exceeded(&[(Resource::Zones, zones + 1), (Resource::ZoneRecordsets, recordsets)]);
+    if over.is_empty() { Ok(()) } else { Err(refusals::over_quota(&over)) }
+}
+
+fn admissible_name(limits: &Limits, privileges: Privileges, name: &Name, plot: &Plot) -> Result<(), Fault> {
+    if name.as_str().len() > limits.max_name_length {
+        return Err(refusals::zone_name("Name too long"));
+    }
+    if name.label_count() < 2 {
+        return Err(refusals::zone_name("More than one label is required"));
+    }
+    match plot.tld {
+        tlds::Verdict::Admissible => {}
+        tlds::Verdict::NotBelowATld => return Err(refusals::zone_name("Invalid TLD")),
+        tlds::Verdict::IsATld => return Err(refusals::zone_name("Zone name cannot be the same as a TLD")),
+    }
+    if !privileges.blacklisted_names && blacklist::matches(&plot.blacklist, name) {
+        return Err(refusals::zone_name("Blacklisted zone name"));
+    }
+    Ok(())
+}
+
+/// A TTL below the minimum needs a right of its own.
+pub(crate) fn admissible_ttl(minimum: u32, may_be_low: bool, ttl: Option<Ttl>) -> Result<(), CentralError> {
+    match ttl {
+        Some(ttl) if ttl.seconds() < minimum && !may_be_low => Err(refusals::low_ttl(minimum).into()),
+        _ => Ok(()),
+    }
+}
+
+/// In every pool: nobody else's zone has the name, is the nearest above it, or lies below it.
+fn no_conflict(project: &ProjectId, around: &Around) -> Result<(), CentralError> {
+    let foreign = |zone: &Zone| zone.project_id.as_ref() != Some(project);
+    if around.same.iter().any(foreign) {
+        return Err(refusals::zone_of_another_project().into());
+    }
+    let nearest = around.above.first().map(|z| z.name.label_count());
+    if around.above.iter().any(|z| Some(z.name.label_count()) == nearest && foreign(z)) {
+        return Err(refusals::illegal_child().into());
+    }
+    if around.below.iter().any(foreign) {
+        return Err(refusals::illegal_parent().into());
+    }
+    Ok(())
+}
+
+/// The zones just above and just below the name in one pool.
+fn neighbours(pool: PoolId, around: Around) -> Result<(Option<ZoneId>, Vec<Zone>), CentralError> {
+    let Around { same, above, below } = around;
+    if same.iter().any(|z| z.pool_id == pool) {
+        return Err(refusals::duplicate_zone().into());
+    }
+    let parent = above.into_iter().find(|z| z.pool_id == pool).map(|z| z.id);
+    let children = below.into_iter().filter(|z| z.pool_id == pool && z.parent_id == parent).collect();
+    Ok((parent, children))
+}

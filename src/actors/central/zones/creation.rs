@@ -1,0 +1,188 @@
+//! What creating zones does to the database.
+//!
+//! Invariants: functions of one transaction, to be run again when it has to be; a zone comes with its SOA set, and with its NS set
+//! if it is ours, in its first generation and published; zones below it are its children from then on.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::admission::{self, Admitted, Limits, Privileges};
+use crate::actors::central::api::zones::CreateZone;
+use crate::actors::central::error::CentralError;
+use crate::actors::central::zone_files::validate::{self, Weight};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::serial::Serial;
+use crate::domain::dns::soa;
+use crate::domain::dns::ttl::Ttl;
+use crate::domain::ids::{ProjectId, ZoneId};
+use crate::domain::time::Timestamp;
+use crate::domain::zone::recordset::Recordset;
+use crate::domain::zone::status::Progress;
+use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
+use crate::store::repo::{recordsets, versions, zones};
+use crate::store::{StoreError, Tx};
+
+/// Everything that creating a zone depends on.
+#[derive(Debug, Clone)]
+pub(crate) struct NewZone {
+    pub(crate) id: ZoneId,
+    pub(crate) project: ProjectId,
+    pub(crate) email: String,
+    pub(crate) default_ttl: u32,
+    pub(crate) timers: SoaTimers,
+    pub(crate) limits: Limits,
+    pub(crate) privileges: Privileges,
+    pub(crate) now: Timestamp,
+    pub(crate) request: CreateZone,
+    /// What a file says of it, if it is made of one.
+    pub(crate) imported: Option<Imported>,
+}
+
+/// What a file says of a zone whose recordsets are written already, hidden.
+#[derive(Debug, Clone)]
+pub(crate) struct Imported {
+    pub(crate) serial: Serial,
+    pub(crate) weight: Weight,
+    /// The zones below, of which the recordsets keep clear.
+    pub(crate) children: Vec<Name>,
+}
+
+impl NewZone {
+    /// The time for zones of our own, or what follows the last serial of a zone of this name that is gone: a name server
+    /// may still have that. A secondary zone has nothing to show before its first transfer.
+    fn first_serial(&self, last: Option<Serial>) -> Serial {
+        let now = self.now.seconds();
+        if let Some(Imported { serial, .. }) = &self.imported {
+            return last.filter(|last| !serial.is_newer_than(*last)).map_or(*serial, |last| last.next(now));
+        }
+        match self.request.kind {
+            ZoneKind::Secondary => Serial::new(1),
+            ZoneKind::Primary | ZoneKind::Catalog => last.map_or(Serial::at(now), |last| last.next(now)),
+        }
+    }
+}
+
+/// A zone just created, and the zones that workers have to look at.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Created {
+    pub(crate) zone: Zone,
+    pub(crate) touched: Vec<ZoneId>,
+}
+
+/// An admitted zone that is not written yet.
+#[derive(Debug)]
+pub(crate) struct Draft {
+    pub(crate) created: Created,
+    /// What it has without being asked.
+    sets: Vec<Recordset>,
+    /// Its row is there, with what was imported, but nobody sees it.
+    is_hidden: bool,
+}
+
+impl Draft {
+    pub(crate) fn new(new: &NewZone, admitted: &Admitted) -> Self {
+        let serial = new.first_serial(admitted.last);
+        let ns = soa::ns_records(&admitted.pool);
+        let mname = admitted.pool.ns_in_order().first().map_or_else(Name::root, |ns| ns.hostname.clone());
+        let mut sets = vec![(RecordType::Soa, vec![soa::text(&mname, &new.email, serial, new.timers)])];
+        if new.request.kind == ZoneKind::Primary {
+            sets.push((RecordType::Ns, ns));
+        }
+        let zone = new_zone(new, admitted, serial, sets.len());
+        let set =
+            |(kind, records)| recordsets::generated(&zone, kind, records, zone.progress.generation, new.now);
+        Self {
+            sets: sets.into_iter().map(set).collect(),
+            is_hidden: new.imported.is_some(),
+            created: Created {
+                touched: std::iter::once(zone.id)
+                    .chain(admitted.children.iter().map(|zone| zone.id))
+                    .collect(),
+                zone,
+            },
+        }
+    }
+
+    fn children(&self) -> impl Iterator<Item = ZoneId> {
+        self.created.touched.iter().copied().filter(|id| *id != self.created.zone.id)
+    }
+}
+
+/// Admits and inserts a zone.
+pub(crate) async fn create(tx: &mut dyn Tx, new: &NewZone) -> Result<Created, CentralError> {
+    let admitted =
+        admission::admit(tx, &new.limits, new.privileges, &new.project, &new.request, true).await?;
+    let mut draft = Draft::new(new, &admitted);
+    if let Some(imported) = &new.imported {
+        validate::count_in(tx, new, imported, &mut draft.created.zone, &admitted).await?;
+    }
+    write(tx, &[&draft], new.now).await?;
+    Ok(draft.created)
+}
+
+/// Inserts zones that were admitted in this transaction, with everything held that they depend on. None of them is another one,
+/// or lies below it.
+pub(crate) async fn write(tx: &mut dyn Tx, drafts: &[&Draft], now: Timestamp) -> Result<(), StoreError> {
+    for draft in drafts {
+        for child in draft.children() {
+            // Held before it is changed: busy zones are never as they were read.
+            let Some(mut child) = zones::lock(tx, child).await? else { continue };
+            child.parent_id = Some(draft.created.zone.id);
+            child.progress = child.progress.changed();
+            zones::update(tx, &mut child, now).await?;
+        }
+    }
+    let mut fresh = Vec::with_capacity(drafts.len());
+    for draft in drafts {
+        match draft.is_hidden {
+            true => zones::reveal(tx, &draft.created.zone, now).await?,
+            false => fresh.push(&draft.created.zone),
+        }
+    }
+    zones::add(tx, &fresh, now).await?;
+    let zones = || drafts.iter().map(|draft| &draft.created.zone);
+    // Whoever removes a zone holds its name: by now it is gone, or it finds these zones among those that it leaves behind.
+    let parents: BTreeSet<ZoneId> = zones().filter_map(|zone| zone.parent_id).collect();
+    for parent in parents {
+        if zones::get_any(tx, parent).await?.is_none() {
+            return Err(tx.stale("the zone above"));
+        }
+    }
+    // New zones have none of them yet, nor have those that were imported.
+    let sets: Vec<&Recordset> = drafts.iter().flat_map(|draft| &draft.sets).collect();
+    recordsets::add(tx, &sets).await?;
+    let shown: Vec<_> = zones().map(|zone| (zone.id, zone.serial, zone.progress.generation)).collect();
+    versions::record_all(tx, &shown, now).await
+}
+
+/// The row of a new zone with so many recordsets.
+pub(crate) fn new_zone(new: &NewZone, admitted: &Admitted, serial: Serial, generated: usize) -> Zone {
+    let request = &new.request;
+    Zone {
+        id: new.id,
+        pool_id: admitted.pool.id,
+        project_id: Some(new.project.clone()),
+        name: request.name.clone(),
+        kind: request.kind,
+        email: new.email.clone(),
+        description: request.description.clone(),
+        ttl: request.ttl.unwrap_or(Ttl::from_wire(new.default_ttl)),
+        timers: new.timers,
+        serial,
+        progress: Progress::created(),
+        shared: false,
+        attributes: request.attributes.clone(),
+        masters: request.masters.clone(),
+        parent_id: admitted.parent,
+        recordset_count: generated as u64,
+        record_count: 0,
+        hard_delete: false,
+        version: 1,
+        created_at: new.now,
+        updated_at: None,
+        transferred_at: None,
+        published_at: Some(new.now),
+    }
+}

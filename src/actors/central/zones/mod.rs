@@ -1,0 +1,11 @@
+//! Zones: creation, changes, deletion, moves between pools and propagation status.
+
+pub(crate) mod admission;
+pub(crate) mod create_batch;
+pub(crate) mod creation;
+pub(crate) mod handlers;
+pub(crate) mod relocate;
+pub(crate) mod secondary;
+pub(crate) mod status;
+pub(crate) mod wakeup;
+pub(crate) mod writes;

@@ -1,0 +1,150 @@
+//! Zones that leave: abandoned ones, and those that move to another pool.
+//!
+//! Invariants: an abandoned zone is gone at once and name servers are left as they are; a moved one is where it belongs
+//! among the zones of its new pool, with that pool's NS set.
+
+use super::handlers::lock_visible;
+use super::writes;
+use crate::actors::central::api::zones::{AbandonZone, MoveZone};
+use crate::actors::central::error::CentralError;
+use crate::actors::central::notifications::Event;
+use crate::actors::central::{CentralService, refusals};
+use crate::domain::auth::policy::{Rule, Target};
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::soa;
+use crate::domain::ids::PoolId;
+use crate::domain::pool::Pool;
+use crate::domain::pool::scheduler;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::status::{Outcome, Verdict};
+use crate::domain::zone::{Zone, ZoneKind};
+use crate::store::Tx;
+use crate::store::repo::admin::tsig_keys;
+use crate::store::repo::{journal, pools, recordsets, zones};
+use crate::transport::{Cx, Fault, Handle};
+
+impl Handle<AbandonZone> for CentralService {
+    async fn handle(&self, cx: &Cx, m: AbandonZone) -> Result<(), Fault> {
+        self.allow(cx, Rule::AbandonZone, &Target::owned_by(cx.caller.project.as_ref()))?;
+        let now = self.clock.now();
+        self.once::<AbandonZone, _, _>(cx, |tx| {
+            Box::pin(async {
+                let named = zones::get_any(tx, m.id).await?.ok_or_else(refusals::zone_not_found)?;
+                zones::hold_for_delete(tx, &named.name).await?;
+                let zone = lock_visible(tx, cx, m.id).await?;
+                if zone.kind == ZoneKind::Catalog {
+                    return Err(refusals::catalog_is_read_only().into());
+                }
+                writes::may_go(tx, &zone, cx.caller.flags).await?;
+                let deleting = zone.progress.deleting();
+                let mut gone = Zone { progress: deleting, ..zone };
+                if let Verdict::Gone(progress) = deleting.reported(deleting.generation, Outcome::Propagated) {
+                    gone.progress = progress;
+                }
+                zones::mark_gone(tx, &gone, now).await?;
+                self.emit(tx, cx, Event::ZoneDeleted(&gone), now).await?;
+                Ok(())
+            })
+        })
+        .await
+    }
+}
+
+impl Handle<MoveZone> for CentralService {
+    async fn handle(&self, cx: &Cx, m: MoveZone) -> Result<(), Fault> {
+        let now = self.clock.now();
+        self.once::<MoveZone, _, _>(cx, |tx| {
+            Box::pin(async {
+                let named = zones::get_any(tx, m.id).await?.ok_or_else(refusals::zone_not_found)?;
+                // As for a new zone: nothing comes into being above or below it, and no pool goes, meanwhile.
+                if let Some(owner) = &named.project_id {
+                    zones::hold_for_create(tx, Some(owner), &named.name).await?;
+                }
+                let zone = lock_visible(tx, cx, m.id).await?;
+                self.allow_zone(cx, Rule::GetZone, &zone)?;
+                self.allow_zone(cx, Rule::PoolMoveZone, &zone)?;
+                if zone.kind == ZoneKind::Catalog {
+                    return Err(refusals::catalog_is_read_only().into());
+                }
+                if zone.progress.is_deleting() {
+                    return Err(refusals::zone_is_deleting().into());
+                }
+                let pool = self.destination(tx, &zone, m.pool_id).await?;
+                self.move_to(tx, cx, zone, &pool, now).await
+            })
+        })
+        .await?;
+        self.nudge(cx, m.id).await;
+        Ok(())
+    }
+}
+
+impl CentralService {
+    /// Where a zone is to go: the named pool, or the default one, or the first other one that suits it and can have it.
+    async fn destination(
+        &self,
+        tx: &mut dyn Tx,
+        zone: &Zone,
+        wanted: Option<PoolId>,
+    ) -> Result<Pool, CentralError> {
+        if wanted == Some(zone.pool_id) {
+            return Err(refusals::bad_request("The zone is in this pool already").into());
+        }
+        let default = self.config.default_pool_id;
+        let mut fit: Vec<Pool> = pools::list(tx).await?;
+        fit.retain(|pool| match wanted {
+            Some(id) => pool.id == id,
+            None => {
+                let suits = pool.id == default || scheduler::suits(&pool.attributes, &zone.attributes);
+                pool.id != zone.pool_id && suits
+            }
+        });
+        fit.sort_by_key(|pool| pool.id != default);
+        let mut refusal = refusals::bad_request("There is no such pool to move the zone to");
+        for pool in fit {
+            if pool.id != default && !tsig_keys::pool_has_one(tx, pool.id).await? {
+                refusal = refusals::pool_without_key();
+            } else if pool.ns_records.is_empty() {
+                refusal = refusals::no_servers();
+            } else {
+                return Ok(pool);
+            }
+        }
+        Err(refusal.into())
+    }
+
+    async fn move_to(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        zone: Zone,
+        pool: &Pool,
+        now: Timestamp,
+    ) -> Result<(), CentralError> {
+        let before = zone.clone();
+        // The zones below lose the one above them, others may get it.
+        let near = |other: &Zone, pool: PoolId| other.pool_id == pool && other.id != before.id;
+        let below = zones::descendants(tx, &zone.name, usize::MAX).await?;
+        let left: Vec<_> = below.iter().filter(|z| z.parent_id == Some(zone.id)).map(|z| z.id).collect();
+        zones::reparent(tx, &left, zone.parent_id, now).await?;
+        let above = zones::ancestors(tx, &zone.name).await?;
+        let parent_id = above.into_iter().find(|z| near(z, pool.id)).map(|z| z.id);
+        let mut zone = Zone { pool_id: pool.id, parent_id, progress: zone.progress.changed(), ..zone };
+        if zone.kind == ZoneKind::Primary {
+            let (records, generation) = (soa::ns_records(pool), zone.progress.generation);
+            let made = recordsets::set_generated(tx, &zone, RecordType::Ns, records, generation, now).await?;
+            if let Some(made) = made {
+                zone.recordset_count += u64::from(made.is_new);
+                zone.record_count = zone.record_count.saturating_sub(made.released);
+                journal::append(tx, zone.id, &[made.line], now).await?;
+            }
+        }
+        // Before the feed moves, as when a zone is created.
+        let adopted = below.iter().filter(|z| near(z, pool.id) && z.parent_id == parent_id);
+        let adopted: Vec<_> = adopted.map(|z| z.id).collect();
+        zones::reparent(tx, &adopted, Some(zone.id), now).await?;
+        zones::update(tx, &mut zone, now).await?;
+        self.emit(tx, cx, Event::ZoneUpdated(&before, &zone), now).await?;
+        Ok(())
+    }
+}

@@ -1,0 +1,11 @@
+//! Propagation: updates pool targets, sends NOTIFY and polls name servers for the new serial.
+
+pub(crate) mod context;
+pub(crate) mod master_health;
+pub(crate) mod notify;
+pub(crate) mod orphans;
+pub(crate) mod pending;
+pub(crate) mod propagation;
+pub(crate) mod push;
+pub(crate) mod removal;
+pub(crate) mod tsig;

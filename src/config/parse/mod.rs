@@ -1,0 +1,7 @@
+//! Reading and printing configuration values.
+
+pub(crate) mod duration;
+pub(crate) mod network;
+pub(crate) mod print;
+pub(crate) mod reader;
+pub(crate) mod setting;

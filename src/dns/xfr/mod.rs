@@ -1,0 +1,362 @@
+//! Zone transfers out (RFC 5936, and RFC 1995 for differences): what was asked, and packing records into messages.
+//!
+//! Invariants: the SOA record comes first and last; all messages are one version of the zone; a transfer that cannot
+//! be completed ends without its closing SOA record, so nobody takes a part for the whole.
+
+pub mod axfr_cache;
+pub mod ixfr;
+
+use std::sync::Arc;
+
+use thiserror::Error;
+
+use self::ixfr::Difference;
+use super::authority::{Carrier, Peer};
+use super::tsig::ReplySigner;
+use super::wire::{Edns, Names, Rcode, Request, append_record, flag, head, kind, opt, put};
+use super::zone::{Node, Part, ZoneData};
+use crate::domain::dns::serial::Serial;
+
+/// The largest message that TCP carries.
+const MAX_MESSAGE: usize = u16::MAX as usize;
+const NAME_SLOTS: usize = 4096;
+const PREFIX: usize = 2;
+const HEADER: usize = 12;
+/// Octets of an OPT record without options.
+const OPT_SIZE: usize = 11;
+
+/// A transfer that was asked for and allowed.
+#[derive(Debug)]
+pub struct TransferRequest {
+    id: u16,
+    flags: u16,
+    question: Box<[u8]>,
+    edns: Option<Edns>,
+    zone: Arc<ZoneData>,
+    known: Option<Serial>,
+    carrier: Carrier,
+    udp_limit: u16,
+    signer: Option<ReplySigner>,
+}
+
+impl TransferRequest {
+    /// For a client that takes datagrams of `udp_limit` octets.
+    pub(crate) fn new(request: &Request<'_>, zone: Arc<ZoneData>, peer: Peer, udp_limit: u16) -> Self {
+        Self {
+            id: request.id,
+            flags: request.flags,
+            question: request.question.octets.into(),
+            edns: request.edns,
+            zone,
+            known: request.known_serial.filter(|_| request.question.kind == kind::IXFR),
+            carrier: peer.carrier,
+            udp_limit,
+            signer: None,
+        }
+    }
+
+    /// Has the answer signed.
+    #[must_use]
+    pub fn signed_by(mut self, signer: Option<ReplySigner>) -> Self {
+        self.signer = signer;
+        self
+    }
+
+    /// The serial of the client's version, if it asked for what changed since.
+    #[must_use]
+    pub const fn known(&self) -> Option<Serial> {
+        self.known
+    }
+
+    /// What carried the request.
+    #[must_use]
+    pub const fn carrier(&self) -> Carrier {
+        self.carrier
+    }
+
+    /// The zone as it is in memory.
+    #[must_use]
+    pub const fn zone(&self) -> &Arc<ZoneData> {
+        &self.zone
+    }
+
+    /// Whether its messages, once completed, are those of anybody else who asks for this version: then names are written as
+    /// the zone's own name is.
+    #[must_use]
+    pub fn is_plain(&self) -> bool {
+        self.question.split_last_chunk::<4>().is_some_and(|(name, _)| *name == *self.zone.apex().owner())
+    }
+
+    /// The answer that says we cannot, with its length in front.
+    #[must_use]
+    pub fn failure(&self, payload: u16) -> Vec<u8> {
+        let mut frames = Frames::new(self, MAX_MESSAGE, payload);
+        if let Some(seal) = &mut frames.seal {
+            seal.flags |= Rcode::ServFail.number();
+        }
+        frames.close()
+    }
+}
+
+/// A record that no message can hold.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[error("a record of type {kind} is too large for any message")]
+pub struct TooLarge {
+    /// The type's number.
+    pub kind: u16,
+}
+
+/// What makes messages the answer to one request: its id, question and flags, our OPT record in the first, signatures.
+#[derive(Debug)]
+pub struct Seal {
+    id: u16,
+    flags: u16,
+    /// For the first message.
+    question: Option<Box<[u8]>>,
+    edns: Option<(Edns, u16)>,
+    signer: Option<ReplySigner>,
+}
+
+impl Seal {
+    /// For the answer to `request`; our OPT record, if the request had one, says `payload`.
+    #[must_use]
+    pub fn of(request: &TransferRequest, payload: u16) -> Self {
+        Self {
+            id: request.id,
+            flags: flag::QR | flag::AA | (request.flags & (flag::RD | flag::CD)),
+            question: Some(request.question.clone()),
+            edns: request.edns.map(|edns| (edns, payload)),
+            signer: request.signer.clone(),
+        }
+    }
+
+    /// Completes the next message, which has its length in front.
+    pub fn complete(&mut self, frame: &mut Vec<u8>) {
+        put(frame, PREFIX, self.id);
+        put(frame, PREFIX + 2, self.flags);
+        if let Some(question) = self.question.take()
+            && let Some(place) =
+                frame.get_mut(PREFIX + HEADER..).and_then(|rest| rest.get_mut(..question.len()))
+        {
+            place.copy_from_slice(&question);
+        }
+        if let Some((edns, payload)) = self.edns.take() {
+            opt(frame, edns, payload, Rcode::NoError);
+            put(frame, PREFIX + HEADER - 2, 1);
+        }
+        if let Some(signer) = &mut self.signer {
+            signer.sign(frame, PREFIX);
+        }
+        let length = u16::try_from(frame.len() - PREFIX).unwrap_or(0);
+        put(frame, 0, length);
+    }
+
+    /// A completed copy of the next message.
+    #[must_use]
+    pub fn completed(&mut self, message: &[u8]) -> Vec<u8> {
+        let mut frame = Vec::with_capacity(message.len() + room(self.signer.as_ref()));
+        frame.extend_from_slice(message);
+        self.complete(&mut frame);
+        frame
+    }
+}
+
+/// Octets that completing a message takes of it at most.
+fn room(signer: Option<&ReplySigner>) -> usize {
+    OPT_SIZE + signer.map_or(0, ReplySigner::room)
+}
+
+/// Packs records into messages, each with its length in front as TCP wants it.
+#[derive(Debug)]
+pub struct Frames {
+    limit: usize,
+    questions: u16,
+    records: u16,
+    /// None if messages are completed elsewhere.
+    seal: Option<Seal>,
+    /// Octets kept free for what completes a message.
+    room: usize,
+    frame: Vec<u8>,
+    names: Box<Names<NAME_SLOTS>>,
+}
+
+impl Frames {
+    /// Starts the answer to `request` in messages of at most `limit` octets, unless a single record is larger; the
+    /// first message repeats the question and has our OPT record, which says `payload`, if the request had one.
+    #[must_use]
+    pub fn new(request: &TransferRequest, limit: usize, payload: u16) -> Self {
+        let seal = Seal::of(request, payload);
+        Self { seal: Some(seal), ..Self::incomplete(request, limit) }
+    }
+
+    /// The same for messages that a [`Seal`] of the request completes.
+    #[must_use]
+    pub fn incomplete(request: &TransferRequest, limit: usize) -> Self {
+        let mut frames = Self::further(request, limit);
+        let (name, rest) = request.question.split_at_checked(request.question.len() - 4).unwrap_or_default();
+        frames.names.write(&mut frames.frame, PREFIX, name);
+        frames.frame.extend_from_slice(rest);
+        frames.questions = 1;
+        frames
+    }
+
+    /// The same for messages that follow others, and so do not repeat the question.
+    fn further(request: &TransferRequest, limit: usize) -> Self {
+        Self {
+            limit: limit.clamp(512, MAX_MESSAGE),
+            room: room(request.signer.as_ref()),
+            seal: None,
+            questions: 0,
+            records: 0,
+            frame: blank(limit),
+            names: Box::new(Names::keeping_case()),
+        }
+    }
+
+    /// Adds a record; gives back a message when that has become full.
+    ///
+    /// # Errors
+    /// If the record fits no message at all.
+    pub fn push(
+        &mut self,
+        owner: &[u8],
+        kind: u16,
+        ttl: u32,
+        data: &[u8],
+    ) -> Result<Option<Vec<u8>>, TooLarge> {
+        let mark = self.frame.len();
+        append_record(&mut self.frame, &mut self.names, PREFIX, owner, kind, ttl, data);
+        let size = self.frame.len() - PREFIX + self.room;
+        if size <= self.limit || self.records == 0 && size <= MAX_MESSAGE {
+            self.records += 1;
+            return Ok(None);
+        }
+        if self.records == 0 {
+            return Err(TooLarge { kind });
+        }
+        self.frame.truncate(mark);
+        let full = self.close();
+        let again = self.push(owner, kind, ttl, data)?;
+        debug_assert!(again.is_none(), "the first record of a message never completes it");
+        Ok(Some(full))
+    }
+
+    /// The last message.
+    #[must_use]
+    pub fn finish(mut self) -> Vec<u8> {
+        self.close()
+    }
+
+    /// Completes the message and begins the next, which needs no question (RFC 5936, section 2.2.1).
+    fn close(&mut self) -> Vec<u8> {
+        head(&mut self.frame, PREFIX, 0, 0, [self.questions, self.records, 0, 0]);
+        if let Some(seal) = &mut self.seal {
+            seal.complete(&mut self.frame);
+        }
+        self.names.clear();
+        self.questions = 0;
+        self.records = 0;
+        std::mem::replace(&mut self.frame, blank(self.limit))
+    }
+}
+
+/// A message of which nothing is known yet.
+fn blank(limit: usize) -> Vec<u8> {
+    let mut frame = Vec::with_capacity(limit + PREFIX);
+    frame.extend_from_slice(&[0; PREFIX + HEADER]);
+    frame
+}
+
+/// A record: its owner, type, time to live and data.
+type Record<'r> = (&'r [u8], u16, u32, &'r [u8]);
+
+/// All messages of a transfer of the version in memory, one by one, for a [`Seal`] to complete.
+pub fn whole_zone(
+    request: &TransferRequest,
+    limit: usize,
+) -> impl Iterator<Item = Result<Vec<u8>, TooLarge>> + Send {
+    let zone = &request.zone;
+    let records = soa(zone).chain(but_soa(zone.nodes())).chain(soa(zone));
+    pack(Frames::incomplete(request, limit), records)
+}
+
+/// The messages that a part of the zone takes in a transfer: the first begins the answer, and no part ends it.
+pub fn part_of_zone<'r>(
+    request: &'r TransferRequest,
+    limit: usize,
+    part: Option<Part<'r>>,
+    is_first: bool,
+) -> impl Iterator<Item = Result<Vec<u8>, TooLarge>> + Send {
+    let frames = if is_first { Frames::incomplete(request, limit) } else { Frames::further(request, limit) };
+    let edge = (is_first || part.is_none()).then(|| soa(&request.zone));
+    pack(frames, edge.into_iter().flatten().chain(but_soa(part.into_iter().flat_map(Part::nodes))))
+}
+
+fn soa(zone: &ZoneData) -> impl Iterator<Item = Record<'_>> + Send {
+    zone.soa().records().map(|data| (zone.apex().owner(), kind::SOA, zone.soa().ttl(), data))
+}
+
+fn but_soa<'r>(nodes: impl Iterator<Item = &'r Node> + Send) -> impl Iterator<Item = Record<'r>> + Send {
+    let sets = nodes.flat_map(|node| node.sets().iter().map(move |set| (node.owner(), set)));
+    sets.filter(|(_, set)| set.kind() != kind::SOA)
+        .flat_map(|(owner, set)| set.records().map(move |data| (owner, set.kind(), set.ttl(), data)))
+}
+
+/// Packs records into messages, of which there are none if there is nothing to say.
+fn pack<'r>(
+    frames: Frames,
+    mut records: impl Iterator<Item = Record<'r>> + Send,
+) -> impl Iterator<Item = Result<Vec<u8>, TooLarge>> + Send {
+    let mut frames = Some(frames);
+    std::iter::from_fn(move || {
+        let packing = frames.as_mut()?;
+        for (owner, kind, ttl, data) in records.by_ref() {
+            match packing.push(owner, kind, ttl, data) {
+                Ok(None) => {}
+                Ok(Some(frame)) => return Some(Ok(frame)),
+                Err(too_large) => {
+                    frames = None;
+                    return Some(Err(too_large));
+                }
+            }
+        }
+        frames.take().filter(|last| last.questions + last.records > 0).map(|last| Ok(last.finish()))
+    })
+}
+
+/// All messages of what changed, one by one.
+pub fn what_changed<'d>(
+    request: &TransferRequest,
+    difference: &'d Difference,
+    origin: &'d [u8],
+    limit: usize,
+    payload: u16,
+) -> impl Iterator<Item = Result<Vec<u8>, TooLarge>> + Send + use<'d> {
+    let records = difference
+        .in_order(origin)
+        .flat_map(|(owner, set)| set.records().map(move |data| (owner, set.kind(), set.ttl(), data)));
+    pack(Frames::new(request, limit, payload), records)
+}
+
+/// The datagram that answers a request for what changed: that, or if it does not fit, the SOA record alone, which says that
+/// it is to be asked for over TCP (RFC 1995, section 2).
+#[must_use]
+pub fn in_one_datagram(request: &TransferRequest, difference: Option<&Difference>, payload: u16) -> Vec<u8> {
+    let limit = usize::from(request.udp_limit);
+    let origin = request.zone.version().origin.to_wire();
+    if let Some(difference) = difference {
+        let mut messages = what_changed(request, difference, &origin, limit, payload);
+        if let (Some(Ok(message)), None) = (messages.next(), messages.next())
+            && message.len() <= limit + PREFIX
+        {
+            return message.get(PREFIX..).unwrap_or_default().to_vec();
+        }
+    }
+    let mut frames = Frames::new(request, limit, payload);
+    let zone = &request.zone;
+    for data in zone.soa().records() {
+        // It fits: it has the one record of its set, whose names are in the question or 255 octets long at most.
+        drop(frames.push(zone.apex().owner(), kind::SOA, zone.soa().ttl(), data));
+    }
+    frames.finish().get(PREFIX..).unwrap_or_default().to_vec()
+}

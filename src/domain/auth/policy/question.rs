@@ -1,0 +1,140 @@
+//! What a rule asks of a server of the operator's: the `http:` and `https:` checks of oslo.policy.
+//!
+//! Invariants: two questions are equal exactly if whoever answers them cannot tell them apart; no question holds a token.
+
+use std::borrow::Cow;
+
+use serde::{Deserialize, Serialize};
+
+use super::parse::{ParseError, ParseErrorKind, error};
+use super::target::{Attribute, Target, truth};
+use crate::domain::auth::identity::{Identity, TokenScope};
+use crate::domain::ids::ProjectId;
+
+/// An address in which attributes of the target may stand.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Template(Vec<Part>);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Part {
+    Text(String),
+    Attribute(Attribute),
+}
+
+/// May this caller do that? For a server that knows.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Question {
+    /// Where the server is.
+    pub url: String,
+    /// The rule that the service asks for.
+    pub rule: String,
+    /// What it is done to, in JSON.
+    pub target: String,
+    /// Who does it, in JSON.
+    pub credentials: String,
+}
+
+#[derive(Serialize)]
+struct Facts<'a> {
+    project_id: Option<&'a str>,
+    tenant_id: Option<&'a str>,
+    zone_id: Option<&'a str>,
+    zone_name: Option<&'a str>,
+    zone_type: Option<&'a str>,
+    zone_shared: bool,
+    recordset_id: Option<&'a str>,
+    recordset_name: Option<&'a str>,
+    recordset_project_id: Option<&'a str>,
+    target_project_id: Option<&'a str>,
+    target_tenant_id: Option<&'a str>,
+    all_tenants: bool,
+}
+
+#[derive(Serialize)]
+struct Credentials<'a> {
+    user_id: Option<&'a str>,
+    project_id: Option<&'a str>,
+    roles: &'a [String],
+    is_admin: bool,
+    system_scope: Option<&'static str>,
+}
+
+impl Template {
+    /// Reads `scheme:` and what follows, in which `%(key)s` stands for an attribute and `%%` for `%`.
+    pub(super) fn parse(scheme: &str, rest: &str) -> Result<Self, ParseError> {
+        if rest.strip_prefix("//").is_none_or(|host| host.is_empty() || host.starts_with('/')) {
+            return Err(error(ParseErrorKind::NotACheck, rest));
+        }
+        let mut parts = vec![Part::Text(format!("{scheme}:"))];
+        let mut rest = rest;
+        while let Some((text, more)) = rest.split_once('%') {
+            parts.push(Part::Text(text.to_owned()));
+            rest = match more.strip_prefix('%') {
+                Some(after) => {
+                    parts.push(Part::Text("%".to_owned()));
+                    after
+                }
+                None => {
+                    let key = more.strip_prefix('(').and_then(|key| key.split_once(")s"));
+                    let (key, after) = key.ok_or_else(|| error(ParseErrorKind::NotACheck, more))?;
+                    let attribute = Attribute::from_name(key);
+                    let unknown = || error(ParseErrorKind::UnknownAttribute, key);
+                    parts.push(Part::Attribute(attribute.ok_or_else(unknown)?));
+                    after
+                }
+            };
+        }
+        parts.push(Part::Text(rest.to_owned()));
+        Ok(Self(parts))
+    }
+
+    /// The question whether `caller` may do what `rule` guards to `target`.
+    pub(super) fn question(&self, rule: &str, caller: &Identity, target: &Target<'_>) -> Question {
+        let part = |part: &Part| match part {
+            Part::Text(text) => Cow::Owned(text.clone()),
+            Part::Attribute(Attribute::AllTenants) => Cow::Borrowed(truth(caller.flags.all_projects)),
+            Part::Attribute(attribute) => Cow::Owned(step(attribute.of(target).unwrap_or("None"))),
+        };
+        let facts = Facts {
+            project_id: target.project_id,
+            tenant_id: target.project_id,
+            zone_id: target.zone_id,
+            zone_name: target.zone_name,
+            zone_type: target.zone_type,
+            zone_shared: target.zone_shared,
+            recordset_id: target.recordset_id,
+            recordset_name: target.recordset_name,
+            recordset_project_id: target.recordset_project_id,
+            target_project_id: target.target_project_id,
+            target_tenant_id: target.target_project_id,
+            all_tenants: caller.flags.all_projects,
+        };
+        let credentials = Credentials {
+            user_id: caller.user.as_deref(),
+            project_id: caller.project.as_ref().map(ProjectId::as_str),
+            roles: &caller.roles,
+            is_admin: caller.has_role("admin"),
+            system_scope: (caller.scope == TokenScope::System).then_some("all"),
+        };
+        Question {
+            url: self.0.iter().map(part).collect(),
+            rule: rule.to_owned(),
+            target: json(&facts),
+            credentials: json(&credentials),
+        }
+    }
+}
+
+/// The value as a step of a path, so that no name of a zone or a project leads elsewhere.
+fn step(value: &str) -> String {
+    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
+    value
+        .bytes()
+        .map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") })
+        .collect()
+}
+
+fn json(value: &impl Serialize) -> String {
+    // Texts, truth values and lists of texts always have a form.
+    serde_json::to_string(value).unwrap_or_default()
+}

@@ -1,0 +1,179 @@
+//! `$GENERATE`: many records from one line, as BIND 9 reads it.
+//!
+//! `$GENERATE 1-9/2 host-$ 300 IN A 192.0.2.$` makes a record of 1, 3, 5, 7 and 9 each. A `$` stands for the number,
+//! `${offset,width,base}` for the same with something added, filled up with zeros, and in base `d`, `o`, `x`, `X`, or as the
+//! labels of an address in reverse, `n` or `N`; `\$` and `$$` stand for the character. Quotes around all of the data only hold it
+//! together: what is in them is read once the number is in its places.
+
+use super::error::Problem;
+use super::lexer::Lexer;
+use crate::domain::dns::rdata::Field;
+
+/// Most characters of one number.
+const WIDEST: usize = 255;
+
+/// A line of which there is more to come.
+#[derive(Debug)]
+pub(super) struct Generator {
+    pub(super) line: u32,
+    next: Option<u32>,
+    stop: u32,
+    step: u32,
+    words: Vec<Word>,
+    /// What was in quotes, if all of the data was.
+    data: Option<String>,
+}
+
+/// A field that its text is kept of.
+#[derive(Debug)]
+pub(super) struct Word {
+    text: String,
+    quoted: bool,
+}
+
+impl Word {
+    fn of(field: &Field<'_>) -> Self {
+        Self { text: field.text.to_owned(), quoted: field.quoted }
+    }
+
+    pub(super) const fn field(&self) -> Field<'_> {
+        Field { text: self.text.as_str(), quoted: self.quoted }
+    }
+}
+
+impl Generator {
+    /// Reads what follows the directive: a range, an owner, and the rest of a record.
+    pub(super) fn read(line: u32, values: &[Field<'_>]) -> Result<Self, Problem> {
+        let (range, words) = values.split_first().ok_or_else(malformed)?;
+        let (start, stop, step) = read_range(range.text).ok_or_else(malformed)?;
+        let (words, data) = match words {
+            [before @ .., data] if data.quoted && before.iter().all(|field| !field.quoted) => {
+                (before, Some(data.text.replace("\\\"", "\"")))
+            }
+            _ => (words, None),
+        };
+        let words = words.iter().map(Word::of).collect();
+        Ok(Self { line, next: Some(start), stop, step, words, data })
+    }
+
+    /// The fields of the next record; `None` after the last.
+    pub(super) fn next(&mut self) -> Result<Option<Vec<Word>>, Problem> {
+        let Some(number) = self.next else { return Ok(None) };
+        self.next = number.checked_add(self.step).filter(|next| *next <= self.stop);
+        let word = |word: &Word| Ok(Word { text: filled(&word.text, number)?, quoted: word.quoted });
+        let mut words = self.words.iter().map(word).collect::<Result<Vec<_>, _>>()?;
+        if let Some(data) = &self.data {
+            let (data, mut fields) = (filled(data, number)?, Vec::new());
+            Lexer::at(&data, 0, self.line).next_entry(&mut fields).map_err(|error| error.problem)?;
+            words.extend(fields.iter().map(Word::of));
+        }
+        Ok(Some(words))
+    }
+}
+
+fn malformed() -> Problem {
+    Problem::Directive { directive: "$GENERATE".into() }
+}
+
+/// `start-stop` or `start-stop/step`.
+fn read_range(text: &str) -> Option<(u32, u32, u32)> {
+    let (range, step) = text.split_once('/').unwrap_or((text, "1"));
+    let (start, stop) = range.split_once('-')?;
+    let (start, stop, step) = (start.parse().ok()?, stop.parse().ok()?, step.parse().ok()?);
+    (start <= stop && step > 0).then_some((start, stop, step))
+}
+
+/// The text with the number in its places.
+fn filled(text: &str, number: u32) -> Result<String, Problem> {
+    let (mut out, mut rest) = (String::with_capacity(text.len() + 8), text);
+    while let Some(at) = rest.find(['\\', '$']) {
+        let (before, after) = rest.split_at(at);
+        out.push_str(before);
+        let mut after_it = after.chars();
+        match (after_it.next(), after_it.next()) {
+            (Some('\\'), Some(escaped)) => {
+                out.extend(['\\', escaped]);
+                rest = after_it.as_str();
+            }
+            (_, Some('$')) => {
+                out.push('$');
+                rest = after_it.as_str();
+            }
+            (_, Some('{')) => {
+                let (form, behind) = after_it.as_str().split_once('}').ok_or_else(malformed)?;
+                out.push_str(&shown(form, number).ok_or_else(malformed)?);
+                rest = behind;
+            }
+            _ => {
+                out.push_str(&number.to_string());
+                rest = after.get(1..).unwrap_or_default();
+            }
+        }
+    }
+    out.push_str(rest);
+    Ok(out)
+}
+
+/// The number in the form of `offset,width,base`, of which the latter two may be missing.
+fn shown(form: &str, number: u32) -> Option<String> {
+    let mut parts = form.split(',');
+    let offset: i64 = parts.next()?.parse().ok()?;
+    let width: usize = parts.next().unwrap_or("0").parse().ok().filter(|width| *width <= WIDEST)?;
+    let base = parts.next().unwrap_or("d");
+    let number = u32::try_from(i64::from(number).checked_add(offset)?).ok()?;
+    if parts.next().is_some() {
+        return None;
+    }
+    Some(match base {
+        "d" => format!("{number:0width$}"),
+        "o" => format!("{number:0width$o}"),
+        "x" => format!("{number:0width$x}"),
+        "X" => format!("{number:0width$X}"),
+        "n" => in_reverse(&format!("{number:0digits$x}", digits = width.div_ceil(2)), width),
+        "N" => in_reverse(&format!("{number:0digits$X}", digits = width.div_ceil(2)), width),
+        _ => return None,
+    })
+}
+
+/// The width counts the dots, and the last one may be one.
+fn in_reverse(digits: &str, width: usize) -> String {
+    let last = if width > 0 && width == digits.len() * 2 { "." } else { "" };
+    let digits: Vec<String> = digits.chars().rev().map(String::from).collect();
+    digits.join(".") + last
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_has_many_forms() {
+        for (text, wanted) in [
+            ("host-$", "host-10"),
+            ("${0}", "10"),
+            ("${-3,4}.x", "0007.x"),
+            ("a${90,0,x}b${5,3,o}", "a64b017"),
+            ("${161,4,X}", "00AB"),
+            ("${161,3,n}", "b.a"),
+            ("${161,7,N}", "B.A.0.0"),
+            ("${0,4,n}r", "a.0.r"),
+            ("${161,2,n}", "b.a"),
+            (r"\$$$-\\$", r"\$$-\\10"),
+            ("plain", "plain"),
+        ] {
+            assert_eq!(filled(text, 10).as_deref(), Ok(wanted), "{text}");
+        }
+        for text in ["${", "${}", "${x}", "${0,x}", "${0,999}", "${0,0,y}", "${0,0,d,0}", "${-11}"] {
+            assert_eq!(filled(text, 10), Err(malformed()), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_range_has_an_end_and_a_step() {
+        assert_eq!(read_range("1-9"), Some((1, 9, 1)));
+        assert_eq!(read_range("0-4294967295/2"), Some((0, u32::MAX, 2)));
+        for text in ["", "1", "9-1", "1-9/0", "-1-2", "1-x", "1-2/3/4"] {
+            assert_eq!(read_range(text), None, "{text}");
+        }
+    }
+}

@@ -1,0 +1,6 @@
+//! Service instances and the sharding of periodic work.
+
+pub mod shard;
+pub mod shard_lease;
+pub mod status;
+pub mod tick;

@@ -1,0 +1,8 @@
+//! What projects may own: quotas, shares, ownership transfers, TLDs and blacklists.
+
+pub mod blacklist;
+pub mod blacklist_entry;
+pub mod ownership_transfer;
+pub mod quota;
+pub mod share;
+pub mod tld;

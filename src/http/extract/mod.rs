@@ -1,0 +1,11 @@
+//! Parsing and validation of request paths, queries, headers and bodies.
+
+pub(crate) mod accept;
+pub(crate) mod body;
+pub(crate) mod bounded_json;
+pub(crate) mod fields;
+pub(crate) mod flags;
+pub(crate) mod paging;
+pub(crate) mod path_id;
+pub(crate) mod query;
+pub(crate) mod value;

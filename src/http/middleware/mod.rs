@@ -1,0 +1,8 @@
+//! Processing that applies to every request or connection.
+
+pub(crate) mod connections;
+pub(crate) mod cors;
+pub(crate) mod forwarded;
+pub(crate) mod pipeline;
+pub(crate) mod rate_limit;
+pub(crate) mod traffic;

@@ -1,0 +1,10 @@
+//! Tables that operators manage, and service bookkeeping.
+
+pub mod blacklists;
+pub mod quotas;
+pub mod reports;
+pub mod secrets;
+pub mod static_tokens;
+pub mod statuses;
+pub mod tlds;
+pub mod tsig_keys;

@@ -1,0 +1,5 @@
+//! Tables for zone shares and ownership transfers.
+
+pub mod shares;
+pub mod transfer_accepts;
+pub mod transfer_requests;

@@ -1,0 +1,5 @@
+//! Concurrency and retry primitives shared by all layers.
+
+pub(crate) mod backoff;
+pub(crate) mod batcher;
+pub(crate) mod keyed_semaphore;
