@@ -15,6 +15,8 @@
 #![forbid(unsafe_code)]
 
 mod api;
+#[doc(hidden)]
+pub mod backoff;
 mod client;
 mod clock_rate;
 pub mod cluster;

@@ -9,18 +9,17 @@ use std::time::Duration;
 use super::StartError;
 use crate::domain::rng;
 use crate::health::Condition;
+use crate::sync::backoff::Backoff;
 
-/// The pause after the first failure.
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-/// The longest pause between two attempts.
-const LONGEST_PAUSE: Duration = Duration::from_secs(3);
+/// Delays between attempts, before jitter.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(3));
 
 /// Attempts until it succeeds or fails for a reason that waiting cannot help; `condition` tells what is waited for.
 pub(super) async fn patiently<T, F: Future<Output = Result<T, StartError>>>(
     condition: &Condition,
     attempt: impl Fn() -> F,
 ) -> Result<T, StartError> {
-    let mut pause = FIRST_PAUSE;
+    let mut backoff = BACKOFF;
     loop {
         let error = match attempt().await {
             Ok(done) => return Ok(done),
@@ -31,8 +30,7 @@ pub(super) async fn patiently<T, F: Future<Output = Result<T, StartError>>>(
         }
         condition.wants(chain(&error));
         let part = 0.5 + rng::random::<f64>() / 2.0;
-        tokio::time::sleep(pause.mul_f64(part)).await;
-        pause = (pause * 2).min(LONGEST_PAUSE);
+        tokio::time::sleep(backoff.next_delay().mul_f64(part)).await;
     }
 }
 
@@ -81,7 +79,7 @@ mod tests {
         })
         .await;
         assert_eq!(done.unwrap(), 51);
-        assert!(start.elapsed() < LONGEST_PAUSE * 50, "{:?}", start.elapsed());
+        assert!(start.elapsed() < BACKOFF.delay(u32::MAX) * 50, "{:?}", start.elapsed());
     }
 
     #[tokio::test(start_paused = true)]

@@ -7,12 +7,14 @@ mod connections;
 pub mod driver;
 mod error;
 mod migrate;
+#[doc(hidden)]
 pub mod repo;
 mod row;
 mod sql;
 #[cfg(feature = "testing")]
 pub mod suite;
 mod value;
+#[doc(hidden)]
 pub mod vault;
 
 use std::sync::Arc;
@@ -28,6 +30,7 @@ pub use self::row::Row;
 pub use self::value::Value;
 pub use self::vault::Vault;
 use crate::domain::rng;
+use crate::sync::backoff::Backoff;
 
 /// Runs of one transaction before a collision is given to the caller.
 const ATTEMPTS: u32 = 20;
@@ -233,6 +236,6 @@ impl Store {
 
 /// A random pause that grows with the attempts, so that colliding transactions part.
 fn pause(attempt: u32) -> Duration {
-    let most = Duration::from_millis(1_u64 << attempt.min(7)).min(LONGEST_PAUSE);
+    let most = Backoff::new(Duration::from_millis(1), LONGEST_PAUSE).delay(attempt.min(7));
     rng::here().random_range(Duration::from_micros(100)..=most)
 }

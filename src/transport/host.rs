@@ -34,6 +34,7 @@ use super::layers::meter::Meter;
 use super::layers::trace;
 use super::payload::{Parcel, Payload};
 use super::routes::Routes;
+use crate::sync::backoff::Backoff;
 
 /// The limits of one instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -201,8 +202,7 @@ impl<H: Send + Sync + 'static> Drop for Host<H> {
         shared.up.send_replace(false);
         shared.meter.replaced();
         let deaths = if self.born.elapsed() < SHORT_LIFE { self.deaths.saturating_add(1) } else { 1 };
-        let pause = Duration::from_millis(10).saturating_mul(2_u32.saturating_pow(deaths - 1));
-        let pause = pause.min(Duration::from_secs(5));
+        let pause = Backoff::new(Duration::from_millis(10), Duration::from_secs(5)).delay(deaths - 1);
         tracing::error!(service = shared.service, deaths, ?pause, "an actor died and will be replaced");
         let core = Arc::clone(&self.core);
         self.core.place.runtime().spawn(async move {

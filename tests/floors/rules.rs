@@ -40,6 +40,7 @@ pub(crate) fn breach(from: &[String], to: &[String]) -> Option<String> {
     if lower == "coordinator!"
         && upper != "deployment"
         && upper != "testing"
+        && to.get(1).is_none_or(|module| module != "backoff")
         && service(from) != Some("producer")
     {
         return Some("only the producer and the deployment know the coordinator".into());

@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 use openraft::{
     EntryPayload, RaftNetwork, RaftNetworkFactory,
     error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Unreachable},
-    network::{Backoff, RPCOption},
+    network::RPCOption,
     raft::{
         AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
         VoteRequest, VoteResponse,
@@ -21,9 +21,10 @@ use super::peer::{Call, Link, LinkError, Refusal, Request, Response};
 use super::storage::log::Log;
 use super::storage::wal::LogEntry;
 use super::types::{NodeId, Peer, TypeConfig};
+use crate::backoff::Backoff;
 
 /// The first wait after a peer could not be reached, and the longest.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(500));
 
 /// A write that takes longer is one that may never end.
 const STUCK: Duration = Duration::from_millis(500);
@@ -224,8 +225,7 @@ impl RaftNetwork<TypeConfig> for PeerClient {
         .await
     }
 
-    fn backoff(&self) -> Backoff {
-        let (first, longest) = BACKOFF;
-        Backoff::new(std::iter::successors(Some(first), move |wait| Some((*wait * 2).min(longest))))
+    fn backoff(&self) -> openraft::network::Backoff {
+        openraft::network::Backoff::new((0..=u32::MAX).map(|attempt| BACKOFF.delay(attempt)))
     }
 }

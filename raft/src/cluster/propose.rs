@@ -11,12 +11,13 @@ use super::network::CallError;
 use super::node::Node;
 use super::peer::{LinkError, Refusal, Request, Response};
 use super::types::{Answer, Batch, NodeId, Peer};
+use crate::backoff::Backoff;
 use crate::{CoordError, Ledger, command::Command};
 
 /// How long to wait for a leader to be known.
 const PAUSE: Duration = Duration::from_millis(10);
-/// The longest pause after the leader has refused again and again.
-const LONGEST_PAUSE: Duration = Duration::from_millis(500);
+/// Delays after the leader refuses a batch.
+const BACKOFF: Backoff = Backoff::new(PAUSE, Duration::from_millis(500));
 
 /// How one attempt ended.
 enum Attempt {
@@ -30,7 +31,7 @@ enum Attempt {
 
 impl Decide for Node {
     async fn decide(&self, batch: Batch, deadline: Instant) -> Result<Answer, CoordError> {
-        let mut pause = PAUSE;
+        let mut backoff = BACKOFF;
         loop {
             let attempt = match self.leader() {
                 Some((id, _)) if id == self.id => self.decide_here(batch.clone(), deadline).await,
@@ -44,12 +45,12 @@ impl Decide for Node {
                     return Err(unavailable(reason));
                 }
                 Attempt::Again(_) => sleep(PAUSE).await,
-                Attempt::Later(reason) if Instant::now() + pause >= deadline => {
-                    return Err(unavailable(reason));
-                }
-                Attempt::Later(_) => {
-                    sleep(pause).await;
-                    pause = (pause * 2).min(LONGEST_PAUSE);
+                Attempt::Later(reason) => {
+                    let delay = backoff.next_delay();
+                    if Instant::now() + delay >= deadline {
+                        return Err(unavailable(reason));
+                    }
+                    sleep(delay).await;
                 }
             }
         }

@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use super::batch::{self, Decide, Gathering, unknown};
 use super::types::Answer;
 use super::{Batch, Call, ClusterId, Identity, Link, LinkError, Peer, Refusal, Request, Response};
+use crate::backoff::Backoff;
 use crate::command::Command;
 use crate::machine::State;
 use crate::{Applied, CoordError, Ledger, LockName, LockStatus, Pace, Replica, SessionId, rng};
@@ -27,7 +28,7 @@ const LIMIT: Duration = Duration::from_secs(8);
 /// How long one node is given to answer.
 const ATTEMPT: Duration = Duration::from_secs(2);
 /// The pause before somebody is asked again who had no leader to name: the first, and the longest.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_millis(50));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(50));
 /// How long a node holds the line when there is nothing new.
 const WAIT: Duration = Duration::from_secs(2);
 
@@ -117,7 +118,7 @@ impl Remote {
         let mut last = "no node is configured".to_owned();
         let once = matches!(request, Request::Submit(_));
         let attempt = if once { LIMIT } else { ATTEMPT };
-        let mut next_pause = PAUSES.0;
+        let mut backoff = BACKOFF;
         while let Some(peer) = self.next() {
             let now = Instant::now();
             if now >= until {
@@ -134,7 +135,7 @@ impl Remote {
                 Ok(Response::Refused(refusal)) => {
                     last = refusal.to_string();
                     self.lead_by(None);
-                    next_pause
+                    backoff.next_delay()
                 }
                 Ok(Response::Unknown(reason)) if once => {
                     self.lead_by(None);
@@ -142,7 +143,7 @@ impl Remote {
                 }
                 Ok(Response::Unknown(reason)) => {
                     last = reason;
-                    next_pause
+                    backoff.next_delay()
                 }
                 Ok(response) => {
                     self.lead_by(Some(peer));
@@ -154,12 +155,9 @@ impl Remote {
                     if once && matches!(error, LinkError::Lost { .. }) {
                         return Err(CoordError::Unknown { reason: last });
                     }
-                    next_pause
+                    backoff.next_delay()
                 }
             };
-            if !pause.is_zero() {
-                next_pause = (next_pause * 2).min(PAUSES.1);
-            }
             if timeout_at(until, sleep(pause)).await.is_err() {
                 break;
             }
@@ -184,7 +182,7 @@ impl Remote {
 
 /// Keeps the ledger of a replica up with the cluster until the replica is gone.
 async fn follow(replica: Weak<Remote>) {
-    let mut pause = PAUSES.0;
+    let mut backoff = BACKOFF;
     loop {
         let Some(this) = replica.upgrade() else { return };
         let after = this.ledger.look(State::applied);
@@ -193,14 +191,13 @@ async fn follow(replica: Weak<Remote>) {
         // The replica lives on for at most one answer after it was dropped.
         let answer = this.call(&peer, request, WAIT + ATTEMPT).await;
         if answer.is_ok_and(|response| this.take_in(response)) {
-            pause = PAUSES.0;
+            backoff = BACKOFF;
         } else {
             if this.leader().as_ref() == Some(&peer) {
                 this.lead_by(None);
             }
             drop(this);
-            sleep(pause).await;
-            pause = (pause * 2).min(PAUSES.1);
+            sleep(backoff.next_delay()).await;
         }
     }
 }

@@ -13,7 +13,7 @@ use crate::domain::service::shard_lease::ShardLease;
 use crate::store::StoreError;
 use crate::store::repo::zones::{self, Lagging};
 use crate::store::repo::{fences, idempotency};
-use crate::sync::backoff::Backoff;
+use crate::sync::backoff::{Backoff, jitter};
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<RecoverShards> for WorkerService {
@@ -78,7 +78,5 @@ impl WorkerService {
 
 /// The pause after so many attempts.
 fn pause(config: RecoveryConfig, attempts: u32) -> Duration {
-    let longest = config.retry_max;
-    let grown = config.retry_first.saturating_mul(2_u32.saturating_pow(attempts.saturating_add(1)));
-    Backoff::new(grown, 1.0, longest).jittered()
+    jitter(Backoff::new(config.retry_first, config.retry_max).delay(attempts.saturating_add(1)))
 }

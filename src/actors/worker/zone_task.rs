@@ -31,7 +31,7 @@ use crate::domain::ids::{InstanceId, NameserverId};
 use crate::domain::pool::threshold::Answer;
 use crate::domain::zone::Zone;
 use crate::domain::zone::status::Outcome;
-use crate::sync::backoff::Backoff;
+use crate::sync::backoff::{Backoff, jitter};
 use crate::transport::Cx;
 
 /// Looks that the database may fail in a row before the zone is left to recovery.
@@ -90,7 +90,7 @@ impl Attendance {
             look_at: None,
             looking: None,
             failures: 0,
-            pauses: Backoff::new(LOOK_FIRST, 2.0, LOOK_LONGEST),
+            pauses: Backoff::new(LOOK_FIRST, LOOK_LONGEST),
             found: None,
             waiting: None,
             permit: None,
@@ -209,7 +209,7 @@ impl Attendance {
                 tracing::warn!(%zone_id, %error, "cannot look at the zone");
                 self.failures += 1;
                 if self.failures < LOOKS {
-                    self.look_at = Some(Instant::now() + self.pauses.jittered());
+                    self.look_at = Some(Instant::now() + jitter(self.pauses.next_delay()));
                 } else if self.waiting.is_none() {
                     self.found = None;
                 }
@@ -217,7 +217,7 @@ impl Attendance {
             }
         }
         self.failures = 0;
-        self.pauses = Backoff::new(LOOK_FIRST, 2.0, LOOK_LONGEST);
+        self.pauses = Backoff::new(LOOK_FIRST, LOOK_LONGEST);
     }
 
     /// Leaves what is not decided yet: somebody else has done it or does it, or it is nobody's business any more. What

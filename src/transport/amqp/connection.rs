@@ -24,11 +24,10 @@ use super::topology::Topology;
 use super::{liveness, properties, tls};
 use crate::config::{AmqpConfig, BrokerUrl};
 use crate::health::Condition;
+use crate::sync::backoff::Backoff;
 
-/// The pause after the first failure.
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-/// The longest pause between two attempts.
-const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+/// Delays between attempts, before jitter.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
 /// How long saying goodbye to a broker may take.
 const GOODBYE: Duration = Duration::from_secs(2);
 /// Why there is no connection to a broker that takes one and says nothing.
@@ -175,7 +174,7 @@ pub(super) async fn keep(
     stop: CancellationToken,
     condition: Condition,
 ) {
-    let (mut pause, mut silent) = (FIRST_PAUSE, false);
+    let (mut backoff, mut silent) = (BACKOFF, false);
     for url in config.urls.iter().cycle() {
         let opening = async {
             // Over TLS it is the client who speaks first.
@@ -197,7 +196,7 @@ pub(super) async fn keep(
         match opened {
             Ok(session) => {
                 tracing::info!(broker = url.place(), "connected");
-                pause = FIRST_PAUSE;
+                backoff = BACKOFF;
                 link.send_replace(Link::Up(Arc::clone(&session)));
                 condition.fine();
                 tokio::select! {
@@ -216,9 +215,8 @@ pub(super) async fn keep(
             }
         }
         tokio::select! {
-            () = tokio::time::sleep(pause.mul_f64(rand::random_range(0.5..1.0))) => {}
+            () = tokio::time::sleep(backoff.next_delay().mul_f64(rand::random_range(0.5..1.0))) => {}
             () = stop.cancelled() => return,
         }
-        pause = (pause * 2).min(LONGEST_PAUSE);
     }
 }

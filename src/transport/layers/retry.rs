@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use crate::sync::backoff::Backoff;
 use crate::transport::fault::{Fault, FaultCode};
 
 /// How persistent a caller is.
@@ -63,8 +64,8 @@ impl RetryPolicy {
         if !transient || attempt >= self.attempts || (fault.maybe_done && !repeatable) {
             return None;
         }
-        let doubled = self.first.saturating_mul(2_u32.saturating_pow(attempt.saturating_sub(1)));
-        let pause = doubled.min(self.longest).mul_f64(0.5 + chance.clamp(0.0, 1.0) / 2.0);
+        let delay = Backoff::new(self.first, self.longest).delay(attempt.saturating_sub(1));
+        let pause = delay.mul_f64(0.5 + chance.clamp(0.0, 1.0) / 2.0);
         (pause < remaining).then_some(pause)
     }
 }

@@ -23,6 +23,7 @@ use super::{
     handshake::{self, HandshakeError, Party},
     tls::{Stream, is_about_certificates},
 };
+use crate::backoff::Backoff;
 use crate::cluster::{ClusterId, Incompatible, NodeId};
 use crate::rng;
 
@@ -30,7 +31,7 @@ use crate::rng;
 type Caller = (Option<ClusterId>, Option<NodeId>);
 
 /// Pauses between attempts: the first, and the longest.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(1000));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_millis(1000));
 
 /// Why there is no connection.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -160,8 +161,7 @@ impl Shared {
                 Err(why) => {
                     one_more(&this.wire.counters.unreachable);
                     tracing::debug!(address = this.address, reason = %why, "a node cannot be reached");
-                    let pause = PAUSES.0.saturating_mul(2_u32.saturating_pow(failed)).min(PAUSES.1);
-                    let pause = pause.mul_f64(0.75 + 0.5 * rng::part());
+                    let pause = BACKOFF.delay(failed).mul_f64(0.75 + 0.5 * rng::part());
                     let not_before = Some(Instant::now() + pause);
                     this.set(State::Idle { not_before, failed: failed.saturating_add(1), why: Some(why) });
                 }

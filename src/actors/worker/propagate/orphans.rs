@@ -16,7 +16,7 @@ use super::push::{Order, is_wanted, push};
 use crate::actors::worker::backends::ZoneSpec;
 use crate::actors::worker::backends::pool_cache::BoundTarget;
 use crate::domain::ids::PoolId;
-use crate::sync::backoff::Backoff;
+use crate::sync::backoff::{Backoff, jitter};
 
 /// A zone that may be left on a server; its end looks whether it is.
 pub(crate) struct Leftover {
@@ -52,11 +52,11 @@ impl Drop for Leftover {
 /// Takes the zone away unless it is to be there.
 async fn clear(bound: Arc<BoundTarget>, zone: ZoneSpec, pool: PoolId, tools: Arc<Tools>) {
     let config = &tools.config;
-    let mut backoff = Backoff::new(config.target_retry_first, 2.0, config.target_retry_max);
+    let mut backoff = Backoff::new(config.target_retry_first, config.target_retry_max);
     let is_wanted = loop {
         match is_wanted(&tools, &zone).await {
             Some(known) => break known,
-            None => sleep(backoff.jittered()).await,
+            None => sleep(jitter(backoff.next_delay())).await,
         }
     };
     if is_wanted {

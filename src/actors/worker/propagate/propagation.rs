@@ -139,7 +139,7 @@ impl Propagation {
             pushes: FuturesUnordered::new(),
             polls: FuturesUnordered::new(),
             announcer: Announcer::new(Arc::clone(&tools), zone.name.clone()),
-            repeat: Backoff::new(REPEAT_FIRST, 2.0, REPEAT_LONGEST),
+            repeat: Backoff::new(REPEAT_FIRST, REPEAT_LONGEST),
             repeat_at: None,
             silence: Arc::default(),
             meets_other: false,
@@ -182,7 +182,7 @@ impl Propagation {
             self.linger_until = deadline;
             self.healed = false;
             self.announcer.version(soa);
-            self.repeat = Backoff::new(REPEAT_FIRST, 2.0, REPEAT_LONGEST);
+            self.repeat = Backoff::new(REPEAT_FIRST, REPEAT_LONGEST);
             if self.repeat_at.is_some() {
                 self.begin_asking();
             }
@@ -213,7 +213,7 @@ impl Propagation {
                 () = sleep_until(repeat_at), if repeat_at < deadline => {
                     self.turn_masters();
                     self.announcer.repeat();
-                    self.repeat_at = Some(Instant::now() + self.repeat.pause());
+                    self.repeat_at = Some(Instant::now() + self.repeat.next_delay());
                 }
             }
         }
@@ -367,7 +367,7 @@ impl Propagation {
 
     /// Asks every server, after the first short pause.
     fn begin_asking(&mut self) {
-        self.repeat_at = Some(Instant::now() + self.repeat.pause());
+        self.repeat_at = Some(Instant::now() + self.repeat.next_delay());
         self.polls.clear();
         for at in 0..self.servers.len() {
             if let Some(server) = self.servers.get_mut(at) {
@@ -385,7 +385,7 @@ impl Propagation {
         if server.is_elsewhere {
             return;
         }
-        let pause = server.pauses.pause();
+        let pause = server.pauses.next_delay();
         let (tools, place, key) = (Arc::clone(&self.tools), place.at.clone(), place.tsigkey_id);
         let (zone, meets_other) = (self.zone.clone(), self.meets_other);
         self.polls.push(Box::pin(async move {
@@ -439,7 +439,7 @@ async fn was_ours(tools: &Tools, zone: &ZoneSpec, serial: Serial) -> bool {
 }
 
 fn poll_pauses(tools: &Tools) -> Backoff {
-    Backoff::new(tools.config.poll_first_delay, POLL_GROWTH, tools.config.poll_backoff_max)
+    Backoff::new(tools.config.poll_first_delay, tools.config.poll_backoff_max).with_factor(POLL_GROWTH)
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use crate::actors::worker::backends::{BackendError, Effect, ZoneSpec};
 use crate::domain::ids::PoolId;
 use crate::store::StoreError;
 use crate::store::repo::zones;
-use crate::sync::backoff::Backoff;
+use crate::sync::backoff::{Backoff, jitter};
 
 /// What is wanted of a target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,7 +55,7 @@ pub(crate) async fn push(
     let config = &tools.config;
     // A state takes up to two commands.
     let limit = config.target_timeout.saturating_mul(2);
-    let mut backoff = Backoff::new(config.target_retry_first, 2.0, config.target_retry_max);
+    let mut backoff = Backoff::new(config.target_retry_first, config.target_retry_max);
     let mut attempt = 1_u32;
     let mut leftover = Leftover::new(&bound, &zone, pool, &tools);
     loop {
@@ -99,7 +99,7 @@ pub(crate) async fn push(
         }
         failed.store(true, Ordering::Relaxed);
         attempt = attempt.saturating_add(1);
-        sleep(backoff.jittered()).await;
+        sleep(jitter(backoff.next_delay())).await;
     }
 }
 
