@@ -11,6 +11,7 @@ pub mod rng;
 pub mod service;
 pub mod tenancy;
 pub mod time;
+pub(crate) mod url;
 pub mod violation;
 pub mod zone;
 

@@ -156,15 +156,7 @@ impl HttpClient {
 /// The text as one step of a path or one value in a query (RFC 3986, section 2).
 #[must_use]
 pub fn encoded(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
-            out.push(char::from(byte));
-        } else {
-            out.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    out
+    crate::domain::url::encode(text).to_string()
 }
 
 /// The error with its causes, which alone say what happened.

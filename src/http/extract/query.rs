@@ -6,6 +6,10 @@
 use std::collections::HashSet;
 use std::fmt;
 
+use percent_encoding::percent_decode_str;
+
+use crate::domain::url;
+
 /// The decoded pairs of a query string.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Query {
@@ -97,55 +101,15 @@ impl fmt::Display for Encoded<'_> {
 
 /// Prints a text as a part of a path.
 pub(crate) fn encode_segment(text: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    escape(text, false, f)
+    write!(f, "{}", url::encode(text))
 }
 
 fn encode(text: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    escape(text, true, f)
-}
-
-fn escape(text: &str, blank_is_plus: bool, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    let plain = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'_' | b'.' | b'-' | b'~');
-    if text.bytes().all(plain) {
-        return f.write_str(text);
-    }
-    for byte in text.bytes() {
-        match byte {
-            b' ' if blank_is_plus => f.write_str("+")?,
-            b if plain(b) => write!(f, "{}", char::from(b))?,
-            b => write!(f, "%{b:02X}")?,
-        }
-    }
-    Ok(())
+    url::encode(text).try_for_each(|part| f.write_str(if part == "%20" { "+" } else { part }))
 }
 
 fn decode(text: &str) -> String {
-    if !text.bytes().any(|b| matches!(b, b'%' | b'+')) {
-        return text.to_owned();
-    }
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.bytes();
-    while let Some(byte) = rest.next() {
-        match byte {
-            b'+' => bytes.push(b' '),
-            b'%' => {
-                let mut ahead = rest.clone();
-                match (ahead.next().and_then(hex), ahead.next().and_then(hex)) {
-                    (Some(high), Some(low)) => {
-                        bytes.push(high << 4 | low);
-                        rest = ahead;
-                    }
-                    _ => bytes.push(b'%'),
-                }
-            }
-            other => bytes.push(other),
-        }
-    }
-    String::from_utf8(bytes).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
-}
-
-fn hex(digit: u8) -> Option<u8> {
-    char::from(digit).to_digit(16).and_then(|value| u8::try_from(value).ok())
+    percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned()
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use super::parse::{ParseError, ParseErrorKind, error};
 use super::target::{Attribute, Target, truth};
 use crate::domain::auth::identity::{Identity, TokenScope};
 use crate::domain::ids::ProjectId;
+use crate::domain::url;
 
 /// An address in which attributes of the target may stand.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -93,7 +94,9 @@ impl Template {
         let part = |part: &Part| match part {
             Part::Text(text) => Cow::Owned(text.clone()),
             Part::Attribute(Attribute::AllTenants) => Cow::Borrowed(truth(caller.flags.all_projects)),
-            Part::Attribute(attribute) => Cow::Owned(step(attribute.of(target).unwrap_or("None"))),
+            Part::Attribute(attribute) => {
+                Cow::Owned(url::encode(attribute.of(target).unwrap_or("None")).to_string())
+            }
         };
         let facts = Facts {
             project_id: target.project_id,
@@ -123,15 +126,6 @@ impl Template {
             credentials: json(&credentials),
         }
     }
-}
-
-/// The value as a step of a path, so that no name of a zone or a project leads elsewhere.
-fn step(value: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
-    value
-        .bytes()
-        .map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") })
-        .collect()
 }
 
 fn json(value: &impl Serialize) -> String {
