@@ -1,108 +1,120 @@
-//! A line of those who want the same kind of work, which one at a time does for all who came before it began.
+//! Queues callers behind a running batch, so that one task at a time serves each key.
 //!
-//! Invariants: whoever stands in the line has somebody at work; work begins after those it is for have come. If the work is given
-//! up, so are they.
+//! Invariants:
+//! - A key has a queue exactly while its [`Runner`] exists, so no queued item is left without a runner.
+//! - A batch starts after its items were queued.
+//! - Dropping a runner early (panic, cancellation) drops the queued items, which closes their reply channels.
 
+use std::borrow::Borrow;
+use std::collections::{HashMap, VecDeque};
+use std::hash::Hash;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-/// The line; clones share it.
-#[derive(Debug)]
-pub(crate) struct Line<T>(Arc<Mutex<Queue<T>>>);
+type Queues<K, T> = Arc<Mutex<HashMap<K, VecDeque<T>>>>;
 
+/// One FIFO queue per key. Clones share the queues.
 #[derive(Debug)]
-struct Queue<T> {
-    waiting: Vec<T>,
-    /// Somebody works, and will work again for those who came meanwhile.
-    is_busy: bool,
+pub(crate) struct Batcher<K, T>(Queues<K, T>);
+
+/// The queue is at capacity.
+#[derive(Debug)]
+pub(crate) struct Full;
+
+/// The exclusive right to process one key's queue.
+#[derive(Debug)]
+pub(crate) struct Runner<K: Eq + Hash, T> {
+    queues: Queues<K, T>,
+    /// `None` once finished: the key may then belong to another runner.
+    key: Option<K>,
 }
 
-/// Held by whoever works.
-#[derive(Debug)]
-pub(crate) struct Turn<T> {
-    line: Line<T>,
-    /// Set once nobody waited: from then on another may have a turn.
-    is_over: bool,
-}
-
-impl<T> Default for Queue<T> {
-    fn default() -> Self {
-        Self { waiting: Vec::new(), is_busy: false }
-    }
-}
-
-impl<T> Default for Line<T> {
+impl<K, T> Default for Batcher<K, T> {
     fn default() -> Self {
         Self(Arc::default())
     }
 }
 
-impl<T> Line<T> {
-    /// Stands in line unless `most` do. The turn, if nobody has it; whoever does not take it gives up all who wait.
-    pub(crate) fn join(&self, one: T, most: usize) -> Result<Option<Turn<T>>, Full> {
-        let mut queue = self.0.lock();
-        if queue.waiting.len() >= most {
-            return Err(Full);
+impl<K, T> Clone for Batcher<K, T> {
+    fn clone(&self) -> Self {
+        Self(Arc::clone(&self.0))
+    }
+}
+
+impl<K: Eq + Hash, T> Batcher<K, T> {
+    /// Queues `item` unless `capacity` items already wait. Returns the runner if the key had none.
+    pub(crate) fn push<Q>(&self, key: &Q, item: T, capacity: usize) -> Result<Option<Runner<K, T>>, Full>
+    where
+        K: Borrow<Q>,
+        Q: Eq + Hash + ToOwned<Owned = K> + ?Sized,
+    {
+        let mut queues = self.0.lock();
+        match queues.get_mut(key) {
+            Some(queue) if queue.len() >= capacity => return Err(Full),
+            Some(queue) => queue.push_back(item),
+            None => {
+                queues.insert(key.to_owned(), VecDeque::from([item]));
+                return Ok(Some(Runner { queues: Arc::clone(&self.0), key: Some(key.to_owned()) }));
+            }
         }
-        queue.waiting.push(one);
-        let was_busy = std::mem::replace(&mut queue.is_busy, true);
-        Ok((!was_busy).then(|| Turn { line: Self(Arc::clone(&self.0)), is_over: false }))
+        Ok(None)
     }
 }
 
-/// Too many wait.
-#[derive(Debug)]
-pub(crate) struct Full;
+impl<K: Eq + Hash, T> Runner<K, T> {
+    /// Takes the oldest `max` items. Returns `None` and gives up the key if the queue is empty.
+    pub(crate) fn next_batch(&mut self, max: usize) -> Option<Vec<T>> {
+        let mut queues = self.queues.lock();
+        let queue = queues.get_mut(self.key.as_ref()?)?;
+        if queue.is_empty() {
+            queues.remove(&self.key.take()?);
+            return None;
+        }
+        Some(queue.drain(..queue.len().min(max)).collect())
+    }
 
-impl<T> Turn<T> {
-    /// All who wait; if there are none, the turn is over.
-    pub(crate) fn next(&mut self) -> Vec<T> {
-        let mut queue = self.line.0.lock();
-        let waiting = std::mem::take(&mut queue.waiting);
-        queue.is_busy = !waiting.is_empty();
-        self.is_over = !queue.is_busy;
-        waiting
+    /// Returns the runner if items are waiting; otherwise gives up the key.
+    pub(crate) fn unless_idle(mut self) -> Option<Self> {
+        self.next_batch(0).map(|_| self)
     }
 }
 
-impl<T> Drop for Turn<T> {
+impl<K: Eq + Hash, T> Drop for Runner<K, T> {
     fn drop(&mut self) {
-        // Otherwise nobody would ever work again after a panic.
-        if !self.is_over {
-            let given_up = std::mem::take(&mut *self.line.0.lock());
-            drop(given_up);
-        }
+        // The items are dropped after the lock is released.
+        drop(self.key.take().and_then(|key| self.queues.lock().remove(&key)));
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use tokio::sync::oneshot::{self, error::TryRecvError};
+
     use super::*;
 
     #[test]
-    fn one_at_a_time_works_for_all_who_came() {
-        let line = Line::default();
-        let mut turn = line.join(1, 2).unwrap().unwrap();
-        assert!(line.join(2, 2).unwrap().is_none() && line.join(3, 2).is_err());
-        assert_eq!(turn.next(), [1, 2]);
-        assert!(line.join(3, 2).unwrap().is_none());
-        assert_eq!(turn.next(), [3]);
-        assert!(turn.next().is_empty());
-        let _other = line.join(4, 2).unwrap().unwrap();
-        drop(turn);
-        assert!(line.join(5, 2).unwrap().is_none(), "a turn that is over ends no other");
+    fn each_key_has_one_runner_and_a_bounded_queue() {
+        let batcher = Batcher::default();
+        let mut runner = batcher.push("a", 1, 2).unwrap().unwrap();
+        assert!(batcher.push("a", 2, 2).unwrap().is_none() && batcher.push("a", 3, 2).is_err());
+        assert!(batcher.push("b", 9, 2).unwrap().is_some());
+        assert_eq!(runner.next_batch(1), Some(vec![1]));
+        assert!(batcher.push("a", 3, 2).unwrap().is_none());
+        let mut runner = runner.unless_idle().unwrap();
+        assert_eq!(runner.next_batch(9), Some(vec![2, 3]));
+        assert_eq!(runner.next_batch(9), None);
+        let _successor = batcher.push("a", 4, 2).unwrap().unwrap();
+        drop(runner);
+        assert!(batcher.push("a", 5, 2).unwrap().is_none(), "a finished runner must not end its successor");
     }
 
     #[test]
-    fn who_waits_for_work_that_is_given_up_is_given_up() {
-        let line = Line::default();
-        let (to, mut answer) = tokio::sync::oneshot::channel::<()>();
-        let turn = line.join(to, 9).unwrap().unwrap();
-        drop(turn);
-        assert!(
-            answer.try_recv().is_err_and(|error| error == tokio::sync::oneshot::error::TryRecvError::Closed)
-        );
-        assert!(line.join(tokio::sync::oneshot::channel().0, 9).unwrap().is_some());
+    fn dropping_the_runner_drops_queued_items() {
+        let batcher = Batcher::default();
+        let (sender, mut receiver) = oneshot::channel::<()>();
+        drop(batcher.push(&(), sender, 9));
+        assert_eq!(receiver.try_recv(), Err(TryRecvError::Closed));
+        assert!(batcher.push(&(), oneshot::channel().0, 9).unwrap().is_some());
     }
 }

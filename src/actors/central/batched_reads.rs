@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 
 use super::CentralService;
-use super::batching::{self, Line, Lines, Turn};
+use super::batching::{self, BatchGuard, BatchKey, Queues};
 use super::error::CentralError;
 use crate::domain::ids::{RecordsetId, ZoneId};
 use crate::domain::zone::Zone;
@@ -29,17 +29,22 @@ pub(super) enum Waiting {
     Recordset(RecordsetId, oneshot::Sender<Seen<Located>>),
 }
 
-impl Line for Looking {
-    type Waiting = Waiting;
+impl BatchKey for Looking {
+    type Item = Waiting;
 
-    fn lines(central: &CentralService) -> &Lines<Self> {
+    fn queues(central: &CentralService) -> &Queues<Self> {
         &central.looks
     }
 
-    fn serve(self, central: &CentralService, waiting: Vec<Waiting>, turn: Turn<Self>) -> BoxFuture<'_, ()> {
+    fn serve(
+        self,
+        central: &CentralService,
+        waiting: Vec<Waiting>,
+        guard: BatchGuard<Self>,
+    ) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             central.look_for(waiting).await;
-            drop(turn);
+            drop(guard);
         })
     }
 }
@@ -51,7 +56,7 @@ impl CentralService {
             return Ok(self.look(&[id], &[]).await?.0.pop());
         }
         let (to, outcome) = oneshot::channel();
-        self.stand_in(Looking, Waiting::Zone(id, to)).await;
+        self.run_batched(Looking, Waiting::Zone(id, to)).await;
         batching::outcome(outcome).await
     }
 
@@ -61,7 +66,7 @@ impl CentralService {
             return Ok(self.look(&[], &[id]).await?.1.pop());
         }
         let (to, outcome) = oneshot::channel();
-        self.stand_in(Looking, Waiting::Recordset(id, to)).await;
+        self.run_batched(Looking, Waiting::Recordset(id, to)).await;
         batching::outcome(outcome).await
     }
 

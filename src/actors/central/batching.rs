@@ -1,115 +1,93 @@
-//! Lines of those who want work done that is cheaper done together.
+//! Batching of concurrent requests that are cheaper in one transaction.
 //!
-//! Whoever finds nobody at work in a line takes the turn. Those that come meanwhile line up, and when the turn is over up to
-//! [`MOST`] of them are served together, in the order in which they came.
-//!
-//! Invariants: a line that somebody stands in has somebody at work; whoever is served is answered, or learns that the work was
-//! given up.
+//! The first request for a key runs the batch. Requests that arrive meanwhile are queued, and the next batch takes up to
+//! [`MAX_BATCH_SIZE`] of them in arrival order. Every request gets a result or learns that its batch was abandoned.
 
-use std::collections::{HashMap, VecDeque};
 use std::fmt;
 use std::hash::Hash;
 
 use futures::future::BoxFuture;
-use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 use super::CentralService;
 use super::error::CentralError;
 use crate::store::StoreError;
+use crate::sync::batcher::{Batcher, Runner};
 use crate::transport::{Cx, Fault};
 
-/// So many are served together at most: others want to write, too.
-const MOST: usize = 32;
+/// Keeps transactions short, so that other writers get their turn.
+const MAX_BATCH_SIZE: usize = 32;
 
-/// Names a line, and knows how those in it are served.
-pub(super) trait Line: Clone + Eq + Hash + fmt::Debug + Send + Sync + 'static {
-    /// Who stands in it, and where his outcome goes.
-    type Waiting: fmt::Debug + Send + 'static;
+/// Identifies a queue and processes its batches.
+pub(super) trait BatchKey: Clone + Eq + Hash + fmt::Debug + Send + Sync + 'static {
+    /// A queued request with its reply channel.
+    type Item: fmt::Debug + Send + 'static;
 
-    /// All lines of this kind.
-    fn lines(central: &CentralService) -> &Lines<Self>;
+    /// The queues of this kind.
+    fn queues(central: &CentralService) -> &Queues<Self>;
 
-    /// Serves them. The next are served when the turn is dropped, which may be as soon as they have nothing to wait for.
+    /// Processes one batch. The next starts when `guard` is dropped, which may be before this one has finished.
     fn serve(
         self,
         central: &CentralService,
-        waiting: Vec<Self::Waiting>,
-        turn: Turn<Self>,
+        batch: Vec<Self::Item>,
+        guard: BatchGuard<Self>,
     ) -> BoxFuture<'_, ()>;
 }
 
-/// The lines of one kind. There is one exactly while somebody is at work.
-#[derive(Debug)]
-pub(super) struct Lines<L: Line>(Mutex<HashMap<L, VecDeque<L::Waiting>>>);
+pub(super) type Queues<K> = Batcher<K, <K as BatchKey>::Item>;
 
-impl<L: Line> Default for Lines<L> {
-    fn default() -> Self {
-        Self(Mutex::default())
-    }
-}
-
-/// The turn of one line. Its end passes it on to a task of its own if somebody stands in the line, and ends the line if not.
+/// Holds back a key's next batch. Dropping it spawns that batch if requests are waiting.
 #[derive(Debug)]
-pub(super) struct Turn<L: Line> {
+pub(super) struct BatchGuard<K: BatchKey> {
     central: CentralService,
-    line: L,
+    key: K,
+    runner: Option<Runner<K, K::Item>>,
 }
 
-impl<L: Line> Turn<L> {
-    /// Those whose turn it is.
-    fn next(&self) -> Vec<L::Waiting> {
-        let mut lines = L::lines(&self.central).0.lock();
-        lines.get_mut(&self.line).map_or_else(Vec::new, |line| line.drain(..line.len().min(MOST)).collect())
-    }
-
-    async fn work(self) {
-        let (central, line, waiting) = (self.central.clone(), self.line.clone(), self.next());
-        line.serve(&central, waiting, self).await;
+impl<K: BatchKey> BatchGuard<K> {
+    async fn run(mut self) {
+        let Some(batch) = self.runner.as_mut().and_then(|runner| runner.next_batch(MAX_BATCH_SIZE)) else {
+            return;
+        };
+        let central = self.central.clone();
+        self.key.clone().serve(&central, batch, self).await;
     }
 }
 
-impl<L: Line> Drop for Turn<L> {
+impl<K: BatchKey> Drop for BatchGuard<K> {
     fn drop(&mut self) {
-        let mut lines = L::lines(&self.central).0.lock();
-        let is_wanted = lines.get(&self.line).is_some_and(|line| !line.is_empty());
-        match Handle::try_current() {
-            Ok(runtime) if is_wanted => {
-                drop(lines);
-                // The turn is made there: a runtime that is closing drops the task at once, and with it a turn that would
-                // want to be passed on again.
-                let (central, line) = (self.central.clone(), self.line.clone());
-                drop(runtime.spawn(async move { Self { central, line }.work().await }));
-            }
-            // Whoever stands in it without a runtime is answered as lost.
-            _ => drop(lines.remove(&self.line)),
+        // Without a runtime the runner is dropped, and the queued requests fail as `instance_lost`.
+        if let Some(runner) = self.runner.take().and_then(Runner::unless_idle)
+            && let Ok(runtime) = Handle::try_current()
+        {
+            // The guard is built inside the task. A closing runtime drops the task at once, and a guard would spawn again.
+            let (central, key) = (self.central.clone(), self.key.clone());
+            drop(runtime.spawn(async move { Self { central, key, runner: Some(runner) }.run().await }));
         }
     }
 }
 
 impl CentralService {
-    /// Stands in a line, and serves it if nobody does.
-    pub(super) async fn stand_in<L: Line>(&self, line: L, waiting: L::Waiting) {
-        if let Some(turn) = self.line_up(line, waiting) {
-            // Those that came with it are in the line after this.
+    /// Queues `item`, and runs the batch on this task if none is running.
+    pub(super) async fn run_batched<K: BatchKey>(&self, key: K, item: K::Item) {
+        if let Some(guard) = self.enqueue(key, item) {
+            // Lets requests that arrived at the same time join the batch.
             tokio::task::yield_now().await;
-            turn.work().await;
+            guard.run().await;
         }
     }
 
-    /// Stands in a line; a task of its own serves it if nobody does.
-    pub(super) fn pass_on<L: Line>(&self, line: L, waiting: L::Waiting) {
-        // The end of a turn gives it to a task of its own, since somebody stands in the line.
-        drop(self.line_up(line, waiting));
+    /// Queues `item`, and spawns the batch if none is running.
+    pub(super) fn spawn_batched<K: BatchKey>(&self, key: K, item: K::Item) {
+        drop(self.enqueue(key, item));
     }
 
-    /// Lines up; the turn, if nobody has it.
-    fn line_up<L: Line>(&self, line: L, waiting: L::Waiting) -> Option<Turn<L>> {
-        let mut lines = L::lines(self).0.lock();
-        let nobody = !lines.contains_key(&line);
-        lines.entry(line.clone()).or_default().push_back(waiting);
-        nobody.then(|| Turn { central: self.clone(), line })
+    fn enqueue<K: BatchKey>(&self, key: K, item: K::Item) -> Option<BatchGuard<K>> {
+        // The transport's permits bound the queues.
+        let runner = K::queues(self).push(&key, item, usize::MAX).ok()??;
+        Some(BatchGuard { central: self.clone(), key, runner: Some(runner) })
     }
 }
 

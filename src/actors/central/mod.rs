@@ -5,6 +5,7 @@
 //! side by side: only the database decides between them.
 
 pub mod api;
+#[doc(hidden)]
 pub mod pools;
 
 mod admin;
@@ -30,7 +31,7 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tracing::Instrument as _;
 
-use self::batching::Lines;
+use self::batching::Queues;
 use self::notifications::Emitter;
 pub use self::policy::remote::Inquiring;
 use self::zones::wakeup::Lag;
@@ -40,6 +41,7 @@ use crate::config::{CentralConfig, NotificationsConfig};
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::remote::policy::Referee;
 use crate::store::Store;
+use crate::sync::batcher::Batcher;
 use crate::sync::keyed_semaphore::Places;
 use crate::transport::{Cx, ServiceRef};
 
@@ -61,13 +63,13 @@ pub struct CentralService {
     /// And those of each project that has any.
     jobs_of_each: Arc<Places<Option<ProjectId>>>,
     /// Changes of recordsets that wait for others.
-    changes: Arc<Lines<recordsets::batch::Whose>>,
+    changes: Queues<recordsets::batch::Whose>,
     /// Zones that are to be.
-    new_zones: Arc<Lines<zones::create_batch::For>>,
+    new_zones: Queues<zones::create_batch::For>,
     /// Zones and recordsets that somebody wants to see.
-    looks: Arc<Lines<batched_reads::Looking>>,
+    looks: Queues<batched_reads::Looking>,
     /// What workers say of zones.
-    reports: Arc<Lines<zones::status::On>>,
+    reports: Queues<zones::status::On>,
 }
 
 impl CentralService {
@@ -90,10 +92,10 @@ impl CentralService {
             outbox_age: Duration::from_secs(86_400),
             jobs: Arc::new(Semaphore::new(zone_files::jobs::AT_ONCE)),
             jobs_of_each: Arc::new(Places::of_each(zone_files::jobs::AT_ONCE / 2)),
-            changes: Arc::default(),
-            new_zones: Arc::default(),
-            looks: Arc::default(),
-            reports: Arc::default(),
+            changes: Batcher::default(),
+            new_zones: Batcher::default(),
+            looks: Batcher::default(),
+            reports: Batcher::default(),
         }
     }
 

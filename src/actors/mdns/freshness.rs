@@ -22,7 +22,7 @@ use crate::dns::wire::{QName, Rcode};
 use crate::dns::xfr::ixfr::Difference;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
-use crate::sync::batcher::{Line, Turn};
+use crate::sync::batcher::{Batcher, Runner};
 
 /// How long an answer waits for the database.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -38,7 +38,7 @@ type Waiting = BTreeMap<Box<[u8]>, (QName, Vec<Asker>)>;
 #[derive(Debug)]
 pub(super) struct Freshness {
     loader: Arc<Loader>,
-    line: Line<(QName, Asker)>,
+    queue: Batcher<(), (QName, Asker)>,
     notified: Option<Notified>,
     keys: Arc<Keys>,
     changes: Changes,
@@ -51,15 +51,15 @@ impl Freshness {
         keys: Arc<Keys>,
         changes: Changes,
     ) -> Self {
-        Self { loader, line: Line::default(), notified, keys, changes }
+        Self { loader, queue: Batcher::default(), notified, keys, changes }
     }
 
     /// Queues a question; the receiver resolves once memory is current.
     fn ask(&self, name: &QName) -> Option<oneshot::Receiver<()>> {
         let (done, current) = oneshot::channel();
-        if let Some(turn) = self.line.join((name.clone(), done), MOST_WAITING).ok()? {
+        if let Some(runner) = self.queue.push(&(), (name.clone(), done), MOST_WAITING).ok()? {
             // A task of its own, since any of those who wait may go away.
-            tokio::spawn(look_for_all(Arc::clone(&self.loader), turn));
+            tokio::spawn(look_for_all(Arc::clone(&self.loader), runner));
         }
         Some(current)
     }
@@ -109,16 +109,13 @@ impl Backing for Freshness {
 }
 
 /// Looks until nobody waits.
-async fn look_for_all(loader: Arc<Loader>, mut turn: Turn<(QName, Asker)>) {
-    loop {
+async fn look_for_all(loader: Arc<Loader>, mut runner: Runner<(), (QName, Asker)>) {
+    while let Some(batch) = runner.next_batch(usize::MAX) {
         let mut by_name = Waiting::new();
-        for (name, done) in turn.next() {
+        for (name, done) in batch {
             by_name.entry(name.key().into()).or_insert_with(|| (name, Vec::new())).1.push(done);
         }
         let (names, askers): (Vec<QName>, Vec<_>) = by_name.into_values().unzip();
-        if names.is_empty() {
-            return;
-        }
         match loader.stale(&names).await {
             Ok(stale) => {
                 for (zones, askers) in stale.into_iter().zip(askers) {

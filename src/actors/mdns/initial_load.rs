@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use super::load::{Loader, TOGETHER};
 use crate::domain::ids::ZoneId;
 use crate::store::StoreError;
-use crate::sync::batcher::{Full, Line, Turn};
+use crate::sync::batcher::{Batcher, Full, Runner};
 
 /// Who may wait at once; more load theirs by themselves.
 const MOST_WAITING: usize = 4096;
@@ -20,16 +20,16 @@ type Waiting = (ZoneId, oneshot::Sender<Result<bool, StoreError>>);
 
 /// The line of those who want one.
 #[derive(Debug, Default)]
-pub(super) struct Newcomers(Line<Waiting>);
+pub(super) struct Newcomers(Batcher<(), Waiting>);
 
 impl Newcomers {
     /// Loads a zone together with others. False if it has to be loaded by itself.
     pub(super) async fn load(&self, loader: &Arc<Loader>, id: ZoneId) -> Result<bool, StoreError> {
         let (to, outcome) = oneshot::channel();
-        match self.0.join((id, to), MOST_WAITING) {
+        match self.0.push(&(), (id, to), MOST_WAITING) {
             Ok(None) => {}
             // A task of its own, since any of those who wait may go away.
-            Ok(Some(turn)) => drop(tokio::spawn(load_all(Arc::clone(loader), turn))),
+            Ok(Some(runner)) => drop(tokio::spawn(load_all(Arc::clone(loader), runner))),
             Err(Full) => return Ok(false),
         }
         outcome.await.unwrap_or(Ok(false))
@@ -37,12 +37,8 @@ impl Newcomers {
 }
 
 /// Loads zones until nobody waits for any.
-async fn load_all(loader: Arc<Loader>, mut turn: Turn<Waiting>) {
-    loop {
-        let waiting = turn.next();
-        if waiting.is_empty() {
-            return;
-        }
+async fn load_all(loader: Arc<Loader>, mut runner: Runner<(), Waiting>) {
+    while let Some(waiting) = runner.next_batch(usize::MAX) {
         let is_new = |id: &ZoneId| loader.catalog().zone(*id).is_none();
         let new: BTreeSet<ZoneId> = waiting.iter().map(|(id, _)| *id).filter(is_new).collect();
         let (ids, mut loaded, mut outcome) = (Vec::from_iter(new.iter().copied()), new, Ok(()));

@@ -4,10 +4,8 @@
 //! Invariants: a look begins after those it is for came, and who comes meanwhile waits for the next: the more ask, the more share
 //! one; no name waits for another's zone; each datagram counts as one that waits.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::task::TaskTracker;
 
@@ -15,6 +13,7 @@ use super::datagrams::{Datagrams, Sender};
 use super::responder::Responder;
 use crate::dns::authority::{Carrier, Outcome, Peer};
 use crate::dns::wire::QName;
+use crate::sync::batcher::{Batcher, Runner};
 
 /// Octets of the id that a message begins with.
 const ID: usize = 2;
@@ -27,53 +26,35 @@ struct Waiting {
     _permit: OwnedSemaphorePermit,
 }
 
-/// The names that somebody looks after, and who came since the last look began.
-type Groups = HashMap<Box<[u8]>, Vec<Waiting>>;
-
 /// Those who wait for the serial of a zone, on one socket.
 #[derive(Debug, Clone)]
 pub(super) struct Parked {
     socket: Arc<Datagrams>,
     responder: Arc<Responder>,
     tasks: TaskTracker,
-    groups: Arc<Mutex<Groups>>,
+    by_name: Batcher<Vec<u8>, Waiting>,
 }
 
 impl Parked {
     pub(super) fn new(socket: Arc<Datagrams>, responder: Arc<Responder>, tasks: TaskTracker) -> Self {
-        Self { socket, responder, tasks, groups: Arc::default() }
+        Self { socket, responder, tasks, by_name: Batcher::default() }
     }
 
     /// Has a question wait with the others about its name.
     pub(super) fn add(&self, name: QName, request: &[u8], from: Sender, permit: OwnedSemaphorePermit) {
         let waiting = Waiting { request: request.into(), from, _permit: permit };
-        let mut groups = self.groups.lock();
-        if let Some(others) = groups.get_mut(name.key()) {
-            return others.push(waiting);
+        // The permits bound the queues.
+        if let Ok(Some(runner)) = self.by_name.push(name.key(), waiting, usize::MAX) {
+            self.tasks.spawn(self.clone().serve(name, runner));
         }
-        groups.insert(name.key().into(), vec![waiting]);
-        drop(groups);
-        self.tasks.spawn(self.clone().look_after(name));
     }
 
-    /// Has the zone of a name brought up to date and answers who waits for that, until nobody does.
-    async fn look_after(self, name: QName) {
-        let _looking = Looking { groups: &self.groups, name: &name };
-        while let Some(waiting) = self.take(&name) {
+    /// Refreshes the zone of `name` and answers the queued queries, until none is left.
+    async fn serve(self, name: QName, mut runner: Runner<Vec<u8>, Waiting>) {
+        while let Some(waiting) = runner.next_batch(usize::MAX) {
             self.responder.refresh(&name).await;
             self.answer(&waiting).await;
         }
-    }
-
-    /// Who waits; if nobody does, the name is looked after no longer.
-    fn take(&self, name: &QName) -> Option<Vec<Waiting>> {
-        let mut groups = self.groups.lock();
-        let waiting = std::mem::take(groups.get_mut(name.key())?);
-        if waiting.is_empty() {
-            groups.remove(name.key());
-            return None;
-        }
-        Some(waiting)
     }
 
     async fn answer(&self, waiting: &[Waiting]) {
@@ -96,21 +77,6 @@ impl Parked {
                 place.copy_from_slice(id);
             }
             self.socket.send(&answer, *from).await;
-        }
-    }
-}
-
-/// Whoever looks after a name.
-struct Looking<'p> {
-    groups: &'p Mutex<Groups>,
-    name: &'p QName,
-}
-
-impl Drop for Looking<'_> {
-    fn drop(&mut self) {
-        // Otherwise nobody would ever look after the name again.
-        if std::thread::panicking() {
-            self.groups.lock().remove(self.name.key());
         }
     }
 }

@@ -19,7 +19,7 @@ use tracing::{Instrument as _, Span};
 
 use super::write_set::Sheet;
 use crate::actors::central::api::recordsets::{CreateRecordset, DeleteRecordset, UpdateRecordset};
-use crate::actors::central::batching::{self, Line, Lines, Turn};
+use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::idempotency::Outcomes;
 use crate::actors::central::zones::handlers::visible;
@@ -99,17 +99,22 @@ pub(crate) enum Whose {
     Zone(ZoneId),
 }
 
-impl Line for Whose {
-    type Waiting = Waiting;
+impl BatchKey for Whose {
+    type Item = Waiting;
 
-    fn lines(central: &CentralService) -> &Lines<Self> {
+    fn queues(central: &CentralService) -> &Queues<Self> {
         &central.changes
     }
 
-    fn serve(self, central: &CentralService, waiting: Vec<Waiting>, turn: Turn<Self>) -> BoxFuture<'_, ()> {
+    fn serve(
+        self,
+        central: &CentralService,
+        waiting: Vec<Waiting>,
+        guard: BatchGuard<Self>,
+    ) -> BoxFuture<'_, ()> {
         match self {
-            Self::Everybody => Box::pin(central.change_free_zones(waiting, turn)),
-            Self::Zone(_) => Box::pin(central.change_zone(waiting, turn)),
+            Self::Everybody => Box::pin(central.change_free_zones(waiting, guard)),
+            Self::Zone(_) => Box::pin(central.change_zone(waiting, guard)),
         }
     }
 }
@@ -120,7 +125,7 @@ impl CentralService {
         let zone = change.zone();
         let job = Arc::new(Job { cx: cx.clone(), change, lag: Lag::default(), span: Span::current() });
         let (to, outcome) = oneshot::channel();
-        self.stand_in(Whose::Everybody, (Arc::clone(&job), to)).await;
+        self.run_batched(Whose::Everybody, (Arc::clone(&job), to)).await;
         let changed = batching::outcome(outcome).await?;
         // A set without records that comes or goes is no change of the zone.
         let is_news = matches!(job.change, Change::Update(_)) || changed.status == Status::Pending;
@@ -131,21 +136,21 @@ impl CentralService {
     }
 
     /// Makes the changes of zones that nobody else holds, and answers them. The others go on to the lines of their zones.
-    async fn change_free_zones(&self, waiting: Vec<Waiting>, turn: Turn<Whose>) {
+    async fn change_free_zones(&self, waiting: Vec<Waiting>, guard: BatchGuard<Whose>) {
         let jobs: Vec<_> = waiting.iter().map(|(job, _)| Arc::clone(job)).collect();
-        let mut done = self.all_in_one(&jobs, false, turn).await.into_iter();
+        let mut done = self.all_in_one(&jobs, false, guard).await.into_iter();
         for (job, to) in waiting {
             if let Some(outcome) = done.next().flatten() {
                 // Whoever went away does not want it.
                 drop(to.send(outcome));
             } else {
-                self.pass_on(Whose::Zone(job.change.zone()), (job, to));
+                self.spawn_batched(Whose::Zone(job.change.zone()), (job, to));
             }
         }
     }
 
     /// Makes the changes of one zone, however long that is held, and answers them.
-    async fn change_zone(&self, waiting: Vec<Waiting>, turn: Turn<Whose>) {
+    async fn change_zone(&self, waiting: Vec<Waiting>, guard: BatchGuard<Whose>) {
         let jobs: Vec<_> = waiting.iter().map(|(job, _)| Arc::clone(job)).collect();
         let mut done =
             if jobs.len() > 1 { self.all_in_one(&jobs, true, ()).await } else { Vec::new() }.into_iter();
@@ -157,7 +162,7 @@ impl CentralService {
             };
             drop(to.send(outcome));
         }
-        drop(turn);
+        drop(guard);
     }
 
     async fn alone(&self, job: &Job) -> Result<Recordset, Fault> {
@@ -180,9 +185,9 @@ impl CentralService {
         &self,
         jobs: &[Arc<Job>],
         waits: bool,
-        turn: impl Send + 'static,
+        guard: impl Send + 'static,
     ) -> Vec<Option<Result<Recordset, Fault>>> {
-        let done = self.store.transact_within(turn, |tx| Box::pin(self.all_in(tx, jobs, waits))).await;
+        let done = self.store.transact_within(guard, |tx| Box::pin(self.all_in(tx, jobs, waits))).await;
         batching::settled(done, jobs.iter().map(|job| &job.cx))
     }
 

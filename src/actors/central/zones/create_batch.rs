@@ -17,7 +17,7 @@ use super::admission;
 use super::creation::{self, Created, Draft, NewZone};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::zones::CreateZone;
-use crate::actors::central::batching::{self, Line, Lines, Turn};
+use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::idempotency::Outcomes;
 use crate::actors::central::notifications::Event;
@@ -43,15 +43,20 @@ type Waiting = (Arc<Job>, oneshot::Sender<Result<Created, Fault>>);
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct For(ProjectId);
 
-impl Line for For {
-    type Waiting = Waiting;
+impl BatchKey for For {
+    type Item = Waiting;
 
-    fn lines(central: &CentralService) -> &Lines<Self> {
+    fn queues(central: &CentralService) -> &Queues<Self> {
         &central.new_zones
     }
 
-    fn serve(self, central: &CentralService, waiting: Vec<Waiting>, turn: Turn<Self>) -> BoxFuture<'_, ()> {
-        Box::pin(central.create_zones(self.0, waiting, turn))
+    fn serve(
+        self,
+        central: &CentralService,
+        waiting: Vec<Waiting>,
+        guard: BatchGuard<Self>,
+    ) -> BoxFuture<'_, ()> {
+        Box::pin(central.create_zones(self.0, waiting, guard))
     }
 }
 
@@ -61,16 +66,16 @@ impl CentralService {
         let line = For(new.project.clone());
         let job = Arc::new(Job { cx: cx.clone(), new, span: Span::current() });
         let (to, outcome) = oneshot::channel();
-        self.stand_in(line, (job, to)).await;
+        self.run_batched(line, (job, to)).await;
         batching::outcome(outcome).await
     }
 
-    async fn create_zones(&self, project: ProjectId, waiting: Vec<Waiting>, turn: Turn<For>) {
+    async fn create_zones(&self, project: ProjectId, waiting: Vec<Waiting>, guard: BatchGuard<For>) {
         let jobs: Vec<_> = waiting.iter().map(|(job, _)| Arc::clone(job)).collect();
         let mut done = Vec::new();
         if jobs.len() > 1 {
             let all =
-                self.store.transact_within(turn, |tx| Box::pin(self.create_all(tx, &project, &jobs))).await;
+                self.store.transact_within(guard, |tx| Box::pin(self.create_all(tx, &project, &jobs))).await;
             done = batching::settled(all, jobs.iter().map(|job| &job.cx));
         }
         let mut done = done.into_iter();

@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 
 use crate::actors::central::CentralService;
 use crate::actors::central::api::status::ReportZone;
-use crate::actors::central::batching::{self, Line, Lines, Turn};
+use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
 use crate::actors::central::error::CentralError;
 use crate::domain::auth::policy::{Rule, Target};
 use crate::domain::ids::ZoneId;
@@ -33,17 +33,22 @@ pub(crate) enum On {
 /// A report, and where it is said that it is kept.
 type Waiting = (ReportZone, oneshot::Sender<Result<(), Fault>>);
 
-impl Line for On {
-    type Waiting = Waiting;
+impl BatchKey for On {
+    type Item = Waiting;
 
-    fn lines(central: &CentralService) -> &Lines<Self> {
+    fn queues(central: &CentralService) -> &Queues<Self> {
         &central.reports
     }
 
-    fn serve(self, central: &CentralService, waiting: Vec<Waiting>, turn: Turn<Self>) -> BoxFuture<'_, ()> {
+    fn serve(
+        self,
+        central: &CentralService,
+        waiting: Vec<Waiting>,
+        guard: BatchGuard<Self>,
+    ) -> BoxFuture<'_, ()> {
         match self {
-            Self::Any => Box::pin(central.take_reports(waiting, turn)),
-            Self::Zone(_) => Box::pin(central.take_each(waiting, turn)),
+            Self::Any => Box::pin(central.take_reports(waiting, guard)),
+            Self::Zone(_) => Box::pin(central.take_each(waiting, guard)),
         }
     }
 }
@@ -52,20 +57,20 @@ impl Handle<ReportZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: ReportZone) -> Result<(), Fault> {
         self.allow(cx, Rule::UpdateZone, &Target::default())?;
         let (to, outcome) = oneshot::channel();
-        self.stand_in(On::Any, (m, to)).await;
+        self.run_batched(On::Any, (m, to)).await;
         batching::outcome(outcome).await
     }
 }
 
 impl CentralService {
     /// Keeps what is said of zones that stay and that nobody holds. The others go on to the lines of their zones.
-    async fn take_reports(&self, waiting: Vec<Waiting>, turn: Turn<On>) {
+    async fn take_reports(&self, waiting: Vec<Waiting>, guard: BatchGuard<On>) {
         let mut first: BTreeMap<ZoneId, &ReportZone> = BTreeMap::new();
         for (report, _) in &waiting {
             first.entry(report.zone_id).or_insert(report);
         }
         let (now, ids): (_, Vec<ZoneId>) = (self.clock.now(), first.keys().copied().collect());
-        let kept = self.store.transact_within(turn, |tx| {
+        let kept = self.store.transact_within(guard, |tx| {
             let (first, ids) = (&first, &ids);
             Box::pin(async move {
                 tx.expect_few();
@@ -86,13 +91,13 @@ impl CentralService {
                 // Whoever went away does not want it.
                 drop(to.send(Ok(())));
             } else {
-                self.pass_on(On::Zone(report.zone_id), (report, to));
+                self.spawn_batched(On::Zone(report.zone_id), (report, to));
             }
         }
     }
 
     /// Keeps what is said of one zone, however long that is held.
-    async fn take_each(&self, waiting: Vec<Waiting>, turn: Turn<On>) {
+    async fn take_each(&self, waiting: Vec<Waiting>, guard: BatchGuard<On>) {
         for (report, to) in waiting {
             let (now, id) = (self.clock.now(), report.zone_id);
             let reports = BTreeMap::from([(id, &report)]);
@@ -114,7 +119,7 @@ impl CentralService {
                 .await;
             drop(to.send(kept.map_err(|error| CentralError::Store(error).into())));
         }
-        drop(turn);
+        drop(guard);
     }
 }
 
