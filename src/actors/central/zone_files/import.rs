@@ -8,11 +8,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
-use super::jobs::{HOLD, ImportOrder};
+use super::claim::{HOLD, taken_over};
 use super::reader::{ImportFile, Sets};
 use super::validate::{self, Ground, Weight};
+use crate::actors::central::api::tasks::CreateImport;
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
@@ -49,6 +51,14 @@ pub(crate) fn message(fault: &Fault) -> String {
 /// The zone that an import makes: whoever takes it up has to find what there is of it.
 pub(crate) fn zone_of(task: TaskId) -> ZoneId {
     task.uuid().into()
+}
+
+/// What an import needs to know.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ImportOrder {
+    pub(crate) request: CreateImport,
+    pub(crate) caller: Identity,
+    pub(crate) privileges: Privileges,
 }
 
 impl CentralService {
@@ -196,11 +206,6 @@ impl CentralService {
         }
         Ok(())
     }
-}
-
-/// Whoever is told this leaves the job to another.
-pub(crate) fn taken_over() -> Fault {
-    Fault::unavailable("taken_over", "somebody else has the job, or it is gone")
 }
 
 /// Tells a thread when nobody waits any more for what it works on.

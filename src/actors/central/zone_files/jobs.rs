@@ -3,11 +3,8 @@
 //! Invariants: a job is a row before it is accepted; whoever dies at it, it is taken up again once its hold is over; what it
 //! does, or a piece of that, and that it is done are one transaction, so it is done once.
 
-use std::time::Duration;
-
-use serde::{Deserialize, Serialize};
-
-use super::import;
+use super::claim::{HOLD, taken_over};
+use super::import::{self, ImportOrder};
 use crate::actors::central::api::tasks::{
     CreateExport, CreateImport, DeleteTask, FindTasks, GetTask, RunTasks,
 };
@@ -15,7 +12,6 @@ use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::zones::admission;
-use crate::actors::central::zones::admission::Privileges;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::identity::Identity;
 use crate::domain::auth::policy::{Rule, Target};
@@ -29,22 +25,11 @@ use crate::store::repo::tasks::Held;
 use crate::store::repo::{fences, tasks, zones};
 use crate::transport::{Cx, Fault, FaultCode, Handle};
 
-/// How long a job is held by whoever works on it, and held again before that is over: so long nobody is at the job of a central
-/// that died.
-pub(crate) const HOLD: Duration = Duration::from_secs(10);
 /// Holds of a job that came to nothing before it is given up: whatever it is, it ends those who work on it. A piece that was done
 /// counts for one.
 const MOST_HOLDS: u64 = 10;
 /// Jobs under way at once in this central.
 pub(crate) const AT_ONCE: usize = 4;
-
-/// What an import needs to know.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct ImportOrder {
-    pub(crate) request: CreateImport,
-    pub(crate) caller: Identity,
-    pub(crate) privileges: Privileges,
-}
 
 impl Handle<CreateImport> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreateImport) -> Result<Task, Fault> {
@@ -294,7 +279,7 @@ impl CentralService {
                 self.store.transact(|tx| Box::pin(tasks::hold_on(tx, held.task.id, held.hold, until)));
             match renew.await {
                 Ok(true) => {}
-                Ok(false) => return import::taken_over(),
+                Ok(false) => return taken_over(),
                 // Whoever works on it finds out, too.
                 Err(error) => tracing::info!(task = %held.task.id, %error, "a job cannot be held on to"),
             }
@@ -311,7 +296,7 @@ impl CentralService {
     ) -> Result<(), CentralError> {
         let now = self.clock.now();
         let Some(task) = tasks::finish(tx, held.task.id, held.hold, outcome, now).await? else {
-            return Err(import::taken_over().into());
+            return Err(taken_over().into());
         };
         let event = match task.kind {
             TaskKind::Import => "dns.zone_import.update",

@@ -10,7 +10,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::import::taken_over;
+use super::claim::taken_over;
 use crate::actors::central::recordsets::placement;
 use crate::actors::central::refusals;
 use crate::domain::dns::hostname::{check_email, parse_domain, parse_host};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::import::taken_over;
+use super::claim::taken_over;
 use super::reader::{ImportFile, ImportedSet, Sets};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::recordsets::placement;
