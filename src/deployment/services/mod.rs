@@ -3,33 +3,26 @@
 //! Invariants: a service is mounted only when it is ready to work; whatever runs is registered with the lifecycle, so
 //! that nothing outlives a drain.
 
+mod api;
+mod central;
+mod heartbeat;
+mod mdns;
+mod producer;
+mod worker;
+
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use coordinator::{Coordinator, LockName, Member, MemberId, Replica};
+use coordinator::{Coordinator, LockName, Replica};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use tokio::sync::OnceCell;
-use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::startup_retry::patiently;
-use super::{
-    Edges, ServiceKind, StartError, connect, health_probe, notifications, pools, singleton, token_floor,
-};
-use crate::actors::api::{self, ApiService};
-use crate::actors::central::api::Central;
-use crate::actors::central::{self, CentralService, Inquiring};
-use crate::actors::heartbeat::{Heartbeat, Tell};
+use super::{Edges, ServiceKind, StartError, connect, health_probe, pools, singleton, token_floor};
 use crate::actors::lifecycle::{Ended, Lifecycle, Tier};
-use crate::actors::mdns::api::Mdns;
-use crate::actors::mdns::{self, MdnsService};
-use crate::actors::producer::{self, Peers, ProducerService, SERVICES};
-use crate::actors::reconcile::{Cadence, Reconciler};
-use crate::actors::worker::api::Worker;
-use crate::actors::worker::{self, WorkerParts, WorkerService};
 use crate::config::{Config, CoordinatorKind};
 use crate::dns::server::Responder;
 use crate::domain::auth::policy::PolicyInForce;
@@ -37,15 +30,7 @@ use crate::health::{Condition, Health};
 use crate::http::Api;
 use crate::remote::policy::Referee;
 use crate::store::Store;
-use crate::transport::{
-    Cx, Endpoint, Host, HostConfig, Place, QueueLimits, Routes, Service, Transport, TransportExt,
-};
-
-/// How long saying goodbye may take.
-const GOODBYE: Duration = Duration::from_secs(2);
-
-/// The pause before a lease is asked for again.
-const LEASE_PAUSE: Duration = Duration::from_millis(500);
+use crate::transport::{Endpoint, Host, HostConfig, Place, QueueLimits, Routes, Transport};
 
 /// The services of a deployment, as far as they are there.
 #[derive(Debug)]
@@ -263,67 +248,6 @@ impl Assembly {
         Ok(store)
     }
 
-    async fn central(&self, store: &Store) -> Result<(), StartError> {
-        let service = CentralService::new(
-            store.clone(),
-            self.edges.clock,
-            self.referee.clone(),
-            self.config.central.clone(),
-            self.transport.service_ref(),
-        )
-        .notifying(&self.config.notifications, &self.config.node.host);
-        let service = Arc::new(Inquiring::from(service));
-        self.mount(Tier::Central, Central::endpoint(), service, central::api::routes()).await
-    }
-
-    async fn mdns(&self, store: &Store, condition: &Condition) -> Result<(), StartError> {
-        let service = Arc::new(MdnsService::new(
-            store.clone(),
-            self.edges.clock,
-            self.config.mdns.clone(),
-            Some(self.transport.service_ref()),
-        ));
-        let zones = patiently(condition, || async { Ok(service.load().await?) }).await?;
-        tracing::info!(zones, "published zones are loaded");
-        self.state.lock().responder = Some(Arc::clone(service.responder()));
-        if !self.config.mdns.listen.is_empty() {
-            let server = service.listen().await?;
-            self.state.lock().dns_addresses = server.addresses().to_vec();
-            let grace = self.config.node.graceful_shutdown_timeout;
-            self.at_the_end(Tier::Mdns, "dns listeners", async move {
-                server.drain(Instant::now() + grace).await;
-            });
-        }
-        let follower = Arc::clone(service.follower());
-        self.mount(Tier::Mdns, Mdns::endpoint(), service, mdns::api::routes()).await?;
-        let cadence = Cadence::every(self.config.mdns.follow_interval);
-        let following = Reconciler::start(follower, cadence, &self.draining, self.runtime());
-        self.state.lock().lifecycle.reconcile(Tier::Mdns, following);
-        Ok(())
-    }
-
-    async fn worker(&self, store: &Store) -> Result<(), StartError> {
-        let at = Worker::endpoint();
-        let service = Arc::new(WorkerService::new(WorkerParts {
-            instance: at.instance,
-            store: store.clone(),
-            clock: self.edges.clock,
-            config: self.config.worker.clone(),
-            recovery: self.config.producer.recovery,
-            exchange: Arc::clone(&self.edges.exchange),
-            transfers: Arc::clone(&self.edges.transfers),
-            notifications: (self.config.notifications.clone(), self.config.node.host.clone()),
-            backends: self.edges.backends.clone(),
-            central: self.transport.service_ref(),
-            mdns: self.transport.service_ref(),
-            workers: self.transport.service_ref(),
-        }));
-        // Registered before its mount, so that it goes on propagating until no more messages come.
-        let stopped = Arc::clone(&service);
-        self.at_the_end(Tier::Worker, "worker propagations", async move { stopped.stop().await });
-        self.mount(Tier::Worker, at, service, worker::api::routes()).await
-    }
-
     /// Who gives out leases, opened for whoever asks first.
     async fn coordinator(&self, condition: &Condition) -> Result<Arc<dyn Coordinator>, StartError> {
         let opened = self.coordinator.get_or_try_init(async || {
@@ -340,56 +264,6 @@ impl Assembly {
             Ok(coordinator)
         });
         opened.await.cloned()
-    }
-
-    async fn producer(&self, condition: &Condition) -> Result<(), StartError> {
-        let seat = self.health.condition("coordinator");
-        let coordinator = self.coordinator(condition).await?;
-        self.central_reachable.cancelled().await;
-        self.raise_tokens();
-        let at = producer::api::Producer::endpoint();
-        let name = MemberId::new(format!("{}:{}", self.config.node.host, at.instance));
-        let name = name.unwrap_or_else(|_| MemberId::literal("producer"));
-        let me = Member::new(name, self.config.node.host.clone()).with_ttl(self.config.coordinator.lease_ttl);
-        let peers = Peers {
-            central: self.transport.service_ref(),
-            worker: self.transport.service_ref(),
-            seat,
-            clock: self.edges.clock,
-            emission: notifications::open(&self.config),
-        };
-        // Its shards are given up as soon as a drain begins, while the rest says goodbye.
-        let stop = self.draining.child_token();
-        let running =
-            ProducerService::start(coordinator, me, &peers, &self.config.producer, &stop, self.runtime());
-        let told = Arc::clone(&running.service);
-        self.serve(Tier::Producer, at, running.service, producer::api::routes()).await?;
-        self.beat(self.heart(at).telling(Tell::new(move || told.stats())));
-        let lifecycle = &mut self.state.lock().lifecycle;
-        for task in running.tasks {
-            lifecycle.reconcile(Tier::Producer, task);
-        }
-        lifecycle.task(Tier::Producer, "producer seat", stop, running.seat);
-        Ok(())
-    }
-
-    /// Sees to it that the database takes the coordinator's tokens.
-    fn raise_tokens(&self) {
-        let Some(replica) = self.state.lock().replica.clone() else { return };
-        let (central, stop) = (self.transport.service_ref(), self.draining.child_token());
-        let raising = stop.clone();
-        let raising = self.runtime().spawn(async move {
-            let _ended = raising.run_until_cancelled(token_floor::outrank_seen(&*replica, &central)).await;
-        });
-        self.state.lock().lifecycle.task(Tier::Producer, "token floor", stop, raising);
-    }
-
-    /// Mounts the API's actor, whose heart is yet to beat.
-    async fn api(&self, front: &Arc<Api>) -> Result<Heartbeat, StartError> {
-        let at = api::api::Api::endpoint();
-        let service = Arc::new(ApiService::new(Arc::clone(front) as _));
-        self.serve(Tier::Api, at, service, api::api::routes()).await?;
-        Ok(self.heart(at).describing(&self.transport.service_ref()))
     }
 
     /// Mounts an instance; it has a heart from here on.
@@ -425,61 +299,6 @@ impl Assembly {
         tracing::info!(service = at.service, instance = %at.instance, "mounted");
         self.state.lock().lifecycle.serve(tier, at.service, serving);
         Ok(())
-    }
-
-    fn heart(&self, at: Endpoint) -> Heartbeat {
-        let host = self.config.node.host.clone();
-        let heart = Heartbeat::new(self.transport.service_ref(), at.service, host, at.instance);
-        match &self.state.lock().central {
-            Some(central) => heart.reaching(central.clone()),
-            None => heart,
-        }
-    }
-
-    /// Lets an instance tell central that it is there, and at the end that it goes.
-    fn beat(&self, heart: Heartbeat) {
-        if self.config.coordinator.kind == CoordinatorKind::Raft {
-            self.hold_lease(&heart);
-        }
-        let beating = heart.start(self.config.heartbeat_interval, &self.draining, self.runtime());
-        self.at_the_end(Tier::Hearts, "goodbye", async move {
-            if let Err(fault) = heart.stopped(&Cx::system(GOODBYE)).await {
-                tracing::debug!(%fault, "nobody took the goodbye");
-            }
-        });
-        self.state.lock().lifecycle.reconcile(Tier::Hearts, beating);
-    }
-
-    /// Keeps a seat among the services for an instance, so that its end is noticed as soon as its lease is over.
-    fn hold_lease(&self, heart: &Heartbeat) {
-        let (leased, (service, instance)) = (heart.leased(), heart.instance());
-        let name = MemberId::new(format!("{service}:{instance}"));
-        let name = name.unwrap_or_else(|_| MemberId::literal("service"));
-        let me = Member::new(name, self.config.node.host.clone()).with_ttl(self.config.coordinator.lease_ttl);
-        let stop = CancellationToken::new();
-        let (stopped, coordinator) = (stop.clone(), self.coordinator.clone());
-        let task = self.runtime().spawn(async move {
-            let keep = async {
-                loop {
-                    // Opened by whoever starts a service; until then there is nothing to hold.
-                    if let Some(coordinator) = coordinator.get()
-                        && let Ok(seat) = coordinator.join(&SERVICES, me.clone()).await
-                    {
-                        leased.store(true, Ordering::Relaxed);
-                        let lost = seat.lost().await;
-                        leased.store(false, Ordering::Relaxed);
-                        tracing::info!(service, %lost, "the lease of a service is lost and will be taken anew");
-                    }
-                    tokio::time::sleep(LEASE_PAUSE).await;
-                }
-            };
-            tokio::select! {
-                biased;
-                () = keep => {}
-                () = stopped.cancelled() => {}
-            }
-        });
-        self.state.lock().lifecycle.task(Tier::Hearts, "lease", stop, task);
     }
 
     /// Runs `work` when the lifecycle comes to this part.

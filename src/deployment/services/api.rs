@@ -1,0 +1,21 @@
+//! Start-up of the api service.
+
+use std::sync::Arc;
+
+use super::Assembly;
+use crate::actors::api::{self, ApiService};
+use crate::actors::heartbeat::Heartbeat;
+use crate::actors::lifecycle::Tier;
+use crate::deployment::StartError;
+use crate::http::Api;
+use crate::transport::{Service, TransportExt};
+
+impl Assembly {
+    /// Mounts the API's actor, whose heart is yet to beat.
+    pub(super) async fn api(&self, front: &Arc<Api>) -> Result<Heartbeat, StartError> {
+        let at = api::api::Api::endpoint();
+        let service = Arc::new(ApiService::new(Arc::clone(front) as _));
+        self.serve(Tier::Api, at, service, api::api::routes()).await?;
+        Ok(self.heart(at).describing(&self.transport.service_ref()))
+    }
+}

@@ -1,0 +1,57 @@
+//! Start-up of the producer service.
+
+use std::sync::Arc;
+
+use coordinator::{Member, MemberId};
+
+use super::Assembly;
+use crate::actors::heartbeat::Tell;
+use crate::actors::lifecycle::Tier;
+use crate::actors::producer::{self, Peers, ProducerService};
+use crate::deployment::{StartError, notifications, token_floor};
+use crate::health::Condition;
+use crate::transport::{Service, TransportExt};
+
+impl Assembly {
+    pub(super) async fn producer(&self, condition: &Condition) -> Result<(), StartError> {
+        let seat = self.health.condition("coordinator");
+        let coordinator = self.coordinator(condition).await?;
+        self.central_reachable.cancelled().await;
+        self.raise_tokens();
+        let at = producer::api::Producer::endpoint();
+        let name = MemberId::new(format!("{}:{}", self.config.node.host, at.instance));
+        let name = name.unwrap_or_else(|_| MemberId::literal("producer"));
+        let me = Member::new(name, self.config.node.host.clone()).with_ttl(self.config.coordinator.lease_ttl);
+        let peers = Peers {
+            central: self.transport.service_ref(),
+            worker: self.transport.service_ref(),
+            seat,
+            clock: self.edges.clock,
+            emission: notifications::open(&self.config),
+        };
+        // Its shards are given up as soon as a drain begins, while the rest says goodbye.
+        let stop = self.draining.child_token();
+        let running =
+            ProducerService::start(coordinator, me, &peers, &self.config.producer, &stop, self.runtime());
+        let told = Arc::clone(&running.service);
+        self.serve(Tier::Producer, at, running.service, producer::api::routes()).await?;
+        self.beat(self.heart(at).telling(Tell::new(move || told.stats())));
+        let lifecycle = &mut self.state.lock().lifecycle;
+        for task in running.tasks {
+            lifecycle.reconcile(Tier::Producer, task);
+        }
+        lifecycle.task(Tier::Producer, "producer seat", stop, running.seat);
+        Ok(())
+    }
+
+    /// Sees to it that the database takes the coordinator's tokens.
+    fn raise_tokens(&self) {
+        let Some(replica) = self.state.lock().replica.clone() else { return };
+        let (central, stop) = (self.transport.service_ref(), self.draining.child_token());
+        let raising = stop.clone();
+        let raising = self.runtime().spawn(async move {
+            let _ended = raising.run_until_cancelled(token_floor::outrank_seen(&*replica, &central)).await;
+        });
+        self.state.lock().lifecycle.task(Tier::Producer, "token floor", stop, raising);
+    }
+}
