@@ -4,9 +4,12 @@
 
 pub mod api;
 pub mod central;
+#[doc(hidden)]
 pub mod heartbeat;
+#[doc(hidden)]
 pub mod lifecycle;
 pub mod mdns;
 pub mod producer;
+#[doc(hidden)]
 pub mod reconcile;
 pub mod worker;

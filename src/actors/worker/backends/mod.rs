@@ -11,6 +11,7 @@ mod fake;
 mod fake_server;
 mod native;
 pub(crate) mod pool_cache;
+#[doc(hidden)]
 pub mod rndc;
 
 use std::collections::BTreeMap;
