@@ -1,9 +1,9 @@
-//! Secondary name servers in memory, behind [`Exchange`]: they hold zones, take NOTIFY, transfer from a source, and fail
-//! in the ways real ones do.
+//! In-memory secondary name servers behind [`Exchange`]. They accept NOTIFY, transfer zones and simulate failures.
 //!
-//! Invariants: a server answers only for zones it was told to serve, and SERVFAIL until the first transfer succeeded, as
-//! BIND does; a transfer is started by the order to serve a zone, by NOTIFY and by coming back, never by a query; all
-//! waiting is on tokio's clock.
+//! Invariants:
+//! - Like BIND, a server answers only for added zones, with SERVFAIL until the first transfer.
+//! - Adding a zone, NOTIFY and recovery start a transfer; a query never does.
+//! - All waiting uses tokio's clock.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -31,7 +31,6 @@ pub trait TransferSource: Send + Sync {
 /// How a server behaves.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Manner {
-    /// As it should.
     #[default]
     Normal,
     /// It answers nothing and transfers nothing.
@@ -42,7 +41,7 @@ pub enum Manner {
     Failing,
 }
 
-/// Many servers, found by where they are asked.
+/// A set of fake servers, by address.
 #[derive(Clone)]
 pub struct FakeNet {
     source: Arc<dyn TransferSource>,
@@ -72,7 +71,7 @@ impl FakeNet {
         Self { source, servers: Arc::default() }
     }
 
-    /// The server at that place; there is one from the first time on that it is named here.
+    /// Returns the server at this address, creating it on first use.
     #[must_use]
     pub fn server(&self, at: &HostPort) -> FakeServer {
         let new = || FakeServer { source: Arc::clone(&self.source), state: Arc::default() };
@@ -95,7 +94,7 @@ impl Exchange for FakeNet {
 }
 
 impl FakeServer {
-    /// Serves the zone from now on and transfers it. Returns false if it did already.
+    /// Adds the zone and transfers it. Returns false if it was already added.
     pub fn add_zone(&self, zone: &Name) -> bool {
         let is_new = {
             let zones = &mut self.state.lock().zones;
@@ -109,12 +108,12 @@ impl FakeServer {
         is_new
     }
 
-    /// Serves the zone no more. Returns false if it did not.
+    /// Removes the zone. Returns false if it was not there.
     pub fn remove_zone(&self, zone: &Name) -> bool {
         self.state.lock().zones.remove(zone).is_some()
     }
 
-    /// Behaves so from now on. Back to normal, it transfers every zone, as a server that was started again.
+    /// Sets the behaviour. Returning to normal transfers every zone, like a restart.
     pub fn behave(&self, manner: Manner) {
         let zones: Vec<Name> = {
             let mut state = self.state.lock();
@@ -126,18 +125,17 @@ impl FakeServer {
         }
     }
 
-    /// How it behaves.
     #[must_use]
     pub fn manner(&self) -> Manner {
         self.state.lock().manner
     }
 
-    /// Lets every transfer start that much later.
+    /// Delays the start of every transfer.
     pub fn lag(&self, lag: Duration) {
         self.state.lock().lag = lag;
     }
 
-    /// True if it was told to serve the zone.
+    /// True if the zone was added.
     #[must_use]
     pub fn has_zone(&self, zone: &Name) -> bool {
         self.state.lock().zones.contains_key(zone)
@@ -149,7 +147,7 @@ impl FakeServer {
         self.state.lock().zones.get(zone).and_then(|records| serial_of(records))
     }
 
-    /// The zones it was told to serve, each with all records that it holds.
+    /// All added zones with their records.
     #[must_use]
     pub fn zones(&self) -> BTreeMap<Name, Vec<Record>> {
         self.state.lock().zones.clone()
@@ -163,13 +161,13 @@ impl FakeServer {
         all.iter().filter(|r| r.record_type() == kind && is(&r.name, name)).cloned().collect()
     }
 
-    /// The zones and serials that NOTIFY told it of, since this was asked last.
+    /// The zones and serials of the NOTIFY messages received since the last call.
     #[must_use]
     pub fn notified(&self) -> Vec<(Name, Option<Serial>)> {
         std::mem::take(&mut self.state.lock().notified)
     }
 
-    /// How many queries it was asked so far, answered or not.
+    /// The number of queries received, answered or not.
     #[must_use]
     pub fn queries(&self) -> usize {
         self.state.lock().queries

@@ -1,8 +1,7 @@
-//! The DNS side of the house: asking other servers, and being one.
+//! The DNS client and the authoritative server.
 //!
-//! Invariants: nothing that arrives from the network can panic; what is answered from memory is one published version
-//! of a zone, never a mixture of two. The wire format is hickory-proto's, except on the paths that have to be fast (see
-//! `wire`).
+//! Invariants: no network input can cause a panic, and a response never mixes two versions of a zone. hickory-proto
+//! handles the wire format, except on the hot paths (see `wire`).
 
 pub mod authority;
 pub mod client;

@@ -1,12 +1,12 @@
-//! Finding a name in a zone: the algorithm of RFC 1034, section 4.3.2, steps 3a to 3c, with the closest encloser of
-//! RFC 4592, section 3.3.1.
+//! Name lookup in a zone: RFC 1034, section 4.3.2, steps 3a to 3c, with the closest encloser of RFC 4592, section
+//! 3.3.1.
 //!
-//! Invariants: costs at most one look-up per label, and stops at the first name that does not exist.
+//! Invariant: at most one map lookup per label, stopping at the first name that does not exist.
 
 use crate::dns::wire::{QName, kind};
 use crate::dns::zone::{Node, ZoneData};
 
-/// What a zone has for a name.
+/// The result of a lookup.
 #[derive(Debug, Clone, Copy)]
 pub enum Located<'z> {
     /// The name exists, perhaps without records of its own.
@@ -17,14 +17,14 @@ pub enum Located<'z> {
     Cut {
         /// The node with the NS records.
         node: &'z Node,
-        /// How many labels its name has.
+        /// The label count of the node's name.
         labels: usize,
     },
-    /// The name is below one whose DNAME record says where all that is.
+    /// The name is below a DNAME record.
     Redirect {
         /// The node with the DNAME record.
         node: &'z Node,
-        /// How many labels its name has.
+        /// The label count of the node's name.
         labels: usize,
     },
     /// Neither the name nor a wildcard for it exists.

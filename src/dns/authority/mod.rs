@@ -1,8 +1,9 @@
-//! Answering requests from the zones in memory. Pure: octets in, octets out, no waiting.
+//! Answers requests from the zones in memory. Pure: bytes in, bytes out, no I/O.
 //!
-//! Invariants: a request that can be read gets exactly one answer; whatever arrives, nothing panics; names outside the
-//! zones served are REFUSED, so nobody learns anything about them; a UDP answer never exceeds what the requester can
-//! take; the question comes back octet by octet as it was asked.
+//! Invariants:
+//! - Every parseable request gets exactly one response, and no input panics.
+//! - Names outside the served zones are REFUSED, which reveals nothing about them.
+//! - A UDP response never exceeds the client's payload size. The question is echoed byte for byte.
 
 pub mod lookup;
 pub mod unavailable;
@@ -19,34 +20,30 @@ use super::xfr::TransferRequest;
 use super::zone::{Node, RrSet, ZoneData};
 use crate::domain::dns::name::MAX_WIRE;
 
-/// How far a chain of aliases is followed.
+/// The longest CNAME chain that is followed.
 const MAX_ALIASES: usize = 16;
-/// Most hosts whose addresses come along with a set that names them.
+/// The most hosts whose addresses go into the additional section.
 const MAX_HOSTS: usize = 16;
 /// Entries for name compression in one answer.
 const NAME_SLOTS: usize = 64;
-/// The UDP payload that every requester takes (RFC 1035, section 4.2.1).
+/// The UDP payload size without EDNS (RFC 1035, section 4.2.1).
 const PLAIN_UDP: u16 = 512;
 
-/// What carried a request.
+/// The transport protocol of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Carrier {
-    /// One datagram.
     Udp,
-    /// A connection.
     Tcp,
 }
 
-/// Who asks.
+/// The client that sent a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Peer {
-    /// Its address.
     pub address: SocketAddr,
-    /// What carried the request.
     pub carrier: Carrier,
 }
 
-/// What became of a request.
+/// The result of handling a request.
 #[derive(Debug)]
 pub enum Outcome {
     /// The answer was appended to the buffer.
@@ -57,9 +54,8 @@ pub enum Outcome {
     Transfer(Box<TransferRequest>),
 }
 
-/// Who may transfer zones.
+/// Decides which clients may transfer zones.
 pub trait TransferPolicy: Send + Sync + 'static {
-    /// True if this peer may.
     fn allows(&self, peer: &Peer) -> bool;
 }
 
@@ -69,7 +65,7 @@ impl<F: Fn(&Peer) -> bool + Send + Sync + 'static> TransferPolicy for F {
     }
 }
 
-/// The authority: answers for every zone of a catalogue.
+/// The authoritative server for all zones of a [`Catalog`].
 pub struct Authority {
     catalog: Arc<Catalog>,
     transfers: Box<dyn TransferPolicy>,
@@ -84,7 +80,7 @@ impl std::fmt::Debug for Authority {
 }
 
 impl Authority {
-    /// Answers from `catalog`; a UDP answer has at most `max_udp` octets, whatever the requester offers.
+    /// `max_udp` caps UDP responses, whatever payload size the client advertises.
     pub fn new(catalog: Arc<Catalog>, transfers: impl TransferPolicy, max_udp: u16) -> Self {
         Self { catalog, transfers: Box::new(transfers), max_udp: max_udp.max(PLAIN_UDP), only_signed: false }
     }
@@ -96,13 +92,13 @@ impl Authority {
         self
     }
 
-    /// The zones answered for.
+    /// The served zones.
     #[must_use]
     pub const fn catalog(&self) -> &Arc<Catalog> {
         &self.catalog
     }
 
-    /// The UDP payload that our OPT records offer.
+    /// The UDP payload size advertised in OPT records.
     #[must_use]
     pub const fn payload(&self) -> u16 {
         self.max_udp
@@ -120,7 +116,7 @@ impl Authority {
         }
     }
 
-    /// Answers a request that was read already.
+    /// Answers an already parsed request.
     pub fn answer_request(&self, request: &Request<'_>, peer: &Peer, out: &mut Vec<u8>) -> Outcome {
         if request.opcode == Opcode::Query && matches!(request.question.kind, kind::AXFR | kind::IXFR) {
             match self.transfer(request, peer) {
@@ -146,7 +142,7 @@ impl Authority {
         Writer::reply(out, &mut names, request, usize::from(u16::MAX), self.max_udp).finish(rcode);
     }
 
-    /// Why a NOTIFY cannot be heard, if it cannot.
+    /// The error code for an invalid NOTIFY, or `None` if it is valid.
     #[must_use]
     pub fn notify_flaw(&self, request: &Request<'_>) -> Option<Rcode> {
         let question = &request.question;
@@ -171,18 +167,18 @@ impl Authority {
         writer.finish(rcode);
     }
 
-    /// The zone to answer from, or why there is no answer from any.
+    /// Validates the request and finds the zone to answer from.
     fn check(&self, request: &Request<'_>) -> Result<Arc<ZoneData>, Rcode> {
         let question = &request.question;
         if request.edns.is_some_and(|edns| edns.version > 0) {
             return Err(Rcode::BadVers);
         }
-        // No key is known here: whether a signature is right was to be found out before (RFC 8945, section 5.2.1).
+        // The responder verifies signatures and sets the scope; no scope means no valid key (RFC 8945, section 5.2.1).
         if request.signed && request.scope.is_none() {
             return Err(Rcode::NotAuth);
         }
         if request.opcode == Opcode::Notify {
-            // Whether a zone is transferred from elsewhere is not known here.
+            // The responder handles NOTIFY for secondary zones before it gets here.
             return Err(Rcode::NotAuth);
         }
         match question.kind {
@@ -199,7 +195,7 @@ impl Authority {
         }
         let zone = self.catalog.enclosing_in(&question.name, request.scope).ok_or(Rcode::Refused)?;
         if question.kind == kind::DS && zone.origin_labels() == question.name.labels() {
-            // A parent without the cut knows nothing of the name, not even that it exists.
+            // A parent without the delegation does not know that the name exists.
             let has_cut = |parent: &Arc<ZoneData>| {
                 parent.node(question.name.key()).is_some_and(|node| node.set(kind::NS).is_some())
             };
@@ -222,7 +218,7 @@ impl Authority {
         if zone.origin_labels() != question.name.labels() {
             return Err(Rcode::NotAuth);
         }
-        // A key that was given to somebody is leave enough.
+        // A valid TSIG key is sufficient authorization.
         if request.scope.is_none() && !self.transfers.allows(peer) {
             return Err(Rcode::Refused);
         }
@@ -273,7 +269,7 @@ enum Transfer {
     OnlySoa(Arc<ZoneData>),
 }
 
-/// An answer from one zone, in the making.
+/// A response being built from one zone.
 struct Reply<'r, 'o> {
     request: &'r Request<'r>,
     writer: Writer<'o, NAME_SLOTS>,
@@ -292,7 +288,7 @@ impl<'r> Reply<'r, '_> {
         let wanted = question.kind;
         let mut name = Cow::Borrowed(&question.name);
         let mut owner: Cow<'a, [u8]> = Cow::Borrowed(question.asked_name());
-        // Where another zone is nearer, whoever asks goes on from there.
+        // Stop following aliases that lead into a closer zone; the resolver continues from there.
         let scope = self.request.scope;
         let is_missing = |name: &QName| catalog.missing().is_between(zone.origin_labels(), name, scope);
         let is_here = |name: &QName| {
@@ -323,7 +319,7 @@ impl<'r> Reply<'r, '_> {
                 Located::Nowhere => return self.deny(zone, Rcode::NxDomain),
             };
             if wanted == kind::ANY {
-                // RFC 8482, section 4.1: one set stands for all.
+                // RFC 8482, section 4.1: answer ANY with a single RRset.
                 return match node.sets().iter().min_by_key(|set| set.size()) {
                     Some(set) => self.set(&owner, set).map(|()| Rcode::NoError),
                     None => self.deny(zone, Rcode::NoError),
@@ -356,7 +352,7 @@ impl<'r> Reply<'r, '_> {
         Ok(Rcode::NoError)
     }
 
-    /// Answers that all below a name is elsewhere, and where this one name is. None if there is no room in a name for that.
+    /// Adds the DNAME and its synthesized CNAME, and returns the target. `None` if the target name is too long.
     fn redirect(
         &mut self,
         owner: &[u8],
@@ -376,7 +372,7 @@ impl<'r> Reply<'r, '_> {
         Ok(Some(alias))
     }
 
-    /// Without the records in memory, the SOA record is all that is answered.
+    /// Answers for a zone of which only the SOA record is in memory.
     fn resolve_soa(&mut self, zone: &ZoneData) -> Result<Rcode, Full> {
         let question = &self.request.question;
         if question.kind == kind::SOA && question.name.labels() == zone.origin_labels() {
@@ -402,8 +398,7 @@ impl<'r> Reply<'r, '_> {
         Ok(rcode)
     }
 
-    /// A referral: the NS records of the cut, and the addresses below the cut that cannot be found otherwise, without
-    /// which the referral is useless (RFC 9471).
+    /// Adds a referral: the delegation's NS records and the required in-domain glue (RFC 9471).
     fn refer(
         &mut self,
         zone: &ZoneData,
@@ -423,7 +418,7 @@ impl<'r> Reply<'r, '_> {
         Ok(Rcode::NoError)
     }
 
-    /// Adds the addresses of the hosts that a set names, as far as there is room; nobody relies on them.
+    /// Adds the addresses of an RRset's target hosts while there is room. They are optional.
     fn add_addresses(&mut self, zone: &ZoneData, set: &RrSet) {
         let before_host = match set.kind() {
             kind::NS => 0,
@@ -432,12 +427,12 @@ impl<'r> Reply<'r, '_> {
             _ => return,
         };
         let hosts = set.records().filter_map(|data| QName::read(data.get(before_host..)?));
-        let mut told: [Option<&Node>; MAX_HOSTS] = [None; MAX_HOSTS];
+        let mut added: [Option<&Node>; MAX_HOSTS] = [None; MAX_HOSTS];
         for node in hosts.filter_map(|host| zone.node(host.key())) {
-            if told.iter().flatten().any(|seen| std::ptr::eq(*seen, node)) {
+            if added.iter().flatten().any(|seen| std::ptr::eq(*seen, node)) {
                 continue;
             }
-            let Some(slot) = told.iter_mut().find(|slot| slot.is_none()) else { return };
+            let Some(slot) = added.iter_mut().find(|slot| slot.is_none()) else { return };
             *slot = Some(node);
             if self.addresses_at(node).is_err() {
                 return;

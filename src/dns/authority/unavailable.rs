@@ -1,8 +1,8 @@
-//! Zones that ought to be answered for and cannot be: their masters have not given them yet, or not for too long.
+//! Secondary zones that cannot be served because they were never transferred or have expired.
 //!
-//! Their names are not for a zone above them to deny (RFC 1034, section 4.3.2), as a resolver would remember that there are none.
+//! A parent zone must not deny their names (RFC 1034, section 4.3.2), because resolvers would cache the NXDOMAIN.
 //!
-//! Invariants: looking is free while there are none.
+//! Invariant: a lookup takes no lock while the set is empty.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +14,7 @@ use crate::dns::wire::QName;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{PoolId, ZoneId};
 
-/// The names of such zones.
+/// The set of unavailable zones.
 #[derive(Debug, Default)]
 pub struct Missing {
     any: AtomicBool,
@@ -23,14 +23,14 @@ pub struct Missing {
 
 #[derive(Debug, Default)]
 struct Names {
-    /// As a key, as [`QName::key`] has it.
-    of: HashMap<ZoneId, Box<[u8]>>,
-    /// The zones of each: several pools may have one.
+    /// Each zone's name as a [`QName::key`].
+    by_id: HashMap<ZoneId, Box<[u8]>>,
+    /// Several pools may have a zone of the same name.
     by_name: HashMap<Box<[u8]>, Vec<(ZoneId, PoolId)>>,
 }
 
 impl Missing {
-    /// Notes whether a zone is missing.
+    /// Records whether a zone is unavailable.
     pub fn set(&self, id: ZoneId, pool: PoolId, name: &Name, is_missing: bool) {
         if !is_missing && !self.any.load(Ordering::Acquire) {
             return;
@@ -42,23 +42,23 @@ impl Missing {
             name.write_wire(&mut wire);
             if let Some(name) = QName::read(&wire) {
                 names.by_name.entry(name.key().into()).or_default().push((id, pool));
-                names.of.insert(id, name.key().into());
+                names.by_id.insert(id, name.key().into());
             }
         }
-        self.any.store(!names.of.is_empty(), Ordering::Release);
+        self.any.store(!names.by_id.is_empty(), Ordering::Release);
     }
 
-    /// Forgets all but these.
+    /// Removes all zones except these.
     pub fn retain(&self, those: &HashSet<ZoneId>) {
         let mut names = self.names.write();
-        let gone: Vec<ZoneId> = names.of.keys().filter(|id| !those.contains(id)).copied().collect();
+        let gone: Vec<ZoneId> = names.by_id.keys().filter(|id| !those.contains(id)).copied().collect();
         for id in gone {
             names.forget(id);
         }
-        self.any.store(!names.of.is_empty(), Ordering::Release);
+        self.any.store(!names.by_id.is_empty(), Ordering::Release);
     }
 
-    /// True if one that `scope` covers lies at a name, or above it and below a zone whose name has so many labels.
+    /// True if an unavailable zone in `scope` encloses `name` and has more than `labels` labels.
     #[must_use]
     pub fn is_between(&self, labels: usize, name: &QName, scope: Option<Scope>) -> bool {
         self.any.load(Ordering::Acquire) && {
@@ -74,7 +74,7 @@ impl Missing {
 
 impl Names {
     fn forget(&mut self, id: ZoneId) {
-        let Some(name) = self.of.remove(&id) else { return };
+        let Some(name) = self.by_id.remove(&id) else { return };
         if let Some(zones) = self.by_name.get_mut(&name) {
             zones.retain(|(zone, _)| *zone != id);
             if zones.is_empty() {
@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_names_at_or_below_a_missing_zone_are_concerned() {
+    fn only_names_within_unavailable_zone_match() {
         let missing = Missing::default();
         let qname = |text: &str| {
             let mut wire = Vec::new();

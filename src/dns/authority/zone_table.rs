@@ -1,8 +1,9 @@
-//! The zones answered from memory, by name.
+//! The table of zones in memory.
 //!
-//! Invariants: a reader sees each zone before or after a change, never between; what was put last is served, so whoever puts sees
-//! to the order; of several zones with one name (in different pools) the one in the default pool is served, else the one
-//! with the least id.
+//! Invariants:
+//! - A reader sees a zone before or after a change, never in between.
+//! - The last version put is served, so callers must order their updates.
+//! - Among zones with one name, the default pool's is served, or else the one with the lowest id.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -17,7 +18,7 @@ use crate::dns::wire::QName;
 use crate::dns::zone::ZoneData;
 use crate::domain::ids::{PoolId, ZoneId};
 
-/// Locks that the names are spread over, so that a change rarely meets a reader.
+/// Names are spread over this many locks, so that writers rarely block readers.
 const SHARDS: usize = 64;
 
 type Shard = RwLock<HashMap<Box<[u8]>, Vec<Arc<ZoneData>>>>;
@@ -43,19 +44,19 @@ impl Default for Catalog {
 }
 
 impl Catalog {
-    /// Zones that cannot be answered for.
+    /// The zones that are unavailable.
     #[must_use]
     pub const fn missing(&self) -> &Missing {
         &self.missing
     }
 
-    /// The zone with the longest name that is `name` or above it.
+    /// The closest zone that encloses `name`.
     #[must_use]
     pub fn enclosing(&self, name: &QName) -> Option<Arc<ZoneData>> {
         self.deepest(name, name.labels(), None)
     }
 
-    /// The zone with the longest name that is `name` or above it, of those that `scope` covers.
+    /// The closest zone in `scope` that encloses `name`.
     #[must_use]
     pub fn enclosing_in(&self, name: &QName, scope: Option<Scope>) -> Option<Arc<ZoneData>> {
         self.deepest(name, name.labels(), scope)
@@ -85,25 +86,22 @@ impl Catalog {
         self.by_id.read().get(&id).cloned()
     }
 
-    /// The ids of all zones.
     #[must_use]
     pub fn ids(&self) -> Vec<ZoneId> {
         self.by_id.read().keys().copied().collect()
     }
 
-    /// How many zones there are.
     #[must_use]
     pub fn len(&self) -> usize {
         self.by_id.read().len()
     }
 
-    /// True if there are none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.by_id.read().is_empty()
     }
 
-    /// Serves this version from now on. It may be older than the one served: of a database that was restored.
+    /// Serves this version. It may be older than the current one after a database restore.
     pub fn put(&self, zone: Arc<ZoneData>) {
         let mut by_id = self.by_id.write();
         by_id.insert(zone.version().id, Arc::clone(&zone));
@@ -116,7 +114,7 @@ impl Catalog {
         }
     }
 
-    /// Serves a zone no longer; false if it was not served.
+    /// Stops serving a zone. Returns false if it was not served.
     pub fn remove(&self, id: ZoneId) -> bool {
         let mut by_id = self.by_id.write();
         let Some(zone) = by_id.remove(&id) else { return false };

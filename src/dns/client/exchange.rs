@@ -1,7 +1,7 @@
-//! One question and its answer.
+//! One DNS request and its response.
 //!
-//! Invariants: an answer handed out is a response, has the question's id, opcode and question section, and came from
-//! whom was asked; whether it says anything useful is the caller's to see.
+//! Invariant: a returned message is a response from the queried server, with the request's id, opcode and question. The
+//! caller interprets its content.
 
 use std::fmt;
 use std::io;
@@ -14,84 +14,57 @@ use thiserror::Error;
 use crate::dns::tsig::{AnswerError, Answers, SignedBy};
 use crate::domain::dns::host_port::HostPort;
 
-/// Why there is no answer.
+/// Why an exchange failed.
 #[derive(Debug, Error)]
 pub enum ExchangeError {
-    /// Nothing acceptable came in time.
-    #[error("no answer within {} ms", limit.as_millis())]
-    TimedOut {
-        /// The limit.
-        limit: Duration,
-    },
-    /// The system could not send or receive.
-    #[error("cannot ask: {source}")]
+    #[error("no response within {} ms", limit.as_millis())]
+    TimedOut { limit: Duration },
+    #[error("DNS request failed: {source}")]
     Io {
-        /// What it said.
         #[from]
         source: io::Error,
     },
-    /// The server's name has no address.
     #[error("{host} has no address")]
-    NoAddress {
-        /// The name.
-        host: String,
-    },
-    /// The question cannot be written.
-    #[error("cannot write the question: {reason}")]
-    Encode {
-        /// Why.
-        reason: String,
-    },
-    /// The answer is not signed as it must be.
+    NoAddress { host: String },
+    #[error("failed to encode the request: {reason}")]
+    Encode { reason: String },
     #[error("bad signature: {source}")]
     BadSignature {
-        /// What is wrong.
         #[from]
         source: AnswerError,
     },
-    /// The question was to be signed, but by what is not there.
+    /// The TSIG key for the request is missing.
     #[error("cannot sign: {reason}")]
-    NoKey {
-        /// What is missing.
-        reason: String,
-    },
-    /// The answer over TCP is no DNS message, or not to this question.
-    #[error("bad answer: {reason}")]
-    BadAnswer {
-        /// What is wrong with it.
-        reason: String,
-    },
+    NoKey { reason: String },
+    /// The TCP response is malformed or does not match the request.
+    #[error("invalid response: {reason}")]
+    BadAnswer { reason: String },
 }
 
-/// A question.
+/// A request and how to send it.
 #[derive(Debug, Clone)]
 pub struct Ask {
     /// The message; its id should be random.
     pub message: Message,
-    /// Ask over TCP at once. Otherwise over UDP, and over TCP if the answer is truncated.
+    /// Use TCP only. Otherwise UDP is tried first, and TCP if the response is truncated.
     pub tcp: bool,
-    /// Sign it, and believe no answer that is not signed.
+    /// Sign the request and require a signed response.
     pub signed_by: Option<SignedBy>,
-    /// Limit for everything, name resolution included.
+    /// The total time limit, including name resolution.
     pub timeout: Duration,
 }
 
-/// Something that gets questions answered.
+/// Sends DNS requests.
 #[async_trait]
 pub trait Exchange: Send + Sync + fmt::Debug {
-    /// Asks `server` and waits for the answer.
-    ///
-    /// # Errors
-    /// There was no acceptable answer in time.
+    /// Sends a request to `server` and waits for a valid response.
     async fn exchange(&self, server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError>;
 }
 
-/// An exchange of which every question is signed by one key.
+/// Wraps an exchange to sign every request with one key.
 #[derive(Debug)]
 pub struct Signed<'e> {
-    /// What asks.
     pub through: &'e dyn Exchange,
-    /// The key.
     pub by: SignedBy,
 }
 
@@ -103,7 +76,7 @@ impl Exchange for Signed<'_> {
     }
 }
 
-/// A question as it is sent, and what its answer is verified by if that must be signed.
+/// Encodes a request. A signed request also yields the verifier for its response.
 pub(crate) fn written(ask: &Ask) -> Result<(Vec<u8>, Option<Answers>), ExchangeError> {
     let mut octets =
         ask.message.to_vec().map_err(|error| ExchangeError::Encode { reason: error.to_string() })?;
@@ -111,20 +84,20 @@ pub(crate) fn written(ask: &Ask) -> Result<(Vec<u8>, Option<Answers>), ExchangeE
     Ok((octets, answers))
 }
 
-/// Why `answer` is no answer to `question`, if it is none.
+/// Why `answer` does not match `question`, or `None` if it does.
 pub(super) fn mismatch(question: &Message, answer: &Message) -> Option<&'static str> {
     let (asked, got) = (&question.metadata, &answer.metadata);
     if got.message_type != MessageType::Response {
-        Some("it is no response")
+        Some("QR bit is not set")
     } else if got.id != asked.id {
-        Some("its id is another")
+        Some("id mismatch")
     } else if got.op_code != asked.op_code {
-        Some("its opcode is another")
+        Some("opcode mismatch")
     } else if answer.queries != question.queries
-        // A server that could not read the question may leave it out.
+        // A server that could not parse the question may omit it.
         && !(answer.queries.is_empty() && got.response_code != ResponseCode::NoError)
     {
-        Some("its question is another")
+        Some("question mismatch")
     } else {
         None
     }

@@ -1,6 +1,6 @@
-//! Questions to other name servers: which serial they show, word that a zone changed, and whole zones.
+//! The DNS client: SOA polls, NOTIFY and inbound zone transfers.
 //!
-//! Invariants: everything goes through [`Exchange`] or [`Transfers`], so a test needs no socket; every question ends within its time
+//! Invariants: all I/O goes through [`Exchange`] or [`Transfers`], so tests need no sockets. Every request has a time
 //! limit.
 
 mod exchange;
@@ -24,7 +24,7 @@ pub use self::transfer::fuzzing;
 pub use self::transfer::{Arrived, ArrivedSet, Assembly, TransferError, TransferLimits, Transfers};
 use crate::domain::dns::name::Name;
 
-/// The name as hickory has it.
+/// Converts a name to hickory's type.
 fn wire_name(name: &Name) -> Result<rr::Name, ExchangeError> {
     rr::Name::from_bytes(&name.to_wire()).map_err(|error| ExchangeError::Encode { reason: error.to_string() })
 }

@@ -1,7 +1,7 @@
-//! Word to a server that a zone changed (RFC 1996).
+//! Sends NOTIFY (RFC 1996).
 //!
-//! Invariants: AA is set and the new SOA stands in the answer section (sections 3.7 and 3.8 of the RFC); repeated only
-//! while there is no answer, at growing distances; any answer of the server ends it.
+//! Invariants: AA is set and the new SOA is in the answer section (sections 3.7 and 3.8). Only timeouts and I/O errors
+//! are retried, with backoff.
 
 use std::time::Duration;
 
@@ -16,33 +16,27 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::rng;
 
-/// Why a server does not know of the change.
+/// Why a NOTIFY failed.
 #[derive(Debug, Error)]
 pub enum NotifyError {
-    /// It answered, but with an error: repeating is no use.
+    /// The server returned an error code; a retry would not help.
     #[error("the server answered {code}")]
-    Rejected {
-        /// Its answer.
-        code: ResponseCode,
-    },
-    /// It never answered.
+    Rejected { code: ResponseCode },
     #[error("{source} ({attempts} attempts)")]
     NoAnswer {
         /// The last attempt's failure.
         source: ExchangeError,
-        /// How many there were.
         attempts: u32,
     },
 }
 
-/// How often to repeat an unanswered word.
+/// Retry settings for NOTIFY.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NotifyPolicy {
     /// Attempts, at least one.
     pub attempts: u32,
-    /// Time for the first answer; doubles with every attempt.
+    /// The timeout of the first attempt. It doubles with each retry.
     pub first_timeout: Duration,
-    /// Use TCP.
     pub tcp: bool,
 }
 
@@ -52,19 +46,15 @@ impl Default for NotifyPolicy {
     }
 }
 
-/// What changed.
+/// The content of a NOTIFY.
 #[derive(Debug, Clone)]
 pub struct Notify {
-    /// The zone.
     pub zone: Name,
-    /// Its new SOA record, a hint.
+    /// The zone's new SOA record, sent as a hint.
     pub soa: Option<Record>,
 }
 
-/// Tells `server`, and returns when it knows.
-///
-/// # Errors
-/// It answered with an error, or not at all.
+/// Sends NOTIFY to `server` and waits for its acknowledgement.
 pub async fn notify(
     exchange: &dyn Exchange,
     server: &HostPort,
@@ -87,7 +77,7 @@ pub async fn notify(
             Err(source) if attempt >= policy.attempts => {
                 return Err(NotifyError::NoAnswer { source, attempts: attempt });
             }
-            // Also after a quick failure (nobody listens there) the next attempt keeps its distance.
+            // Keep the retry interval after a fast failure too, such as a closed port.
             Err(_) => sleep_until(due).await,
         }
         attempt += 1;

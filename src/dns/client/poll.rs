@@ -1,7 +1,7 @@
-//! Which serial does a name server show for a zone?
+//! Polls a name server for a zone's SOA serial.
 //!
-//! Invariants: a serial counts only from an authoritative answer for the zone's own name; what cannot be read as «this
-//! server does not serve the zone» is never taken for it.
+//! Invariants: only an authoritative SOA for the zone's own name counts as a serial. An ambiguous response never counts
+//! as a missing zone.
 
 use std::time::Duration;
 
@@ -15,21 +15,21 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::pool::threshold::Answer;
 
-/// What a name server said about a zone.
+/// The result of a SOA poll.
 #[derive(Debug)]
 pub enum PollAnswer {
     /// It is authoritative and shows this serial.
     Serial(Serial),
     /// It does not serve the zone.
     NoZone(ResponseCode),
-    /// It answered, but says nothing either way (SERVFAIL and the like, or not authoritative).
+    /// The response is inconclusive: a server error, or not authoritative.
     Broken(ResponseCode),
     /// It did not answer.
     NoAnswer(ExchangeError),
 }
 
 impl PollAnswer {
-    /// The answer as it counts for the consensus.
+    /// The result as it counts toward the pool's threshold.
     #[must_use]
     pub const fn counts_as(&self) -> Answer {
         match self {
@@ -40,7 +40,7 @@ impl PollAnswer {
     }
 }
 
-/// Asks `server` for the zone's SOA record.
+/// Queries `server` for the zone's SOA record.
 pub async fn poll_serial(
     exchange: &dyn Exchange,
     server: &HostPort,
@@ -64,13 +64,13 @@ pub async fn poll_serial(
         RData::SOA(soa) if record.name == name => Some(Serial::new(soa.serial)),
         _ => None,
     });
-    // Of a zone above it, by a wildcard: the name of a zone is none. Where the alias leads may fail (SERVFAIL).
+    // A CNAME comes from a parent zone's wildcard, since an apex cannot be an alias. Its target may give SERVFAIL.
     let is_alias = answer.metadata.authoritative
         && answer.answers.iter().any(|record| record.name == name && matches!(record.data, RData::CNAME(_)));
     match (code, serial) {
         (ResponseCode::NoError, Some(serial)) if answer.metadata.authoritative => PollAnswer::Serial(serial),
         (_, None) if is_alias => PollAnswer::NoZone(code),
-        // No data: a zone above it is served. Not authoritative, too: a referral from there.
+        // NODATA or a referral: the server has only a parent zone.
         (ResponseCode::NoError, None) if answer.answers.is_empty() => PollAnswer::NoZone(code),
         (ResponseCode::NXDomain | ResponseCode::Refused | ResponseCode::NotAuth, _) => {
             PollAnswer::NoZone(code)

@@ -1,11 +1,13 @@
-//! Questions over sockets: UDP first, TCP when asked for or when the answer is truncated.
+//! DNS requests over sockets: UDP first, TCP on request or after truncation.
 //!
-//! Every question over UDP has a socket of its own, thus a port of the system's random choosing, connected to the
-//! server, so that the system drops what comes from elsewhere.
+//! Each UDP request uses its own connected socket, so the kernel picks a random port and drops datagrams from other
+//! hosts.
 //!
-//! Invariants: a datagram that is no answer to the question is passed over, waiting goes on (RFC 5452, section 9);
-//! no more sockets at once than allowed, waiting for one counts against the question's time; a server that has not answered has a few
-//! of them until it does, so that others do not wait for it. One that answers no NOTIFY may answer questions: each opcode has its own.
+//! Invariants:
+//! - A datagram that does not match the request is ignored (RFC 5452, section 9).
+//! - Open sockets are bounded, and waiting for one counts against the request's timeout.
+//! - An unresponsive server gets only a few sockets, so it cannot starve others. This is tracked per opcode, because a
+//!   server may ignore NOTIFY and still answer queries.
 
 use std::collections::HashMap;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -27,25 +29,24 @@ use crate::dns::tsig::{AnswerError, Answers, SignedBy};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 
-/// Most sockets at once of one instance.
 const MAX_SOCKETS: usize = 1024;
-/// Most of them for messages of one opcode to a server that did not answer the last of these.
-const FOR_SILENT: usize = 8;
-/// Most servers and opcodes of which anything is known.
+/// The socket limit for a server and opcode whose last request timed out.
+const MAX_SOCKETS_IF_SILENT: usize = 8;
+/// The most server and opcode pairs that are tracked.
 const MAX_SERVERS: usize = 4096;
-/// No answer over UDP is larger: nobody is told that more could be received.
+/// No larger UDP payload size is ever advertised.
 const MAX_DATAGRAM: usize = 4096;
 
-/// Asks over the network.
+/// The network implementation of [`Exchange`] and [`Transfers`].
 #[derive(Debug)]
 pub struct SocketExchange {
     sockets: Semaphore,
-    servers: Mutex<HashMap<(HostPort, OpCode), Arc<Heard>>>,
+    servers: Mutex<HashMap<(HostPort, OpCode), Arc<ServerState>>>,
 }
 
-/// What was heard of a server to messages of one opcode.
+/// Whether a server responds to one opcode.
 #[derive(Debug)]
-struct Heard {
+struct ServerState {
     is_silent: AtomicBool,
     sockets: Semaphore,
 }
@@ -59,22 +60,22 @@ impl Default for SocketExchange {
 #[async_trait]
 impl Exchange for SocketExchange {
     async fn exchange(&self, server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
-        let (limit, heard): (Duration, _) =
-            (ask.timeout, self.heard_of(server, ask.message.metadata.op_code));
+        let (limit, state): (Duration, _) =
+            (ask.timeout, self.server_state(server, ask.message.metadata.op_code));
         let mut has_begun = false;
         let asked = async {
-            let _few = match heard.is_silent.load(Ordering::Relaxed) {
-                true => heard.sockets.acquire().await.ok(),
+            let _permit_if_silent = match state.is_silent.load(Ordering::Relaxed) {
+                true => state.sockets.acquire().await.ok(),
                 false => None,
             };
             self.ask(server, ask, &mut has_begun).await
         };
         let outcome = timeout(limit, asked).await;
         let outcome = outcome.unwrap_or(Err(ExchangeError::TimedOut { limit }));
-        // Whose time was over in line says nothing of the server.
+        // A timeout while waiting for a socket says nothing about the server.
         if has_begun {
             let is_silent = matches!(outcome, Err(ExchangeError::TimedOut { .. }));
-            heard.is_silent.store(is_silent, Ordering::Relaxed);
+            state.is_silent.store(is_silent, Ordering::Relaxed);
         }
         outcome
     }
@@ -94,21 +95,23 @@ impl Transfers for SocketExchange {
 }
 
 impl SocketExchange {
-    fn heard_of(&self, server: &HostPort, opcode: OpCode) -> Arc<Heard> {
+    fn server_state(&self, server: &HostPort, opcode: OpCode) -> Arc<ServerState> {
         let (mut servers, of) = (self.servers.lock(), (server.clone(), opcode));
-        if let Some(heard) = servers.get(&of) {
-            return Arc::clone(heard);
+        if let Some(state) = servers.get(&of) {
+            return Arc::clone(state);
         }
         if servers.len() >= MAX_SERVERS {
             servers.clear();
         }
-        let heard =
-            Arc::new(Heard { is_silent: AtomicBool::new(false), sockets: Semaphore::new(FOR_SILENT) });
-        servers.insert(of, Arc::clone(&heard));
-        heard
+        let state = Arc::new(ServerState {
+            is_silent: AtomicBool::new(false),
+            sockets: Semaphore::new(MAX_SOCKETS_IF_SILENT),
+        });
+        servers.insert(of, Arc::clone(&state));
+        state
     }
 
-    /// Asks as soon as there may be one more socket, and notes that it has begun.
+    /// Waits for a socket permit, sets `has_begun`, and sends the request.
     async fn ask(
         &self,
         server: &HostPort,
@@ -125,7 +128,7 @@ impl SocketExchange {
     }
 }
 
-/// Asks one address after the other, since a server may listen on some of them only; `None` if there is none.
+/// Tries each address in turn, since a server may listen on only some. `None` if there is no address.
 async fn ask_any(
     addresses: &[SocketAddr],
     ask: &Ask,
@@ -183,9 +186,9 @@ async fn over_udp(
         {
             match answers.cloned().map(|mut answers| answers.check(octets)) {
                 None | Some(Ok(_)) => return Ok(answer),
-                // What the server complains of in vain it would complain of again.
+                // A retry would be rejected in the same way.
                 Some(Err(source @ AnswerError::Rejected { .. })) => return Err(source.into()),
-                // Anybody may have sent this (RFC 8945, section 5.4).
+                // An unverified datagram may be forged, so keep waiting (RFC 8945, section 5.4).
                 Some(Err(_)) => {}
             }
         }
@@ -201,7 +204,7 @@ async fn over_tcp(
     let mut stream = TcpStream::connect(server).await?;
     stream.set_nodelay(true)?;
     let length = u16::try_from(question.len())
-        .map_err(|_| ExchangeError::Encode { reason: "it is longer than 65535 octets".to_owned() })?;
+        .map_err(|_| ExchangeError::Encode { reason: "the message exceeds 65535 octets".to_owned() })?;
     let mut framed = length.to_be_bytes().to_vec();
     framed.extend_from_slice(question);
     stream.write_all(&framed).await?;

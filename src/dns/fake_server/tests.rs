@@ -1,4 +1,4 @@
-//! The fake name servers: they transfer on NOTIFY, answer, and misbehave as told.
+//! Tests of the fake name servers.
 
 use hickory_proto::rr::rdata::{A, SOA};
 
@@ -60,7 +60,7 @@ impl Net {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_zone_is_served_once_it_is_ordered_and_transferred() {
+async fn zone_is_served_after_add_and_transfer() {
     let net = net();
     let server = net.server();
     assert!(matches!(net.poll().await, PollAnswer::NoZone(ResponseCode::Refused)));
@@ -105,7 +105,7 @@ async fn serials_follow_notify_after_the_lag_and_never_go_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_fails_as_it_is_told_and_catches_up_when_back() {
+async fn server_simulates_failures_and_catches_up() {
     let net = net();
     let server = net.server();
     net.publish(5);

@@ -1,9 +1,9 @@
-//! One connection (RFC 7766): messages with their length in front, any number of them, answered as they get ready.
+//! One DNS connection (RFC 7766): pipelined, length-prefixed messages, answered in any order.
 //!
-//! Works on any stream of octets, so TLS can stand in front.
+//! It works on any byte stream, so it can run over TLS.
 //!
-//! Invariants: requests under way and answers not yet taken are bounded; beyond that nothing more is read. Time limits
-//! cover waiting for a request, receiving it and sending answers; ending the connection cancels what is under way.
+//! Invariants: reading pauses while too many requests are in flight or responses are unsent. Idling, receiving and
+//! sending have timeouts. Closing the connection cancels its requests.
 
 use std::io;
 use std::sync::Arc;
@@ -20,16 +20,16 @@ use super::Limits;
 use super::responder::{Reply, Responder};
 use crate::dns::authority::{Outcome, Peer};
 
-/// Requests of one connection that wait for the database, or are transfers, at once.
-const UNDER_WAY: usize = 32;
+/// The most concurrent transfers and database-backed requests of one connection.
+const MAX_IN_FLIGHT: usize = 32;
 /// Answers waiting to be sent.
 const QUEUE: usize = 16;
-/// Answers are sent together up to this size.
+/// Small responses are coalesced up to this size.
 const SEGMENT: usize = 16 * 1024;
 const PREFIX: usize = 2;
 
-/// Answers the requests of a connection until the client closes it or is idle too long, or until `stop` is cancelled
-/// and all that was asked is answered.
+/// Serves a connection until the client closes it or idles too long, or until `stop` is cancelled and all received
+/// requests are answered.
 pub async fn serve_connection<S>(
     stream: S,
     peer: Peer,
@@ -65,10 +65,10 @@ struct Connection<'r> {
 impl Connection<'_> {
     async fn answer_all<R: AsyncRead + Unpin>(self, mut input: R, stop: &CancellationToken) {
         let mut received = BytesMut::new();
-        let mut under_way = FuturesUnordered::new();
+        let mut in_flight = FuturesUnordered::new();
         let mut deadline = Instant::now() + self.limits.receive;
         loop {
-            while under_way.len() < UNDER_WAY
+            while in_flight.len() < MAX_IN_FLIGHT
                 && let Some(request) = take_message(&mut received)
             {
                 deadline = Instant::now() + self.limits.receive;
@@ -81,8 +81,8 @@ impl Connection<'_> {
                             tokio::select! {
                                 biased;
                                 sent = &mut sending => break sent,
-                                // Those who stand in line for the same places go on.
-                                Some(()) = under_way.next() => {}
+                                // Keep polling in-flight requests: they may be ahead in the same send queue.
+                                Some(()) = in_flight.next() => {}
                             }
                         };
                         if sent.is_err() {
@@ -90,27 +90,27 @@ impl Connection<'_> {
                         }
                     }
                     Some(Outcome::Silent) => {}
-                    Some(Outcome::Transfer(_)) | None => under_way.push(self.answer_later(request)),
+                    Some(Outcome::Transfer(_)) | None => in_flight.push(self.answer_later(request)),
                 }
             }
-            let may_read = under_way.len() < UNDER_WAY;
+            let may_read = in_flight.len() < MAX_IN_FLIGHT;
             tokio::select! {
                 biased;
                 () = stop.cancelled() => break,
-                Some(()) = under_way.next() => deadline = deadline.max(Instant::now() + self.limits.receive),
+                Some(()) = in_flight.next() => deadline = deadline.max(Instant::now() + self.limits.receive),
                 read = timeout_at(deadline, input.read_buf(&mut received)), if may_read => match read {
                     Ok(Ok(1..)) => {}
                     Ok(Ok(0)) => break,
                     Ok(Err(_)) => return,
-                    // Who waits for an answer is not idle.
-                    Err(_) if received.is_empty() && !under_way.is_empty() => {
+                    // A client that waits for a response is not idle.
+                    Err(_) if received.is_empty() && !in_flight.is_empty() => {
                         deadline = Instant::now() + self.limits.receive;
                     }
                     Err(_) => break,
                 },
             }
         }
-        while under_way.next().await.is_some() {}
+        while in_flight.next().await.is_some() {}
     }
 
     async fn answer_later(&self, request: BytesMut) {
@@ -126,7 +126,7 @@ impl Connection<'_> {
     }
 }
 
-/// The next message, if all of it is there.
+/// The next complete message, if any.
 fn take_message(received: &mut BytesMut) -> Option<BytesMut> {
     let length = usize::from(u16::from_be_bytes(*received.first_chunk()?));
     if received.len() < PREFIX + length {
@@ -143,7 +143,7 @@ fn prefix(answer: &mut [u8]) {
     }
 }
 
-/// Sends what comes until all senders are gone.
+/// Writes queued responses until all senders are dropped.
 async fn send_answers<W: AsyncWrite + Unpin>(
     mut output: W,
     mut queue: mpsc::Receiver<Vec<u8>>,
@@ -153,14 +153,14 @@ async fn send_answers<W: AsyncWrite + Unpin>(
     while queue.recv_many(&mut waiting, QUEUE).await > 0 {
         let mut rest = &*waiting;
         while let Some((first, others)) = rest.split_first() {
-            // One segment for many small answers; the limit is for one large one.
+            // Coalesce small responses. The timeout applies to each write.
             let mut size = first.len();
             let more = others.iter().take_while(|answer| {
                 size += answer.len();
                 size <= SEGMENT
             });
-            let (together, later) = rest.split_at(1 + more.count());
-            match together {
+            let (batch, later) = rest.split_at(1 + more.count());
+            match batch {
                 [only] => timeout(limit, output.write_all(only)).await??,
                 several => timeout(limit, output.write_all(&several.concat())).await??,
             }

@@ -1,7 +1,6 @@
-//! A UDP socket whose answers leave from the address that was asked (RFC 2181, section 4.1).
+//! A UDP socket that responds from the address that was queried (RFC 2181, section 4.1).
 //!
-//! Invariants: one that listens on one address is used as it is; one that listens on all of them is told with each datagram
-//! which it was sent to, and tells that with the answer.
+//! A wildcard socket uses packet info to learn each datagram's destination and to set the response's source.
 
 use std::io::{self, IoSlice, IoSliceMut};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -17,37 +16,36 @@ use socket2::{Domain, Socket, Type};
 use tokio::io::Interest;
 use tokio::net::UdpSocket;
 
-/// The socket.
 #[derive(Debug)]
 pub(super) struct Datagrams {
     socket: UdpSocket,
-    on_all: bool,
+    is_wildcard: bool,
 }
 
-/// Whoever sent a datagram.
+/// The sender of a datagram.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Sender {
     pub(super) address: SocketAddr,
-    /// Which of our addresses it was sent to, if there are several.
-    asked: Option<IpAddr>,
+    /// The local address that the datagram was sent to, on a wildcard socket.
+    destination: Option<IpAddr>,
 }
 
 impl Datagrams {
-    /// Listens on an address. `only_v6`: if it is all those of IPv6, not on those of IPv4.
+    /// Binds the socket. With `only_v6`, the IPv6 wildcard does not include IPv4.
     pub(super) fn bind(address: SocketAddr, only_v6: bool) -> io::Result<Self> {
         let socket = Socket::new(Domain::for_address(address), Type::DGRAM, None)?;
         socket.set_nonblocking(true)?;
         if only_v6 {
             socket.set_only_v6(true)?;
         }
-        let on_all = address.ip().is_unspecified();
+        let is_wildcard = address.ip().is_unspecified();
         match address {
-            SocketAddr::V4(_) if on_all => setsockopt(&socket, sockopt::Ipv4PacketInfo, &true)?,
-            SocketAddr::V6(_) if on_all => setsockopt(&socket, sockopt::Ipv6RecvPacketInfo, &true)?,
+            SocketAddr::V4(_) if is_wildcard => setsockopt(&socket, sockopt::Ipv4PacketInfo, &true)?,
+            SocketAddr::V6(_) if is_wildcard => setsockopt(&socket, sockopt::Ipv6RecvPacketInfo, &true)?,
             _ => {}
         }
         socket.bind(&address.into())?;
-        Ok(Self { socket: UdpSocket::from_std(socket.into())?, on_all })
+        Ok(Self { socket: UdpSocket::from_std(socket.into())?, is_wildcard })
     }
 
     /// Resolves when there may be something to receive.
@@ -55,19 +53,19 @@ impl Datagrams {
         self.socket.readable().await
     }
 
-    /// Receives a datagram, or as much of it as there is room for, if one is there.
+    /// Receives a datagram without waiting, truncated to the buffer's size.
     pub(super) fn try_receive(&self, datagram: &mut [u8]) -> io::Result<(usize, Sender)> {
-        if !self.on_all {
+        if !self.is_wildcard {
             let (length, address) = self.socket.try_recv_from(datagram)?;
-            return Ok((length, Sender { address, asked: None }));
+            return Ok((length, Sender { address, destination: None }));
         }
         self.socket.try_io(Interest::READABLE, || {
             let (mut parts, mut space) = ([IoSliceMut::new(datagram)], cmsg_space!(in6_pktinfo));
             let received: RecvMsg<'_, '_, SockaddrStorage> =
                 recvmsg(self.socket.as_raw_fd(), &mut parts, Some(&mut space), MsgFlags::empty())?;
             let address = received.address.as_ref().and_then(address_in);
-            let address = address.ok_or_else(|| io::Error::other("a datagram of nobody"))?;
-            let asked = received.cmsgs()?.find_map(|message| match message {
+            let address = address.ok_or_else(|| io::Error::other("datagram has no source address"))?;
+            let destination = received.cmsgs()?.find_map(|message| match message {
                 ControlMessageOwned::Ipv4PacketInfo(info) => {
                     Some(Ipv4Addr::from(info.ipi_spec_dst.s_addr.to_ne_bytes()).into())
                 }
@@ -76,14 +74,14 @@ impl Datagrams {
                 }
                 _ => None,
             });
-            Ok((received.bytes, Sender { address, asked }))
+            Ok((received.bytes, Sender { address, destination }))
         })
     }
 
-    /// Answers whoever sent a datagram; an answer that cannot be sent is lost, as UDP may.
+    /// Sends a response. A failure is only logged, as UDP allows loss.
     pub(super) async fn send(&self, answer: &[u8], to: Sender) {
         if let Err(error) = self.answer(answer, to).await {
-            tracing::debug!(%error, to = %to.address, "cannot send");
+            tracing::debug!(%error, to = %to.address, "failed to send a UDP response");
         }
     }
 
@@ -104,15 +102,15 @@ impl Datagrams {
                 Ok(sendmsg(self.socket.as_raw_fd(), &parts, &[from], MsgFlags::empty(), Some(&address))?)
             })
         };
-        match to.asked {
+        match to.destination {
             None => self.socket.try_send_to(answer, to.address),
-            Some(IpAddr::V4(asked)) => send(ControlMessage::Ipv4PacketInfo(&in_pktinfo {
+            Some(IpAddr::V4(destination)) => send(ControlMessage::Ipv4PacketInfo(&in_pktinfo {
                 ipi_ifindex: 0,
-                ipi_spec_dst: in_addr { s_addr: u32::from_ne_bytes(asked.octets()) },
+                ipi_spec_dst: in_addr { s_addr: u32::from_ne_bytes(destination.octets()) },
                 ipi_addr: in_addr { s_addr: 0 },
             })),
-            Some(IpAddr::V6(asked)) => send(ControlMessage::Ipv6PacketInfo(&in6_pktinfo {
-                ipi6_addr: in6_addr { s6_addr: asked.octets() },
+            Some(IpAddr::V6(destination)) => send(ControlMessage::Ipv6PacketInfo(&in6_pktinfo {
+                ipi6_addr: in6_addr { s6_addr: destination.octets() },
                 ipi6_ifindex: 0,
             })),
         }

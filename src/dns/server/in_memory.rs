@@ -1,6 +1,6 @@
-//! A name server without sockets: whoever would ask it over the network asks it directly, in the same octets.
+//! A DNS client that calls a responder directly, for tests.
 //!
-//! Invariants: what is sent and received is what a socket would carry, truncation included.
+//! Invariant: it exchanges the same bytes as a socket would, including truncation.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ use crate::dns::fake_server::TransferSource;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 
-/// Asks one responder, whatever address is named.
+/// Sends every request to one responder, whatever the server address.
 #[derive(Clone)]
 pub struct Unplugged {
     responder: Arc<Responder>,

@@ -1,8 +1,7 @@
-//! The listeners: UDP and TCP sockets in front of a [`Responder`].
+//! The UDP and TCP listeners in front of a [`Responder`].
 //!
-//! Invariants: no packet, however malformed, and no client, however slow, ends a listener or holds what others need;
-//! all work under way is bounded; TCP_NODELAY is set on every connection, so a transfer never waits for an
-//! acknowledgement.
+//! Invariants: malformed packets and slow clients cannot stop a listener or starve other clients. Work in flight is
+//! bounded. TCP_NODELAY is set, so a transfer never waits for an ACK.
 
 mod connection;
 mod datagrams;
@@ -27,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use datagrams::Datagrams;
-use pending_soa::Parked;
+use pending_soa::PendingSoa;
 
 pub use connection::serve_connection;
 #[cfg(feature = "testing")]
@@ -38,19 +37,19 @@ use crate::config::MdnsConfig;
 
 /// Connections that may wait to be accepted.
 const BACKLOG: u32 = 1024;
-/// Ports tried for one that is free for both UDP and TCP, if the system is to choose.
+/// With port 0, how many ports are tried to find one that is free for both UDP and TCP.
 const PORT_ATTEMPTS: usize = 32;
 
-/// What the listeners allow.
+/// Limits of the listeners.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// TCP connections open at once; one address may have half of them.
+    /// Concurrent TCP connections. One client address may use half of them.
     pub connections: usize,
     /// How long a connection may be idle, and how long a client may take to send a message.
     pub receive: Duration,
-    /// How long a client may take to accept what is sent at a time.
+    /// How long one write to a client may take.
     pub send: Duration,
-    /// UDP queries that wait for the database at once; more are dropped.
+    /// UDP queries that may wait for the database concurrently. Further ones are dropped.
     pub udp_waiting: usize,
 }
 
@@ -69,15 +68,13 @@ impl From<&MdnsConfig> for Limits {
 #[derive(Debug, Error)]
 #[error("cannot listen on {address} ({protocol})")]
 pub struct BindError {
-    /// The address.
     pub address: SocketAddr,
     /// UDP or TCP.
     pub protocol: &'static str,
-    /// What the system said.
     pub source: io::Error,
 }
 
-/// Listeners at work. Dropping it closes them; [`Self::drain`] does so gently.
+/// Running listeners. Dropping the value closes them; [`Self::drain`] closes them gracefully.
 #[derive(Debug)]
 #[must_use = "dropping it closes the listeners"]
 pub struct Server {
@@ -87,11 +84,10 @@ pub struct Server {
 }
 
 impl Server {
-    /// Listens on every address, UDP and TCP, and answers by `responder`. With port 0 the system chooses a port, the
-    /// same for both.
+    /// Listens on UDP and TCP at every address. With port 0 the system chooses one port for both.
     ///
     /// # Errors
-    /// If any of the addresses cannot be had; then none is listened on.
+    /// If any address cannot be bound. No listener stays open.
     pub async fn bind(
         listen: &[SocketAddr],
         responder: Arc<Responder>,
@@ -99,7 +95,7 @@ impl Server {
     ) -> Result<Self, BindError> {
         let mut sockets = Vec::with_capacity(listen.len());
         for address in listen {
-            // All addresses of IPv6 are those of IPv4, too, unless these have been given.
+            // The IPv6 wildcard includes IPv4 unless an IPv4 address with that port is listed too.
             let only_v6 = address.is_ipv6()
                 && listen.iter().any(|other| other.is_ipv4() && other.port() == address.port());
             sockets.push(bind_both(*address, only_v6)?);
@@ -112,12 +108,12 @@ impl Server {
         for (address, udp, tcp) in sockets {
             server.addresses.push(address);
             let udp = Arc::new(udp);
-            let parked = Parked::new(Arc::clone(&udp), Arc::clone(&responder), server.tasks.clone());
+            let pending = PendingSoa::new(Arc::clone(&udp), Arc::clone(&responder), server.tasks.clone());
             for _ in 0..receivers {
                 let receiver = udp::Receiver {
                     socket: Arc::clone(&udp),
                     responder: Arc::clone(&responder),
-                    parked: parked.clone(),
+                    pending: pending.clone(),
                     waiting: Arc::clone(&waiting),
                     tasks: server.tasks.clone(),
                 };
@@ -142,13 +138,13 @@ impl Server {
         &self.addresses
     }
 
-    /// Listens until `stop` is cancelled, then drains for at most `patience`. True if all requests were answered.
-    pub async fn until(self, stop: CancellationToken, patience: Duration) -> bool {
+    /// Listens until `stop` is cancelled, then drains for at most `grace`. True if all requests were answered.
+    pub async fn until(self, stop: CancellationToken, grace: Duration) -> bool {
         stop.cancelled().await;
-        self.drain(Instant::now() + patience).await
+        self.drain(Instant::now() + grace).await
     }
 
-    /// Stops taking requests, and waits until those under way are answered, or until `deadline`. True if all were.
+    /// Stops accepting requests and waits for those in flight until `deadline`. True if all were answered.
     pub async fn drain(self, deadline: Instant) -> bool {
         self.stop.cancel();
         self.tasks.close();

@@ -1,7 +1,7 @@
-//! What the listeners call: answers from memory at once, and those that have to look at the database first.
+//! Handles requests for the listeners, from memory or after a database check.
 //!
-//! Invariants: an answer that shows a serial is never older than the last committed publish at the time of the request,
-//! unless the database does not answer; the number of transfers under way is bounded, more wait for a while.
+//! Invariants: a response with a serial is at least as new as the last publish committed before the request, unless the
+//! database is unavailable. Concurrent transfers are bounded; further ones wait, with a timeout.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,56 +22,47 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
 
-/// How long a transfer waits for one of those under way to end.
-const TRANSFER_PATIENCE: Duration = Duration::from_secs(10);
-/// Messages that [`Responder::exchange`] holds back.
+/// How long a transfer waits for a free slot.
+const TRANSFER_SLOT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The capacity of the message channel in [`Responder::exchange`].
 const EXCHANGE_QUEUE: usize = 16;
 
-/// Where the zones in memory come from.
+/// The source of the zones in memory.
 #[async_trait]
 pub trait Backing: Send + Sync + 'static {
-    /// Brings the zone that encloses `name` in memory up to the last publish that was committed before this call.
-    /// If that cannot be found out in time, memory has to do.
+    /// Updates the zone that encloses `name` to the last publish committed before this call. On a timeout, memory stays
+    /// as it is.
     async fn refresh(&self, name: &QName);
 
-    /// Takes the word that a zone has changed elsewhere, perhaps with its serial there; answers what to answer.
+    /// Handles a NOTIFY, which may carry the master's serial, and returns the response code.
     async fn notified(&self, _name: &QName, _serial: Option<Serial>, _peer: &Peer) -> Rcode {
         Rcode::NotAuth
     }
 
-    /// The keys that requests may be signed by.
+    /// The TSIG keys.
     fn keys(&self) -> Arc<Keyring> {
         Arc::default()
     }
-    /// Has another look at the keys, since one was not known.
+    /// Reloads the keys after a request used an unknown one.
     async fn refresh_keys(&self) {}
-    /// What changed in a zone since the version of a serial; `None` if that is not known, or not worth telling.
-    ///
-    /// # Errors
-    /// If it cannot be read.
+    /// The zone's changes since a serial. `None` if they are unknown or a full transfer is better.
     async fn difference(&self, _zone: ZoneId, _since: Serial) -> Result<Option<Difference>, BackingError> {
         Ok(None)
     }
-    /// Opens the published version of a zone, to be transferred; `None` if there is none.
-    ///
-    /// # Errors
-    /// If it cannot be read.
+    /// Opens a zone's published version for a transfer; `None` if there is none.
     async fn open(&self, zone: ZoneId) -> Result<Option<Box<dyn ZoneReader>>, BackingError>;
 }
 
-/// Sets of records with their owners.
+/// RRsets with their owner names.
 pub type Sets = Vec<(Name, RrSet)>;
 
-/// One version of a zone, read bit by bit.
+/// Reads one version of a zone in pages.
 #[async_trait]
 pub trait ZoneReader: Send {
     /// The zone's name and its SOA set.
     fn soa(&self) -> (&Name, &RrSet);
 
-    /// Some more sets, the SOA left out; none at the end.
-    ///
-    /// # Errors
-    /// If they cannot be read; then the rest cannot, either.
+    /// The next page of RRsets, without the SOA; empty at the end. An error is final.
     async fn next(&mut self) -> Result<Sets, BackingError>;
 }
 
@@ -79,7 +70,6 @@ pub trait ZoneReader: Send {
 #[derive(Debug, Error)]
 #[error("cannot read the zone: {reason}")]
 pub struct BackingError {
-    /// Why.
     pub reason: String,
 }
 
@@ -96,10 +86,9 @@ impl Backing for InMemory {
     }
 }
 
-/// An answer.
 #[derive(Debug)]
 pub enum Reply {
-    /// None is due.
+    /// No response is sent.
     Silent,
     /// One message.
     Message(Vec<u8>),
@@ -107,7 +96,6 @@ pub enum Reply {
     Transfer(Box<TransferRequest>),
 }
 
-/// Answers requests.
 pub struct Responder {
     authority: Authority,
     backing: Arc<dyn Backing>,
@@ -124,8 +112,7 @@ impl std::fmt::Debug for Responder {
 }
 
 impl Responder {
-    /// Answers as `authority` says. At most `transfers` transfers run at once, in messages of about `message_size`
-    /// octets.
+    /// Runs at most `transfers` transfers concurrently, in messages of about `message_size` octets.
     pub fn new(authority: Authority, backing: Arc<dyn Backing>, transfers: usize, message_size: u16) -> Self {
         let transfers = Semaphore::new(transfers.min(Semaphore::MAX_PERMITS));
         Self {
@@ -138,20 +125,20 @@ impl Responder {
         }
     }
 
-    /// Signs and verifies by this clock.
+    /// Sets the clock for TSIG.
     #[must_use]
     pub const fn with_clock(mut self, clock: Clock) -> Self {
         self.clock = clock;
         self
     }
 
-    /// What is answered from memory.
+    /// The part that answers from memory.
     #[must_use]
     pub const fn authority(&self) -> &Authority {
         &self.authority
     }
 
-    /// Answers from memory if that will do, appending to `out`; `None` if [`Self::respond`] has to be asked.
+    /// Answers from memory, appending to `out`. `None` if the request needs [`Self::respond`].
     pub fn respond_now(&self, message: &[u8], peer: &Peer, out: &mut Vec<u8>) -> Option<Outcome> {
         match Request::read(message) {
             Ok(request) if request.signed || shows_serial(&request) || request.opcode == Opcode::Notify => {
@@ -166,20 +153,20 @@ impl Responder {
         }
     }
 
-    /// The name that a message asks about if all that keeps memory from answering it is that its zone may be outdated:
-    /// after [`Self::refresh`] its answer is [`Authority::answer`].
+    /// The name of an unsigned SOA query, which [`Authority::answer`] can answer after a [`Self::refresh`].
     pub(super) fn only_outdated(&self, message: &[u8]) -> Option<QName> {
         let request = Request::read(message).ok()?;
-        let asks = !request.signed && request.opcode == Opcode::Query && request.question.kind == kind::SOA;
-        asks.then_some(request.question.name)
+        let is_soa_query =
+            !request.signed && request.opcode == Opcode::Query && request.question.kind == kind::SOA;
+        is_soa_query.then_some(request.question.name)
     }
 
-    /// Brings the zone of a name up to the last publish that was committed before this call, if that can be found out.
+    /// See [`Backing::refresh`].
     pub(super) async fn refresh(&self, name: &QName) {
         self.backing.refresh(name).await;
     }
 
-    /// Answers a message, looking at the database first if need be. A message begins after `prefix` free octets.
+    /// Answers a request, checking the database first if needed. The response starts after `prefix` unused octets.
     pub async fn respond(&self, message: &[u8], peer: &Peer, prefix: usize) -> Reply {
         let mut out = vec![0; prefix];
         let mut request = match Request::read(message) {
@@ -199,7 +186,7 @@ impl Responder {
                     signer = Some(verified.signer);
                 }
                 Err(rejection) => {
-                    tracing::info!(from = %peer.address, error = rejection.error(), "a signature does not hold");
+                    tracing::info!(from = %peer.address, error = rejection.error(), "TSIG verification failed");
                     let rcode = match &rejection {
                         Rejection::Malformed => Rcode::FormErr,
                         _ => Rcode::NotAuth,
@@ -230,7 +217,7 @@ impl Responder {
         }
     }
 
-    /// Verifies the signature of a request by the keys there are.
+    /// Verifies a request's TSIG, reloading the keys once if its key or MAC is rejected.
     async fn verify(&self, message: &[u8]) -> Result<Verified, Rejection> {
         let mut verified = verify(message, &self.backing.keys(), self.clock);
         if verified.as_ref().is_err_and(Rejection::concerns_key) {
@@ -256,25 +243,24 @@ impl Responder {
         self.authority.answer_request(request, peer, out)
     }
 
-    /// What changed since the version that the client has, if it asked for that and it can be told in less than the zone.
+    /// The difference for an IXFR request, if it is known and smaller than the zone.
     async fn difference(&self, request: &TransferRequest) -> Option<Difference> {
         let (zone, known) = (request.zone(), request.known()?);
         match self.backing.difference(zone.version().id, known).await {
             Ok(found) => found.filter(|found| !zone.is_complete() || found.records() <= zone.records()),
             Err(error) => {
-                tracing::warn!(zone = %zone.version().origin, %error, "cannot tell what changed");
+                tracing::warn!(zone = %zone.version().origin, %error, "failed to read the IXFR difference; sending the whole zone");
                 None
             }
         }
     }
 
-    /// Sends the messages of a transfer, each with its length in front. Ends early if nobody takes them any more; a
-    /// failure is told in a last message.
+    /// Sends the length-prefixed messages of a transfer. Stops if the client disconnects; a failure ends with SERVFAIL.
     pub async fn transfer(&self, request: &TransferRequest, sink: &mpsc::Sender<Vec<u8>>) {
         let zone = &request.zone().version().origin;
-        let permit = tokio::time::timeout(TRANSFER_PATIENCE, self.transfers.acquire()).await;
+        let permit = tokio::time::timeout(TRANSFER_SLOT_TIMEOUT, self.transfers.acquire()).await;
         let Ok(Ok(_permit)) = permit else {
-            tracing::warn!(%zone, "too many transfers");
+            tracing::warn!(%zone, "transfer refused: too many concurrent transfers");
             // An error means that the client has gone.
             drop(sink.send(request.failure(self.authority.payload())).await);
             return;
@@ -293,7 +279,7 @@ impl Responder {
             Ok(octets) => {
                 tracing::debug!(%zone, octets, incremental, took = ?started.elapsed(), "transferred");
             }
-            Err(TransferError::ClientGone) => tracing::debug!(%zone, "the client of a transfer has gone"),
+            Err(TransferError::ClientGone) => tracing::debug!(%zone, "transfer client disconnected"),
             Err(error) => {
                 tracing::warn!(%zone, %error, "transfer failed");
                 // An error means that the client has gone.
@@ -370,7 +356,7 @@ impl Responder {
         Ok(octets)
     }
 
-    /// Answers a message with all that it takes, without sockets: one message, none, or those of a transfer.
+    /// Answers a request without sockets: no message, one, or those of a transfer.
     pub async fn exchange(&self, message: &[u8], peer: &Peer) -> Vec<Vec<u8>> {
         match self.respond(message, peer, 0).await {
             Reply::Silent => Vec::new(),
@@ -394,20 +380,20 @@ impl Responder {
     }
 }
 
-/// Why a transfer broke off.
+/// Why an outbound transfer failed.
 #[derive(Debug, Error)]
 enum TransferError {
     #[error(transparent)]
     Unreadable(#[from] BackingError),
     #[error(transparent)]
     TooLarge(#[from] crate::dns::xfr::TooLarge),
-    #[error("the zone is there no longer")]
+    #[error("the zone was deleted")]
     Gone,
-    #[error("the client has gone")]
+    #[error("the client disconnected")]
     ClientGone,
 }
 
-/// Packs sets into messages and sends those that became full; answers how many octets that were.
+/// Packs RRsets into messages, sends the full ones, and returns the octets sent.
 async fn pack(
     frames: &mut Frames,
     sets: &[(Name, RrSet)],
@@ -433,7 +419,7 @@ async fn send(sink: &mpsc::Sender<Vec<u8>>, frame: Vec<u8>) -> Result<usize, Tra
     Ok(octets)
 }
 
-/// True if the answer is about the present version of a zone.
+/// True if the response reveals the zone's current serial.
 const fn shows_serial(request: &Request<'_>) -> bool {
     matches!(request.opcode, Opcode::Query)
         && matches!(request.question.kind, kind::SOA | kind::AXFR | kind::IXFR)

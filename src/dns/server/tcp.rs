@@ -1,7 +1,7 @@
-//! Accepting connections.
+//! Accepts TCP connections.
 //!
-//! Invariants: never more connections than allowed, and no address has more than half of them, nor has an IPv6 network of 64 bits,
-//! which is what one subscriber gets; one too many is closed at once, so its client need not wait.
+//! Invariants: connections are bounded, and one IPv4 address or IPv6 /64 (one subscriber) gets at most half of them.
+//! Excess connections are closed immediately.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
@@ -18,13 +18,13 @@ use super::connection::serve_connection;
 use super::responder::Responder;
 use crate::dns::authority::{Carrier, Peer};
 
-/// Pause after a failure to accept, such as for want of file descriptors.
+/// The delay after a failed accept, for example when out of file descriptors.
 const ERROR_PAUSE: Duration = Duration::from_millis(50);
 
 /// Counts connections.
 #[derive(Debug)]
 pub(super) struct Admission {
-    most: usize,
+    max_connections: usize,
     open: Mutex<Open>,
 }
 
@@ -42,8 +42,8 @@ pub(super) struct Admitted {
 }
 
 impl Admission {
-    pub(super) fn new(most: usize) -> Arc<Self> {
-        Arc::new(Self { most: most.max(1), open: Mutex::default() })
+    pub(super) fn new(max_connections: usize) -> Arc<Self> {
+        Arc::new(Self { max_connections: max_connections.max(1), open: Mutex::default() })
     }
 
     pub(super) fn admit(self: &Arc<Self>, address: IpAddr) -> Option<Admitted> {
@@ -53,7 +53,7 @@ impl Admission {
         };
         let mut open = self.open.lock();
         let of_address = open.by_address.get(&address).copied().unwrap_or(0);
-        if open.total >= self.most || of_address >= self.most.div_ceil(2) {
+        if open.total >= self.max_connections || of_address >= self.max_connections.div_ceil(2) {
             return None;
         }
         open.total += 1;
@@ -97,7 +97,7 @@ impl Acceptor {
             match accepted {
                 Ok((stream, from)) => self.serve(stream, from, &stop),
                 Err(error) => {
-                    tracing::debug!(%error, "cannot accept");
+                    tracing::debug!(%error, "failed to accept a TCP connection");
                     tokio::time::sleep(ERROR_PAUSE).await;
                 }
             }
@@ -106,7 +106,7 @@ impl Acceptor {
 
     fn serve(&self, stream: TcpStream, from: SocketAddr, stop: &CancellationToken) {
         let Some(admitted) = self.admission.admit(from.ip()) else {
-            tracing::debug!(%from, "too many connections: closed");
+            tracing::debug!(%from, "TCP connection closed: connection limit reached");
             return;
         };
         if stream.set_nodelay(true).is_err() {

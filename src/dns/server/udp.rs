@@ -1,7 +1,7 @@
-//! Receiving and answering datagrams.
+//! Receives and answers UDP queries.
 //!
-//! Invariants: what memory can answer is answered at once, in the receiving task; only so many wait for anything else, and
-//! what comes beyond that is dropped, as UDP may.
+//! Invariants: queries that memory can answer are answered inline. A bounded number wait for the database; further ones
+//! are dropped.
 
 use std::io;
 use std::sync::Arc;
@@ -12,13 +12,13 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::datagrams::{Datagrams, Sender};
-use super::pending_soa::Parked;
+use super::pending_soa::PendingSoa;
 use super::responder::{Reply, Responder};
 use crate::dns::authority::{Carrier, Outcome, Peer};
 
-/// Octets of a request that are looked at. There is no good reason for longer ones.
-const LONGEST_REQUEST: usize = 4096;
-/// Datagrams answered before other tasks get their turn.
+/// Longer requests are truncated; no valid query needs more.
+const MAX_REQUEST_SIZE: usize = 4096;
+/// Datagrams answered before yielding to other tasks.
 const BATCH: usize = 64;
 /// Pause after an error of the socket itself.
 const ERROR_PAUSE: Duration = Duration::from_millis(10);
@@ -27,15 +27,15 @@ const ERROR_PAUSE: Duration = Duration::from_millis(10);
 pub(super) struct Receiver {
     pub(super) socket: Arc<Datagrams>,
     pub(super) responder: Arc<Responder>,
-    pub(super) parked: Parked,
+    pub(super) pending: PendingSoa,
     pub(super) waiting: Arc<Semaphore>,
     pub(super) tasks: TaskTracker,
 }
 
 impl Receiver {
     pub(super) async fn run(self, stop: CancellationToken) {
-        let mut request = vec![0; LONGEST_REQUEST];
-        let mut answer = Vec::with_capacity(LONGEST_REQUEST);
+        let mut request = vec![0; MAX_REQUEST_SIZE];
+        let mut answer = Vec::with_capacity(MAX_REQUEST_SIZE);
         loop {
             let readable = tokio::select! {
                 biased;
@@ -52,9 +52,9 @@ impl Receiver {
                         self.answer(request, from, &mut answer).await;
                     }
                     Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
-                    // Such as an ICMP message about an earlier answer: of no concern to the next request.
+                    // For example an ICMP error for an earlier response. The next request is unaffected.
                     Err(error) => {
-                        tracing::debug!(%error, "cannot receive");
+                        tracing::debug!(%error, "failed to receive a UDP query");
                         break;
                     }
                 }
@@ -64,7 +64,7 @@ impl Receiver {
     }
 
     async fn answer(&self, request: &[u8], from: Sender, answer: &mut Vec<u8>) {
-        // Nobody can be reached at port 0.
+        // Port 0 cannot be replied to.
         if from.address.port() == 0 {
             return;
         }
@@ -75,11 +75,11 @@ impl Receiver {
             Some(Outcome::Silent | Outcome::Transfer(_)) => {}
             None => {
                 let Ok(permit) = Arc::clone(&self.waiting).try_acquire_owned() else {
-                    tracing::debug!("too many queries waiting: dropped");
+                    tracing::debug!("UDP query dropped: too many are waiting for the database");
                     return;
                 };
                 if let Some(name) = self.responder.only_outdated(request) {
-                    return self.parked.add(name, request, from, permit);
+                    return self.pending.add(name, request, from, permit);
                 }
                 let (socket, responder) = (Arc::clone(&self.socket), Arc::clone(&self.responder));
                 let request = request.to_vec();

@@ -1,6 +1,6 @@
-//! The codes: HMAC over each of the hash functions that keys may have.
+//! The HMAC algorithms of TSIG.
 //!
-//! Invariants: a code is compared in constant time.
+//! Invariant: MACs are compared in constant time.
 
 use std::fmt;
 
@@ -8,7 +8,7 @@ use hmac::{Hmac, Mac as _};
 
 use crate::domain::dns::tsig_key::TsigAlgorithm;
 
-/// The name by which messages call an algorithm (RFC 8945, section 6), in lower-case wire form.
+/// The algorithm's name (RFC 8945, section 6) in lower-case wire form.
 pub(super) const fn wire_name(algorithm: TsigAlgorithm) -> &'static [u8] {
     match algorithm {
         TsigAlgorithm::HmacMd5 => b"\x08hmac-md5\x07sig-alg\x03reg\x03int\x00",
@@ -20,7 +20,7 @@ pub(super) const fn wire_name(algorithm: TsigAlgorithm) -> &'static [u8] {
     }
 }
 
-/// Octets of a full code.
+/// The length of an untruncated MAC.
 pub(super) const fn length(algorithm: TsigAlgorithm) -> usize {
     match algorithm {
         TsigAlgorithm::HmacMd5 => 16,
@@ -32,7 +32,7 @@ pub(super) const fn length(algorithm: TsigAlgorithm) -> usize {
     }
 }
 
-/// A code in the making. A copy begins where the original stands.
+/// An HMAC in progress. A clone continues from the same state.
 #[derive(Clone)]
 pub(super) enum Mac {
     Md5(Hmac<md5::Md5>),
@@ -43,7 +43,7 @@ pub(super) enum Mac {
     Sha512(Hmac<sha2::Sha512>),
 }
 
-/// Does the same to whichever it is.
+/// Applies an expression to any variant.
 macro_rules! each {
     ($mac:expr, $inner:ident => $do:expr) => {
         match $mac {
@@ -77,8 +77,8 @@ impl Mac {
         each!(self, mac => mac.finalize().into_bytes().to_vec())
     }
 
-    /// True if `code`, which may be cut short but not empty, begins the code of what was put in.
-    pub(super) fn agrees(self, code: &[u8]) -> bool {
+    /// True if `code`, which may be truncated but not empty, matches the MAC of the input.
+    pub(super) fn matches_mac(self, code: &[u8]) -> bool {
         each!(self, mac => mac.verify_truncated_left(code).is_ok())
     }
 }

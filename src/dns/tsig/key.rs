@@ -1,6 +1,6 @@
-//! A key ready to be used.
+//! A parsed TSIG key.
 //!
-//! Invariants: its name is in lower-case wire form; the secret is never empty, and does not print.
+//! Invariants: the name is in lower-case wire form. The secret is never empty and never printed.
 
 use std::fmt;
 
@@ -15,21 +15,13 @@ use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey};
 /// Why a key cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum KeyError {
-    /// Messages could not carry its name.
-    #[error("the name of key {name:?} is no domain name")]
-    Name {
-        /// The name.
-        name: String,
-    },
-    /// The secret is not base64, or empty: then whoever knows the name could sign.
+    #[error("the name of key {name:?} is not a domain name")]
+    Name { name: String },
+    /// The secret is not base64, or is empty, which would let anyone who knows the name sign.
     #[error("the secret of key {name:?} is empty or not base64")]
-    Secret {
-        /// The key's name.
-        name: String,
-    },
+    Secret { name: String },
 }
 
-/// A shared key.
 pub struct Key {
     name: Box<[u8]>,
     shown: String,
@@ -38,10 +30,7 @@ pub struct Key {
 }
 
 impl Key {
-    /// A key by its name, with or without final dot, and its secret in base64; white space in that is ignored.
-    ///
-    /// # Errors
-    /// If either is none.
+    /// Parses a name (the final dot is optional) and a base64 secret (white space is ignored).
     pub fn new(name: &str, algorithm: TsigAlgorithm, secret: &str) -> Result<Self, KeyError> {
         let shown = name.strip_suffix('.').unwrap_or(name).to_owned();
         let Ok(parsed) = Name::parse(&format!("{shown}.")) else {
@@ -55,10 +44,7 @@ impl Key {
         Ok(Self { name, shown, algorithm, mac: Mac::new(algorithm, &secret) })
     }
 
-    /// A key as the API and the database have it.
-    ///
-    /// # Errors
-    /// As [`Self::new`].
+    /// Parses a stored key.
     pub fn read(key: &TsigKey) -> Result<Self, KeyError> {
         Self::new(&key.name, key.algorithm, key.secret.reveal())
     }
@@ -75,27 +61,26 @@ impl Key {
         &self.shown
     }
 
-    /// Its algorithm.
     #[must_use]
     pub const fn algorithm(&self) -> TsigAlgorithm {
         self.algorithm
     }
 
-    /// Octets of a signature, without other data.
+    /// The size of a TSIG record without other data.
     #[must_use]
     pub const fn room(&self) -> usize {
-        self.name.len() + 26 + self.algorithm_name().len() + self.code_length()
+        self.name.len() + 26 + self.algorithm_name().len() + self.mac_length()
     }
 
     pub(super) const fn algorithm_name(&self) -> &'static [u8] {
         wire_name(self.algorithm)
     }
 
-    pub(super) const fn code_length(&self) -> usize {
+    pub(super) const fn mac_length(&self) -> usize {
         length(self.algorithm)
     }
 
-    /// A code that nothing was put into yet.
+    /// A fresh MAC for this key.
     pub(super) fn mac(&self) -> Mac {
         self.mac.clone()
     }

@@ -1,11 +1,12 @@
-//! Signatures of messages by shared keys (RFC 8945): those of requests and answers, and those of transfers, which are
-//! chained over their messages.
+//! TSIG (RFC 8945) for requests, responses and multi-message transfers.
 //!
-//! Works on messages as octets, whoever wrote them; a signature is put behind a finished message, and is looked for before
-//! anything else of a message is believed.
+//! It works on encoded messages: a signature is appended to a finished message, and verified before anything in a
+//! message is trusted.
 //!
-//! Invariants: codes are compared in constant time; a key signs by its own algorithm only, in full length; nothing is ever
-//! signed for a request whose code was not verified; secrets do not print.
+//! Invariants:
+//! - MACs are compared in constant time, and secrets are never printed.
+//! - A key signs only with its own algorithm, at full length.
+//! - A response is signed only if the request's MAC was verified.
 
 mod algorithm;
 mod answers;
@@ -28,15 +29,15 @@ use crate::domain::time::Timestamp;
 /// Seconds that the clocks of the two sides may differ (RFC 8945, section 10).
 pub const FUDGE: u16 = 300;
 
-/// Numbers of the errors that a TSIG record tells of (RFC 8945, section 3), beyond the response codes.
+/// TSIG error codes (RFC 8945, section 3).
 pub mod error {
-    /// The code is not right.
+    /// The MAC is wrong.
     pub const BADSIG: u16 = 16;
     /// The key is not known, or not with this algorithm.
     pub const BADKEY: u16 = 17;
     /// It was signed too long ago, or in the future.
     pub const BADTIME: u16 = 18;
-    /// The code is shorter than we take.
+    /// The MAC is truncated.
     pub const BADTRUNC: u16 = 22;
 
     /// The name of an error.
@@ -52,7 +53,7 @@ pub mod error {
     }
 }
 
-/// A moment as signatures state it: seconds since the epoch in 48 bits.
+/// TSIG's time format: seconds since the epoch in 48 bits.
 fn seconds(now: Timestamp) -> u64 {
     u64::try_from(now.seconds()).unwrap_or(0) & 0xffff_ffff_ffff
 }

@@ -11,7 +11,7 @@ use crate::domain::dns::name::MAX_WIRE;
 const TSIG: u16 = 250;
 const CLASS_ANY: u16 = 255;
 const HEADER: usize = 12;
-/// Where the count of additional records is.
+/// The offset of ARCOUNT in the header.
 pub(super) const ADDITIONAL: usize = 10;
 
 /// The message, or its signature, cannot be read.
@@ -19,7 +19,7 @@ pub(super) const ADDITIONAL: usize = 10;
 #[error("the signature is malformed")]
 pub struct Malformed;
 
-/// What a TSIG record says (RFC 8945, section 4.2).
+/// The fields of a TSIG record (RFC 8945, section 4.2).
 #[derive(Debug)]
 pub struct Signature<'m> {
     message: &'m [u8],
@@ -33,13 +33,13 @@ pub struct Signature<'m> {
     pub time: u64,
     /// Seconds that the clocks may differ.
     pub fudge: u16,
-    /// The code.
+    /// The MAC.
     pub code: &'m [u8],
     /// The id of the message when it was signed.
     pub original_id: u16,
-    /// What is wrong with what this answers.
+    /// The TSIG error code.
     pub error: u16,
-    /// The other side's time, if that is what is wrong.
+    /// Other data: the server's time with BADTIME.
     pub other: &'m [u8],
 }
 
@@ -106,7 +106,7 @@ impl<'m> Signature<'m> {
         self.start
     }
 
-    /// Puts the message into a code as it was before it was signed (RFC 8945, section 4.3.2).
+    /// Feeds the message, as it was before signing, into `mac` (RFC 8945, section 4.3.2).
     pub(super) fn put_message(&self, mac: &mut Mac) {
         let Some((header, rest)) =
             self.message.get(..self.start).and_then(|m| m.split_first_chunk::<HEADER>())
@@ -121,7 +121,7 @@ impl<'m> Signature<'m> {
         mac.update(rest);
     }
 
-    /// True if `now` is near enough to when it was signed.
+    /// True if `now` is within the fudge of the signing time.
     pub(super) fn is_timely(&self, now: u64) -> bool {
         now.abs_diff(self.time) <= u64::from(self.fudge)
     }

@@ -1,40 +1,40 @@
-//! Is a request signed by whom it says?
+//! Verifies signed requests.
 //!
-//! Invariants: looked at in the order of RFC 8945, section 5.2: key, code, time, length of the code; an answer is signed only
-//! if the code was right.
+//! Invariants: checks run in the order of RFC 8945, section 5.2: key, MAC, time, MAC length. A response is signed only
+//! if the MAC was correct.
 
 use std::sync::Arc;
 
 use super::record::{Malformed, Signature};
 use super::ring::{Keyring, Scope};
-use super::sign::{ReplySigner, Said, append, put_variables};
+use super::sign::{Fields, ReplySigner, append, put_variables};
 use super::{error, seconds};
 use crate::clock::Clock;
 
-/// The shortest code that any algorithm allows (RFC 8945, section 5.2.2.1).
-const SHORTEST_CODE: usize = 10;
+/// The shortest MAC that any algorithm allows (RFC 8945, section 5.2.2.1).
+const MIN_MAC_LENGTH: usize = 10;
 
 /// A request that is signed by a known key.
 #[derive(Debug)]
 pub struct Verified {
-    /// What the key is good for.
+    /// The zones that the key opens.
     pub scope: Scope,
     /// Signs the answer.
     pub signer: ReplySigner,
 }
 
-/// Why a signed request is not heard.
+/// Why a signed request was rejected.
 #[derive(Debug)]
 pub enum Rejection {
     /// It cannot be read: FORMERR, without a signature.
     Malformed,
-    /// NOTAUTH with an error in a TSIG record without a code.
+    /// NOTAUTH, with an error in a TSIG record without a MAC.
     Unsigned {
-        /// The key's name as the request has it.
+        /// The key name from the request.
         key: Box<[u8]>,
-        /// The algorithm's, likewise.
+        /// The algorithm name from the request.
         algorithm: Box<[u8]>,
-        /// When the request says that it was signed.
+        /// The signing time from the request.
         time: u64,
         /// How much the clocks may differ.
         fudge: u16,
@@ -55,29 +55,26 @@ impl Rejection {
         }
     }
 
-    /// True if another look at the keys may help.
+    /// True if reloading the keys may help.
     #[must_use]
     pub const fn concerns_key(&self) -> bool {
         matches!(self, Self::Unsigned { .. })
     }
 
-    /// Puts the error behind the answer that begins at octet `start` of the buffer.
+    /// Appends the error's TSIG record to the response that starts at `start`.
     pub fn seal(mut self, buffer: &mut Vec<u8>, start: usize) {
         match &mut self {
             Self::Malformed => {}
             Self::Unsigned { key, algorithm, time, fudge, error } => {
                 let (time, fudge, error) = (*time, *fudge, *error);
-                append(buffer, start, &Said { key, algorithm, time, fudge, error, other: &[] }, &[]);
+                append(buffer, start, &Fields { key, algorithm, time, fudge, error, other: &[] }, &[]);
             }
             Self::Signed(signer, _) => signer.sign(buffer, start),
         }
     }
 }
 
-/// Verifies the signature of a request; `None` if it has none.
-///
-/// # Errors
-/// If there is one that does not hold.
+/// Verifies a request's signature; `None` if it has none.
 pub fn verify(message: &[u8], keys: &Keyring, clock: Clock) -> Result<Option<Verified>, Rejection> {
     let signature = match Signature::find(message) {
         Ok(Some(signature)) => signature,
@@ -93,14 +90,14 @@ pub fn verify(message: &[u8], keys: &Keyring, clock: Clock) -> Result<Option<Ver
     };
     let known = keys.get(&signature.key).filter(|(key, _)| *key.algorithm_name() == *signature.algorithm);
     let Some((key, scope)) = known else { return Err(unsigned(error::BADKEY)) };
-    let (length, full) = (signature.code.len(), key.code_length());
-    if length > full || length < SHORTEST_CODE.max(full.div_ceil(2)) {
+    let (length, full) = (signature.code.len(), key.mac_length());
+    if length > full || length < MIN_MAC_LENGTH.max(full.div_ceil(2)) {
         return Err(Rejection::Malformed);
     }
     let mut mac = key.mac();
     signature.put_message(&mut mac);
     put_variables(&mut mac, key, signature.time, signature.fudge, signature.error, signature.other);
-    if !mac.agrees(signature.code) {
+    if !mac.matches_mac(signature.code) {
         return Err(unsigned(error::BADSIG));
     }
     let signer = ReplySigner::new(Arc::clone(key), clock, signature.code);
@@ -111,5 +108,5 @@ pub fn verify(message: &[u8], keys: &Keyring, clock: Clock) -> Result<Option<Ver
     } else {
         return Ok(Some(Verified { scope: *scope, signer }));
     };
-    Err(Rejection::Signed(signer.complaining(flaw, signature.time), flaw))
+    Err(Rejection::Signed(signer.with_error(flaw, signature.time), flaw))
 }

@@ -1,6 +1,6 @@
-//! The keys that a server knows, and what each is good for.
+//! A server's TSIG keys and their scopes.
 //!
-//! Invariants: names are found whatever their case; of keys whose names differ in case or final dot only, the first one counts.
+//! Invariant: key names ignore case and the final dot. Of keys with equal names, the first one counts.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -10,7 +10,7 @@ use super::key::Key;
 use crate::domain::dns::tsig_key::{TsigKey, TsigScope};
 use crate::domain::ids::{PoolId, ZoneId};
 
-/// What may be seen by who has a key.
+/// The zones that a key opens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scope {
     /// The zones of a pool.
@@ -37,13 +37,12 @@ pub struct Keyring {
 }
 
 impl Keyring {
-    /// A ring of keys that are ready to be used.
     pub fn new(keys: impl IntoIterator<Item = (Key, Scope)>) -> Self {
         let mut ring = Self::default();
         for (key, scope) in keys {
             match ring.keys.entry(key.name().into()) {
                 Entry::Occupied(_) => {
-                    tracing::warn!(key = key.shown(), "another key has this name: left out");
+                    tracing::warn!(key = key.shown(), "TSIG key ignored: duplicate name");
                 }
                 Entry::Vacant(free) => {
                     free.insert((Arc::new(key), scope));
@@ -53,7 +52,7 @@ impl Keyring {
         ring
     }
 
-    /// A ring of the keys that the database has; those that cannot be used are left out, which is logged.
+    /// Builds a keyring from stored keys. Invalid keys are logged and skipped.
     #[must_use]
     pub fn read(keys: &[TsigKey]) -> Self {
         Self::new(keys.iter().filter_map(|row| {
@@ -64,7 +63,7 @@ impl Keyring {
             match Key::read(row) {
                 Ok(key) => Some((key, scope)),
                 Err(error) => {
-                    tracing::warn!(key_id = %row.id, %error, "TSIG key left out");
+                    tracing::warn!(key_id = %row.id, %error, "TSIG key ignored");
                     None
                 }
             }

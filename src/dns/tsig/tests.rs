@@ -1,4 +1,4 @@
-//! Codes against those computed elsewhere, and every way in which a signature can be wrong.
+//! Known-answer tests, and every way in which a signature can be invalid.
 
 use base64::Engine as _;
 
@@ -12,9 +12,9 @@ const SECRET: &str = "YSBzaGFyZWQgc2VjcmV0IG9mIDMyIG9jdGV0cy4uLi4=";
 const NOW: i64 = 1_800_000_000;
 const SCOPE: Scope = Scope::Pool(PoolId::DEFAULT);
 
-/// By each algorithm, the codes of: a request for `example.org. AXFR`; the answer's first message, a header and the question;
-/// its second, a header alone; and of two more of these, of which only the last is signed. The id is 0x1267, the key
-/// `key.example` and the time [`NOW`]. Computed by another HMAC from the text of RFC 8945, section 4.3.
+/// For each algorithm, the MACs of: an `example.org. AXFR` request; the first response message (header and question);
+/// the second (header only); and the fourth, after an unsigned third. The id is 0x1267, the key `key.example` and the
+/// time [`NOW`]. Computed with an independent HMAC from RFC 8945, section 4.3.
 const CODES: [(&str, [&str; 4]); 6] = [
     (
         "hmac-md5",
@@ -107,11 +107,11 @@ fn code(message: &[u8]) -> String {
 }
 
 #[test]
-fn codes_are_those_of_the_rfc_for_every_algorithm() {
-    for (name, [asked, first, second, fourth]) in CODES {
+fn macs_match_known_answers() {
+    for (name, [request_mac, first, second, fourth]) in CODES {
         let algorithm = TsigAlgorithm::from_text(name).unwrap();
         let (request, mut answers) = signed(algorithm, 0);
-        assert_eq!(code(&request), asked, "{name}");
+        assert_eq!(code(&request), request_mac, "{name}");
         let mut verified = verify(&request, &ring(algorithm), clock(0)).unwrap().unwrap();
         assert_eq!(verified.scope, SCOPE);
 
@@ -141,12 +141,12 @@ fn codes_are_those_of_the_rfc_for_every_algorithm() {
 #[test]
 fn no_octet_of_a_signed_request_can_be_changed() {
     let (request, _) = signed(TsigAlgorithm::HmacSha256, 0);
-    // All but the id, which is what the original id is for, and what decides whether there is a signature at all.
+    // Every octet except the id, which the original id replaces. Some changes remove the signature altogether.
     for at in 2..request.len() {
         let mut changed = request.clone();
         changed[at] ^= 1;
-        let heard = verify(&changed, &ring(TsigAlgorithm::HmacSha256), clock(0));
-        assert!(!matches!(heard, Ok(Some(_))), "octet {at}");
+        let outcome = verify(&changed, &ring(TsigAlgorithm::HmacSha256), clock(0));
+        assert!(!matches!(outcome, Ok(Some(_))), "octet {at}");
     }
     let mut changed = request;
     changed[0] ^= 1;
@@ -164,15 +164,15 @@ fn section_5_2_1_unknown_keys_and_algorithms() {
         assert!(rejection.concerns_key());
         let mut answer = message(0x8009, true);
         rejection.seal(&mut answer, 0);
-        let said = Signature::find(&answer).unwrap().unwrap();
+        let fields = Signature::find(&answer).unwrap().unwrap();
         assert_eq!(
-            (said.code, said.error, &*said.key),
+            (fields.code, fields.error, &*fields.key),
             (&[][..], error::BADKEY, &b"\x03key\x07example\x00"[..])
         );
     }
 }
 
-/// Section 5.2.2.1: too long or too short for anybody is FORMERR; shorter than we take is BADTRUNC, and signed.
+/// Section 5.2.2.1: an illegal MAC length is FORMERR; a legal truncation is BADTRUNC, signed.
 #[test]
 fn section_5_2_2_1_truncated_codes() {
     let (request, mut answers) = signed(TsigAlgorithm::HmacSha256, 0);
@@ -199,7 +199,7 @@ fn section_5_2_2_1_truncated_codes() {
     }
     let mut answer = message(0x8009, true);
     cut(31).unwrap_err().seal(&mut answer, 0);
-    // It is signed over the code as it was sent, which was cut.
+    // The response is signed over the truncated MAC.
     assert_eq!(Signature::find(&answer).unwrap().unwrap().code.len(), 32);
     assert_eq!(answers.check(&answer), Err(AnswerError::BadCode));
 }
@@ -210,18 +210,18 @@ fn section_5_2_2_1_truncated_codes() {
 fn section_5_2_3_time() {
     for (offset, timely) in [(300, true), (-300, true), (301, false), (-301, false)] {
         let (request, mut answers) = signed(TsigAlgorithm::HmacSha1, offset);
-        let heard = verify(&request, &ring(TsigAlgorithm::HmacSha1), clock(0));
+        let outcome = verify(&request, &ring(TsigAlgorithm::HmacSha1), clock(0));
         if timely {
-            assert!(heard.is_ok(), "{offset}");
+            assert!(outcome.is_ok(), "{offset}");
             continue;
         }
-        let rejection = heard.unwrap_err();
+        let rejection = outcome.unwrap_err();
         assert_eq!(rejection.error(), error::BADTIME);
         let mut answer = message(0x8009, true);
         rejection.seal(&mut answer, 0);
-        let said = Signature::find(&answer).unwrap().unwrap();
+        let fields = Signature::find(&answer).unwrap().unwrap();
         assert_eq!(
-            (said.time, said.other),
+            (fields.time, fields.other),
             (u64::try_from(NOW + offset).unwrap(), &six(NOW.unsigned_abs())[..])
         );
         assert_eq!(answers.check(&answer), Err(AnswerError::Rejected { number: error::BADTIME }));
@@ -229,7 +229,7 @@ fn section_5_2_3_time() {
 }
 
 #[test]
-fn answers_of_others_are_not_believed() {
+fn forged_responses_are_rejected() {
     let algorithm = TsigAlgorithm::HmacSha256;
     let (request, mut answers) = signed(algorithm, 0);
     assert_eq!(answers.clone().check(&message(0x8400, true)), Err(AnswerError::Unsigned));
@@ -273,7 +273,7 @@ fn section_5_1_the_last_record_or_none() {
 }
 
 #[test]
-fn keys_that_cannot_be_used() {
+fn invalid_keys_are_refused() {
     let key = |name, secret| Key::new(name, TsigAlgorithm::HmacSha256, secret);
     assert!(matches!(key("k", ""), Err(KeyError::Secret { .. })));
     assert!(matches!(key("k", "not base64!"), Err(KeyError::Secret { .. })));

@@ -1,14 +1,14 @@
 //! Name compression (RFC 1035, section 4.1.4).
 //!
-//! Invariants: an entry is the offset, below 2^14, of a name inside the message being written; searching and adding
-//! take a bounded number of steps whatever names a tenant invents.
+//! Invariants: an entry is the offset, below 2^14, of a name in the current message. Lookups and inserts take bounded
+//! time for any names.
 
 use crate::domain::dns::name::MAX_WIRE;
 
-/// Most entries looked at for one suffix.
+/// The most slots probed for one suffix.
 const PROBES: usize = 8;
-/// More than a name of 255 octets has.
-const MOST_LABELS: usize = 128;
+/// More labels than fit in a name of 255 octets.
+const MAX_LABELS: usize = 128;
 /// Offsets from here on do not fit a pointer.
 const POINTER_LIMIT: usize = 0x4000;
 
@@ -20,13 +20,13 @@ pub struct Names<const SLOTS: usize> {
 }
 
 impl<const SLOTS: usize> Names<SLOTS> {
-    /// For answers: names that differ in case only share their octets, so the answer shows the case that was asked.
+    /// For query responses: compression ignores case, so names take the case of the question.
     #[must_use]
     pub const fn any_case() -> Self {
         Self { slots: [0; SLOTS], keep_case: false }
     }
 
-    /// For transfers: a name arrives in the case it was given.
+    /// For transfers: every name keeps its case.
     #[must_use]
     pub const fn keeping_case() -> Self {
         Self { slots: [0; SLOTS], keep_case: true }
@@ -40,8 +40,8 @@ impl<const SLOTS: usize> Names<SLOTS> {
     /// Appends the uncompressed wire name `name` to `message`, which begins at octet `start` of the buffer, replacing
     /// its longest known suffix by a pointer.
     pub fn write(&mut self, buffer: &mut Vec<u8>, start: usize, name: &[u8]) {
-        // Two arrays: one of pairs is cleared slot by slot.
-        let (mut starts, mut hashes) = ([0; MOST_LABELS], [0; MOST_LABELS]);
+        // Two arrays, because an array of pairs is zeroed element by element.
+        let (mut starts, mut hashes) = ([0; MAX_LABELS], [0; MAX_LABELS]);
         let count = split(name, &mut starts, &mut hashes);
         let base = buffer.len();
         for (at, hash) in starts.iter().zip(&hashes).take(count) {
@@ -118,7 +118,7 @@ enum Known {
 
 /// Fills in where each suffix of the name begins and a hash of it without case, longest first; returns how many
 /// there are, the root not counted.
-fn split(name: &[u8], starts: &mut [u8; MOST_LABELS], hashes: &mut [u32; MOST_LABELS]) -> usize {
+fn split(name: &[u8], starts: &mut [u8; MAX_LABELS], hashes: &mut [u32; MAX_LABELS]) -> usize {
     let mut count = 0;
     let mut at = 0;
     while let Some(length) = name.get(at).copied().filter(|l| *l > 0) {

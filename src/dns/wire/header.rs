@@ -1,6 +1,4 @@
-//! Numbers of the message header and of the types and classes that exist in questions only.
-//!
-//! Invariants: the values are IANA's.
+//! IANA's numbers for header flags, opcodes, response codes, classes and types.
 
 /// Bits of the header's second 16-bit word (RFC 1035, section 4.1.1; RFC 4035, section 3.1.6).
 pub mod flag {
@@ -14,7 +12,7 @@ pub mod flag {
     pub const RD: u16 = 0x0100;
     /// Checking disabled.
     pub const CD: u16 = 0x0010;
-    /// Where the opcode is.
+    /// The opcode mask.
     pub const OPCODE: u16 = 0x7800;
 }
 
@@ -24,7 +22,7 @@ pub mod class {
     pub const IN: u16 = 1;
 }
 
-/// Types without records in a zone, and those whose data the server looks into.
+/// Meta-types, and the types that the server interprets.
 pub mod kind {
     /// Address.
     pub const A: u16 = 1;
@@ -42,13 +40,13 @@ pub mod kind {
     pub const AAAA: u16 = 28;
     /// Service.
     pub const SRV: u16 = 33;
-    /// Alias of all that is below (RFC 6672).
+    /// Redirects a subtree (RFC 6672).
     pub const DNAME: u16 = 39;
     /// EDNS (RFC 6891).
     pub const OPT: u16 = 41;
     /// Delegation signer: the one type that the parent answers (RFC 4035, section 3.1.4.1).
     pub const DS: u16 = 43;
-    /// First of the types that only questions and transactions have (RFC 6895, section 3.1).
+    /// The first query type or meta-type (RFC 6895, section 3.1).
     pub const FIRST_META: u16 = 128;
     /// Signature of a message (RFC 8945).
     pub const TSIG: u16 = 250;
@@ -60,7 +58,7 @@ pub mod kind {
     pub const ANY: u16 = 255;
 }
 
-/// What a request asks for.
+/// The supported opcodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Opcode {
     /// An ordinary query or a transfer.
@@ -84,19 +82,16 @@ impl Opcode {
 /// Response codes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Rcode {
-    /// Fine.
     NoError = 0,
     /// The request could not be read.
     FormErr = 1,
-    /// We failed.
     ServFail = 2,
     /// The name does not exist.
     NxDomain = 3,
-    /// Not implemented.
     NotImp = 4,
     /// Refused by policy, such as for zones not served here.
     Refused = 5,
-    /// What the name is an alias of would be too long (RFC 6672, section 2.2).
+    /// A DNAME substitution would be too long (RFC 6672, section 2.2).
     YxDomain = 6,
     /// Not authoritative, or not authorised.
     NotAuth = 9,

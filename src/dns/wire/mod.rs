@@ -1,8 +1,7 @@
-//! The wire format, as far as a server needs it: requests are read in place, without allocation, and answers are
-//! written with name compression straight into the buffer that is sent. (Messages of every other kind, such as those
-//! we send as a client, go through hickory-proto; it also checks this code in the tests.)
+//! The server's wire format. Requests are parsed in place without allocation, and responses are compressed directly
+//! into the send buffer. The client uses hickory-proto, which also checks this code in tests.
 //!
-//! Invariants: every read is checked against the end of the message; a name is at most 255 octets.
+//! Invariants: every read is bounds-checked, and a name has at most 255 octets.
 
 mod compress;
 mod header;

@@ -1,7 +1,7 @@
-//! A name as a key for look-ups: lower-case wire form in a fixed buffer.
+//! A name as a lookup key: lower-case wire form in a fixed buffer.
 //!
-//! Invariants: a well-formed uncompressed name of at most 255 octets; `starts` holds the offset of every label, that
-//! of the root last.
+//! Invariants: the name is well formed, uncompressed and at most 255 octets. `starts` holds each label's offset, the
+//! root's last.
 
 use std::fmt;
 
@@ -70,15 +70,15 @@ impl QName {
         self.key().get(start..).unwrap_or_default()
     }
 
-    /// Hands the key of the wildcard `*` under the name's last `labels` labels to `look`.
-    pub fn with_wildcard<T>(&self, labels: usize, look: impl FnOnce(&[u8]) -> T) -> T {
+    /// Calls `lookup` with the key of the wildcard below the name's last `labels` labels.
+    pub fn with_wildcard<T>(&self, labels: usize, lookup: impl FnOnce(&[u8]) -> T) -> T {
         let mut buffer = [0; MAX_WIRE + 2];
         let parent = self.last(labels);
         let length = parent.len() + 2;
         for (to, from) in buffer.iter_mut().zip([1, b'*'].iter().chain(parent)) {
             *to = *from;
         }
-        look(buffer.get(..length).unwrap_or_default())
+        lookup(buffer.get(..length).unwrap_or_default())
     }
 }
 

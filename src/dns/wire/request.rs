@@ -12,86 +12,72 @@ use super::qname::QName;
 /// A well-formed request.
 #[derive(Debug)]
 pub struct Request<'a> {
-    /// The message id, as it came.
     pub id: u16,
-    /// The flag word, as it came.
     pub flags: u16,
-    /// What to do.
     pub opcode: Opcode,
-    /// The question.
     pub question: Question<'a>,
-    /// The requester's EDNS, if it speaks that.
+    /// The client's OPT record, if any.
     pub edns: Option<Edns>,
-    /// The serial that an IXFR request says the requester has (RFC 1995, section 3), or that a NOTIFY says the zone has now
-    /// (RFC 1996, section 3.7).
+    /// The client's serial in an IXFR request (RFC 1995, section 3), or the master's in a NOTIFY (RFC 1996, section
+    /// 3.7).
     pub known_serial: Option<Serial>,
     /// The message ends with a TSIG record.
     pub signed: bool,
-    /// What may be seen by whoever signed it, once that is known to be right.
+    /// The scope of the TSIG key, once the signature is verified.
     pub scope: Option<Scope>,
-    /// Octets to be left free in the answer, for its signature.
+    /// Octets to reserve in the response for its signature.
     pub reserve: usize,
 }
 
-/// A question.
 #[derive(Debug)]
 pub struct Question<'a> {
     /// The name, as a key.
     pub name: QName,
-    /// The wanted type.
     pub kind: u16,
-    /// The class.
     pub class: u16,
-    /// The question section as it came: its letter case is sent back.
+    /// The question section verbatim, so that its case can be echoed.
     pub octets: &'a [u8],
 }
 
 impl Question<'_> {
-    /// The name as it was asked, uncompressed.
+    /// The name in its original case, uncompressed.
     #[must_use]
     pub fn asked_name(&self) -> &[u8] {
         self.octets.get(..self.name.len()).unwrap_or_default()
     }
 }
 
-/// What a requester says by its OPT record (RFC 6891).
+/// The fields of an OPT record (RFC 6891).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Edns {
-    /// The largest UDP message it takes.
+    /// The client's UDP payload size.
     pub payload: u16,
-    /// Its EDNS version.
     pub version: u8,
-    /// It wants DNSSEC records (RFC 3225); sent back as it came.
+    /// The DO bit (RFC 3225), which is echoed.
     pub dnssec_ok: bool,
 }
 
 /// Why there is no `Request`.
 #[derive(Debug)]
 pub enum Unreadable<'a> {
-    /// No answer is due: it is not even a header, or itself a response.
+    /// No response is sent: the message is shorter than a header, or is itself a response.
     Silent,
-    /// A short answer is due.
+    /// An error response is sent.
     Refuse(Refusal<'a>),
 }
 
-/// All that an answer to an unreadable request can say.
+/// The error response to a malformed request.
 #[derive(Debug)]
 pub struct Refusal<'a> {
-    /// The message id, as it came.
     pub id: u16,
-    /// The flag word, as it came.
     pub flags: u16,
-    /// What is wrong.
     pub rcode: Rcode,
     /// The question section, if it could be read.
     pub question: &'a [u8],
 }
 
 impl<'a> Request<'a> {
-    /// Reads a message.
-    ///
-    /// # Errors
-    /// If it is no well-formed request; says what to answer.
+    /// Parses a request. The error says how to respond to a malformed one.
     pub fn read(message: &'a [u8]) -> Result<Self, Unreadable<'a>> {
         let mut cursor = Cursor { message, at: 0 };
         let mut word = || cursor.u16();
@@ -165,7 +151,6 @@ impl<'a> Request<'a> {
     }
 }
 
-/// A place in a message.
 struct Cursor<'a> {
     message: &'a [u8],
     at: usize,
@@ -228,7 +213,7 @@ impl<'a> Cursor<'a> {
         Some(Record { owner_is_root, kind, class, ttl, data })
     }
 
-    /// A record of a section where no signature can be.
+    /// Reads a record of a section that must not contain TSIG.
     fn record_before_signature(&mut self) -> Option<Record<'a>> {
         self.record().filter(|record| record.kind != kind::TSIG)
     }
@@ -242,7 +227,7 @@ impl Record<'_> {
         data.u32().map(Serial::new)
     }
 
-    /// The meaning of an OPT record's fields; `None` if an option runs over the end.
+    /// Parses an OPT record; `None` if an option overruns its data.
     fn edns(&self) -> Option<Edns> {
         let mut options = Cursor { message: self.data, at: 0 };
         while options.at < self.data.len() {

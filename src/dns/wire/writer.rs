@@ -19,15 +19,14 @@ pub struct Full;
 /// The part of a message that a record goes to. Sections are written in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Section {
-    /// What was asked for.
     Answer,
     /// The SOA or NS records of the zone.
     Authority,
-    /// Addresses that spare a further question.
+    /// Addresses that save the client another query.
     Additional,
 }
 
-/// A response in the making, at the end of a buffer.
+/// A response being written at the end of a buffer.
 #[derive(Debug)]
 pub struct Writer<'o, const SLOTS: usize> {
     buffer: &'o mut Vec<u8>,
@@ -42,8 +41,8 @@ pub struct Writer<'o, const SLOTS: usize> {
 }
 
 impl<'o, const SLOTS: usize> Writer<'o, SLOTS> {
-    /// Begins the response to `request` at the end of `buffer`, at most `limit` octets long; `names` must be clear.
-    /// `payload` is what our OPT record says, if the requester sent one.
+    /// Starts a response of at most `limit` octets. `names` must be empty. `payload` goes into the OPT record, if the
+    /// request had one.
     pub fn reply(
         buffer: &'o mut Vec<u8>,
         names: &'o mut Names<SLOTS>,
@@ -70,12 +69,12 @@ impl<'o, const SLOTS: usize> Writer<'o, SLOTS> {
         }
     }
 
-    /// Marks the answer as coming from an authority.
+    /// Sets the AA bit.
     pub fn authoritative(&mut self) {
         self.flags |= flag::AA;
     }
 
-    /// Takes that mark back.
+    /// Clears the AA bit.
     pub fn unauthoritative(&mut self) {
         self.flags &= !flag::AA;
     }
@@ -119,13 +118,13 @@ impl<'o, const SLOTS: usize> Writer<'o, SLOTS> {
             })
     }
 
-    /// Takes all records back.
+    /// Removes all records.
     pub fn clear(&mut self) {
         self.buffer.truncate(self.after_question);
         self.counts = [1, 0, 0, 0];
     }
 
-    /// Takes all records back and tells the requester to come again over TCP (RFC 2181, section 9).
+    /// Removes all records and sets TC, so that the client retries over TCP (RFC 2181, section 9).
     pub fn truncate(&mut self) {
         self.clear();
         self.flags |= flag::TC;
@@ -144,10 +143,10 @@ impl<'o, const SLOTS: usize> Writer<'o, SLOTS> {
     }
 }
 
-/// Appends a record of class IN to the message that begins at octet `start` of the buffer.
+/// Appends a record of class IN to the message that starts at `start`.
 ///
-/// Names in the data are compressed only in the types of RFC 1035, since nobody can be sure to know the others (RFC
-/// 3597, section 4).
+/// Names in record data are compressed only for RFC 1035's types, since a client may not know others (RFC 3597, section
+/// 4).
 pub(crate) fn append_record<const SLOTS: usize>(
     buffer: &mut Vec<u8>,
     names: &mut Names<SLOTS>,

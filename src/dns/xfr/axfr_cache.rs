@@ -1,8 +1,7 @@
-//! Whole zones as they were packed for a transfer, kept for the next who wants the same version, or one that differs from it in few
-//! parts.
+//! A cache of packed AXFR messages. A new version of a zone reuses the messages of its unchanged parts.
 //!
-//! Invariants: what is sent of a version says what that very version says; of a zone one version is kept; all of it together is
-//! bounded, and what was wanted longest ago goes first; only one zone at a time is packed to be kept.
+//! Invariants: cached messages match their version exactly. One version per zone is cached, with a total size limit and
+//! LRU eviction. Only one zone is packed for the cache at a time.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
@@ -14,24 +13,24 @@ use super::{TooLarge, TransferRequest, part_of_zone};
 use crate::dns::zone::{Part, PartMark, ZoneData};
 use crate::domain::ids::ZoneId;
 
-/// Octets kept at most; as many again may be on their way there.
-const MOST: usize = 28 << 20;
+/// The cache size. As much again may be held by the zone being packed.
+const MAX_CACHE_SIZE: usize = 28 << 20;
 /// Octets that a signature may add to a message, at most.
 const SIGNATURE: usize = 512;
-/// A zone with fewer records is packed as fast as it is found.
-const WORTH_IT: usize = 2000;
+/// Smaller zones are packed too quickly to be worth caching.
+const MIN_RECORDS: usize = 2000;
 
-/// A message of a transfer, complete but for what one request makes of it.
+/// A transfer message without its request-specific fields.
 pub type Message = Arc<Vec<u8>>;
 
-/// What a part of a zone, or the end of its transfer, was packed into.
+/// The messages of one part of a zone, or of the closing SOA.
 #[derive(Debug)]
 struct PackedPart {
     mark: Option<PartMark>,
     messages: Vec<Message>,
 }
 
-/// A version of a zone as it was packed.
+/// A cached version of a zone.
 #[derive(Debug)]
 pub struct Packed {
     id: ZoneId,
@@ -51,35 +50,36 @@ impl Packed {
     }
 }
 
-/// The zones that are kept, the one that was wanted last at the end.
+/// The cached zones, most recently used last.
 #[derive(Debug)]
 pub struct PackedZones {
-    kept: Mutex<VecDeque<Arc<Packed>>>,
-    turn: Semaphore,
+    cached: Mutex<VecDeque<Arc<Packed>>>,
+    packing_permit: Semaphore,
 }
 
 impl Default for PackedZones {
     fn default() -> Self {
-        Self { kept: Mutex::default(), turn: Semaphore::new(1) }
+        Self { cached: Mutex::default(), packing_permit: Semaphore::new(1) }
     }
 }
 
 impl PackedZones {
-    /// This version, if it is kept.
+    /// This version's messages, if cached.
     #[must_use]
     pub fn get(&self, zone: &Arc<ZoneData>) -> Option<Arc<Packed>> {
-        let mut all = self.kept.lock();
-        let place = all.iter().position(|kept| kept.is_of(zone))?;
-        let kept = all.remove(place)?;
-        all.push_back(Arc::clone(&kept));
-        Some(kept)
+        let mut all = self.cached.lock();
+        let index = all.iter().position(|cached| cached.is_of(zone))?;
+        let cached = all.remove(index)?;
+        all.push_back(Arc::clone(&cached));
+        Some(cached)
     }
 
-    /// Takes the messages of this version as they are sent, if it pays to keep them and no other zone is being packed.
+    /// Starts caching this version, unless it is small or another zone is being packed.
     pub fn begin<'p>(&'p self, zone: &'p Arc<ZoneData>) -> Option<Packing<'p>> {
-        let turn = (zone.records() >= WORTH_IT).then(|| self.turn.try_acquire().ok()).flatten()?;
-        let former = self.kept.lock().iter().find(|kept| kept.id == zone.version().id).cloned();
-        Some(Packing { all: self, zone, former, parts: Vec::new(), octets: 0, _turn: turn })
+        let packing_permit =
+            (zone.records() >= MIN_RECORDS).then(|| self.packing_permit.try_acquire().ok()).flatten()?;
+        let former = self.cached.lock().iter().find(|cached| cached.id == zone.version().id).cloned();
+        Some(Packing { all: self, zone, former, parts: Vec::new(), octets: 0, _permit: packing_permit })
     }
 }
 
@@ -90,14 +90,14 @@ pub struct Packing<'p> {
     zone: &'p Arc<ZoneData>,
     former: Option<Arc<Packed>>,
     parts: Vec<PackedPart>,
-    /// More than [`MOST`] if it cannot be kept.
+    /// Exceeds [`MAX_CACHE_SIZE`] if the zone cannot be cached.
     octets: usize,
-    _turn: SemaphorePermit<'p>,
+    _permit: SemaphorePermit<'p>,
 }
 
 impl Packing<'_> {
-    /// The messages of the next part; no part ends the transfer. What has not changed since another version was kept is not packed
-    /// again.
+    /// The messages of the next part, or of the closing SOA for `None`. Unchanged parts are reused from the cached
+    /// version.
     pub fn part<'r>(
         &mut self,
         request: &'r TransferRequest,
@@ -119,29 +119,30 @@ impl Packing<'_> {
             .chain(new.into_iter().flatten().map(|message| message.map(Arc::new)))
     }
 
-    /// Takes a message of that part.
+    /// Records a message of the current part.
     pub fn add(&mut self, message: Message) {
         let has_room = message.len() + SIGNATURE <= usize::from(u16::MAX);
         self.octets = if has_room { self.octets.saturating_add(message.len()) } else { usize::MAX };
-        if self.octets > MOST {
+        if self.octets > MAX_CACHE_SIZE {
             self.parts.iter_mut().for_each(|part| part.messages = Vec::new());
         } else if let Some(part) = self.parts.last_mut() {
             part.messages.push(message);
         }
     }
 
-    /// Keeps the zone, all messages of which were taken.
+    /// Stores the zone in the cache, once all its messages were added.
     pub fn keep(self) {
-        if self.octets > MOST {
+        if self.octets > MAX_CACHE_SIZE {
             return;
         }
         let id = self.zone.version().id;
-        let kept = Packed { id, version: Arc::downgrade(self.zone), parts: self.parts, octets: self.octets };
-        let mut all = self.all.kept.lock();
+        let cached =
+            Packed { id, version: Arc::downgrade(self.zone), parts: self.parts, octets: self.octets };
+        let mut all = self.all.cached.lock();
         all.retain(|other| other.id != id);
-        all.push_back(Arc::new(kept));
-        let mut sum: usize = all.iter().map(|kept| kept.octets).sum();
-        while sum > MOST
+        all.push_back(Arc::new(cached));
+        let mut sum: usize = all.iter().map(|cached| cached.octets).sum();
+        while sum > MAX_CACHE_SIZE
             && let Some(oldest) = all.pop_front()
         {
             sum -= oldest.octets;
@@ -166,7 +167,7 @@ mod tests {
         let example = zone("example.org.", "");
         let mut edit = ZoneEdit::new(example.version().clone(), 1 << 16);
         edit.put(&name("example.org."), example.soa().clone()).unwrap();
-        for n in 0..WORTH_IT {
+        for n in 0..MIN_RECORDS {
             edit.put(&host(n), address(1)).unwrap();
         }
         Arc::new(edit.finish().unwrap())
@@ -181,9 +182,9 @@ mod tests {
     }
 
     fn request(zone: &Arc<ZoneData>) -> Box<TransferRequest> {
-        let asked: Authority = authority([(**zone).clone()]);
+        let server: Authority = authority([(**zone).clone()]);
         let question = question("example.org.", "AXFR").to_vec().unwrap();
-        let Outcome::Transfer(request) = asked.answer(&question, &TCP, &mut Vec::new()) else { panic!() };
+        let Outcome::Transfer(request) = server.answer(&question, &TCP, &mut Vec::new()) else { panic!() };
         request
     }
 
@@ -201,8 +202,8 @@ mod tests {
         packed.get(zone).unwrap().messages().cloned().collect()
     }
 
-    /// What these messages say; where they begin and end, in order.
-    fn said<'m>(
+    /// The first and last record of these messages, and all records sorted.
+    fn decoded<'m>(
         request: &TransferRequest,
         messages: impl Iterator<Item = &'m Vec<u8>>,
     ) -> (Vec<String>, Vec<String>) {
@@ -216,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_version_is_packed_anew_where_it_changed() {
+    fn only_changed_parts_are_repacked() {
         let packed = PackedZones::default();
         let mut zone = version();
         let mut before: HashSet<*const Vec<u8>> = HashSet::new();
@@ -232,17 +233,21 @@ mod tests {
             }
             zone = Arc::new(edit.finish().unwrap());
             if step % 5 == 4 {
-                continue; // nobody asks for this one
+                continue; // this version is never transferred
             }
             let (messages, request) = (send(&packed, &zone), request(&zone));
-            let anew: Vec<Vec<u8>> = whole_zone(&request, 1000).map(Result::unwrap).collect();
-            assert_eq!(said(&request, messages.iter().map(|m| &**m)), said(&request, anew.iter()), "{step}");
+            let uncached: Vec<Vec<u8>> = whole_zone(&request, 1000).map(Result::unwrap).collect();
+            assert_eq!(
+                decoded(&request, messages.iter().map(|m| &**m)),
+                decoded(&request, uncached.iter()),
+                "{step}"
+            );
             let after: HashSet<_> = messages.iter().map(Arc::as_ptr).collect();
             let (new, all) = (after.difference(&before).count(), after.len());
             assert!(step == 0 || (1..all / 2).contains(&new), "{new} of {all}");
             before = after;
         }
-        assert_eq!(packed.kept.lock().len(), 1, "of a zone one version is kept");
+        assert_eq!(packed.cached.lock().len(), 1, "one version per zone is cached");
     }
 
     fn put(packed: &PackedZones, zone: &Arc<ZoneData>, messages: impl IntoIterator<Item = Vec<u8>>) {
@@ -264,19 +269,19 @@ mod tests {
     }
 
     #[test]
-    fn what_was_wanted_longest_ago_goes_first() {
+    fn least_recently_used_zone_is_evicted() {
         let packed = PackedZones::default();
         let zones = [version(), version(), version()];
         let messages = |octets: usize| std::iter::repeat_n(vec![0; 1 << 14], octets >> 14);
         for zone in &zones {
-            put(&packed, zone, messages(MOST / 3));
+            put(&packed, zone, messages(MAX_CACHE_SIZE / 3));
         }
         assert!(packed.get(&zones[0]).is_some());
         let next = version();
-        put(&packed, &next, messages(MOST / 3));
+        put(&packed, &next, messages(MAX_CACHE_SIZE / 3));
         assert!(packed.get(&zones[1]).is_none());
         assert!(packed.get(&zones[0]).is_some() && packed.get(&next).is_some());
-        put(&packed, &zones[1], messages(MOST * 2));
+        put(&packed, &zones[1], messages(MAX_CACHE_SIZE * 2));
         put(&packed, &zones[1], [vec![0; 65_500], vec![0; 10]]);
         assert!(packed.get(&zones[1]).is_none(), "too large, or without room for a signature");
         assert!(packed.get(&next).is_some());

@@ -1,6 +1,6 @@
-//! What changed from one version of a zone to another, as records that went and records that came.
+//! The difference between two versions of a zone, as deleted and added records.
 //!
-//! Invariants: a record that is in both versions with the same TTL is in neither list; the SOA records are apart.
+//! Invariants: a record with the same TTL in both versions is in neither list. The SOA records are stored separately.
 
 use std::any::Any;
 use std::collections::HashSet;
@@ -9,19 +9,19 @@ use std::fmt;
 use crate::dns::zone::RrSet;
 use crate::domain::dns::name::Name;
 
-/// The records of one name and type that went, and those that came.
+/// The deleted and added records of one RRset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SetChange {
     /// Their owner, in uncompressed wire form.
     pub owner: Vec<u8>,
-    /// Those that went.
+    /// The deleted records.
     pub gone: Option<RrSet>,
-    /// Those that came.
+    /// The added records.
     pub new: Option<RrSet>,
 }
 
 impl SetChange {
-    /// How a set became another; `None` if there is no record in which they differ.
+    /// The change from `before` to `after`; `None` if they are equal.
     #[must_use]
     pub fn between(owner: &Name, before: Option<&RrSet>, after: Option<&RrSet>) -> Option<Self> {
         let without = |set: &RrSet, other: Option<&RrSet>| {
@@ -37,17 +37,17 @@ impl SetChange {
     }
 }
 
-/// The way from one version of a zone to another.
+/// The changes from one version of a zone to another.
 pub struct Difference {
     /// The zone's name.
     pub origin: Name,
-    /// The SOA set of the version that it begins with.
+    /// The old version's SOA.
     pub old_soa: RrSet,
-    /// The SOA set of the version that it leads to.
+    /// The new version's SOA.
     pub new_soa: RrSet,
-    /// Everything else.
+    /// All changes except the SOA's.
     pub changes: Vec<SetChange>,
-    /// Whatever is to be held while it is in memory.
+    /// A guard, such as a memory permit, that lives as long as this value.
     pub held: Box<dyn Any + Send + Sync>,
 }
 
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn only_records_that_differ_are_told() {
+    fn unchanged_records_are_omitted() {
         let owner = Name::parse("w.example.org.").unwrap();
         let (one, two) = (set(60, &[b"\x01a", b"\x01b"]), set(60, &[b"\x01b", b"\x01c"]));
         let change = SetChange::between(&owner, Some(&one), Some(&two)).unwrap();
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn another_ttl_makes_every_record_another() {
+    fn ttl_change_replaces_every_record() {
         let owner = Name::parse("w.example.org.").unwrap();
         let (one, two) = (set(60, &[b"\x01a", b"\x01b"]), set(61, &[b"\x01a", b"\x01b"]));
         let change = SetChange::between(&owner, Some(&one), Some(&two)).unwrap();

@@ -1,7 +1,7 @@
-//! Zone transfers out (RFC 5936, and RFC 1995 for differences): what was asked, and packing records into messages.
+//! Outbound AXFR (RFC 5936) and IXFR (RFC 1995): requests, and packing records into messages.
 //!
-//! Invariants: the SOA record comes first and last; all messages are one version of the zone; a transfer that cannot
-//! be completed ends without its closing SOA record, so nobody takes a part for the whole.
+//! Invariants: the SOA comes first and last, and all messages are of one version. A failed transfer has no closing SOA,
+//! so the client cannot mistake it for complete.
 
 pub mod axfr_cache;
 pub mod ixfr;
@@ -25,7 +25,7 @@ const HEADER: usize = 12;
 /// Octets of an OPT record without options.
 const OPT_SIZE: usize = 11;
 
-/// A transfer that was asked for and allowed.
+/// An authorized transfer request.
 #[derive(Debug)]
 pub struct TransferRequest {
     id: u16,
@@ -40,7 +40,7 @@ pub struct TransferRequest {
 }
 
 impl TransferRequest {
-    /// For a client that takes datagrams of `udp_limit` octets.
+    /// `udp_limit` is the client's UDP payload size.
     pub(crate) fn new(request: &Request<'_>, zone: Arc<ZoneData>, peer: Peer, udp_limit: u16) -> Self {
         Self {
             id: request.id,
@@ -55,20 +55,19 @@ impl TransferRequest {
         }
     }
 
-    /// Has the answer signed.
+    /// Sets the signer of the response.
     #[must_use]
     pub fn signed_by(mut self, signer: Option<ReplySigner>) -> Self {
         self.signer = signer;
         self
     }
 
-    /// The serial of the client's version, if it asked for what changed since.
+    /// The client's serial, for IXFR.
     #[must_use]
     pub const fn known(&self) -> Option<Serial> {
         self.known
     }
 
-    /// What carried the request.
     #[must_use]
     pub const fn carrier(&self) -> Carrier {
         self.carrier
@@ -80,14 +79,13 @@ impl TransferRequest {
         &self.zone
     }
 
-    /// Whether its messages, once completed, are those of anybody else who asks for this version: then names are written as
-    /// the zone's own name is.
+    /// True if cached messages fit this request: the question spells the zone's name in its stored case.
     #[must_use]
     pub fn is_plain(&self) -> bool {
         self.question.split_last_chunk::<4>().is_some_and(|(name, _)| *name == *self.zone.apex().owner())
     }
 
-    /// The answer that says we cannot, with its length in front.
+    /// A length-prefixed SERVFAIL response.
     #[must_use]
     pub fn failure(&self, payload: u16) -> Vec<u8> {
         let mut frames = Frames::new(self, MAX_MESSAGE, payload);
@@ -102,11 +100,10 @@ impl TransferRequest {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("a record of type {kind} is too large for any message")]
 pub struct TooLarge {
-    /// The type's number.
     pub kind: u16,
 }
 
-/// What makes messages the answer to one request: its id, question and flags, our OPT record in the first, signatures.
+/// Adds the request-specific fields to messages: id, flags, question, OPT record and signatures.
 #[derive(Debug)]
 pub struct Seal {
     id: u16,
@@ -118,7 +115,7 @@ pub struct Seal {
 }
 
 impl Seal {
-    /// For the answer to `request`; our OPT record, if the request had one, says `payload`.
+    /// `payload` goes into the OPT record, if the request had one.
     #[must_use]
     pub fn of(request: &TransferRequest, payload: u16) -> Self {
         Self {
@@ -135,10 +132,10 @@ impl Seal {
         put(frame, PREFIX, self.id);
         put(frame, PREFIX + 2, self.flags);
         if let Some(question) = self.question.take()
-            && let Some(place) =
+            && let Some(section) =
                 frame.get_mut(PREFIX + HEADER..).and_then(|rest| rest.get_mut(..question.len()))
         {
-            place.copy_from_slice(&question);
+            section.copy_from_slice(&question);
         }
         if let Some((edns, payload)) = self.edns.take() {
             opt(frame, edns, payload, Rcode::NoError);
@@ -161,12 +158,12 @@ impl Seal {
     }
 }
 
-/// Octets that completing a message takes of it at most.
+/// The most octets that a [`Seal`] adds to a message.
 fn room(signer: Option<&ReplySigner>) -> usize {
     OPT_SIZE + signer.map_or(0, ReplySigner::room)
 }
 
-/// Packs records into messages, each with its length in front as TCP wants it.
+/// Packs records into length-prefixed messages.
 #[derive(Debug)]
 pub struct Frames {
     limit: usize,
@@ -181,15 +178,15 @@ pub struct Frames {
 }
 
 impl Frames {
-    /// Starts the answer to `request` in messages of at most `limit` octets, unless a single record is larger; the
-    /// first message repeats the question and has our OPT record, which says `payload`, if the request had one.
+    /// Starts a response in messages of at most `limit` octets, unless a single record is larger. The first message has
+    /// the question and, if the request had one, an OPT record with `payload`.
     #[must_use]
     pub fn new(request: &TransferRequest, limit: usize, payload: u16) -> Self {
         let seal = Seal::of(request, payload);
         Self { seal: Some(seal), ..Self::incomplete(request, limit) }
     }
 
-    /// The same for messages that a [`Seal`] of the request completes.
+    /// Like [`Self::new`], but the caller completes the messages with a [`Seal`].
     #[must_use]
     pub fn incomplete(request: &TransferRequest, limit: usize) -> Self {
         let mut frames = Self::further(request, limit);
@@ -200,7 +197,7 @@ impl Frames {
         frames
     }
 
-    /// The same for messages that follow others, and so do not repeat the question.
+    /// Like [`Self::incomplete`], for later messages, which omit the question.
     fn further(request: &TransferRequest, limit: usize) -> Self {
         Self {
             limit: limit.clamp(512, MAX_MESSAGE),
@@ -213,10 +210,7 @@ impl Frames {
         }
     }
 
-    /// Adds a record; gives back a message when that has become full.
-    ///
-    /// # Errors
-    /// If the record fits no message at all.
+    /// Adds a record and returns the previous message if it became full. Fails if the record fits no message.
     pub fn push(
         &mut self,
         owner: &[u8],
@@ -260,7 +254,7 @@ impl Frames {
     }
 }
 
-/// A message of which nothing is known yet.
+/// An empty message with a zeroed header.
 fn blank(limit: usize) -> Vec<u8> {
     let mut frame = Vec::with_capacity(limit + PREFIX);
     frame.extend_from_slice(&[0; PREFIX + HEADER]);
@@ -280,7 +274,7 @@ pub fn whole_zone(
     pack(Frames::incomplete(request, limit), records)
 }
 
-/// The messages that a part of the zone takes in a transfer: the first begins the answer, and no part ends it.
+/// The messages of one part of the zone. The first part adds the opening SOA; `None` gives the closing SOA.
 pub fn part_of_zone<'r>(
     request: &'r TransferRequest,
     limit: usize,
@@ -302,7 +296,7 @@ fn but_soa<'r>(nodes: impl Iterator<Item = &'r Node> + Send) -> impl Iterator<It
         .flat_map(|(owner, set)| set.records().map(move |data| (owner, set.kind(), set.ttl(), data)))
 }
 
-/// Packs records into messages, of which there are none if there is nothing to say.
+/// Packs records into messages. Yields nothing if there is no content.
 fn pack<'r>(
     frames: Frames,
     mut records: impl Iterator<Item = Record<'r>> + Send,
@@ -324,7 +318,7 @@ fn pack<'r>(
     })
 }
 
-/// All messages of what changed, one by one.
+/// The messages of an incremental transfer.
 pub fn what_changed<'d>(
     request: &TransferRequest,
     difference: &'d Difference,
@@ -338,8 +332,8 @@ pub fn what_changed<'d>(
     pack(Frames::new(request, limit, payload), records)
 }
 
-/// The datagram that answers a request for what changed: that, or if it does not fit, the SOA record alone, which says that
-/// it is to be asked for over TCP (RFC 1995, section 2).
+/// The UDP response to IXFR: the difference if it fits, or else the SOA alone, which makes the client retry over TCP
+/// (RFC 1995, section 2).
 #[must_use]
 pub fn in_one_datagram(request: &TransferRequest, difference: Option<&Difference>, payload: u16) -> Vec<u8> {
     let limit = usize::from(request.udp_limit);
@@ -355,7 +349,7 @@ pub fn in_one_datagram(request: &TransferRequest, difference: Option<&Difference
     let mut frames = Frames::new(request, limit, payload);
     let zone = &request.zone;
     for data in zone.soa().records() {
-        // It fits: it has the one record of its set, whose names are in the question or 255 octets long at most.
+        // A single SOA record always fits.
         drop(frames.push(zone.apex().owner(), kind::SOA, zone.soa().ttl(), data));
     }
     frames.finish().get(PREFIX..).unwrap_or_default().to_vec()

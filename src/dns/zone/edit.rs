@@ -1,7 +1,7 @@
-//! Making a version of a zone, from nothing or from another version.
+//! Builds a version of a zone, from scratch or from an earlier version.
 //!
-//! Invariants: the version edited from is untouched; a finished version has exactly one SOA record, at its apex;
-//! names outside the zone never get in.
+//! Invariants: the earlier version is not modified. A finished version has exactly one SOA record, at the apex, and no
+//! out-of-zone names.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -13,9 +13,9 @@ use super::{ZoneData, ZoneVersion, is_meta, soa_minimum};
 use crate::dns::wire::{QName, kind};
 use crate::domain::dns::name::Name;
 
-/// Names per shard that a new zone aims at; a shard is what a change copies.
+/// The target number of names per shard. A change copies one shard.
 const SHARD_NAMES: usize = 256;
-/// Names per shard that make a zone be dealt out again.
+/// The average shard size above which a zone is resharded.
 const SHARD_NAMES_MAX: usize = 2048;
 const MAX_SHARDS: usize = 1 << 14;
 
@@ -24,29 +24,16 @@ const MAX_SHARDS: usize = 1 << 14;
 pub enum EditError {
     /// The owner is neither the zone's name nor below it.
     #[error("{name} is not in zone {origin}")]
-    OutOfZone {
-        /// The owner.
-        name: Name,
-        /// The zone.
-        origin: Name,
-    },
-    /// A type that only questions or transactions have, or a SOA record below the apex.
+    OutOfZone { name: Name, origin: Name },
+    /// A meta-type, or a SOA record below the apex.
     #[error("{name} cannot have records of type {kind}")]
-    Misplaced {
-        /// The owner.
-        name: Name,
-        /// The type's number.
-        kind: u16,
-    },
+    Misplaced { name: Name, kind: u16 },
     /// There is not exactly one SOA record, or it is cut short.
     #[error("zone {origin} has no proper SOA record")]
-    NoSoa {
-        /// The zone.
-        origin: Name,
-    },
+    NoSoa { origin: Name },
 }
 
-/// A version in the making.
+/// A version being built.
 #[derive(Debug)]
 pub struct ZoneEdit {
     pub(super) data: ZoneData,
@@ -81,7 +68,7 @@ impl ZoneEdit {
         Self { data: ZoneData { version, ..earlier.clone() } }
     }
 
-    /// Says that only the SOA record is given: everything else stays in the database.
+    /// Marks the version as holding only its SOA; the other records stay in the database.
     pub fn only_soa(&mut self) {
         self.data.complete = false;
     }
@@ -113,10 +100,7 @@ impl ZoneEdit {
         Ok(())
     }
 
-    /// Removes the set of a name and type, if it is there, and every name that exists no longer.
-    ///
-    /// # Errors
-    /// If the name is outside the zone.
+    /// Removes an RRset, and any names that become empty. Fails if the name is outside the zone.
     pub fn remove(&mut self, name: &Name, kind: u16) -> Result<(), EditError> {
         let path = self.path(name)?;
         if self.data.node(path.name.key()).and_then(|node| node.set(kind)).is_none() {
@@ -158,7 +142,7 @@ impl ZoneEdit {
         data.apex = apex;
         let names: usize = data.shards.iter().map(|s| s.len()).sum();
         if names > data.shards.len() * SHARD_NAMES_MAX && data.shards.len() < MAX_SHARDS {
-            deal_again(data, names);
+            reshard(data, names);
         }
         Ok(self.data)
     }
@@ -173,7 +157,7 @@ impl ZoneEdit {
         Ok(Path { name: key, depth })
     }
 
-    /// Makes the node of the name's last `labels` labels exist; its parent does already.
+    /// Creates the node for the name's last `labels` labels. Its parent must exist.
     fn ensure(&mut self, name: &QName, labels: usize) {
         let key = name.last(labels);
         if self.data.node(key).is_some() {
@@ -218,14 +202,14 @@ fn empty_shards(expected: usize) -> Box<[Arc<HashSet<NodeRef>>]> {
     (0..count).map(|_| Arc::default()).collect()
 }
 
-fn deal_again(data: &mut ZoneData, names: usize) {
+fn reshard(data: &mut ZoneData, names: usize) {
     let old = std::mem::replace(&mut data.shards, empty_shards(names));
     for node in old.iter().flat_map(|shard| shard.iter()) {
         insert(data, node.clone());
     }
 }
 
-/// Takes a set out; returns how many records it had.
+/// Removes an RRset and returns its record count.
 fn take(node: &mut Node, kind: u16) -> usize {
     let at = node.sets.iter().position(|set| set.kind() == kind);
     at.map_or(0, |at| node.sets.remove(at).records().count())

@@ -1,7 +1,7 @@
-//! One published version of a zone, in memory, ready to be answered from.
+//! One published version of a zone in memory.
 //!
-//! Invariants: immutable; a version shares what did not change with the version it was made from, so a small change of
-//! a large zone is cheap. Every name above an existing name exists too, up to the apex (RFC 4592, section 2.2.2).
+//! Invariants: a version is immutable and shares unchanged data with its predecessor, so small changes to large zones
+//! are cheap. All ancestors of a name exist, up to the apex (RFC 4592, section 2.2.2).
 
 mod edit;
 mod node;
@@ -23,17 +23,15 @@ use crate::domain::zone::generation::Generation;
 
 use super::wire::kind;
 
-/// Nodes whose memory is read at once.
-const TOGETHER: usize = 32;
+/// Nodes prefetched at a time.
+const PREFETCH_BATCH: usize = 32;
 
 /// What identifies a version of a zone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ZoneVersion {
-    /// The zone.
     pub id: ZoneId,
     /// The pool that serves it.
     pub pool_id: PoolId,
-    /// Its name.
     pub origin: Name,
     /// The published generation.
     pub generation: Generation,
@@ -58,7 +56,6 @@ pub struct ZoneData {
 }
 
 impl ZoneData {
-    /// What this is a version of.
     #[must_use]
     pub const fn version(&self) -> &ZoneVersion {
         &self.version
@@ -118,7 +115,7 @@ impl ZoneData {
         all_nodes(&self.shards)
     }
 
-    /// Names balance over the shards by a plain hash: a tenant who defeats it slows down only changes of his own zone.
+    /// The hash is not keyed: a tenant that provokes collisions only slows down changes to its own zone.
     fn shard_of(&self, key: &[u8]) -> usize {
         if self.shards.len() == 1 {
             return 0;
@@ -128,13 +125,12 @@ impl ZoneData {
     }
 }
 
-/// The nodes of these shards.
 fn all_nodes(shards: &[Arc<HashSet<NodeRef>>]) -> impl Iterator<Item = &Node> + Send {
     let mut nodes = shards.iter().flat_map(|shard| shard.iter()).map(|node| &**node);
     let mut next = Vec::new().into_iter();
     std::iter::from_fn(move || {
         if next.as_slice().is_empty() {
-            let group: Vec<&Node> = nodes.by_ref().take(TOGETHER).collect();
+            let group: Vec<&Node> = nodes.by_ref().take(PREFETCH_BATCH).collect();
             node::warm(&group);
             next = group.into_iter();
         }

@@ -19,7 +19,7 @@ use crate::domain::dns::zonefile::read_stored;
 #[derive(Debug, Clone)]
 pub struct Node {
     pub(super) key: Box<[u8]>,
-    /// The name in the case it was given, where that is not the key.
+    /// The name in its original case, if that differs from the key.
     pub(super) cased: Option<Box<[u8]>>,
     pub(super) sets: Vec<RrSet>,
     /// Nodes exactly one label below.
@@ -56,8 +56,7 @@ impl Node {
     }
 }
 
-/// Reads a little of everything that these nodes consist of. They lie all over memory, and a processor waits for many places at
-/// once in the time that it would wait for one, if what it does with one does not depend on another.
+/// Prefetches the nodes' scattered allocations. The loads are independent, so the CPU overlaps their cache misses.
 pub(super) fn warm(nodes: &[&Node]) {
     let octet = |octets: &[u8]| octets.first().copied().map_or(0, usize::from);
     let sets =
@@ -67,7 +66,7 @@ pub(super) fn warm(nodes: &[&Node]) {
     black_box(records.sum::<usize>());
 }
 
-/// A shared node; in collections it is its key.
+/// A shared node that hashes and compares by its key.
 #[derive(Debug, Clone)]
 pub(super) struct NodeRef(Arc<Node>);
 
@@ -115,7 +114,7 @@ impl Hash for NodeRef {
 pub struct RrSet {
     kind: u16,
     ttl: u32,
-    /// Each record's data after its length in two octets.
+    /// Each record's data, prefixed with a 16-bit length.
     packed: Arc<[u8]>,
 }
 
@@ -130,8 +129,8 @@ impl RrSet {
         (!packed.is_empty()).then(|| Self { kind, ttl, packed: packed.into() })
     }
 
-    /// A set of records as rows hold them. Records that cannot be read are left out and handed to `bad`; of those
-    /// that say the same in different words one is left (RFC 2181 section 5).
+    /// Parses stored records. Invalid ones are skipped and passed to `bad`; equivalent ones are deduplicated (RFC 2181,
+    /// section 5).
     pub fn parse(
         rtype: RecordType,
         ttl: Ttl,
@@ -154,12 +153,11 @@ impl RrSet {
         Self::new(rtype.number(), ttl.seconds(), read.iter().map(Vec::as_slice))
     }
 
-    /// Stands in until the records are known.
+    /// An empty placeholder.
     pub(super) fn none(kind: u16) -> Self {
         Self { kind, ttl: 0, packed: Arc::default() }
     }
 
-    /// The type's number.
     #[must_use]
     pub const fn kind(&self) -> u16 {
         self.kind

@@ -1,7 +1,7 @@
-//! Parts of a zone, by which a version is told from the one before it.
+//! Parts of a zone, for detecting what changed between versions.
 //!
-//! Invariants: the parts of a version hold each of its nodes once; a mark fits a part only if that part holds the very nodes that
-//! the marked one held.
+//! Invariants: each node of a version is in exactly one part. A mark fits a part only if the part holds the very same
+//! nodes.
 
 use std::collections::HashSet;
 use std::sync::{Arc, Weak};
@@ -9,7 +9,7 @@ use std::sync::{Arc, Weak};
 use super::node::{Node, NodeRef};
 use super::{ZoneData, all_nodes};
 
-/// Shards in a part: one change makes so many differ from the version before.
+/// Shards per part. One change invalidates a whole part.
 const SHARDS: usize = 16;
 
 /// Some nodes of a version of a zone.
@@ -18,17 +18,16 @@ pub struct Part<'z> {
     shards: &'z [Arc<HashSet<NodeRef>>],
 }
 
-/// What a part is known by; it does not keep the part in memory.
+/// Identifies a part without keeping it alive.
 #[derive(Debug)]
 pub struct PartMark(Box<[Weak<HashSet<NodeRef>>]>);
 
 impl<'z> Part<'z> {
-    /// Its nodes, in the same order whenever they are asked for.
+    /// The nodes, in a stable order.
     pub fn nodes(self) -> impl Iterator<Item = &'z Node> + Send {
         all_nodes(self.shards)
     }
 
-    /// Its mark.
     #[must_use]
     pub fn mark(self) -> PartMark {
         PartMark(self.shards.iter().map(Arc::downgrade).collect())
@@ -36,8 +35,8 @@ impl<'z> Part<'z> {
 }
 
 impl PartMark {
-    /// Whether this part is the marked one, unchanged. A shard's place in memory is not given away while there is a mark, and
-    /// whoever changes a shard that is marked does so elsewhere.
+    /// True if `part` is the marked part, unchanged. The weak pointers keep the shards' addresses from being reused,
+    /// and changing a marked shard moves it.
     #[must_use]
     pub fn fits(&self, part: Part<'_>) -> bool {
         self.0.len() == part.shards.len()
@@ -50,7 +49,7 @@ impl PartMark {
 }
 
 impl ZoneData {
-    /// All parts, first the one that the zone's own name is in.
+    /// All parts, starting with the one that holds the apex.
     pub fn parts(&self) -> impl Iterator<Item = Part<'_>> + Send {
         let parts = || self.shards.chunks(SHARDS).map(|shards| Part { shards });
         let first = self.shard_of(&self.origin_key) / SHARDS;

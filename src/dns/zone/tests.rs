@@ -1,4 +1,4 @@
-//! Versions share what did not change, and a version reached by edits equals one built at once.
+//! Edits share unchanged data and give the same result as building from scratch.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +32,7 @@ fn address(ttl: u32) -> RrSet {
 }
 
 #[test]
-fn what_is_said_twice_is_one_record() {
+fn equivalent_records_are_deduplicated() {
     for (rtype, records, left) in [
         (RecordType::Aaaa, ["2001:db8::1", "2001:DB8:0::1", "2001:db8::2"], 2),
         (RecordType::Txt, ["a", "\"a\"", "\"\\097\""], 1),
@@ -86,7 +86,7 @@ fn owners_keep_their_case() {
 }
 
 #[test]
-fn what_a_zone_cannot_have_is_refused() {
+fn invalid_rrsets_are_refused() {
     let mut edit = ZoneEdit::new(version(1), 0);
     let out = edit.put(&name("example.com."), address(1)).unwrap_err();
     assert_eq!(out.to_string(), "example.com. is not in zone Example.org.");
@@ -102,7 +102,7 @@ fn what_a_zone_cannot_have_is_refused() {
 }
 
 #[test]
-fn a_growing_zone_is_dealt_out_again() {
+fn growing_zone_is_resharded() {
     let mut edit = ZoneEdit::new(version(1), 0);
     edit.put(&name("example.org."), soa()).unwrap();
     for n in 0..3000 {

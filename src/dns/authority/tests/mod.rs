@@ -1,4 +1,4 @@
-//! What we answer, by the sentence of the RFC that says so. Questions are written and answers read by hickory-proto.
+//! Response tests, organized by RFC section. hickory-proto encodes the queries and decodes the responses.
 
 mod model;
 mod rfc1034;

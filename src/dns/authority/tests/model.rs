@@ -33,7 +33,7 @@ fn exists(records: &[Rec], owner: &[&str]) -> bool {
     owner.is_empty() || records.iter().any(|r| r.0.ends_with(owner))
 }
 
-/// What the RFCs say, found the slow way.
+/// The expected response, computed naively.
 fn reference(records: &[Rec], qname: &[&'static str], qtype: &'static str) -> Verdict {
     let mut verdict =
         Verdict { rcode: "NoError", authoritative: true, answers: vec![], authority: BTreeSet::new() };
@@ -85,7 +85,7 @@ fn labels(max: usize) -> impl Strategy<Value = Vec<&'static str>> {
     proptest::collection::vec(prop::sample::select(vec!["a", "b", "c", "*"]), 0..=max)
 }
 
-/// Records without the combinations that a zone cannot have: nothing beside an alias, no alias at the apex.
+/// Generates valid zones: a CNAME is alone at its name and never at the apex.
 fn records() -> impl Strategy<Value = Vec<Rec>> {
     let record = (labels(4), prop::sample::select(vec!["A", "A", "TXT", "CNAME", "NS"]), labels(4));
     proptest::collection::vec(record, 0..14).prop_map(|all| {
@@ -116,7 +116,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2000))]
 
     #[test]
-    fn ours_agrees_with_the_reference(
+    fn responses_match_reference_model(
         records in records(),
         qname in labels(5),
         qtype in prop::sample::select(vec!["A", "TXT", "CNAME", "NS"]),
@@ -144,9 +144,9 @@ proptest! {
     }
 }
 
-/// The reference itself, where it matters most.
+/// Checks the reference model itself.
 #[test]
-fn the_reference_knows_the_closest_encloser() {
+fn reference_finds_closest_encloser() {
     let records: Vec<Rec> = vec![(vec!["*"], "A", vec![]), (vec!["x", "a"], "A", vec![])];
     assert_eq!(reference(&records, &["b"], "A").answers.len(), 1);
     assert_eq!(reference(&records, &["y", "a"], "A").rcode, "NXDomain");

@@ -63,7 +63,7 @@ mod section_4_3_2 {
 
     /// RFC 6604, section 3: «the RCODE ... is based on the last query cycle».
     #[test]
-    fn an_alias_to_nothing_is_a_name_error() {
+    fn dangling_cname_is_nxdomain() {
         check(
             &example(),
             "lost.example.org.",
@@ -76,7 +76,7 @@ mod section_4_3_2 {
 
     /// Section 3.6.2: «CNAME chains should be followed and CNAME loops signalled as an error».
     #[test]
-    fn alias_loops_end() {
+    fn cname_loop_is_servfail() {
         check(
             &example(),
             "loop1.example.org.",
@@ -124,7 +124,7 @@ mod section_4_3_2 {
         check(&dns, "example.org.", "DS", denial);
     }
 
-    /// Zones of this server have no cut in a parent that is served here, too: the child knows that the name exists.
+    /// If the parent has no delegation, only the child knows that the name exists.
     #[test]
     fn ds_without_a_cut_is_denied_by_the_child() {
         let dns = authority([
@@ -135,9 +135,9 @@ mod section_4_3_2 {
         assert!(answer.starts_with("NoError aa\nns sub.example.org."), "{answer}");
     }
 
-    /// Section 4.3.2, step 2, after an alias: the nearest zone knows, not the one with the alias.
+    /// Section 4.3.2, step 2: after a CNAME, the closest zone is authoritative.
     #[test]
-    fn an_alias_into_a_zone_below_ends_there() {
+    fn cname_into_child_zone_is_not_followed() {
         let dns = authority([
             zone("example.org.", "www 60 CNAME host.sub.example.org.\n* 60 A 192.0.2.1"),
             zone("sub.example.org.", "host 60 A 192.0.2.2"),
@@ -151,7 +151,7 @@ mod section_4_3_2 {
     }
 
     #[test]
-    fn an_alias_into_a_delegation_ends_in_a_referral_by_an_authority() {
+    fn cname_into_delegation_gives_authoritative_referral() {
         let answer = ask(&example(), "down.example.org.", "A");
         assert!(
             answer.starts_with("NoError aa\nan down.example.org. 60 CNAME host.sub.example.org.\nns sub."),
@@ -171,7 +171,7 @@ mod section_4_3_2 {
 
     /// «Using local data only, attempt to add other RRs which may be useful to the additional section».
     #[test]
-    fn addresses_of_mail_hosts_come_along() {
+    fn mx_addresses_are_added() {
         check(
             &example(),
             "example.org.",
@@ -183,9 +183,9 @@ mod section_4_3_2 {
         );
     }
 
-    /// RFC 2181, section 5: no record is there twice.
+    /// RFC 2181, section 5: no duplicate records.
     #[test]
-    fn a_host_named_twice_comes_along_once() {
+    fn additional_addresses_are_deduplicated() {
         let lines =
             "@ 60 SRV 10 0 5060 host.example.org.\n@ 60 SRV 20 0 5061 HOST.example.org.\nhost 60 A 192.0.2.1";
         let answer = ask(&authority([zone("example.org.", lines)]), "example.org.", "SRV");

@@ -1,4 +1,4 @@
-//! RFC 1035: messages; and what is no proper request.
+//! RFC 1035: message format and malformed requests.
 
 use hickory_proto::op::{Message, MessageType, OpCode, ResponseCode};
 use hickory_proto::rr::DNSClass;
@@ -85,7 +85,7 @@ fn signed_requests_are_not_authorised() {
     assert_eq!(octets(&example(), &message, &UDP).unwrap()[3] & 0xf, 9);
 }
 
-/// Cutting a message short anywhere gives a format error once there is a header, and never more than that.
+/// A truncated request gets FORMERR if its header is complete, and no response otherwise.
 #[test]
 fn truncated_requests_are_format_errors() {
     let message = with_edns(question("www.example.org.", "A"), 1232).to_vec().unwrap();
@@ -103,7 +103,7 @@ proptest! {
         prop_assert!(out.len() <= 1232);
     }
 
-    /// Damaging a good message reaches deeper than noise does. Every answer can be read.
+    /// Mutating a valid message reaches more code than random bytes. Every response must decode.
     #[test]
     fn damaged_requests_never_panic(
         qtype in 0_u16..260,

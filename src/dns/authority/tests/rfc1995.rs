@@ -41,7 +41,7 @@ fn section_2_up_to_date() {
 /// Section 2: «If the UDP reply does not fit, the query is responded to with a single SOA record of the server's
 /// current version to inform the client that a TCP query should be initiated.»
 #[test]
-fn section_2_over_udp_the_soa_record_says_come_by_tcp() {
+fn section_2_oversized_udp_response_is_soa_only() {
     let Outcome::Transfer(transfer) =
         example().answer(&ixfr(Some(6)).to_vec().unwrap(), &UDP, &mut Vec::new())
     else {
@@ -79,12 +79,12 @@ fn section_4_the_whole_zone_is_an_answer() {
 
 /// Section 3: «the authority section containing the SOA record of client's version of the zone».
 #[test]
-fn section_3_the_own_version_must_be_named() {
+fn section_3_client_serial_is_required() {
     assert_eq!(lines(&exchange(&example(), &ixfr(None), &TCP)), "FormErr");
 }
 
 #[test]
-fn who_may_not_transfer_learns_no_more_over_ixfr() {
+fn ixfr_follows_transfer_policy() {
     let dns = example();
     let closed = Authority::new(dns.catalog().clone(), |peer: &Peer| peer.carrier == Carrier::Udp, 1232);
     assert_eq!(lines(&exchange(&closed, &ixfr(Some(7)), &TCP)), "Refused");

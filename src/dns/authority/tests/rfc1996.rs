@@ -4,7 +4,7 @@ use hickory_proto::op::OpCode;
 
 use super::support::*;
 
-/// Zones of which we are the primary have no master that could notify us (section 3.10).
+/// Primary zones have no master that could send NOTIFY (section 3.10).
 #[test]
 fn section_3_10_no_zone_here_has_masters() {
     let dns = authority([zone("example.org.", "")]);

@@ -6,7 +6,7 @@ use super::support::*;
 /// «Name servers authoritative for a zone MUST include the SOA record of the zone in the authority section»; section
 /// 5: its TTL «is set from the minimum of the MINIMUM field of the SOA record and the TTL of the SOA itself».
 #[test]
-fn section_3_the_soa_record_comes_with_a_denial() {
+fn section_3_negative_answers_include_soa() {
     for (soa_ttl, minimum, negative) in [(3600, 300, 300), (60, 300, 60)] {
         let soa = format!(
             "@ {soa_ttl} SOA ns1.example.org. a.example.org. 7 1 2 3 {minimum}\nwww 300 A 192.0.2.80"

@@ -55,7 +55,7 @@ fn section_2_2_1_not_synthesized() {
     check(&dns, "ghost.*.example.", "MX", &format!("NXDomain aa\n{soa}"));
 }
 
-/// Section 2.1.1: the asterisk label is a wildcard also when it is asked for by name.
+/// Section 2.1.1: the wildcard name can be queried directly.
 #[test]
 fn section_2_3_the_wildcard_itself_can_be_asked_for() {
     check(&example(), "*.example.", "TXT", "NoError aa\nan *.example. 3600 TXT this is a wildcard");

@@ -89,7 +89,7 @@ fn section_4_2_not_over_udp() {
     assert_eq!(ask(&dns, "example.org.", "AXFR"), "NotImp");
 }
 
-/// Section 2.2.1: «REFUSED» where policy forbids; «NOTAUTH» for what is no zone of ours.
+/// Section 2.2.1: REFUSED if policy forbids the transfer, NOTAUTH if the name is not a zone apex.
 #[test]
 fn section_2_2_1_refusals() {
     let dns = authority([zone("example.org.", "")]);
@@ -101,7 +101,7 @@ fn section_2_2_1_refusals() {
 }
 
 #[test]
-fn a_transfer_that_fails_says_so() {
+fn failed_transfer_sends_servfail() {
     let dns = authority([zone("example.org.", "")]);
     let frame = start(&dns, &question("example.org.", "AXFR")).failure(1232);
     assert_eq!(lines(&Message::from_vec(&frame[2..]).unwrap()), "ServFail aa");
@@ -110,7 +110,7 @@ fn a_transfer_that_fails_says_so() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// Whatever the size of messages and names, nothing is lost, added or garbled.
+    /// Transfers are complete and exact for any message size and names.
     #[test]
     fn transfers_are_complete(
         names in proptest::collection::btree_set("[a-c]{1,20}(\\.[a-c]{1,20}){0,3}", 1..120),

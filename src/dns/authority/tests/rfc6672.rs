@@ -1,4 +1,4 @@
-//! RFC 6672: DNAME redirection in the DNS. Such records come with the zones of other primaries.
+//! RFC 6672: DNAME. These records arrive in secondary zones.
 
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RecordType as HickoryType;
@@ -22,8 +22,8 @@ fn example() -> Authority {
 /// Section 3.2: «a CNAME RR is synthesised with the owner name of QNAME», beside the DNAME record and with its TTL.
 #[test]
 fn names_below_are_aliases() {
-    for (asked, answers) in [("a.B.old.example.org.", 3), ("to.example.org.", 4)] {
-        let answer = exchange(&example(), &question(asked, "A"), &UDP);
+    for (qname, answers) in [("a.B.old.example.org.", 3), ("to.example.org.", 4)] {
+        let answer = exchange(&example(), &question(qname, "A"), &UDP);
         assert_eq!((answer.metadata.response_code, answer.answers.len()), (ResponseCode::NoError, answers));
         let dname = &answer.answers[answers - 3];
         assert_eq!(
@@ -31,7 +31,7 @@ fn names_below_are_aliases() {
             ("old.example.org.".into(), HickoryType::from(39))
         );
         let alias = answer.answers[answers - 2].to_string();
-        let below = asked.strip_suffix("old.example.org.").unwrap_or("a.");
+        let below = qname.strip_suffix("old.example.org.").unwrap_or("a.");
         assert!(alias.starts_with(&format!("{below}old.example.org. 300 IN CNAME")), "{alias}");
         assert!(alias.ends_with(&format!("{below}new.example.org.")), "{alias}");
     }
@@ -39,20 +39,20 @@ fn names_below_are_aliases() {
 
 /// Section 3.2, step 3C: after the CNAME, «go back to step 1».
 #[test]
-fn the_answer_goes_on_where_the_alias_leads() {
-    for (asked, kind, rcode, answers) in [
+fn synthesized_cname_is_followed() {
+    for (qname, kind, rcode, answers) in [
         ("a.old.example.org.", "A", ResponseCode::NoError, 3),
         ("a.old.example.org.", "CNAME", ResponseCode::NoError, 2),
         ("missing.old.example.org.", "A", ResponseCode::NXDomain, 2),
     ] {
-        let answer = exchange(&example(), &question(asked, kind), &UDP);
-        assert_eq!((answer.metadata.response_code, answer.answers.len()), (rcode, answers), "{asked} {kind}");
+        let answer = exchange(&example(), &question(qname, kind), &UDP);
+        assert_eq!((answer.metadata.response_code, answer.answers.len()), (rcode, answers), "{qname} {kind}");
     }
 }
 
 /// Section 2.3: a DNAME record does not redirect its own name.
 #[test]
-fn the_name_itself_is_no_alias() {
+fn dname_owner_is_not_redirected() {
     check(&example(), "old.example.org.", "A", "NoError aa\n an old.example.org. 300 A 192.0.2.1");
 }
 
@@ -61,7 +61,7 @@ fn the_name_itself_is_no_alias() {
 fn an_alias_too_long_is_refused() {
     let label = "x".repeat(60);
     let long = authority([zone("a.", &format!("@ 300 TYPE39 {NEW}"))]);
-    let asked = format!("{label}.{label}.{label}.{}.a.", "x".repeat(55));
-    let answer = exchange(&long, &question(&asked, "A"), &UDP);
+    let qname = format!("{label}.{label}.{label}.{}.a.", "x".repeat(55));
+    let answer = exchange(&long, &question(&qname, "A"), &UDP);
     assert_eq!((answer.metadata.response_code, answer.answers.len()), (ResponseCode::YXDomain, 1));
 }

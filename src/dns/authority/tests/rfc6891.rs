@@ -1,4 +1,4 @@
-//! RFC 6891: EDNS; and the sizes of answers.
+//! RFC 6891: EDNS and response sizes.
 
 use hickory_proto::op::ResponseCode;
 
@@ -27,7 +27,7 @@ fn section_6_2_3_payload_sizes() {
         assert_eq!(answer.answers.len(), if fits { 60 } else { 0 }, "{payload:?}");
         assert_eq!(answer.edns.is_some(), payload.is_some());
     }
-    // Ours is the other limit.
+    // The server's own limit also applies.
     let answer = exchange(&big(100), &with_edns(question("big.example.org.", "A"), 4096), &UDP);
     assert!(answer.metadata.truncation && answer.answers.is_empty());
     assert_eq!(answer.edns.unwrap().max_payload(), 1232);
@@ -47,15 +47,15 @@ fn a_message_is_never_larger_than_its_limit() {
     }
 }
 
-/// A set that no message holds cannot be sent in parts.
+/// An RRset too large for one message cannot be split.
 #[test]
-fn too_much_for_tcp_is_a_failure() {
+fn oversized_tcp_response_is_servfail() {
     let answer = exchange(&big(4096), &question("big.example.org.", "A"), &TCP);
     assert_eq!(answer.metadata.response_code, ResponseCode::ServFail);
     assert!(!answer.metadata.truncation);
 }
 
-/// RFC 2181, section 9: truncation concerns what is required; useful additions are left out silently, set by set.
+/// RFC 2181, section 9: optional RRsets are dropped without setting TC.
 #[test]
 fn additional_records_are_left_out_without_truncation() {
     let mut lines = vec!["@ 60 MX 1 a.example.org.".to_owned(), "@ 60 MX 2 b.example.org.".to_owned()];

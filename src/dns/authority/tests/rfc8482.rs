@@ -1,4 +1,4 @@
-//! RFC 8482: questions for any type.
+//! RFC 8482: ANY queries.
 
 use super::support::*;
 

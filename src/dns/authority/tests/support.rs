@@ -1,4 +1,4 @@
-//! Zones from text, questions, and answers as lines of text.
+//! Test helpers that build zones and queries, and print responses as text.
 
 use std::str::FromStr as _;
 
@@ -64,7 +64,7 @@ pub(in crate::dns) fn zone(origin: &str, lines: &str) -> ZoneData {
     edit.finish().unwrap()
 }
 
-/// Record data in the form of zone files.
+/// Converts record data from zone file syntax to wire format.
 fn data(kind: RecordType, text: &str) -> Vec<u8> {
     let mut fields = Vec::new();
     for (at, part) in text.split('"').enumerate() {
@@ -142,7 +142,7 @@ pub(in crate::dns) fn lines(answer: &Message) -> String {
     text
 }
 
-/// The text block as [`lines`] has it.
+/// Normalizes a text block to the format of [`lines`].
 pub(in crate::dns) fn expected(block: &str) -> String {
     block.lines().map(str::trim).filter(|l| !l.is_empty()).collect::<Vec<_>>().join("\n")
 }

@@ -1,4 +1,4 @@
-//! SOA polls against answers of every kind.
+//! Classification of SOA poll responses.
 
 use hickory_proto::op::{MessageType, OpCode};
 use hickory_proto::rr::Record;
@@ -64,7 +64,7 @@ async fn only_an_authoritative_soa_of_the_zone_is_a_serial() {
 }
 
 #[tokio::test]
-async fn a_server_without_the_zone_says_so_in_many_ways() {
+async fn missing_zone_responses_are_recognized() {
     for code in [ResponseCode::NXDomain, ResponseCode::Refused, ResponseCode::NotAuth] {
         let answer = polled(|answer| answer.metadata.response_code = code).await;
         assert!(matches!(answer, PollAnswer::NoZone(c) if c == code), "{answer:?}");
@@ -90,7 +90,7 @@ async fn a_server_without_the_zone_says_so_in_many_ways() {
 }
 
 #[tokio::test]
-async fn trouble_says_nothing_about_the_zone() {
+async fn server_errors_are_inconclusive() {
     for code in [ResponseCode::ServFail, ResponseCode::FormErr, ResponseCode::NotImp] {
         let answer = polled(|answer| answer.metadata.response_code = code).await;
         assert!(matches!(answer, PollAnswer::Broken(c) if c == code), "{answer:?}");

@@ -10,10 +10,10 @@ use super::*;
 #[derive(Debug, Clone, Copy)]
 enum Udp {
     Answer,
-    /// Wrong id, then no response at all, another question, garbage; then the answer.
+    /// A wrong id, a query, a wrong question and garbage, followed by the response.
     Noise,
     Truncated,
-    /// Answers to queries, nothing else.
+    /// Responds to queries but not to NOTIFY.
     Queries,
     Silent,
 }
@@ -31,7 +31,7 @@ fn answer(question: &Message, change: impl FnOnce(&mut Message)) -> Vec<u8> {
     answer.to_vec().unwrap()
 }
 
-/// A server on one port for both transports; over TCP it sends what `tcp` makes of the question, length included.
+/// Starts a server on one UDP and TCP port. `tcp` builds the TCP response, including its length prefix.
 async fn server(udp: Udp, tcp: fn(&Message) -> Vec<u8>) -> HostPort {
     let (listener, socket) = loop {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -98,21 +98,21 @@ async fn the_answer_comes_over_udp() {
 }
 
 #[tokio::test]
-async fn what_does_not_answer_the_question_is_passed_over() {
+async fn mismatched_datagrams_are_ignored() {
     let at = server(Udp::Noise, |_| Vec::new()).await;
     let answer = SocketExchange::default().exchange(&at, &ask(10_000)).await.unwrap();
     assert_eq!(answer.queries.len(), 1);
 }
 
 #[tokio::test]
-async fn a_truncated_answer_is_asked_for_again_over_tcp() {
+async fn truncation_falls_back_to_tcp() {
     let at = server(Udp::Truncated, authoritative).await;
     let answer = SocketExchange::default().exchange(&at, &ask(10_000)).await.unwrap();
     assert!(answer.metadata.authoritative && !answer.metadata.truncation);
 }
 
 #[tokio::test]
-async fn tcp_alone_can_be_asked_for() {
+async fn tcp_only_request() {
     let at = server(Udp::Silent, authoritative).await;
     let ask = Ask { tcp: true, ..ask(10_000) };
     assert!(SocketExchange::default().exchange(&at, &ask).await.unwrap().metadata.authoritative);
@@ -131,14 +131,14 @@ async fn bad_answers_over_tcp_are_typed() {
 }
 
 #[tokio::test]
-async fn silence_ends_in_time() {
+async fn silent_server_times_out() {
     let at = server(Udp::Silent, |_| Vec::new()).await;
     let outcome = SocketExchange::default().exchange(&at, &ask(50)).await;
     assert!(matches!(outcome, Err(ExchangeError::TimedOut { .. })));
 }
 
 #[tokio::test]
-async fn nobody_there_is_known_at_once() {
+async fn closed_port_fails_immediately() {
     let free = UdpSocket::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap().port();
     let at = HostPort::new("127.0.0.1", free);
     let outcome = SocketExchange::default().exchange(&at, &ask(10_000)).await;
@@ -156,7 +156,7 @@ async fn a_server_may_listen_on_one_of_its_addresses() {
 }
 
 #[tokio::test]
-async fn nobody_waits_for_a_server_that_is_silent() {
+async fn silent_server_does_not_starve_others() {
     let exchange = Arc::new(SocketExchange::default());
     let silent = server(Udp::Silent, |_| Vec::new()).await;
     let first = exchange.exchange(&silent, &ask(10)).await;
@@ -167,17 +167,17 @@ async fn nobody_waits_for_a_server_that_is_silent() {
             tokio::spawn(async move { exchange.exchange(&silent, &ask(60_000)).await })
         })
         .collect();
-    while exchange.sockets.available_permits() > MAX_SOCKETS - FOR_SILENT {
+    while exchange.sockets.available_permits() > MAX_SOCKETS - MAX_SOCKETS_IF_SILENT {
         tokio::task::yield_now().await;
     }
     let good = server(Udp::Answer, |_| Vec::new()).await;
     assert!(exchange.exchange(&good, &ask(10_000)).await.is_ok());
-    assert_eq!(exchange.sockets.available_permits(), MAX_SOCKETS - FOR_SILENT);
+    assert_eq!(exchange.sockets.available_permits(), MAX_SOCKETS - MAX_SOCKETS_IF_SILENT);
     waiting.iter().for_each(tokio::task::JoinHandle::abort);
 }
 
 #[tokio::test]
-async fn who_answers_no_notify_is_asked_as_before() {
+async fn ignored_notify_does_not_throttle_queries() {
     let exchange = Arc::new(SocketExchange::default());
     let at = server(Udp::Queries, |_| Vec::new()).await;
     let notify = |millis| {
@@ -186,25 +186,25 @@ async fn who_answers_no_notify_is_asked_as_before() {
         ask
     };
     assert!(exchange.exchange(&at, &notify(10)).await.is_err());
-    let words: Vec<_> = (0..2 * FOR_SILENT)
+    let notifies: Vec<_> = (0..2 * MAX_SOCKETS_IF_SILENT)
         .map(|_| {
-            let (exchange, at, word) = (Arc::clone(&exchange), at.clone(), notify(60_000));
-            tokio::spawn(async move { exchange.exchange(&at, &word).await })
+            let (exchange, at, request) = (Arc::clone(&exchange), at.clone(), notify(60_000));
+            tokio::spawn(async move { exchange.exchange(&at, &request).await })
         })
         .collect();
-    while exchange.sockets.available_permits() > MAX_SOCKETS - FOR_SILENT {
+    while exchange.sockets.available_permits() > MAX_SOCKETS - MAX_SOCKETS_IF_SILENT {
         tokio::task::yield_now().await;
     }
     assert!(exchange.exchange(&at, &ask(10_000)).await.is_ok());
-    words.iter().for_each(tokio::task::JoinHandle::abort);
+    notifies.iter().for_each(tokio::task::JoinHandle::abort);
 }
 
 #[tokio::test]
-async fn a_question_that_was_never_sent_makes_nobody_silent() {
+async fn unsent_request_does_not_mark_server_silent() {
     let exchange = SocketExchange::default();
     let at = server(Udp::Answer, |_| Vec::new()).await;
     let all = exchange.sockets.acquire_many(u32::try_from(MAX_SOCKETS).unwrap()).await.unwrap();
     assert!(exchange.exchange(&at, &ask(10)).await.is_err());
-    assert!(!exchange.heard_of(&at, OpCode::Query).is_silent.load(Ordering::Relaxed));
+    assert!(!exchange.server_state(&at, OpCode::Query).is_silent.load(Ordering::Relaxed));
     drop(all);
 }

@@ -1,6 +1,4 @@
-//! The transfer client without a network, for `fuzz/`.
-//!
-//! Invariants: nothing here waits: what is to come from the master is there already.
+//! The transfer client without a network, for `fuzz/`. The input is complete, so nothing waits.
 
 use tokio::time::Instant;
 
@@ -8,10 +6,7 @@ use super::stream::read_zone;
 use super::{Arrived, TransferError, TransferLimits};
 use crate::domain::dns::name::Name;
 
-/// What comes of a master that sends these octets to a question with this id, and closes.
-///
-/// # Errors
-/// As over a network.
+/// Reads `octets` as a master's response to the request with this id.
 pub async fn read_from(
     octets: &[u8],
     zone: &Name,

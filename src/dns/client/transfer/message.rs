@@ -1,7 +1,7 @@
-//! Reading the messages of a transfer: names out of their compression, whatever their type was allowed to compress.
+//! Parses the messages of a transfer and decompresses the names in their record data.
 //!
-//! Invariants: a name points backwards only, so that reading ends; nothing is read beyond the message, nor data beyond the
-//! length its record states.
+//! Invariants: compression pointers only point backwards, so parsing terminates. No read passes the end of the message
+//! or of a record.
 
 use super::TransferError;
 use crate::domain::dns::name::{MAX_WIRE, Name};
@@ -9,14 +9,13 @@ use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 
-/// The class of the Internet.
 const IN: u16 = 1;
-/// EDNS, which is no record (RFC 6891).
+/// The EDNS pseudo-record (RFC 6891).
 const OPT: u16 = 41;
-/// Types from here up to the last are of questions and transactions (RFC 6895, section 3.1).
+/// Query types and meta-types (RFC 6895, section 3.1).
 const META: std::ops::RangeInclusive<u16> = 128..=255;
 
-/// A message, its header read.
+/// A message whose header has been parsed.
 #[derive(Debug)]
 pub(super) struct Incoming<'m> {
     message: &'m [u8],
@@ -98,10 +97,10 @@ impl<'m> Incoming<'m> {
             return Err(malformed("a record is longer than the message"));
         }
         if class != IN {
-            return Err(malformed("a record is of another class"));
+            return Err(malformed("a record is not of class IN"));
         }
         if kind == 0 || kind == OPT || META.contains(&kind) {
-            return Err(malformed("a record is of a type that no zone has"));
+            return Err(malformed("a record has a meta-type"));
         }
         let mut data = Vec::with_capacity(length);
         for part in parts(kind) {
@@ -117,10 +116,10 @@ impl<'m> Incoming<'m> {
             }
         }
         if self.at != end {
-            return Err(malformed("a record is longer or shorter than it says"));
+            return Err(malformed("a record's data does not match its length"));
         }
         let data = RData::from_wire(RecordType::from_number(kind), &data)
-            .map_err(|_| malformed("the data of a record is not of its type"))?;
+            .map_err(|_| malformed("a record's data is invalid for its type"))?;
         Ok(Some((name, ttl, data)))
     }
 
@@ -140,7 +139,7 @@ impl<'m> Incoming<'m> {
     fn name(&mut self) -> Result<Name, TransferError> {
         let mut wire = Vec::new();
         self.plain_name(&mut wire)?;
-        let (name, _) = Name::from_wire(&wire).map_err(|_| malformed("a name is none"))?;
+        let (name, _) = Name::from_wire(&wire).map_err(|_| malformed("a name is invalid"))?;
         Ok(name)
     }
 

@@ -1,8 +1,7 @@
-//! Zones from their masters: the requesting side of AXFR (RFC 5936).
+//! The AXFR client (RFC 5936).
 //!
-//! Invariants: what is handed out is one whole version of a zone, each of its records below the zone's name and of class IN;
-//! a transfer that is anything else ends with an error that says why; time and memory are bounded, whatever the master
-//! sends.
+//! Invariants: the result is one complete version of the zone, with only in-zone records of class IN, or an error. Time
+//! and memory are bounded whatever the master sends.
 
 mod assemble;
 #[cfg(feature = "fuzzing")]
@@ -27,101 +26,63 @@ use crate::dns::tsig::{AnswerError, SignedBy};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 
-/// What a transfer may take.
+/// Limits of one transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TransferLimits {
-    /// For a connection, and for every message.
+    /// The timeout for connecting and for each message.
     pub wait: Duration,
-    /// For all of it.
+    /// The timeout for the whole transfer.
     pub total: Duration,
-    /// All messages together, and the text that comes of them.
+    /// The size of all messages together, and of the zone in text form.
     pub octets: usize,
-    /// Records of the zone.
     pub records: usize,
 }
 
-/// Why a zone did not arrive.
+/// Why a transfer failed.
 #[derive(Debug, Error)]
 pub enum TransferError {
-    /// The master's name has no address.
     #[error("{host} has no address")]
-    NoAddress {
-        /// The name.
-        host: String,
-    },
-    /// The connection could not be made, or broke.
+    NoAddress { host: String },
     #[error("connection failed: {source}")]
     Io {
-        /// What the system says.
         #[from]
         source: io::Error,
     },
-    /// Nothing came in time, or not all of it.
     #[error("not complete within {} ms", limit.as_millis())]
-    TimedOut {
-        /// The limit.
-        limit: Duration,
-    },
+    TimedOut { limit: Duration },
     /// The master closed the connection before the end of the zone.
     #[error("ended before its last record, after {records} records")]
-    CutShort {
-        /// How many records came.
-        records: usize,
-    },
-    /// The master does not give the zone away.
+    CutShort { records: usize },
+    /// The master returned an error code.
     #[error("the master answered {code}")]
-    Refused {
-        /// Its answer.
-        code: ResponseCode,
-    },
-    /// A message cannot be read.
+    Refused { code: ResponseCode },
     #[error("malformed message: {reason}")]
-    Malformed {
-        /// What is wrong with it.
-        reason: &'static str,
-    },
+    Malformed { reason: &'static str },
     /// A message is not part of this transfer.
-    #[error("not an answer to the question: {reason}")]
-    NotOurs {
-        /// Why not.
-        reason: &'static str,
-    },
-    /// A message is not signed as it must be.
+    #[error("response does not match the request: {reason}")]
+    NotOurs { reason: &'static str },
     #[error("bad signature: {source}")]
     BadSignature {
-        /// What is wrong.
         #[from]
         source: AnswerError,
     },
-    /// What the messages hold is no zone.
+    /// The records do not form a valid zone.
     #[error("not a zone: {reason}")]
-    NotAZone {
-        /// Why not.
-        reason: &'static str,
-    },
-    /// A record that does not belong to the zone.
+    NotAZone { reason: &'static str },
     #[error("{name} is not in the zone")]
-    OutOfZone {
-        /// Its owner.
-        name: Name,
-    },
-    /// The zone is larger than allowed.
+    OutOfZone { name: Name },
     #[error("more than {limit} {what}")]
     TooLarge {
-        /// Of what there is too much.
+        /// The unit of `limit`.
         what: &'static str,
-        /// How much would be allowed.
         limit: usize,
     },
 }
 
-/// Something that gets zones from masters.
+/// Transfers zones from masters.
 #[async_trait]
 pub trait Transfers: Send + Sync + fmt::Debug {
-    /// Transfers a zone from a master; with a key, the question is signed and every answer must be.
-    ///
-    /// # Errors
-    /// It did not arrive whole.
+    /// Transfers a zone. With a key, the request is signed and every response must be.
     async fn transfer(
         &self,
         master: &HostPort,

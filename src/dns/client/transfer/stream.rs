@@ -1,7 +1,7 @@
 //! A transfer over one connection (RFC 5936, section 4).
 //!
-//! Invariants: every wait ends; after the last record nothing more is read; where a key is used, nothing is handed out that
-//! its signatures do not cover.
+//! Invariants: every wait has a timeout, and nothing is read after the closing SOA. With a key, all returned data is
+//! covered by a signature.
 
 use std::net::SocketAddr;
 
@@ -17,17 +17,17 @@ use crate::dns::tsig::{AnswerError, SignedBy};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 
-/// Octets of a message's length in front of it.
+/// The size of the TCP length prefix.
 const PREFIX: usize = 2;
 const AXFR: u16 = 252;
 const IN: u16 = 1;
-/// Bits of the flag word: response, opcode, authoritative, truncated, code.
+/// Header flag masks.
 const QR: u16 = 0x8000;
 const OPCODE: u16 = 0x7800;
 const TC: u16 = 0x0200;
 const RCODE: u16 = 0x000f;
 
-/// Transfers a zone from a master, from the first of its addresses that gives it.
+/// Transfers a zone, trying each of the master's addresses in turn.
 pub(in crate::dns::client) async fn transfer_from(
     master: &HostPort,
     zone: &Name,
@@ -59,7 +59,7 @@ async fn connect_and_read(
     read_zone(stream, zone, rand::random(), limits, deadline, signed_by).await
 }
 
-/// Waits for one step.
+/// Applies the step and total timeouts to one step.
 async fn within<T>(
     limits: &TransferLimits,
     deadline: Instant,
@@ -71,7 +71,7 @@ async fn within<T>(
     timeout_at(until, step).await.map_err(|_| TransferError::TimedOut { limit })
 }
 
-/// Asks for the zone on a connection, and reads what comes.
+/// Requests the zone on a connection and reads it.
 pub(super) async fn read_zone<S: AsyncRead + AsyncWrite + Unpin>(
     mut stream: S,
     zone: &Name,
@@ -98,7 +98,7 @@ pub(super) async fn read_zone<S: AsyncRead + AsyncWrite + Unpin>(
         if octets > limits.octets {
             return Err(TransferError::TooLarge { what: "octets", limit: limits.octets });
         }
-        // An error that is not signed is told as such: what else it says cannot be believed either.
+        // An unsigned error response is reported as unsigned, since its content cannot be trusted.
         if let Some(answers) = &mut answers {
             answers.check(&message)?;
         }
@@ -119,7 +119,7 @@ pub(super) async fn read_zone<S: AsyncRead + AsyncWrite + Unpin>(
     assembly.finish()
 }
 
-/// The question, after room for its length.
+/// Encodes the AXFR query, after a placeholder for its length.
 fn question(zone: &Name, id: u16) -> Vec<u8> {
     let mut message = vec![0, 0];
     for word in [id, 0, 1, 0, 0, 0] {
@@ -150,16 +150,16 @@ async fn receive<S: AsyncRead + Unpin>(stream: &mut S, message: &mut Vec<u8>) ->
     }
 }
 
-/// RFC 5936, sections 2.2.1 and 2.2.2: the header of the first message is that of an answer; later ones may leave out the
-/// question. The AA bit says nothing: Knot DNS sends zones without it.
+/// Validates a response header (RFC 5936, sections 2.2.1 and 2.2.2). Only the first message needs the question. The AA
+/// bit is ignored, because Knot DNS does not set it.
 fn check(incoming: &Incoming<'_>, zone: &Name, id: u16, is_first: bool) -> Result<(), TransferError> {
     let not_ours = |reason| Err(TransferError::NotOurs { reason });
     let flags = incoming.flags;
     if flags & QR == 0 || flags & OPCODE != 0 {
-        return not_ours("it is no response");
+        return not_ours("QR bit is not set");
     }
     if incoming.id != id {
-        return not_ours("its id is another");
+        return not_ours("id mismatch");
     }
     let code = flags & RCODE;
     if code != 0 {
@@ -170,7 +170,7 @@ fn check(incoming: &Incoming<'_>, zone: &Name, id: u16, is_first: bool) -> Resul
     match incoming.questions.as_slice() {
         [] if !is_first => {}
         [question] if is_question(question) => {}
-        _ => return not_ours("its question is another"),
+        _ => return not_ours("question mismatch"),
     }
     if flags & TC != 0 {
         return Err(TransferError::Malformed { reason: "it is truncated" });

@@ -1,4 +1,4 @@
-//! Streams of every kind that a master can send, good and bad.
+//! Valid and invalid AXFR streams.
 
 use hickory_proto::op::{Message, MessageType, OpCode, Query, ResponseCode};
 use hickory_proto::rr::rdata::NULL;
@@ -58,15 +58,15 @@ fn framed(messages: &[Vec<u8>]) -> Vec<u8> {
     messages.iter().flat_map(frame).collect()
 }
 
-/// What comes of it if a master sends these octets; it closes the connection after them, or stays silent.
+/// Runs a transfer from a master that sends these octets and then closes the connection or stays silent.
 async fn sent(octets: Vec<u8>, closes: bool, limits: TransferLimits) -> Result<Arrived, TransferError> {
     let (ours, mut theirs) = tokio::io::duplex(1 << 20);
     let master = async move {
-        let mut asked = vec![0; usize::from(theirs.read_u16().await.unwrap())];
-        theirs.read_exact(&mut asked).await.unwrap();
-        let asked = Message::from_vec(&asked).unwrap();
-        assert_eq!((asked.metadata.id, asked.queries[0].query_type()), (ID, HickoryType::AXFR));
-        // Whoever has seen enough goes away.
+        let mut request = vec![0; usize::from(theirs.read_u16().await.unwrap())];
+        theirs.read_exact(&mut request).await.unwrap();
+        let request = Message::from_vec(&request).unwrap();
+        assert_eq!((request.metadata.id, request.queries[0].query_type()), (ID, HickoryType::AXFR));
+        // The client may already have closed the connection.
         let _ = theirs.write_all(&octets).await;
         if !closes {
             tokio::time::sleep(Duration::from_secs(1000)).await;
@@ -132,7 +132,7 @@ async fn a_zone_arrives_in_one_message_or_in_many() {
     }
     let one_by_one: Vec<_> = one_by_one.iter().map(|message| message.to_vec().unwrap()).collect();
     assert_eq!(arrives(&one_by_one).await.unwrap(), together);
-    // Signatures of sets that are kept for longer and for less long.
+    // Signatures of RRsets with different TTLs.
     let rrsig = |ttl, covered| {
         let data = [&[0, covered, 13, 2, 0, 0, 0, 60][..], &[0; 8], &[0, 1, 0, 0xaa]].concat();
         let data = HickoryData::Unknown { code: HickoryType::Unknown(46), rdata: NULL::with(data) };
@@ -142,12 +142,12 @@ async fn a_zone_arrives_in_one_message_or_in_many() {
     signed.splice(2..2, [rrsig(0, 51), rrsig(60, 2)]);
     let signed = arrives(&[answer(signed).to_vec().unwrap()]).await.unwrap();
     assert_eq!((signed.sets[1].ttl.seconds(), signed.sets[1].records.len()), (60, 2));
-    // What comes after the end of the zone is not waited for.
+    // The client does not wait for anything after the closing SOA.
     assert_eq!(sent(framed(&[of(&zone)]), false, LIMITS).await.unwrap(), together);
 }
 
 #[tokio::test(start_paused = true)]
-async fn types_without_a_form_of_their_own_arrive_and_their_names_are_spelt_out() {
+async fn unknown_types_arrive_with_names_decompressed() {
     let mut message = of(&[SOA, NS]);
     let mut add = |kind: u16, data: &[u8]| {
         message.extend([0xc0, 12]);
@@ -173,14 +173,14 @@ async fn types_without_a_form_of_their_own_arrive_and_their_names_are_spelt_out(
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_no_zone_is_refused() {
+async fn invalid_zones_are_refused() {
     for (messages, reason) in [
-        (vec![of(&[NS, SOA])], "not a zone: the first record is no SOA record"),
+        (vec![of(&[NS, SOA])], "not a zone: the first record is not a SOA"),
         (vec![of(&[SOA, SOA])], "not a zone: it has no NS record"),
-        (vec![of(&[SOA, NS, SOA, NS])], "not a zone: there is more after the last record"),
+        (vec![of(&[SOA, NS, SOA, NS])], "not a zone: records follow the closing SOA"),
         (
             vec![of(&[SOA, NS, "@ 300 SOA ns admin 6 3600 600 86400 60"])],
-            "not a zone: the last SOA record is another than the first",
+            "not a zone: the closing SOA differs from the first",
         ),
         (
             vec![of(&[SOA, NS, "sub 300 SOA ns admin 5 3600 600 86400 60", SOA])],
@@ -197,7 +197,7 @@ async fn what_is_no_zone_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_no_answer_is_refused() {
+async fn mismatched_responses_are_refused() {
     let changed = |change: fn(&mut Message)| {
         let mut message = answer(records(&[SOA, NS, SOA]));
         change(&mut message);
@@ -209,16 +209,16 @@ async fn what_is_no_answer_is_refused() {
             changed(|m| m.metadata.response_code = ResponseCode::NotAuth),
             "the master answered Not Authoritative",
         ),
-        (changed(|m| m.metadata.id = 8), "not an answer to the question: its id is another"),
+        (changed(|m| m.metadata.id = 8), "response does not match the request: id mismatch"),
         (
             changed(|m| m.metadata.message_type = MessageType::Query),
-            "not an answer to the question: it is no response",
+            "response does not match the request: QR bit is not set",
         ),
-        (changed(|m| m.queries.clear()), "not an answer to the question: its question is another"),
+        (changed(|m| m.queries.clear()), "response does not match the request: question mismatch"),
         (changed(|m| m.metadata.truncation = true), "malformed message: it is truncated"),
     ] {
-        let told = error(&[message]).await;
-        assert!(told.starts_with(reason.split(" answered").next().unwrap()), "{told}: {reason}");
+        let actual = error(&[message]).await;
+        assert!(actual.starts_with(reason.split(" answered").next().unwrap()), "{actual}: {reason}");
     }
     // Knot DNS sends no AA bit.
     let plain = changed(|m| m.metadata.authoritative = false);
@@ -233,7 +233,7 @@ async fn what_is_no_answer_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn malformed_messages_are_told_apart_from_the_end() {
+async fn malformed_messages_are_reported() {
     let good = of(&[SOA, NS, "www 60 A 192.0.2.1", SOA]);
     // A record in the middle: its class, its type, its length.
     let found = good.windows(4).position(|octets| octets == [192, 0, 2, 1]).unwrap();
@@ -243,9 +243,9 @@ async fn malformed_messages_are_told_apart_from_the_end() {
         message
     };
     for (message, reason) in [
-        (with(found - 7, 3), "a record is of another class"),
-        (with(found - 9, 252), "a record is of a type that no zone has"),
-        (with(found - 1, 3), "the data of a record is not of its type"),
+        (with(found - 7, 3), "a record is not of class IN"),
+        (with(found - 9, 252), "a record has a meta-type"),
+        (with(found - 1, 3), "a record's data is invalid for its type"),
         (with(found - 2, 255), "a record is longer than the message"),
         (good[..good.len() - 3].to_vec(), "a record is longer than the message"),
         (good[..11].to_vec(), "it ends early"),
@@ -277,7 +277,7 @@ async fn time_and_size_are_limited() {
     let fewer = TransferLimits { octets: 200, ..LIMITS };
     let outcome = sent(framed(&[of(&all[..3]), of(&all[3..])]), true, fewer).await;
     assert!(outcome.unwrap_err().to_string().starts_with("more than 200 octets"));
-    // Compressed it is short.
+    // Small on the wire, large once decompressed.
     let long = vec!["x".repeat(60); 3].join(".");
     let hosts: Vec<String> = (0..90).map(|n| format!("{long} {n} NS {long}")).collect();
     let all: Vec<&str> = [SOA, NS].into_iter().chain(hosts.iter().map(String::as_str)).chain([SOA]).collect();
@@ -287,7 +287,7 @@ async fn time_and_size_are_limited() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_slow_master_has_no_more_than_the_whole_time() {
+async fn slow_master_hits_total_timeout() {
     let (ours, mut theirs) = tokio::io::duplex(1 << 16);
     let first = framed(&[of(&[SOA, NS])]);
     let dripping = async move {
@@ -313,7 +313,7 @@ async fn a_slow_master_has_no_more_than_the_whole_time() {
 
 proptest! {
     #[test]
-    fn whatever_a_master_sends_nothing_breaks(
+    fn corrupt_messages_never_panic(
         changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..6),
         cut in any::<prop::sample::Index>(),
     ) {

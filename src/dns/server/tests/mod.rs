@@ -93,12 +93,12 @@ async fn both_protocols_answer_and_survive_noise() {
     assert!(server.drain(Instant::now() + Duration::from_secs(10)).await);
 }
 
-/// Takes down whom it was asked about.
+/// Records the names that were refreshed.
 #[derive(Default)]
-struct Asked(Mutex<Vec<String>>);
+struct Refreshes(Mutex<Vec<String>>);
 
 #[async_trait]
-impl Backing for Arc<Asked> {
+impl Backing for Arc<Refreshes> {
     async fn refresh(&self, name: &QName) {
         self.0.lock().push(name.to_string());
         tokio::task::yield_now().await;
@@ -110,11 +110,11 @@ impl Backing for Arc<Asked> {
 }
 
 #[tokio::test]
-async fn questions_for_serials_wait_together_and_each_has_its_own_answer() {
+async fn soa_queries_share_refreshes_and_get_own_responses() {
     const EACH: u16 = 30;
-    let asked = Arc::new(Asked::default());
+    let refreshes = Arc::new(Refreshes::default());
     let listen = [SocketAddr::from(([127, 0, 0, 1], 0))];
-    let responder = responder([small(), zone("example.com.", "www 60 A 192.0.2.1")], Arc::clone(&asked));
+    let responder = responder([small(), zone("example.com.", "www 60 A 192.0.2.1")], Arc::clone(&refreshes));
     let limits = Limits { udp_waiting: 100, ..LIMITS };
     let server = Server::bind(&listen, responder, limits).await.unwrap();
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
@@ -122,11 +122,11 @@ async fn questions_for_serials_wait_together_and_each_has_its_own_answer() {
     socket.writable().await.unwrap();
     let mut expected = Vec::new();
     for id in 0..EACH {
-        for (place, name) in ["example.org.", "Example.com.", "www.example.org."].into_iter().enumerate() {
+        for (index, name) in ["example.org.", "Example.com.", "www.example.org."].into_iter().enumerate() {
             let mut question = question(name, "SOA");
-            question.metadata.id = id * 3 + u16::try_from(place).unwrap();
-            expected.push((question.metadata.id, name.to_owned(), usize::from(place < 2)));
-            // Nobody reads meanwhile: all of them are there when the server looks.
+            question.metadata.id = id * 3 + u16::try_from(index).unwrap();
+            expected.push((question.metadata.id, name.to_owned(), usize::from(index < 2)));
+            // The server does not run until the next await, so it finds all queries queued.
             socket.try_send(&question.to_vec().unwrap()).unwrap();
         }
     }
@@ -139,11 +139,11 @@ async fn questions_for_serials_wait_together_and_each_has_its_own_answer() {
     }
     answers.sort();
     assert_eq!(answers, expected);
-    let asked = asked.0.lock().len();
-    assert!((3..expected.len()).contains(&asked), "one look for many: {asked}");
+    let refreshes = refreshes.0.lock().len();
+    assert!((3..expected.len()).contains(&refreshes), "queries must share refreshes: {refreshes}");
 }
 
-/// RFC 2181, section 4.1: whoever asks takes answers from nobody else.
+/// RFC 2181, section 4.1: clients ignore responses from other addresses.
 #[tokio::test]
 async fn answers_come_from_the_address_that_was_asked() {
     let any = [SocketAddr::from(([0, 0, 0, 0], 0))];
@@ -160,7 +160,7 @@ async fn answers_come_from_the_address_that_was_asked() {
 }
 
 #[tokio::test]
-async fn all_addresses_of_both_families_can_be_given() {
+async fn binds_ipv4_and_ipv6_wildcards() {
     if UdpSocket::bind("[::1]:0").await.is_err() {
         // There is no IPv6 here.
         return;
@@ -171,7 +171,7 @@ async fn all_addresses_of_both_families_can_be_given() {
         let both = [SocketAddr::from(([0, 0, 0, 0], port)), SocketAddr::from(([0; 8], port))];
         match Server::bind(&both, responder([small()], InMemory), LIMITS).await {
             Ok(server) => break (server, port),
-            // Somebody else took the port for TCP.
+            // Another process took the TCP port.
             Err(error) => assert_eq!((error.address, error.protocol), (both[0], "TCP"), "{error}"),
         }
     };
@@ -211,7 +211,7 @@ async fn connections_beyond_the_limit_are_closed() {
     drop(server);
 }
 
-/// A connection without sockets; what the peer sees, and the task that serves it.
+/// An in-memory connection: the client's end and the serving task.
 fn connect(
     responder: &Arc<Responder>,
     stop: &CancellationToken,
@@ -224,10 +224,10 @@ fn connect(
 
 #[tokio::test(start_paused = true)]
 async fn rfc7766_section_6_2_1_1_pipelined_queries_are_answered() {
-    let at_once = responder([small()], InMemory);
-    // Answers that come later stand in line with those that are there at once.
-    let later = responder([small()], Arc::new(Asked::default()));
-    for responder in [at_once, later] {
+    let immediate = responder([small()], InMemory);
+    // Deferred responses share the send queue with immediate ones.
+    let later = responder([small()], Arc::new(Refreshes::default()));
+    for responder in [immediate, later] {
         tokio::time::timeout(Duration::from_secs(600), all_are_answered(&responder)).await.unwrap();
     }
 }
@@ -276,7 +276,7 @@ async fn idle_connections_and_dripping_clients_are_cut_off() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_transfer_waits_for_its_reader_but_not_for_ever() {
+async fn slow_transfer_reader_hits_send_timeout() {
     let responder = responder([large()], InMemory);
     let stop = CancellationToken::new();
     let (mut slow, serving) = connect(&responder, &stop, 1000);
@@ -309,14 +309,14 @@ async fn too_many_transfers_wait_and_then_fail() {
     let (mut third, _serving) = connect(&responder, &stop, 1 << 20);
     let begun = Instant::now();
     third.write_all(&request).await.unwrap();
-    // The first two never go on reading: their time runs out, and the third gets its turn.
+    // The first two clients stop reading and time out, which frees a slot for the third.
     let answer = read_message(&mut third).await.unwrap();
     assert!(answer.answers.len() > 50, "{}", lines(&answer));
     assert!(begun.elapsed() >= Duration::from_secs(9));
 }
 
 #[tokio::test]
-async fn a_drain_finishes_what_is_under_way() {
+async fn drain_finishes_requests_in_flight() {
     let gate = Arc::new(Gate::default());
     let responder = responder([small()], Arc::clone(&gate));
     let stop = CancellationToken::new();
@@ -330,7 +330,7 @@ async fn a_drain_finishes_what_is_under_way() {
     serving.await.unwrap();
 }
 
-/// A backing that lets requests wait, and has one zone to read.
+/// A backing that blocks refreshes until opened, and has one zone to read.
 #[derive(Default)]
 struct Gate {
     entered: Notify,
@@ -408,14 +408,14 @@ async fn a_hidden_primary_answers_soa_and_transfers_only() {
 }
 
 #[tokio::test]
-async fn a_transfer_that_breaks_off_has_no_closing_soa_record() {
+async fn failed_transfer_has_no_closing_soa() {
     let gate = Arc::new(Gate::default());
     let set = RrSet::new(10, 60, [vec![b'x'; 20_000].as_slice(), &[b'y'; 20_000]]).unwrap();
     *gate.zone.lock() = Some(vec![vec![(name("www.example.org."), set)]]);
     let messages = transfer(&hidden(&gate)).await;
     let kinds: Vec<u16> = messages.iter().flat_map(|m| &m.answers).map(|r| r.record_type().into()).collect();
     assert_eq!(kinds, [6, 10]);
-    assert_eq!(lines(messages.last().unwrap()), "ServFail aa", "nobody waits for the rest");
+    assert_eq!(lines(messages.last().unwrap()), "ServFail aa", "the client must not wait for more");
 
     *gate.zone.lock() = None;
     assert_eq!(lines(&transfer(&hidden(&gate)).await[0]), "ServFail aa");
@@ -433,7 +433,7 @@ async fn a_record_that_fits_no_message_ends_a_transfer_with_a_failure() {
 }
 
 #[tokio::test]
-async fn a_zone_that_was_packed_for_somebody_else_is_sent_like_any_other() {
+async fn cached_transfer_matches_uncached() {
     let zone = large();
     let warm = responder([zone.clone()], InMemory);
     let mut with_edns = question("large.", "AXFR");

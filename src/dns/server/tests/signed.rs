@@ -1,8 +1,8 @@
-//! Our own client and server sign for each other.
+//! TSIG between our client and server.
 
 use super::*;
 
-/// Keys, as a database would have them.
+/// A backing with fixed keys.
 struct Ring(Arc<Keyring>);
 
 #[async_trait]
@@ -22,9 +22,9 @@ fn key(name: &str, secret: &str) -> Key {
     Key::new(name, TsigAlgorithm::HmacSha256, secret).unwrap()
 }
 
-/// Our own client and server sign for each other: questions over both protocols, and a transfer of many messages.
+/// Covers queries over UDP and TCP, and a multi-message transfer.
 #[tokio::test]
-async fn what_is_signed_is_answered_signed() {
+async fn signed_requests_get_signed_responses() {
     let ring = Keyring::new([(key("k", "c2VjcmV0"), Scope::Pool(PoolId::DEFAULT))]);
     let authority = authority([large()]).only_signed(true);
     let responder = Arc::new(Responder::new(authority, Arc::new(Ring(Arc::new(ring))), 2, 2048));
@@ -44,7 +44,7 @@ async fn what_is_signed_is_answered_signed() {
     }
     for _ in ["packed", "kept"] {
         let arrived = sockets.transfer(&at, &origin, &limits, Some(&right)).await;
-        // The zone has no NS record, which is looked at once everything is there and verified.
+        // The missing NS record is only detected after every message is received and verified.
         let complete = matches!(arrived, Err(TransferError::NotAZone { reason: "it has no NS record" }));
         assert!(complete, "{arrived:?}");
     }
