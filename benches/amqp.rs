@@ -1,10 +1,8 @@
-//! What a call between two services costs over a broker, beside a bare ping-pong with the same acknowledgements.
+//! Measures calls over the AMQP transport against bare lapin with the same guarantees: direct reply-to, publisher
+//! confirms, mandatory, and acknowledgement after the reply.
 //!
-//! `cargo run --release --example bench_amqp -- amqp://127.0.0.1:5672/%2f` prints, for several numbers of callers at a
-//! time, calls per second and the mean time of a call, of the transport and of the client library alone: direct reply-to,
-//! publisher confirms, mandatory, acknowledged after the answer was sent. Both take turns, a second each, so that the machine treats
-//! them alike; what is printed is the median. Without a broker's URL there is nothing to measure. `ours` or `bare` and numbers
-//! of callers after it leave the rest out, for whoever wants to see what one of them does.
+//! `cargo run --release --example bench_amqp -- BROKER_URL [ours|bare] [CALLERS...]` prints the median throughput and
+//! latency. The two sides alternate every second, so that machine noise affects both alike.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -32,7 +30,7 @@ use tokio::time::Instant;
 const PERMITS: usize = 64;
 const ROUNDS: usize = 9;
 
-/// Gives back what it is given.
+/// An echo service.
 #[derive(Debug, Clone, Copy)]
 pub struct Echoing;
 
@@ -44,7 +42,7 @@ ordain::rpcs! { Echoing;
     "echo" Echo => Echo, repeatable;
 }
 
-/// As long as a recordset.
+/// About the size of a recordset.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Echo(String);
 
@@ -61,7 +59,7 @@ fn body() -> String {
     "x".repeat(200)
 }
 
-/// Calls per second of `callers` loops at a time.
+/// Calls per second with `callers` concurrent loops.
 async fn measure<F>(callers: usize, ping: impl Fn() -> F + Clone + Send + 'static) -> f64
 where
     F: Future<Output = ()> + Send,
@@ -123,12 +121,12 @@ impl Bare {
             .basic_consume("amq.rabbitmq.reply-to".into(), "".into(), unacknowledged, FieldTable::default())
             .await?;
         let bare = Arc::new(Self { channel, queue, waiting: Mutex::default(), last: AtomicU64::new(0) });
-        let told = Arc::clone(&bare);
+        let receiver = Arc::clone(&bare);
         tokio::spawn(async move {
             while let Some(Ok(answer)) = answers.next().await {
                 let number =
                     answer.properties.correlation_id().as_ref().and_then(|n| n.as_str().parse().ok());
-                if let Some(waiter) = number.and_then(|number: u64| told.waiting.lock().remove(&number)) {
+                if let Some(waiter) = number.and_then(|number: u64| receiver.waiting.lock().remove(&number)) {
                     let _ = waiter.send(());
                 }
             }
@@ -138,8 +136,8 @@ impl Bare {
 
     async fn call(&self) {
         let number = self.last.fetch_add(1, Ordering::Relaxed);
-        let (tell, answer) = oneshot::channel();
-        self.waiting.lock().insert(number, tell);
+        let (sender, answer) = oneshot::channel();
+        self.waiting.lock().insert(number, sender);
         let properties = BasicProperties::default()
             .with_reply_to("amq.rabbitmq.reply-to".into())
             .with_correlation_id(number.to_string().into());
@@ -156,11 +154,11 @@ impl Bare {
 
 async fn compare(url: &str, only: Option<&str>, callers: &[usize]) -> anyhow::Result<()> {
     let config = AmqpConfig {
-        urls: vec![BrokerUrl::parse(url).context("this is no broker's URL")?],
+        urls: vec![BrokerUrl::parse(url).context("invalid broker URL")?],
         exchange_prefix: String::from("bench"),
         ..Config::default().transport.amqp
     };
-    // As two processes would: one connection that serves, one that calls.
+    // Separate connections for serving and calling, as two processes would have.
     let (serving, calling) = (Amqp::start(config.clone()).await?, Amqp::start(config).await?);
     for amqp in [&serving, &calling] {
         amqp.ready(Duration::from_secs(10)).await?;

@@ -1,11 +1,10 @@
-//! What a zone transfer takes, asked by one lean client, of this name server or any other; `scripts/transfers` compares them.
+//! Measures AXFR from any name server with a minimal client; `scripts/transfers` compares servers.
 //!
-//! - `bench_axfr zone NAMES` prints a zone file of `example.org.`
-//! - `bench_axfr serve PORT NAMES` serves that zone on 127.0.0.1, to be asked with or without the key below; a line on its standard
-//!   input changes one record, so that the next transfer is the first one of a new version.
-//! - `bench_axfr ask ADDRESS RUNS [signed]` transfers it so many times, and prints the times in milliseconds.
+//! - `bench_axfr zone NAMES` prints a zone file for `example.org.`
+//! - `bench_axfr serve PORT NAMES` serves that zone on 127.0.0.1. Each line on standard input changes one record.
+//! - `bench_axfr ask ADDRESS RUNS [signed]` transfers the zone and prints the times in milliseconds.
 //!
-//! The key is called `bench`, by hmac-sha256. With `signed` every message is verified as it comes, off the clock.
+//! The TSIG key is `bench`, with hmac-sha256. Signatures are verified outside the timed section.
 
 use std::collections::HashMap;
 use std::io::Write as _;
@@ -75,7 +74,7 @@ fn print_zone(names: usize) -> anyhow::Result<()> {
     Ok(out.flush()?)
 }
 
-/// The keys, and nothing else that a database would know.
+/// A backing with only TSIG keys.
 struct Keys(Arc<Keyring>);
 
 #[async_trait]
@@ -101,9 +100,9 @@ async fn serve(port: u16, names: usize) -> anyhow::Result<()> {
         Responder::new(authority, Arc::new(Keys(Arc::new(ring))), 10, 16_384).with_clock(Clock::system());
     let server = Server::bind(&[([127, 0, 0, 1], port).into()], Arc::new(responder), LIMITS).await?;
     println!("running");
-    let (tell, mut lines) = tokio::sync::mpsc::channel(1);
+    let (sender, mut lines) = tokio::sync::mpsc::channel(1);
     std::thread::spawn(move || {
-        std::io::stdin().lines().map_while(Result::ok).all(|line| tell.blocking_send(line).is_ok())
+        std::io::stdin().lines().map_while(Result::ok).all(|line| sender.blocking_send(line).is_ok())
     });
     let mut version: u32 = 1;
     while lines.recv().await.is_some() {
@@ -169,7 +168,7 @@ async fn ask(server: SocketAddr, runs: usize, signed: bool) -> anyhow::Result<()
     Ok(())
 }
 
-/// One transfer: from the question being sent to the last octet; whether it is right is looked at afterwards.
+/// Times one transfer from the request to the last octet, then verifies it.
 async fn transfer(server: SocketAddr, signed: bool) -> anyhow::Result<(Duration, usize, usize)> {
     let mut question = vec![0, 0, 0x12, 0x67, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0];
     question.extend(b"\x07example\x03org\x00\x00\xfc\x00\x01");
@@ -216,7 +215,7 @@ fn message_at(received: &[u8], at: usize) -> Option<&[u8]> {
     received.get(at + 2..at + 2 + length)
 }
 
-/// How many records a message answers, and how many of these are SOA records.
+/// The number of answer records in a message, and of SOA records among them.
 fn count(message: &[u8]) -> Option<(usize, usize)> {
     let word = |at: usize| message.get(at..)?.first_chunk().copied().map(u16::from_be_bytes);
     let name_end = |mut at: usize| loop {

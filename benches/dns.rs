@@ -1,6 +1,6 @@
-//! How fast the name server is: questions a second from memory, and records a second by zone transfer over loopback.
+//! Measures the name server: queries from memory, and zone transfers over loopback.
 //!
-//! `cargo run --release --example bench_dns [names]`; the size of the zone is 100000 names unless given.
+//! `cargo run --release --example bench_dns [NAMES]`; the zone has 100000 names by default.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -42,7 +42,7 @@ const LIMITS: Limits = Limits {
 const QUESTIONS: usize = 1_000_000;
 const UDP_QUESTIONS: usize = 200_000;
 const SOA_QUESTIONS: usize = 20_000;
-/// Questions on their way at once, as a busy resolver has them.
+/// Queries in flight, like a busy resolver's.
 const UDP_WINDOW: usize = 64;
 
 #[tokio::main]
@@ -61,7 +61,7 @@ async fn main() -> anyhow::Result<()> {
     let authority = Authority::new(catalog, |_: &Peer| true, 1232);
     for (what, qname) in [
         ("an address", "host-77.example.org."),
-        ("a missing name", "nobody.example.org."),
+        ("a missing name", "missing.example.org."),
         ("a name elsewhere", "www.example.com."),
         ("a wildcard", "anything.wild.example.org."),
     ] {
@@ -78,7 +78,7 @@ async fn main() -> anyhow::Result<()> {
     from_database(names).await
 }
 
-/// The same by way of the database: loading a zone into memory, and transfers by a hidden primary, which has no memory.
+/// Measures loading a zone from the database, and transfers streamed from it.
 async fn from_database(names: usize) -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let store = Store::open(&format!("sqlite:{}", folder.path().join("bench.db").display())).await?;
@@ -113,7 +113,7 @@ async fn from_database(names: usize) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Questions that look at the database before they are answered.
+/// SOA queries, which check the database first.
 async fn soa(to: std::net::SocketAddr) -> anyhow::Result<()> {
     let socket = UdpSocket::bind("127.0.0.1:0").await?;
     socket.connect(to).await?;
@@ -127,7 +127,7 @@ async fn soa(to: std::net::SocketAddr) -> anyhow::Result<()> {
         tokio::time::timeout(Duration::from_secs(5), socket.recv(&mut answer)).await??;
         socket.send(&question).await?;
     }
-    report("SOA over UDP, one client", SOA_QUESTIONS, "questions", started.elapsed());
+    report("SOA over UDP, one client", SOA_QUESTIONS, "queries", started.elapsed());
     Ok(())
 }
 
@@ -240,7 +240,7 @@ fn answers(authority: &Authority, what: &str, question: &[u8]) {
         out.clear();
         authority.answer(question, &peer, &mut out);
     }
-    report(&format!("answers with {what}"), QUESTIONS, "questions", started.elapsed());
+    report(&format!("answers with {what}"), QUESTIONS, "queries", started.elapsed());
 }
 
 async fn over_udp(to: std::net::SocketAddr, question: &[u8]) -> anyhow::Result<()> {
@@ -255,7 +255,7 @@ async fn over_udp(to: std::net::SocketAddr, question: &[u8]) -> anyhow::Result<(
         tokio::time::timeout(Duration::from_secs(5), socket.recv(&mut answer)).await??;
         socket.send(question).await?;
     }
-    report("over UDP, one client", UDP_QUESTIONS, "questions", started.elapsed());
+    report("over UDP, one client", UDP_QUESTIONS, "queries", started.elapsed());
     Ok(())
 }
 

@@ -1,14 +1,14 @@
-//! Plays whole regions under chaos and says which seeds go wrong.
+//! Runs whole deployments under seeded faults and reports the seeds that fail.
 //!
 //! ```text
 //! cargo run --profile ci --example chaos -- --seeds 0..10000
 //! cargo run --profile ci --example chaos -- --seed 17
 //! ```
 //!
-//! Seeds are played by as many threads as there are processors (`--threads`). `--seed N` prints the trace; `--mutant NAME` puts a
-//! defect in and stops at the first seed that shows it; `--twice` plays each seed twice and compares.
+//! `--threads` defaults to the CPU count. `--seed N` prints the trace. `--mutant NAME` injects a defect and stops at
+//! the first seed that detects it. `--twice` checks that each seed is deterministic.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a tool may fail by panicking")]
-#![expect(clippy::disallowed_methods, reason = "it is measured how long runs really take")]
+#![expect(clippy::disallowed_methods, reason = "measures real run time")]
 
 use std::ops::Range;
 use std::process::ExitCode;
@@ -19,10 +19,9 @@ use std::time::{Duration, Instant};
 
 use ordain::testing::chaos::{Mutant, Report, play};
 
-/// Runs that went wrong of which everything is printed.
+/// How many failed runs are printed in full.
 const PRINTED: usize = 5;
-/// How often progress is told.
-const NEWS: Duration = Duration::from_secs(60);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(60);
 
 struct Options {
     seeds: Range<u64>,
@@ -52,7 +51,7 @@ impl Options {
                 "--threads" => options.threads = value().parse().unwrap(),
                 "--mutant" => options.mutant = Some(value().parse().unwrap()),
                 "--twice" => options.twice = true,
-                other => panic!("what is {other}?"),
+                other => panic!("unknown option {other}"),
             }
         }
         options
@@ -60,17 +59,17 @@ impl Options {
 }
 
 #[derive(Default)]
-struct Sums {
+struct Totals {
     runs: usize,
     changes: usize,
     faults: usize,
     messages: usize,
     commits: usize,
     elapsed: Duration,
-    wrong: Vec<Report>,
+    failed: Vec<Report>,
 }
 
-impl Sums {
+impl Totals {
     fn add(&mut self, mut report: Report, keep: bool) {
         self.runs += 1;
         self.changes += report.changes;
@@ -79,59 +78,59 @@ impl Sums {
         self.commits += report.commits;
         self.elapsed += report.elapsed;
         if !report.violations.is_empty() {
-            println!("seed {} went wrong", report.seed);
+            println!("seed {} failed", report.seed);
             if !keep {
                 report.trace.clear();
             }
-            self.wrong.push(report);
+            self.failed.push(report);
         }
     }
 }
 
 fn main() -> ExitCode {
     let options = Options::read();
-    let (next, stop, sums) =
-        (AtomicU64::new(options.seeds.start), AtomicBool::new(false), Mutex::new(Sums::default()));
+    let (next, stop, totals) =
+        (AtomicU64::new(options.seeds.start), AtomicBool::new(false), Mutex::new(Totals::default()));
     let begun = Instant::now();
     thread::scope(|scope| {
         let workers: Vec<_> =
-            (0..options.threads).map(|_| scope.spawn(|| work(&options, &next, &stop, &sums))).collect();
-        let mut told = Instant::now();
+            (0..options.threads).map(|_| scope.spawn(|| work(&options, &next, &stop, &totals))).collect();
+        let mut last_progress = Instant::now();
         while !workers.iter().all(thread::ScopedJoinHandle::is_finished) {
             thread::sleep(Duration::from_millis(50));
-            if told.elapsed() > NEWS {
-                told = Instant::now();
-                let sums = sums.lock().unwrap();
-                println!("{} runs in {:?}, {} wrong", sums.runs, begun.elapsed(), sums.wrong.len());
+            if last_progress.elapsed() > PROGRESS_INTERVAL {
+                last_progress = Instant::now();
+                let totals = totals.lock().unwrap();
+                println!("{} runs in {:?}, {} failed", totals.runs, begun.elapsed(), totals.failed.len());
             }
         }
     });
-    let mut sums = sums.into_inner().unwrap();
+    let mut totals = totals.into_inner().unwrap();
     let time = begun.elapsed().as_secs_f64();
-    sums.wrong.sort_by_key(|report| report.seed);
-    for report in sums.wrong.iter().take(PRINTED) {
-        tell(&options, report);
+    totals.failed.sort_by_key(|report| report.seed);
+    for report in totals.failed.iter().take(PRINTED) {
+        print_report(&options, report);
     }
-    let rest: Vec<u64> = sums.wrong.iter().skip(PRINTED).map(|report| report.seed).collect();
+    let rest: Vec<u64> = totals.failed.iter().skip(PRINTED).map(|report| report.seed).collect();
     if !rest.is_empty() {
         println!("and {rest:?}");
     }
-    let each = |sum: usize| sum / sums.runs.max(1);
+    let each = |sum: usize| sum / totals.runs.max(1);
     println!(
-        "{} runs in {time:.1} s, {:.1} a second; each {} changes, {} faults, {} messages, {} commits, {:.1} simulated seconds; {} went wrong",
-        sums.runs,
-        sums.runs as f64 / time,
-        each(sums.changes),
-        each(sums.faults),
-        each(sums.messages),
-        each(sums.commits),
-        sums.elapsed.as_secs_f64() / sums.runs.max(1) as f64,
-        sums.wrong.len(),
+        "{} runs in {time:.1} s, {:.1} a second; each {} changes, {} faults, {} messages, {} commits, {:.1} simulated seconds; {} failed",
+        totals.runs,
+        totals.runs as f64 / time,
+        each(totals.changes),
+        each(totals.faults),
+        each(totals.messages),
+        each(totals.commits),
+        totals.elapsed.as_secs_f64() / totals.runs.max(1) as f64,
+        totals.failed.len(),
     );
-    if sums.wrong.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if totals.failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-fn work(options: &Options, next: &AtomicU64, stop: &AtomicBool, sums: &Mutex<Sums>) {
+fn work(options: &Options, next: &AtomicU64, stop: &AtomicBool, totals: &Mutex<Totals>) {
     while !stop.load(SeqCst) {
         let seed = next.fetch_add(1, SeqCst);
         if seed >= options.seeds.end {
@@ -149,13 +148,13 @@ fn work(options: &Options, next: &AtomicU64, stop: &AtomicBool, sums: &Mutex<Sum
             stop.store(true, SeqCst);
         }
         if options.trace && report.violations.is_empty() {
-            tell(options, &report);
+            print_report(options, &report);
         }
-        sums.lock().unwrap().add(report, options.trace);
+        totals.lock().unwrap().add(report, options.trace);
     }
 }
 
-fn tell(options: &Options, report: &Report) {
+fn print_report(options: &Options, report: &Report) {
     if options.trace {
         report.trace.iter().for_each(|line| println!("{line}"));
     }

@@ -1,8 +1,6 @@
-//! The cluster that is put under load: `scripts/cluster` in a folder of its own, with a wire between every service and the
-//! broker.
+//! The cluster under test: `scripts/cluster` in its own folder, with a proxy between each service and the broker.
 //!
-//! Invariants: what was started is stopped when [`Cluster::down`] is called, and nothing else; every command is bounded by
-//! the script.
+//! Invariants: [`Cluster::down`] stops exactly what was started. The script bounds every command.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -13,7 +11,6 @@ use anyhow::Context as _;
 
 use crate::wire::Wire;
 
-/// The services of the cluster.
 pub(crate) const SERVICES: [&str; 11] = [
     "api1",
     "api2",
@@ -28,7 +25,6 @@ pub(crate) const SERVICES: [&str; 11] = [
     "producer3",
 ];
 
-/// A running cluster.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     folder: PathBuf,
@@ -37,7 +33,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts one in the folder; wires can be done without where nothing is to be cut.
+    /// Starts a cluster in `folder`. Without `wired`, services connect to the broker directly.
     pub(crate) async fn up(folder: &Path, wired: bool) -> anyhow::Result<Self> {
         let mut wires = BTreeMap::new();
         for service in SERVICES.into_iter().filter(|_| wired) {
@@ -45,7 +41,7 @@ impl Cluster {
         }
         let mut cluster = Self { folder: folder.to_owned(), ports: BTreeMap::new(), wires };
         std::fs::create_dir_all(folder)?;
-        // The broker's port is known once the first step of the script was taken; the wires wait for it.
+        // The proxies need the broker's port, so allocate the ports first.
         cluster.script(&["ports"]).await?;
         let text = std::fs::read_to_string(folder.join("ports"))?;
         for line in text.lines() {
@@ -60,30 +56,30 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Stops it; its folder goes too, unless it is to be looked at.
+    /// Stops the cluster and removes its folder, unless `keep` is set.
     pub(crate) async fn down(folder: &Path, keep: bool) -> anyhow::Result<()> {
         let arguments: &[&str] = if keep { &["down"] } else { &["down", "--purge"] };
         run(folder, arguments, "").await
     }
 
-    /// Where a part listens.
+    /// The listen address of a component.
     pub(crate) fn address(&self, role: &str) -> anyhow::Result<SocketAddr> {
         let port = *self.ports.get(role).with_context(|| format!("no port for {role}"))?;
         Ok(SocketAddr::from((Ipv4Addr::LOCALHOST, port)))
     }
 
-    /// The way between a service and the broker.
+    /// The proxy between a service and the broker.
     pub(crate) fn wire(&self, service: &str) -> anyhow::Result<&Wire> {
         self.wires.get(service).with_context(|| format!("no wire of {service}"))
     }
 
-    /// The process id of a part, if it runs as far as its keeper knows.
+    /// The pid that a component's supervisor last recorded.
     pub(crate) fn pid(&self, name: &str) -> Option<u32> {
         let text = std::fs::read_to_string(self.folder.join(format!("{name}.pid"))).ok()?;
         text.trim().parse().ok()
     }
 
-    /// Resident memory of a part in MiB.
+    /// A component's resident memory in MiB.
     pub(crate) fn memory(&self, name: &str) -> Option<u64> {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid(name)?)).ok()?;
         let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
@@ -91,7 +87,6 @@ impl Cluster {
         Some(kibibytes / 1024)
     }
 
-    /// Sends a signal to a part.
     pub(crate) async fn signal(&self, name: &str, signal: &str) -> anyhow::Result<()> {
         let pid = self.pid(name).with_context(|| format!("{name} does not run"))?;
         let (signal, pid) = (format!("-{signal}"), pid.to_string());
@@ -107,7 +102,6 @@ impl Cluster {
         run(&self.folder, arguments, &wires.join(" ")).await
     }
 
-    /// Its folder.
     pub(crate) fn folder(&self) -> &Path {
         &self.folder
     }
@@ -115,11 +109,11 @@ impl Cluster {
 
 async fn run(folder: &Path, arguments: &[&str], wires: &str) -> anyhow::Result<()> {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/cluster");
-    let told = format!("scripts/cluster {}", arguments.join(" "));
+    let description = format!("scripts/cluster {}", arguments.join(" "));
     let mut command = Command::new(script);
     command.args(arguments).env("ORDAIN_CLUSTER_DIR", folder).env("ORDAIN_CLUSTER_WIRES", wires);
     command.stdin(Stdio::null()).stdout(Stdio::null());
     let status = tokio::task::spawn_blocking(move || command.status()).await??;
-    anyhow::ensure!(status.success(), "{told} failed");
+    anyhow::ensure!(status.success(), "{description} failed");
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! What a name server shows: serials and whole zones.
+//! SOA queries and zone transfers against a name server.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -13,9 +13,9 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Records of a zone without its SOA and NS: name, type, data, and how often each was there.
+/// A zone's records except SOA and NS, as a count for each name, type and data.
 pub(crate) type Content = BTreeMap<(String, String, String), usize>;
 
 fn question(zone: &str, kind: RecordType) -> anyhow::Result<Message> {
@@ -27,7 +27,7 @@ fn question(zone: &str, kind: RecordType) -> anyhow::Result<Message> {
 /// The serial of a zone; `None` if the server does not have it.
 pub(crate) async fn serial(server: SocketAddr, zone: &str) -> anyhow::Result<Option<u32>> {
     let ask =
-        Ask { message: question(zone, RecordType::SOA)?, tcp: false, signed_by: None, timeout: PATIENCE };
+        Ask { message: question(zone, RecordType::SOA)?, tcp: false, signed_by: None, timeout: TIMEOUT };
     let at = HostPort::new(server.ip().to_string(), server.port());
     let answer = SocketExchange::default().exchange(&at, &ask).await?;
     match answer.metadata.response_code {
@@ -42,9 +42,9 @@ pub(crate) async fn serial(server: SocketAddr, zone: &str) -> anyhow::Result<Opt
     Ok(Some(serial.context("an answer without SOA")?))
 }
 
-/// All of a zone, transferred.
+/// Transfers a zone and returns its serial and records.
 pub(crate) async fn transfer(server: SocketAddr, zone: &str) -> anyhow::Result<(u32, Content)> {
-    timeout(PATIENCE, axfr(server, zone)).await.with_context(|| format!("{zone} at {server}: too slow"))?
+    timeout(TIMEOUT, axfr(server, zone)).await.with_context(|| format!("{zone} at {server}: too slow"))?
 }
 
 async fn axfr(server: SocketAddr, zone: &str) -> anyhow::Result<(u32, Content)> {

@@ -1,7 +1,7 @@
-//! The faults, and how each is done and undone.
+//! Injects and clears faults.
 //!
-//! Invariants: nothing is repaired by hand: a killed process comes back by its keeper, everything else heals because the
-//! fault ends; after each there is a time without faults that its effects count to.
+//! Invariants: nothing is repaired by hand; a killed process is restarted by its supervisor. A quiet period follows
+//! each fault and is attributed to it.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -16,24 +16,23 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::cluster::{Cluster, SERVICES};
 
 const PARTITION: Duration = Duration::from_secs(30);
-const STANDSTILL: Duration = Duration::from_secs(60);
-const BROKER_AWAY: Duration = Duration::from_secs(8);
+const FREEZE: Duration = Duration::from_secs(60);
+const BROKER_DOWNTIME: Duration = Duration::from_secs(8);
 const RESTART_LIMIT: Duration = Duration::from_secs(120);
 
-/// What goes wrong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// SIGKILL for an instance of a service.
     Kill(&'static str),
-    /// SIGTERM for an instance of a service, which ends in order.
+    /// SIGTERM for an instance, which drains.
     Drain(&'static str),
     /// SIGKILL for the broker, which returns with its data.
     Broker,
     /// SIGKILL for the broker, which returns empty.
     BrokerEmptied,
-    /// The database ends as in a crash.
+    /// PostgreSQL crashes.
     Postgres,
-    /// Nothing passes between an instance and the broker.
+    /// An instance is partitioned from the broker.
     Partition(&'static str),
     /// SIGSTOP for an instance.
     Stop(&'static str),
@@ -72,20 +71,20 @@ impl Kind {
         all
     }
 
-    /// As the table calls it.
+    /// The fault's row title in the report.
     pub(crate) fn title(self) -> String {
         match self {
             Self::Kill(name) => format!("`kill -9` of {}", one(name)),
             Self::Drain(name) => format!("{} ended with SIGTERM", one(name)),
-            Self::Broker => String::from("RabbitMQ killed, started again after 8 s with its data"),
-            Self::BrokerEmptied => String::from("RabbitMQ killed, started again after 8 s without its data"),
+            Self::Broker => String::from("RabbitMQ killed, restarted after 8 s with its data"),
+            Self::BrokerEmptied => String::from("RabbitMQ killed, restarted after 8 s without its data"),
             Self::Postgres => String::from("PostgreSQL restarted as after a crash"),
-            Self::Partition(name) => format!("30 s nothing between RabbitMQ and {}", one(name)),
+            Self::Partition(name) => format!("30 s partition between RabbitMQ and {}", one(name)),
             Self::Stop(name) => format!("{} stopped with SIGSTOP for 60 s", one(name)),
         }
     }
 
-    /// The time after it that counts to it.
+    /// The quiet period after the fault.
     const fn aftermath(self) -> Duration {
         Duration::from_secs(match self {
             Self::Kill(_) | Self::Drain(_) => 15,
@@ -94,7 +93,7 @@ impl Kind {
         })
     }
 
-    /// Does it to somebody, undoes it, and waits; who it was, and when it was undone.
+    /// Injects the fault, clears it and waits. Returns the victim and the time when it was cleared.
     pub(crate) async fn inject(
         self,
         cluster: &Cluster,
@@ -112,11 +111,11 @@ impl Kind {
         match self {
             Self::Kill(_) => restart(cluster, victim, "KILL").await?,
             Self::Drain(_) => restart(cluster, victim, "TERM").await?,
-            // Of its three ways to end, the one that loses what was not committed.
+            // Immediate shutdown, which needs crash recovery.
             Self::Postgres => restart(cluster, victim, "QUIT").await?,
             Self::Broker | Self::BrokerEmptied => {
                 cluster.script(&["kill", victim]).await?;
-                sleep(BROKER_AWAY).await;
+                sleep(BROKER_DOWNTIME).await;
                 if self == Self::BrokerEmptied {
                     std::fs::remove_dir_all(cluster.folder().join("rabbitmq/data"))?;
                 }
@@ -130,7 +129,7 @@ impl Kind {
             }
             Self::Stop(_) => {
                 cluster.signal(victim, "STOP").await?;
-                sleep(STANDSTILL).await;
+                sleep(FREEZE).await;
                 cluster.signal(victim, "CONT").await?;
             }
         }
@@ -144,7 +143,7 @@ fn one(name: &str) -> String {
     if name == "api" { String::from("an api") } else { format!("one {name}") }
 }
 
-/// Waits until a broker answers the header of the protocol.
+/// Waits until the broker responds to the AMQP protocol header.
 async fn await_greeting(broker: SocketAddr) -> anyhow::Result<()> {
     let since = Instant::now();
     let greeted = || async {
@@ -159,13 +158,13 @@ async fn await_greeting(broker: SocketAddr) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Ends a process and waits until its keeper has started it again.
+/// Signals a process and waits until its supervisor has restarted it.
 async fn restart(cluster: &Cluster, name: &str, signal: &str) -> anyhow::Result<()> {
     let before = cluster.pid(name);
     cluster.signal(name, signal).await?;
     let since = Instant::now();
     while cluster.pid(name).is_none_or(|pid| Some(pid) == before) {
-        anyhow::ensure!(since.elapsed() < RESTART_LIMIT, "{name} is not started again");
+        anyhow::ensure!(since.elapsed() < RESTART_LIMIT, "{name} was not restarted");
         sleep(Duration::from_millis(50)).await;
     }
     Ok(())

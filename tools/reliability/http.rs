@@ -1,6 +1,6 @@
-//! A client of the API that keeps its connections and never fails loudly: every answer, and the lack of one, is a value.
+//! A keep-alive API client that returns failures as values.
 //!
-//! Invariants: a request is sent once; whatever was sent and not answered is [`Answer::Lost`], never sent again.
+//! Invariant: a request is sent once. Without a response it is [`Answer::Lost`] and is not retried.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -11,19 +11,21 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 
-/// No request may take longer: the deployment answers within its deadline of 10 s.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
-/// Kept connections that idled longer may be closed by the other side at any moment.
+/// Well above the deployment's own deadline of 10 s.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
+/// Connections idle for longer are discarded, since the server may close them at any time.
 const IDLE: Duration = Duration::from_secs(4);
 
-/// What became of a request.
 #[derive(Debug, Clone)]
 pub(crate) enum Answer {
-    /// A status and a body.
-    Told { status: u16, retry_after: bool, body: Value },
+    Response {
+        status: u16,
+        retry_after: bool,
+        body: Value,
+    },
     /// The connection failed.
     Lost,
-    /// Nothing came within [`PATIENCE`].
+    /// No response within [`TIMEOUT`].
     Hung,
 }
 
@@ -39,7 +41,6 @@ impl Client {
         Self { api, idle: Mutex::default() }
     }
 
-    /// Sends a request.
     pub(crate) async fn send(&self, method: &str, path: &str, body: Option<&Value>) -> Answer {
         let body = body.map(Value::to_string).unwrap_or_default();
         let request = format!(
@@ -47,17 +48,17 @@ impl Client {
             self.api,
             body.len()
         );
-        match timeout(PATIENCE, self.exchange(request.as_bytes())).await {
+        match timeout(TIMEOUT, self.exchange(request.as_bytes())).await {
             Ok(Ok(answer)) => answer,
             Ok(Err(_)) => Answer::Lost,
             Err(_) => Answer::Hung,
         }
     }
 
-    /// Asks for a document that has to be there.
+    /// A GET that must return 200.
     pub(crate) async fn get(&self, path: &str) -> anyhow::Result<Value> {
         match self.send("GET", path, None).await {
-            Answer::Told { status: 200, body, .. } => Ok(body),
+            Answer::Response { status: 200, body, .. } => Ok(body),
             other => anyhow::bail!("GET {path}: {other:?}"),
         }
     }
@@ -95,7 +96,7 @@ impl Client {
         if length.is_some() && header("connection:") != Some("close") {
             self.idle.lock().push((stream, Instant::now()));
         }
-        Ok(Answer::Told {
+        Ok(Answer::Response {
             status,
             retry_after,
             body: serde_json::from_slice(&received).unwrap_or(Value::Null),

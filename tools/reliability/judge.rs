@@ -1,6 +1,6 @@
-//! The end: everything acknowledged is where it belongs, nothing is doubled, nothing is stuck.
+//! The final check: every acknowledged change is present once, and no zone is stuck.
 //!
-//! Invariants: API and name servers are read when nothing is under way any more; every difference is told.
+//! Invariants: the API and the name servers are read after all changes have settled. Every difference is reported.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
@@ -12,19 +12,18 @@ use tokio::time::{Instant, sleep};
 use crate::dns::{self, Content};
 use crate::http::Client;
 use crate::load::Load;
-use crate::oracle::{Oracle, Records, Standing, Zone};
+use crate::oracle::{Oracle, Records, Zone, ZoneState};
 use crate::watch::Serials;
 
 /// Longest that zones may need to settle after the last fault.
 const SETTLE: Duration = Duration::from_secs(300);
 
-/// What was found.
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
     pub(crate) zones: usize,
     pub(crate) recordsets: usize,
     pub(crate) records: usize,
-    /// Changes without a clear answer: done after all, and not done.
+    /// Changes with an unknown outcome: applied, and not applied.
     pub(crate) unclear: (usize, usize),
     pub(crate) settled: Duration,
     pub(crate) wrong: Vec<String>,
@@ -56,15 +55,15 @@ pub(crate) async fn judge(load: &Load, serials: &Serials, binds: &[SocketAddr]) 
             findings.wrong.push(format!("the zone {name} is there twice"));
         }
     }
-    // Nothing is under way any more, so nobody else wants it.
+    // The load has stopped, so the oracle can be taken.
     let oracle =
         std::mem::replace(&mut *load.oracle.lock(), Oracle::new(0, rand::SeedableRng::seed_from_u64(0)));
     for zone in &oracle.zones {
         let shown = by_name.remove(&zone.name);
         let expected = match zone.standing {
-            Standing::There => Some(true),
-            Standing::Gone => Some(false),
-            Standing::Coming | Standing::Going | Standing::Unclear => None,
+            ZoneState::There => Some(true),
+            ZoneState::Gone => Some(false),
+            ZoneState::Coming | ZoneState::Going | ZoneState::Unclear => None,
         };
         if expected.is_some_and(|expected| expected != shown.is_some()) {
             findings
@@ -88,12 +87,12 @@ pub(crate) async fn judge(load: &Load, serials: &Serials, binds: &[SocketAddr]) 
             }
         }
     }
-    findings.wrong.extend(by_name.keys().map(|name| format!("nobody created the zone {name}")));
+    findings.wrong.extend(by_name.keys().map(|name| format!("unexpected zone {name}")));
     findings.wrong.append(&mut load.wrong.lock());
     Ok(findings)
 }
 
-/// One zone that is there: what clients were told, what the API shows, what each name server shows.
+/// Compares one zone's acknowledged changes with the API and with each name server.
 async fn compare(
     load: &Load,
     serials: &Serials,
@@ -141,7 +140,7 @@ async fn compare(
             Some(_) => {}
         }
     }
-    findings.wrong.extend(recordsets.keys().map(|key| format!("nobody created {key:?}")));
+    findings.wrong.extend(recordsets.keys().map(|key| format!("unexpected recordset {key:?}")));
     for bind in binds {
         let (serial, content) = match dns::transfer(*bind, name).await {
             Ok(got) => got,
@@ -174,7 +173,6 @@ async fn list(client: &Client, path: &str, items: &str) -> anyhow::Result<Vec<Va
         if let Some(items) = page[items].as_array_mut() {
             found.append(items);
         }
-        // Links are absolute.
         next = page["links"]["next"]
             .as_str()
             .and_then(|link| link.find("/v2/").and_then(|at| link.get(at..)))

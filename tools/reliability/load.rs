@@ -1,7 +1,7 @@
-//! A steady stream of changes, whatever the deployment does.
+//! An open-loop stream of changes.
 //!
-//! Invariants: changes begin at their rate, not when the one before is answered; an answer that is neither an
-//! acknowledgement nor a failure of the service is kept as wrong; what is under way at once is bounded.
+//! Invariants: changes start at a fixed rate, regardless of responses, and are bounded in number. A response that is
+//! neither an acknowledgement nor a 5xx is a violation.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,16 +16,16 @@ use tokio_util::task::TaskTracker;
 use crate::http::{Answer, Client};
 use crate::oracle::{Change, Oracle, Verdict};
 
-/// Changes under way at once: more than ten seconds without an answer make up.
-const UNDER_WAY: usize = 2000;
-/// One change in so many is looked at until it is ACTIVE.
+/// More than ten seconds of unanswered changes.
+const MAX_IN_FLIGHT: usize = 2000;
+/// Every nth change is polled until it is ACTIVE.
 const WATCHED: usize = 10;
-/// Changes looked at in that way at once: the slower everything is, the less it can bear to be asked.
-const LOOKS: usize = 50;
-/// Longest that a change is looked at.
+/// Bounds concurrent polling, which would otherwise add load to a slow cluster.
+const MAX_POLLERS: usize = 50;
+/// The time limit for polling one change.
 const WATCH: Duration = Duration::from_secs(180);
 
-/// What one change met with.
+/// The measurements of one change.
 #[derive(Debug, Clone)]
 pub(crate) struct Sample {
     /// When it was sent, since the run began.
@@ -33,8 +33,8 @@ pub(crate) struct Sample {
     /// How long its answer took.
     pub(crate) took: Duration,
     /// What kind of failure the client saw, if any.
-    pub(crate) trouble: Option<String>,
-    /// How long it took from its POST until it was ACTIVE; `None` if nobody looked.
+    pub(crate) failure: Option<String>,
+    /// The time from the request until ACTIVE; `None` if it was not polled.
     pub(crate) active: Option<Duration>,
 }
 
@@ -48,8 +48,8 @@ pub(crate) struct Load {
     pub(crate) wrong: Mutex<Vec<String>>,
     begun: Instant,
     tasks: TaskTracker,
-    room: Arc<Semaphore>,
-    looks: Semaphore,
+    permit: Arc<Semaphore>,
+    pollers: Semaphore,
 }
 
 impl Load {
@@ -61,8 +61,8 @@ impl Load {
             wrong: Mutex::default(),
             begun: Instant::now(),
             tasks: TaskTracker::new(),
-            room: Arc::new(Semaphore::new(UNDER_WAY)),
-            looks: Semaphore::new(LOOKS),
+            permit: Arc::new(Semaphore::new(MAX_IN_FLIGHT)),
+            pollers: Semaphore::new(MAX_POLLERS),
         })
     }
 
@@ -71,7 +71,7 @@ impl Load {
         self.begun.elapsed()
     }
 
-    /// Creates the lasting zones, some at a time.
+    /// Creates the permanent zones in batches.
     pub(crate) async fn prepare(self: &Arc<Self>) -> anyhow::Result<()> {
         loop {
             let batch: Vec<_> = (0..16).map_while(|_| self.oracle.lock().first()).collect();
@@ -80,12 +80,12 @@ impl Load {
             }
             let sent = batch.into_iter().map(|change| Arc::clone(self).perform(change, None, false));
             futures::future::join_all(sent).await;
-            let failed = self.samples.lock().iter().find_map(|sample| sample.trouble.clone());
+            let failed = self.samples.lock().iter().find_map(|sample| sample.failure.clone());
             anyhow::ensure!(failed.is_none(), "without any fault a zone was not created: {failed:?}");
         }
     }
 
-    /// Changes something so many times a second until told to stop; then waits for the answers.
+    /// Sends `rate` changes a second until stopped, then waits for the responses.
     pub(crate) async fn run(self: Arc<Self>, rate: u32, stop: CancellationToken) {
         let mut tick = interval(Duration::from_secs(1) / rate);
         tick.set_missed_tick_behavior(MissedTickBehavior::Burst);
@@ -95,36 +95,36 @@ impl Load {
                 _ = tick.tick() => {}
                 () = stop.cancelled() => break,
             }
-            let Ok(room) = Arc::clone(&self.room).try_acquire_owned() else {
-                self.wrong.lock().push(format!("more than {UNDER_WAY} changes are without an answer"));
+            let Ok(permit) = Arc::clone(&self.permit).try_acquire_owned() else {
+                self.wrong.lock().push(format!("more than {MAX_IN_FLIGHT} changes are without an answer"));
                 continue;
             };
             let Some(change) = self.oracle.lock().next() else { continue };
             count += 1;
             let (this, watched) = (Arc::clone(&self), count % WATCHED == 0);
-            self.tasks.spawn(this.perform(change, Some(room), watched));
+            self.tasks.spawn(this.perform(change, Some(permit), watched));
         }
         self.tasks.close();
         self.tasks.wait().await;
     }
 
-    async fn perform(self: Arc<Self>, change: Change, room: Option<OwnedSemaphorePermit>, watched: bool) {
+    async fn perform(self: Arc<Self>, change: Change, permit: Option<OwnedSemaphorePermit>, watched: bool) {
         let (method, path, body) = request(&change);
         let (at, sent) = (self.now(), Instant::now());
         let answer = self.client.send(method, &path, body.as_ref()).await;
         let took = sent.elapsed();
-        let (verdict, trouble, look) = self.judge(&change, &path, answer);
+        let (verdict, failure, status_path) = self.judge(&change, &path, answer);
         self.oracle.lock().settle(&change, &verdict);
-        drop(room);
-        let active = match (look.filter(|_| watched), self.looks.try_acquire()) {
-            (Some(path), Ok(_look)) => Some(self.until_active(&path, sent).await),
+        drop(permit);
+        let active = match (status_path.filter(|_| watched), self.pollers.try_acquire()) {
+            (Some(path), Ok(_poller)) => Some(self.until_active(&path, sent).await),
             _ => None,
         };
         self.oracle.lock().release(&change);
-        self.samples.lock().push(Sample { at, took, trouble, active });
+        self.samples.lock().push(Sample { at, took, failure, active });
     }
 
-    /// What an answer means, what the client calls it, and where to look for the change's status.
+    /// Classifies a response: its verdict, its failure label, and the path to poll for its status.
     fn judge(
         &self,
         change: &Change,
@@ -132,25 +132,25 @@ impl Load {
         answer: Answer,
     ) -> (Verdict, Option<String>, Option<String>) {
         match answer {
-            Answer::Told { status: 202, body, .. } => {
+            Answer::Response { status: 202, body, .. } => {
                 let id = body["id"].as_str().map(str::to_owned);
-                let look = match change {
+                let status_path = match change {
                     Change::CreateZone { .. } => id.as_ref().map(|id| format!("/v2/zones/{id}")),
                     Change::Create { .. } => id.as_ref().map(|id| format!("{path}/{id}")),
                     Change::Update { .. } => Some(path.to_owned()),
                     Change::DeleteZone { .. } | Change::Delete { .. } => None,
                 };
-                (Verdict::Done(id), None, look)
+                (Verdict::Done(id), None, status_path)
             }
-            Answer::Told { status, retry_after, body } if status >= 500 => {
-                // HAProxy's own pages are no JSON.
+            Answer::Response { status, retry_after, body } if status >= 500 => {
+                // HAProxy's error pages are not JSON.
                 if status == 503 && !retry_after && !body.is_null() {
                     self.wrong.lock().push(format!("a 503 without Retry-After: {body}"));
                 }
                 let kind = body["type"].as_str().unwrap_or("HAProxy");
                 (Verdict::Unclear, Some(format!("{status} {kind}")), None)
             }
-            Answer::Told { status, body, .. } => {
+            Answer::Response { status, body, .. } => {
                 self.wrong.lock().push(format!("{status} for {change:?}: {body}"));
                 (Verdict::Unclear, Some(status.to_string()), None)
             }
@@ -165,7 +165,7 @@ impl Load {
     async fn until_active(&self, path: &str, since: Instant) -> Duration {
         let mut pause = Duration::from_millis(10);
         while since.elapsed() < WATCH {
-            if let Answer::Told { status: 200, body, .. } = self.client.send("GET", path, None).await
+            if let Answer::Response { status: 200, body, .. } = self.client.send("GET", path, None).await
                 && body["status"] == "ACTIVE"
             {
                 break;

@@ -1,10 +1,9 @@
-//! Puts a whole cluster under a steady load, breaks parts of it, and checks that nothing acknowledged was lost.
+//! Injects faults into a loaded cluster and checks that no acknowledged change is lost.
 //!
-//! `scripts/reliability` runs it: HAProxy, RabbitMQ, PostgreSQL, two BIND 9 and eleven processes of the program, changes at a
-//! fixed rate, one fault after the other. In the end every acknowledged change has to be on both name servers, nothing
-//! may be there twice or be stuck, no serial may have gone back; otherwise it fails. `--help` tells the options.
+//! `scripts/reliability` runs it with HAProxy, RabbitMQ, PostgreSQL, two BIND 9 servers and eleven Ordain processes. It
+//! fails if a change is missing or duplicated, a zone is stuck, or a serial went back.
 //!
-//! Invariants: whatever is started is stopped again, also when it is interrupted; every wait is bounded.
+//! Invariants: everything started is stopped, also on interruption. Every wait is bounded.
 #![allow(
     clippy::indexing_slicing,
     reason = "JSON answers null where nothing is; other indexes come from their lists"
@@ -45,32 +44,32 @@ use crate::watch::Serials;
 /// Load and faults for a whole cluster.
 #[derive(Debug, Parser)]
 struct Options {
-    /// Goes through the faults over and over until so many minutes are over; without it, once.
+    /// Repeat the faults for this many minutes instead of running them once.
     #[arg(long)]
     minutes: Option<u64>,
-    /// What goes wrong, in this order: kill-SERVICE, drain-SERVICE, stop-SERVICE, partition-SERVICE, broker, broker-emptied, postgres.
-    /// Without it, every one several times; partitions and stops once for each service.
+    /// The faults, in order: kill-SERVICE, drain-SERVICE, stop-SERVICE, partition-SERVICE, broker, broker-emptied,
+    /// postgres. The default is all of them.
     #[arg(long, value_delimiter = ',')]
     faults: Vec<String>,
-    /// Instead of faults, how many changes a second there can be, and how soon they are on the name servers.
+    /// Measure throughput and propagation latency instead of injecting faults.
     #[arg(long)]
     measure: bool,
     /// Changes a second.
     #[arg(long, default_value_t = 50)]
     rate: u32,
-    /// Zones that stay.
+    /// The number of permanent zones.
     #[arg(long, default_value_t = 300)]
     zones: usize,
     /// Seconds before the first fault.
     #[arg(long, default_value_t = 20)]
     calm: u64,
-    /// Of the choices of what is changed and who is hit.
+    /// The seed for choosing changes and victims.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// The file whose part after the line «## The run» the report replaces.
+    /// A Markdown file whose section "The run" is replaced with the report.
     #[arg(long)]
     report: Option<PathBuf>,
-    /// Leaves the state folder for a look, also if all went well.
+    /// Keep the state folder after a successful run.
     #[arg(long)]
     keep: bool,
 }
@@ -100,7 +99,7 @@ async fn run(options: &Options, folder: &Path) -> anyhow::Result<()> {
         [] => Kind::all(),
         names => names.iter().map(|name| Kind::parse(name)).collect::<Result<_, _>>()?,
     };
-    say("starting the cluster");
+    log("starting the cluster");
     let cluster = Cluster::up(folder, !options.measure).await?;
     if options.measure {
         return measure::measure(&cluster).await;
@@ -110,9 +109,9 @@ async fn run(options: &Options, folder: &Path) -> anyhow::Result<()> {
     let mut random = StdRng::seed_from_u64(options.seed);
     let oracle = Oracle::new(options.zones, StdRng::from_rng(&mut random));
     let load = Load::new(Client::new(cluster.address("haproxy")?), oracle);
-    say("creating zones");
+    log("creating zones");
     load.prepare().await?;
-    // They came as fast as could be, which is no steady load.
+    // Zone creation was not a steady load.
     load.samples.lock().clear();
 
     let stop = CancellationToken::new();
@@ -132,15 +131,15 @@ async fn run(options: &Options, folder: &Path) -> anyhow::Result<()> {
         let until = load.now();
         let undone = until.saturating_sub(undone.elapsed());
         let samples = load.samples.lock();
-        let failed = samples.iter().filter(|s| s.at >= at && s.trouble.is_some()).count();
-        say(&format!("{title}: {victim}; {failed} changes failed, {} answers so far", samples.len()));
+        let failed = samples.iter().filter(|s| s.at >= at && s.failure.is_some()).count();
+        log(&format!("{title}: {victim}; {failed} changes failed, {} answers so far", samples.len()));
         drop(samples);
         injected.push(Injected { title, victim, at, undone, until });
     }
     stop.cancel();
     changing.await?;
     watching.await?;
-    say("waiting until all is settled, then comparing");
+    log("waiting until all is settled, then comparing");
     let findings = judge::judge(&load, &serials, &binds).await?;
     let after = memory(&cluster);
     let memory = SERVICES.iter().zip(before).zip(after).map(|((name, before), after)| {
@@ -154,7 +153,7 @@ async fn run(options: &Options, folder: &Path) -> anyhow::Result<()> {
         memory: memory.collect(),
         faults: injected,
         samples: std::mem::take(&mut *load.samples.lock()),
-        serial_questions: serials.questions(),
+        serial_checks: serials.questions(),
         took: begun.elapsed(),
         findings,
     };
@@ -188,7 +187,6 @@ fn command(options: &Options) -> String {
     command
 }
 
-/// Puts the report in the place of the one before.
 fn write_report(file: &Path, text: &str) -> anyhow::Result<()> {
     let old = std::fs::read_to_string(file).unwrap_or_default();
     let time = now();
@@ -197,7 +195,7 @@ fn write_report(file: &Path, text: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn say(what: &str) {
+fn log(what: &str) {
     eprintln!("{} {what}", now());
 }
 

@@ -1,7 +1,6 @@
-//! How many recordsets a second the cluster takes, and how long each takes to be on both name servers; without faults.
+//! Measures a cluster's write throughput and propagation latency, without faults.
 //!
-//! Invariants: every answer is checked; what is counted was acknowledged, hence committed with PostgreSQL's usual
-//! `synchronous_commit = on`; services talk to the broker directly.
+//! Invariants: only acknowledged, durably committed changes count. Services connect to the broker directly.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -18,7 +17,7 @@ use crate::report::spread;
 const ZONES: usize = 256;
 const SPAN: Duration = Duration::from_secs(10);
 const LIMIT: Duration = Duration::from_secs(60);
-/// Changes looked at one after the other, and of a steady load.
+/// The number of changes whose latency is measured one at a time.
 const WATCHED: usize = 100;
 
 /// Prints a Markdown table.
@@ -87,7 +86,7 @@ async fn create_zones(client: &Arc<Client>) -> anyhow::Result<Vec<(String, Strin
         let name = format!("zone{number}.example.");
         let body = json!({"name": name, "email": "admin@example.org"});
         match client.send("POST", "/v2/zones", Some(&body)).await {
-            Answer::Told { status: 202, body, .. } => {
+            Answer::Response { status: 202, body, .. } => {
                 zones.push((body["id"].as_str().unwrap_or_default().to_owned(), name));
             }
             other => anyhow::bail!("{name}: {other:?}"),
@@ -101,7 +100,7 @@ async fn post(client: &Client, (id, zone): &(String, String), label: &str) -> an
     let body = json!({"name": format!("{label}.{zone}"), "type": "A", "records": ["192.0.2.1"]});
     let path = format!("/v2/zones/{id}/recordsets");
     match client.send("POST", &path, Some(&body)).await {
-        Answer::Told { status: 202, body, .. } => {
+        Answer::Response { status: 202, body, .. } => {
             Ok(format!("{path}/{}", body["id"].as_str().unwrap_or_default()))
         }
         other => anyhow::bail!("{label}: {other:?}"),
@@ -115,13 +114,13 @@ async fn until_active(client: &Client, zone: &(String, String), label: &str) -> 
     while client.get(&path).await?["status"] != "ACTIVE" {
         anyhow::ensure!(posted.elapsed() < LIMIT, "{label} stays PENDING");
         sleep(pause).await;
-        // Otherwise the questions would become most of the load, should it take long.
+        // Back off, or polling would dominate the load when propagation is slow.
         pause = pause.mul_f64(1.25).min(Duration::from_millis(100));
     }
     Ok(posted.elapsed())
 }
 
-/// Waits until no zone is under way; how long that took.
+/// Waits until no zone is PENDING and returns how long that took.
 async fn settle(client: &Client) -> anyhow::Result<Duration> {
     let begun = Instant::now();
     while client.get("/v2/zones?status=PENDING&limit=1").await?["zones"]

@@ -1,7 +1,7 @@
-//! What has to be there: every acknowledged change, and for every change without a clear answer both of its outcomes.
+//! The expected state: every acknowledged change, and both outcomes of each change whose result is unknown.
 //!
-//! Invariants: at most one change of a recordset is under way; a recordset whose state is in doubt is changed no more, and
-//! another name takes its place; a zone is deleted only when nothing in it is under way.
+//! Invariants: a recordset has at most one change in flight. One in an unknown state is retired and replaced by another
+//! name. A zone is deleted only without changes in flight.
 
 use std::collections::BTreeSet;
 
@@ -10,30 +10,28 @@ use rand::rngs::StdRng;
 
 /// Names of a zone that are in use at a time.
 const SLOTS: usize = 12;
-/// Zones that come and go.
+/// The most temporary zones.
 const PASSING: usize = 40;
-/// One change in so many creates or deletes a zone.
+/// One change in this many creates or deletes a zone.
 const ZONE_CHANGES: u32 = 40;
 
 /// Data of a recordset, as presented by the API and, per record, in transfers.
 pub(crate) type Records = BTreeSet<String>;
 
-/// Whether a zone is there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Standing {
-    /// Its creation is under way.
+pub(crate) enum ZoneState {
+    /// Its creation is in flight.
     Coming,
     /// Acknowledged.
     There,
-    /// Its deletion is under way.
+    /// Its deletion is in flight.
     Going,
     /// Its deletion was acknowledged.
     Gone,
-    /// Nobody said clearly.
+    /// The outcome of its creation or deletion is unknown.
     Unclear,
 }
 
-/// A recordset.
 #[derive(Debug)]
 pub(crate) struct Slot {
     pub(crate) name: String,
@@ -44,18 +42,17 @@ pub(crate) struct Slot {
     busy: bool,
 }
 
-/// A zone.
 #[derive(Debug)]
 pub(crate) struct Zone {
     pub(crate) name: String,
     pub(crate) id: Option<String>,
-    pub(crate) standing: Standing,
+    pub(crate) standing: ZoneState,
     pub(crate) slots: Vec<Slot>,
     passing: bool,
-    under_way: usize,
+    in_flight: usize,
 }
 
-/// What to ask of the API.
+/// A request to the API.
 #[derive(Debug, Clone)]
 pub(crate) enum Change {
     CreateZone { zone: usize, name: String },
@@ -65,7 +62,6 @@ pub(crate) enum Change {
     Delete { zone: usize, slot: usize, zone_id: String, id: String },
 }
 
-/// How it was answered.
 #[derive(Debug, Clone)]
 pub(crate) enum Verdict {
     /// Acknowledged, with the id of what was created.
@@ -74,7 +70,6 @@ pub(crate) enum Verdict {
     Unclear,
 }
 
-/// All that is known.
 #[derive(Debug)]
 pub(crate) struct Oracle {
     pub(crate) zones: Vec<Zone>,
@@ -84,33 +79,33 @@ pub(crate) struct Oracle {
 }
 
 impl Oracle {
-    /// Of an empty deployment that shall have so many lasting zones.
+    /// An oracle for an empty deployment that will get `lasting` permanent zones.
     pub(crate) fn new(lasting: usize, random: StdRng) -> Self {
         Self { zones: Vec::new(), random, last: 0, lasting }
     }
 
-    /// A lasting zone to begin with, as long as some are missing.
+    /// The next permanent zone to create, if any is missing.
     pub(crate) fn first(&mut self) -> Option<Change> {
         (self.zones.iter().filter(|zone| !zone.passing).count() < self.lasting)
             .then(|| self.create_zone(false))
     }
 
-    /// Something to do; it is under way until [`Oracle::settle`].
+    /// Picks a change. It is in flight until [`Oracle::settle`].
     pub(crate) fn next(&mut self) -> Option<Change> {
         if self.random.random_range(0..ZONE_CHANGES) == 0 {
             let passing: Vec<usize> = (0..self.zones.len())
-                .filter(|at| self.zones[*at].passing && self.zones[*at].standing == Standing::There)
+                .filter(|at| self.zones[*at].passing && self.zones[*at].standing == ZoneState::There)
                 .collect();
             if passing.len() < PASSING / 2 || self.random.random_bool(0.5) && passing.len() < PASSING {
                 return Some(self.create_zone(true));
             }
-            if let Some(at) = passing.into_iter().find(|at| self.zones[*at].under_way == 0) {
+            if let Some(at) = passing.into_iter().find(|at| self.zones[*at].in_flight == 0) {
                 let zone = &mut self.zones[at];
-                zone.standing = Standing::Going;
+                zone.standing = ZoneState::Going;
                 return Some(Change::DeleteZone { zone: at, id: zone.id.clone()? });
             }
         }
-        // A few tries find something that is not under way.
+        // Retry until an idle recordset is found.
         (0..50).find_map(|_| self.change_recordset())
     }
 
@@ -120,10 +115,10 @@ impl Oracle {
         self.zones.push(Zone {
             name: name.clone(),
             id: None,
-            standing: Standing::Coming,
+            standing: ZoneState::Coming,
             slots: Vec::new(),
             passing,
-            under_way: 1,
+            in_flight: 1,
         });
         Change::CreateZone { zone: self.zones.len() - 1, name }
     }
@@ -138,8 +133,8 @@ impl Oracle {
         self.last += 1;
         let last = self.last;
         let zone = &mut self.zones[at];
-        let zone_id = zone.id.clone().filter(|_| zone.standing == Standing::There)?;
-        // Those in doubt do not count: others take their numbers.
+        let zone_id = zone.id.clone().filter(|_| zone.standing == ZoneState::There)?;
+        // Recordsets in an unknown state are skipped.
         let known: Vec<usize> =
             (0..zone.slots.len()).filter(|slot| zone.slots[*slot].states.len() == 1).collect();
         let slot = match known.get(number) {
@@ -156,7 +151,7 @@ impl Oracle {
             return None;
         }
         chosen.busy = true;
-        zone.under_way += 1;
+        zone.in_flight += 1;
         let records = data(chosen.kind, last);
         Some(match (chosen.id.clone(), delete) {
             (None, _) => {
@@ -168,16 +163,16 @@ impl Oracle {
         })
     }
 
-    /// Remembers what became of a change. The recordset stays under way until [`Oracle::release`].
+    /// Records a change's outcome. The recordset stays busy until [`Oracle::release`].
     pub(crate) fn settle(&mut self, change: &Change, verdict: &Verdict) {
         let (zone, slot, wanted) = match change {
             Change::CreateZone { zone, .. } | Change::DeleteZone { zone, .. } => {
                 let creation = matches!(change, Change::CreateZone { .. });
                 let zone = &mut self.zones[*zone];
                 zone.standing = match verdict {
-                    Verdict::Unclear => Standing::Unclear,
-                    Verdict::Done(_) if creation => Standing::There,
-                    Verdict::Done(_) => Standing::Gone,
+                    Verdict::Unclear => ZoneState::Unclear,
+                    Verdict::Done(_) if creation => ZoneState::There,
+                    Verdict::Done(_) => ZoneState::Gone,
                 };
                 if let (true, Verdict::Done(id)) = (creation, verdict) {
                     zone.id.clone_from(id);
@@ -203,25 +198,25 @@ impl Oracle {
         }
     }
 
-    /// What the change concerned may be changed again.
+    /// Allows further changes to the recordset.
     pub(crate) fn release(&mut self, change: &Change) {
         match change {
-            Change::CreateZone { zone, .. } => self.zones[*zone].under_way -= 1,
+            Change::CreateZone { zone, .. } => self.zones[*zone].in_flight -= 1,
             Change::DeleteZone { .. } => {}
             Change::Create { zone, slot, .. }
             | Change::Update { zone, slot, .. }
             | Change::Delete { zone, slot, .. } => {
                 let zone = &mut self.zones[*zone];
-                zone.under_way -= 1;
+                zone.in_flight -= 1;
                 zone.slots[*slot].busy = false;
             }
         }
     }
 
-    /// A zone that is there, for whoever looks at one after the other.
+    /// The zone at this index (modulo the count), if it exists.
     pub(crate) fn some_zone(&self, number: usize) -> Option<String> {
         let zone = self.zones.get(number % self.zones.len().max(1))?;
-        (zone.standing == Standing::There).then(|| zone.name.clone())
+        (zone.standing == ZoneState::There).then(|| zone.name.clone())
     }
 }
 

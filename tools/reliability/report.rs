@@ -1,6 +1,7 @@
-//! The run as text: what was checked, what each kind of fault did to clients.
+//! The Markdown report of a run.
 //!
-//! Invariants: a change counts to the fault during whose time it was sent; kinds of faults keep the order they came in.
+//! Invariants: a change is attributed to the fault during which it was sent. Fault kinds are listed in order of first
+//! occurrence.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -9,10 +10,9 @@ use std::time::Duration;
 use crate::judge::Findings;
 use crate::load::Sample;
 
-/// A change that takes longer to be ACTIVE, or fails, met with a fault.
+/// A change that fails or takes longer than this to become ACTIVE counts as affected.
 const USUAL: Duration = Duration::from_secs(1);
 
-/// A fault that was done.
 #[derive(Debug, Clone)]
 pub(crate) struct Injected {
     pub(crate) title: String,
@@ -22,7 +22,6 @@ pub(crate) struct Injected {
     pub(crate) until: Duration,
 }
 
-/// What the run was.
 #[derive(Debug)]
 pub(crate) struct Report {
     pub(crate) command: String,
@@ -30,14 +29,13 @@ pub(crate) struct Report {
     pub(crate) faults: Vec<Injected>,
     pub(crate) samples: Vec<Sample>,
     pub(crate) findings: Findings,
-    pub(crate) serial_questions: u64,
-    /// Name, MiB before the first fault, MiB at the end, times it was ended.
+    pub(crate) serial_checks: u64,
+    /// Process name, MiB before the first fault, MiB at the end, restarts.
     pub(crate) memory: Vec<(String, u64, u64, usize)>,
     pub(crate) took: Duration,
 }
 
 impl Report {
-    /// Markdown.
     pub(crate) fn text(&self) -> String {
         let mut text = String::new();
         // Writing to a string cannot fail.
@@ -47,18 +45,18 @@ impl Report {
 
     fn write(&self, out: &mut String) -> std::fmt::Result {
         let f = &self.findings;
-        let failed = self.samples.iter().filter(|sample| sample.trouble.is_some()).count();
+        let failed = self.samples.iter().filter(|sample| sample.failure.is_some()).count();
         writeln!(out, "`{}`: {} s, {} changes a second.\n", self.command, self.took.as_secs(), self.rate)?;
         writeln!(out, "| | |\n|---|---|")?;
         writeln!(
             out,
-            "| changes sent / acknowledged / without a clear answer | {} / {} / {failed} |",
+            "| changes sent / acknowledged / outcome unknown | {} / {} / {failed} |",
             self.samples.len(),
             self.samples.len() - failed
         )?;
         writeln!(
             out,
-            "| of the unclear ones, deleted zones apart: done after all / not done | {} / {} |",
+            "| unknown outcomes, except in deleted zones: applied / not applied | {} / {} |",
             f.unclear.0, f.unclear.1
         )?;
         writeln!(
@@ -66,11 +64,11 @@ impl Report {
             "| zones / recordsets / records compared at the end on the API and each BIND | {} / {} / {} |",
             f.zones, f.recordsets, f.records
         )?;
-        writeln!(out, "| looks at serials, none of which may go back | {} |", self.serial_questions)?;
+        writeln!(out, "| serial checks | {} |", self.serial_checks)?;
         writeln!(out, "| faults | {} |", self.faults.len())?;
         writeln!(
             out,
-            "| from the last fault's time until every zone was ACTIVE or gone | {:.1} s |",
+            "| from the last fault until every zone was ACTIVE or gone | {:.1} s |",
             f.settled.as_secs_f64()
         )?;
         writeln!(out, "| lost, doubled, stuck or otherwise wrong | **{}** |\n", f.wrong.len())?;
@@ -99,12 +97,12 @@ impl Report {
                 self.samples.iter().filter(|s| (fault.at..fault.until).contains(&s.at)).collect::<Vec<_>>()
             };
             let samples: Vec<_> = those.iter().flat_map(|fault| during(fault)).collect();
-            let back: Vec<_> = those.iter().map(|fault| back(fault, &during(fault))).collect();
-            line(out, title, those.len(), &samples, &back.join(", "))?;
+            let recovery: Vec<_> = those.iter().map(|fault| recovery(fault, &during(fault))).collect();
+            line(out, title, those.len(), &samples, &recovery.join(", "))?;
         }
         writeln!(
             out,
-            "\n| process | MiB before the faults | MiB at the end | times it was ended |\n|---|---|---|---|"
+            "\n| process | MiB before the faults | MiB at the end | restarts |\n|---|---|---|---|"
         )?;
         for (name, before, after, ended) in &self.memory {
             writeln!(out, "| {name} | {before} | {after} | {ended} |")?;
@@ -113,9 +111,9 @@ impl Report {
     }
 }
 
-/// When the last change was sent that failed or took longer than usual, since the fault began and since it ended.
-fn back(fault: &Injected, samples: &[&Sample]) -> String {
-    let met = |sample: &&&Sample| sample.trouble.is_some() || sample.active.is_some_and(|took| took > USUAL);
+/// When the last affected change was sent, relative to the start and the end of the fault.
+fn recovery(fault: &Injected, samples: &[&Sample]) -> String {
+    let met = |sample: &&&Sample| sample.failure.is_some() || sample.active.is_some_and(|took| took > USUAL);
     let Some(last) = samples.iter().filter(met).map(|sample| sample.at).max() else {
         return String::from("none");
     };
@@ -123,16 +121,26 @@ fn back(fault: &Injected, samples: &[&Sample]) -> String {
     format!("{:.1} / {:.1}", since(fault.at), since(fault.undone))
 }
 
-fn line(out: &mut String, title: &str, times: usize, samples: &[&Sample], back: &str) -> std::fmt::Result {
-    let mut troubles: BTreeMap<&str, usize> = BTreeMap::new();
-    for trouble in samples.iter().filter_map(|sample| sample.trouble.as_deref()) {
-        *troubles.entry(trouble).or_default() += 1;
+fn line(
+    out: &mut String,
+    title: &str,
+    times: usize,
+    samples: &[&Sample],
+    recovery: &str,
+) -> std::fmt::Result {
+    let mut failures: BTreeMap<&str, usize> = BTreeMap::new();
+    for failure in samples.iter().filter_map(|sample| sample.failure.as_deref()) {
+        *failures.entry(failure).or_default() += 1;
     }
-    let told: Vec<_> = troubles.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
-    let told = if told.is_empty() { String::from("0") } else { told.join(", ") };
+    let summary: Vec<_> = failures.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
+    let summary = if summary.is_empty() { String::from("0") } else { summary.join(", ") };
     let requests = spread(samples.iter().map(|sample| sample.took).collect());
     let active = spread(samples.iter().filter_map(|sample| sample.active).collect());
-    writeln!(out, "| {title} | {times} | {} | {told} | {requests} | {active} | {back} |", samples.len())
+    writeln!(
+        out,
+        "| {title} | {times} | {} | {summary} | {requests} | {active} | {recovery} |",
+        samples.len()
+    )
 }
 
 /// Median, 99th percentile and maximum in milliseconds.

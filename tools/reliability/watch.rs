@@ -1,4 +1,4 @@
-//! Looks at serials all the time: on no name server may one ever go back.
+//! Polls the name servers to check that no serial goes back.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use crate::dns;
 use crate::load::Load;
 
-/// Between two questions.
+/// The interval between polls.
 const PAUSE: Duration = Duration::from_millis(25);
 
 /// The newest serials seen.
@@ -23,20 +23,20 @@ pub(crate) struct Serials {
 }
 
 impl Serials {
-    /// Notes a serial; what is wrong with it.
+    /// Records a serial and returns a violation if it went back.
     pub(crate) fn note(&self, server: SocketAddr, zone: &str, serial: u32) -> Option<String> {
         let before = self.seen.lock().insert((server, zone.to_owned()), serial)?;
-        // RFC 1982, section 3.2: further ahead than half of the circle is behind.
+        // RFC 1982, section 3.2: more than half the number space ahead counts as behind.
         let ahead = serial.wrapping_sub(before);
         (ahead > u32::MAX / 2).then(|| format!("{zone} at {server} went back from {before} to {serial}"))
     }
 
-    /// How often it was asked.
+    /// The number of successful polls.
     pub(crate) fn questions(&self) -> u64 {
         *self.questions.lock()
     }
 
-    /// Asks each server for one zone after the other.
+    /// Polls every server for each zone in turn.
     pub(crate) async fn watch(
         self: Arc<Self>,
         load: Arc<Load>,

@@ -1,7 +1,7 @@
-//! A way between a service and the broker that can be cut as a network is: nothing arrives, nobody is told.
+//! A TCP proxy between a service and the broker that simulates a silent network partition.
 //!
-//! Invariants: while cut, bytes of both directions stay where they are and new connections get no word; mended, they go on
-//! as if delayed, as TCP over a healed network does.
+//! Invariant: while cut, no bytes pass and new connections hang. Afterwards they continue as if delayed, like TCP on a
+//! healed network.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -10,7 +10,7 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-/// A wire; what runs on it ends with the program.
+/// The proxy. Its connections end with the program.
 #[derive(Debug)]
 pub(crate) struct Wire {
     port: u16,
@@ -19,19 +19,19 @@ pub(crate) struct Wire {
 }
 
 impl Wire {
-    /// A wire that leads nowhere yet.
+    /// Starts a proxy without a destination.
     pub(crate) async fn new() -> anyhow::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let port = listener.local_addr()?.port();
         let (open, opened) = watch::channel(true);
-        let (server, place) = watch::channel(None::<SocketAddr>);
+        let (server, destination) = watch::channel(None::<SocketAddr>);
         tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
-                let (mut opened, place) = (opened.clone(), *place.borrow());
+                let (mut opened, destination) = (opened.clone(), *destination.borrow());
                 tokio::spawn(async move {
                     let _ = opened.wait_for(|open| *open).await;
-                    let Some(place) = place else { return };
-                    let Ok(far) = TcpStream::connect(place).await else { return };
+                    let Some(destination) = destination else { return };
+                    let Ok(far) = TcpStream::connect(destination).await else { return };
                     let _ = (near.set_nodelay(true), far.set_nodelay(true));
                     let ((near_in, near_out), (far_in, far_out)) = (near.into_split(), far.into_split());
                     let back = carry(far_in, near_out, opened.clone());
@@ -42,23 +42,22 @@ impl Wire {
         Ok(Self { port, open, server })
     }
 
-    /// Where its near end listens.
     pub(crate) fn port(&self) -> u16 {
         self.port
     }
 
-    /// Lets it lead to the server.
+    /// Sets the destination.
     pub(crate) fn lead_to(&self, server: SocketAddr) {
         self.server.send_replace(Some(server));
     }
 
-    /// Cuts or mends it.
+    /// Opens or cuts the link.
     pub(crate) fn set_open(&self, open: bool) {
         self.open.send_replace(open);
     }
 }
 
-/// Carries one direction until it ends; the end is passed on.
+/// Copies one direction and forwards its end.
 async fn carry(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut open: watch::Receiver<bool>) {
     let mut buffer = vec![0; 16 * 1024];
     while let Ok(count) = from.read(&mut buffer).await {
