@@ -1,7 +1,6 @@
-//! What a resource knows of the request it serves.
+//! The per-request context passed to handlers.
 //!
-//! Invariants: made by the pipeline, taken once by the handler; taking it also settles that the client takes what
-//! the handler has.
+//! The pipeline builds it and the handler extracts it once. Extraction also checks the `Accept` header.
 
 use std::future::{Ready, ready};
 use std::sync::Arc;
@@ -11,7 +10,7 @@ use actix_web::http::Method;
 use actix_web::{FromRequest, HttpMessage, HttpRequest, web};
 
 use super::Api;
-use super::error::{ApiError, Readable};
+use super::error::{ApiError, BodyFormat};
 use super::extract::accept::{DNS, HTML, JSON, JSON_PATCH, Media, TEXT, accepts};
 use super::extract::query::Query;
 use super::links;
@@ -22,7 +21,7 @@ use crate::domain::ids::ProjectId;
 use crate::remote::http::Token;
 use crate::transport::{Cx, Fault, FaultCode, Message, Service};
 
-/// What the pipeline found out, on its way to the handler.
+/// The pipeline's results, stored in the request extensions until the handler extracts them.
 pub(super) struct Prepared {
     pub(super) cx: Cx,
     pub(super) query: Query,
@@ -31,71 +30,70 @@ pub(super) struct Prepared {
     pub(super) token: Option<Token>,
 }
 
-/// The request as a handler sees it.
+/// Context extractor for handlers that return JSON.
 pub(super) struct Ctx {
-    /// The deployment's API.
     pub(super) api: web::Data<Api>,
-    /// Caller, deadline, ids.
+    /// Caller identity, deadline and request id.
     pub(super) cx: Cx,
-    /// The query without the switches.
+    /// The query, with flag parameters such as `all_projects` removed.
     pub(super) query: Query,
-    /// Lists of recordsets show no count.
+    /// Omit `total_count` from recordset lists.
     pub(super) hide_counts: bool,
-    /// Where the caller finds other services, if his token says so.
+    /// The service catalogue from the caller's token.
     pub(super) catalogue: Arc<Catalogue>,
-    /// What he shows to them.
+    /// The token to forward to other OpenStack services.
     pub(super) token: Option<Token>,
-    /// The start of links.
+    /// Base URL for links.
     pub(super) base: String,
 }
 
 impl Ctx {
-    /// Asks central.
+    /// Sends an RPC to central on behalf of the caller.
     pub(super) async fn central<M: Message<To = Central>>(&self, message: M) -> Result<M::Reply, ApiError> {
-        Ok(self.api.central.call(&self.cx, message).await.map_err(|fault| self.blame(fault))?)
+        Ok(self.api.central.call(&self.cx, message).await.map_err(|fault| self.map_timeout(fault))?)
     }
 
-    /// Refuses whoever is no administrator, before anything is looked up.
-    pub(super) async fn only_for_admins(&self) -> Result<(), ApiError> {
+    /// Rejects non-admin callers. Call this before any lookup.
+    pub(super) async fn require_admin(&self) -> Result<(), ApiError> {
         let caller = &self.cx.caller;
         let target = Target::owned_by(caller.project.as_ref());
         match self.api.policy.decide(Rule::Admin, caller, &target).await? {
             Decision::Allowed => Ok(()),
             Decision::Forbidden => Err(ApiError::forbidden()),
-            // What it is to be done to says what is wrong with it.
+            // The operation's own policy rule reports a wrong scope.
             Decision::WrongScope => Ok(()),
         }
     }
 
-    /// Refuses a project that the identity service says there is not.
+    /// Fails if the identity service reports that the project does not exist.
     pub(super) async fn expect_project(&self, project: &ProjectId) -> Result<(), ApiError> {
         match self.api.auth.may_have_project(self.token.as_ref(), project).await {
             true => Ok(()),
-            false => Err(Fault::invalid("invalid_project", "There is no such project").into()),
+            false => Err(Fault::invalid("invalid_project", "The project does not exist").into()),
         }
     }
 
-    /// Where nobody answered because nobody is there, the client may try again: 503 instead of 504.
-    fn blame(&self, fault: Fault) -> Fault {
+    /// Turns a timeout (504) into a retryable 503 if central is known to be down.
+    fn map_timeout(&self, fault: Fault) -> Fault {
         if fault.code == FaultCode::Timeout && self.api.health.health.is_missing(Central::NAME) {
-            let away = Fault::unavailable("unreachable", "central did not answer, and is not there now");
-            return Fault { maybe_done: fault.maybe_done, ..away };
+            let unreachable = Fault::unavailable("unreachable", "central is unreachable");
+            return Fault { maybe_done: fault.maybe_done, ..unreachable };
         }
         fault
     }
 
-    fn take(request: &HttpRequest, offers: &[Media]) -> Result<Self, ApiError> {
+    fn from_prepared(request: &HttpRequest, offers: &[Media]) -> Result<Self, ApiError> {
         let prepared = request.extensions_mut().remove::<Prepared>();
         let api = request.app_data::<web::Data<Api>>();
         let (Some(Prepared { cx, query, hide_counts, catalogue, token }), Some(api)) = (prepared, api) else {
-            return Err(Fault::internal("unknown", "the request did not pass the pipeline").into());
+            return Err(Fault::internal("unknown", "request bypassed the pipeline").into());
         };
         if !accepts(request.headers(), offers) {
             let reads = |media| accepts(request.headers(), &[media]);
             return Err(ApiError::NotAcceptable(match () {
-                () if reads(JSON) => Readable::Json,
-                () if reads(HTML) => Readable::Html,
-                () => Readable::Text,
+                () if reads(JSON) => BodyFormat::Json,
+                () if reads(HTML) => BodyFormat::Html,
+                () => BodyFormat::Text,
             }));
         }
         Ok(Self {
@@ -115,13 +113,13 @@ impl FromRequest for Ctx {
     type Future = Ready<Result<Self, ApiError>>;
 
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
-        // Only what takes a patch answers as if it were one.
+        // Only PATCH and `pool_move` requests may accept the JSON Patch media type.
         let patches = request.method() == Method::PATCH || request.path().ends_with("/pool_move");
-        ready(Self::take(request, if patches { &[JSON, JSON_PATCH] } else { &[JSON] }))
+        ready(Self::from_prepared(request, if patches { &[JSON, JSON_PATCH] } else { &[JSON] }))
     }
 }
 
-/// The request as a handler sees it that has plain text besides JSON.
+/// Context extractor for handlers that return JSON or plain text.
 pub(super) struct AnyCtx(pub(super) Ctx);
 
 impl FromRequest for AnyCtx {
@@ -129,11 +127,11 @@ impl FromRequest for AnyCtx {
     type Future = Ready<Result<Self, ApiError>>;
 
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
-        ready(Ctx::take(request, &[JSON, TEXT]).map(Self))
+        ready(Ctx::from_prepared(request, &[JSON, TEXT]).map(Self))
     }
 }
 
-/// The request as a handler sees it that has a zone file and nothing else.
+/// Context extractor for handlers that return only a zone file.
 pub(super) struct DnsCtx(pub(super) Ctx);
 
 impl FromRequest for DnsCtx {
@@ -141,6 +139,6 @@ impl FromRequest for DnsCtx {
     type Future = Ready<Result<Self, ApiError>>;
 
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
-        ready(Ctx::take(request, &[DNS]).map(Self))
+        ready(Ctx::from_prepared(request, &[DNS]).map(Self))
     }
 }

@@ -1,7 +1,9 @@
-//! From a failure to the response that clients know.
+//! Maps failures to Designate-compatible error responses.
 //!
-//! Invariants: one function decides what every failure looks like; nothing of an unexpected failure is told to the
-//! client but its request id; a structured validation has `errors` and then no `message`.
+//! Invariants:
+//! - [`ApiError::respond`] renders every error.
+//! - An unexpected internal error reveals only the request id.
+//! - A structured validation error has `errors` and no `message`.
 
 use std::fmt;
 
@@ -16,11 +18,11 @@ use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::remote::policy::NoAnswer;
 use crate::transport::{Fault, FaultCode};
 
-/// Seconds after which a client may try again when a part of the service is not there or has too much to do.
+/// `Retry-After`, in seconds, when a dependency is unavailable or overloaded.
 const RETRY_SOON: HeaderValue = HeaderValue::from_static("1");
-/// The same during maintenance.
+/// `Retry-After`, in seconds, in maintenance mode.
 const RETRY_LATER: HeaderValue = HeaderValue::from_static("60");
-/// Types of status 500 that clients know; any other failure of ours is `unknown`.
+/// The 500 error types that clients know. All others are reported as `unknown`.
 const KNOWN_INTERNAL: [&str; 6] = [
     "no_servers_configured",
     "no_filters_configured",
@@ -30,76 +32,68 @@ const KNOWN_INTERNAL: [&str; 6] = [
     "quota_resource_unknown",
 ];
 
-/// Why a request is not answered as asked.
 #[derive(Debug)]
 pub(crate) enum ApiError {
-    /// Anything with a code and a type.
     Fault(Fault),
-    /// The client takes nothing that we have, but would read this.
-    NotAcceptable(Readable),
-    /// The body is over the limit.
+    /// 406, rendered in the given format.
+    NotAcceptable(BodyFormat),
     BodyTooLarge,
-    /// No token, or none that is good; what the client is told about getting one.
+    /// The token is missing or invalid. Holds the `WWW-Authenticate` challenge.
     Unauthorized(HeaderValue),
-    /// A rule says no to a switch of a caller with a token.
-    SwitchRefused,
-    /// The project has made too many; after so many seconds it may try again.
-    TooMany(u64),
-    /// Only the maintenance role is served now.
+    /// Policy denied a request flag, such as sudo, to a token-authenticated caller.
+    FlagDenied,
+    /// The project exceeded its rate limit. Holds `Retry-After` in seconds.
+    RateLimited(u64),
+    /// Maintenance mode is on and the caller lacks the maintenance role.
     Maintenance,
 }
 
-/// How a client is told that there is nothing for it.
+/// Format of a 406 response body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Readable {
+pub(crate) enum BodyFormat {
     Json,
     Html,
     Text,
 }
 
 impl ApiError {
-    /// The path leads nowhere.
     pub(super) fn no_such_path() -> Self {
         Fault::not_found("not_found", "resource not found").into()
     }
 
-    /// The path is known, the method is not one of its own.
     pub(super) fn method_not_allowed() -> Self {
         Fault::new(FaultCode::Other(405), "method_not_allowed").into()
     }
 
-    /// A rule says no.
     pub(super) fn forbidden() -> Self {
         Fault::new(FaultCode::Forbidden, "forbidden").into()
     }
 
-    /// Malformed without a type of its own.
     pub(super) fn bad_request(message: impl Into<String>) -> Self {
         Fault::invalid("bad_request", message).into()
     }
 
-    /// The body has not the shape of its resource.
+    /// The body does not match the resource's schema.
     pub(super) fn invalid_object(message: impl Into<String>) -> Self {
         Fault::invalid("invalid_object", message).into()
     }
 
-    /// True if the failure is of this type.
+    /// Whether the error's `type` string is `kind`.
     pub(super) fn is(&self, kind: &str) -> bool {
         matches!(self, Self::Fault(fault) if fault.kind == kind)
     }
 
-    /// The response, with the id of its request.
     pub(super) fn respond(&self, request: Option<RequestId>) -> HttpResponse {
         match self {
             Self::Fault(fault) => respond_fault(fault, request),
-            Self::NotAcceptable(Readable::Json) => {
+            Self::NotAcceptable(BodyFormat::Json) => {
                 let body = Unacceptable { code: 406, title: "Not Acceptable", description: None };
                 json(&mut HttpResponse::NotAcceptable(), &body)
             }
-            Self::NotAcceptable(Readable::Html) => HttpResponse::NotAcceptable()
+            Self::NotAcceptable(BodyFormat::Html) => HttpResponse::NotAcceptable()
                 .content_type("text/html; charset=UTF-8")
                 .body("<!DOCTYPE html><title>Not Acceptable</title><h1>406 Not Acceptable</h1>"),
-            Self::NotAcceptable(Readable::Text) => HttpResponse::NotAcceptable()
+            Self::NotAcceptable(BodyFormat::Text) => HttpResponse::NotAcceptable()
                 .content_type("text/plain; charset=UTF-8")
                 .body("406 Not Acceptable"),
             Self::BodyTooLarge => HttpResponse::PayloadTooLarge()
@@ -115,15 +109,13 @@ impl ApiError {
                 response.insert_header((WWW_AUTHENTICATE, challenge.clone()));
                 json(&mut response, &StrangerBody { error })
             }
-            Self::TooMany(seconds) => {
+            Self::RateLimited(seconds) => {
                 let fault = Fault::new(FaultCode::Other(429), "too_many_requests");
                 let mut response = respond_fault(&fault, request);
                 response.headers_mut().insert(RETRY_AFTER, HeaderValue::from(*seconds));
                 response
             }
-            Self::SwitchRefused => {
-                HttpResponse::Forbidden().content_type("text/html; charset=UTF-8").finish()
-            }
+            Self::FlagDenied => HttpResponse::Forbidden().content_type("text/html; charset=UTF-8").finish(),
             Self::Maintenance => {
                 HttpResponse::ServiceUnavailable().insert_header((RETRY_AFTER, RETRY_LATER)).finish()
             }
@@ -139,8 +131,8 @@ impl From<Fault> for ApiError {
 
 impl From<NoAnswer> for ApiError {
     fn from(error: NoAnswer) -> Self {
-        tracing::warn!(%error, "a policy rule cannot be decided");
-        Fault::unavailable("policy_unavailable", "Nobody can say now whether this is allowed").into()
+        tracing::warn!(%error, "failed to evaluate remote policy rule");
+        Fault::unavailable("policy_unavailable", "The policy server is unavailable").into()
     }
 }
 
@@ -151,8 +143,8 @@ impl fmt::Display for ApiError {
             Self::NotAcceptable(_) => f.write_str("not acceptable"),
             Self::BodyTooLarge => f.write_str("body too large"),
             Self::Unauthorized(_) => f.write_str("unauthorized"),
-            Self::TooMany(_) => f.write_str("too many requests"),
-            Self::SwitchRefused => f.write_str("a switch is refused"),
+            Self::RateLimited(_) => f.write_str("too many requests"),
+            Self::FlagDenied => f.write_str("request flag denied by policy"),
             Self::Maintenance => f.write_str("maintenance"),
         }
     }
@@ -167,13 +159,13 @@ impl ResponseError for ApiError {
             Self::NotAcceptable(_) => StatusCode::NOT_ACCEPTABLE,
             Self::BodyTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
             Self::Unauthorized(_) => StatusCode::UNAUTHORIZED,
-            Self::SwitchRefused => StatusCode::FORBIDDEN,
-            Self::TooMany(_) => StatusCode::TOO_MANY_REQUESTS,
+            Self::FlagDenied => StatusCode::FORBIDDEN,
+            Self::RateLimited(_) => StatusCode::TOO_MANY_REQUESTS,
             Self::Maintenance => StatusCode::SERVICE_UNAVAILABLE,
         }
     }
 
-    /// A place holder: the pipeline renders the error once it is back there, where the request id is known.
+    /// Returns a placeholder. The pipeline renders the body later, because it has the request id.
     fn error_response(&self) -> HttpResponse {
         HttpResponse::new(self.status_code())
     }
@@ -195,7 +187,7 @@ fn respond_fault(fault: &Fault, request: Option<RequestId>) -> HttpResponse {
         code: status.as_u16(),
         kind: if unexpected { "unknown" } else { &fault.kind },
         message: fault.message.as_deref().filter(|_| !unexpected && fault.details.is_empty()),
-        errors: (!fault.details.is_empty()).then_some(Errors { errors: Findings(&fault.details) }),
+        errors: (!fault.details.is_empty()).then_some(Errors { errors: Violations(&fault.details) }),
         request_id: request.map(Printed),
     };
     let mut response = HttpResponse::build(status);
@@ -205,7 +197,7 @@ fn respond_fault(fault: &Fault, request: Option<RequestId>) -> HttpResponse {
     json(&mut response, &body)
 }
 
-/// Completes a response with a JSON body.
+/// Finishes a response with a JSON body.
 pub(super) fn json<T: Serialize + ?Sized>(
     response: &mut actix_web::HttpResponseBuilder,
     body: &T,
@@ -215,13 +207,13 @@ pub(super) fn json<T: Serialize + ?Sized>(
             response.insert_header((CONTENT_TYPE, HeaderValue::from_static("application/json"))).body(bytes)
         }
         Err(error) => {
-            tracing::error!(%error, "response not encoded");
+            tracing::error!(%error, "failed to serialize response");
             HttpResponse::InternalServerError().finish()
         }
     }
 }
 
-/// What identity services say to strangers, and clients know.
+/// The 401 body, in the Keystone format that clients expect.
 #[derive(Serialize)]
 struct StrangerBody {
     error: Stranger,
@@ -254,15 +246,15 @@ struct ErrorBody<'a> {
     request_id: Option<Printed<RequestId>>,
 }
 
-/// An object that holds the list: clients know it so.
+/// Clients expect the list wrapped in an object.
 #[derive(Serialize)]
 struct Errors<'a> {
-    errors: Findings<'a>,
+    errors: Violations<'a>,
 }
 
-struct Findings<'a>(&'a [Violation]);
+struct Violations<'a>(&'a [Violation]);
 
-impl Serialize for Findings<'_> {
+impl Serialize for Violations<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut list = serializer.serialize_seq(Some(self.0.len()))?;
         for violation in self.0 {
@@ -310,7 +302,7 @@ enum Wanted<'a> {
     Many(&'a [Option<String>]),
 }
 
-/// A value that goes into JSON as it prints.
+/// Serializes a value as a JSON string through its `Display` impl.
 pub(crate) struct Printed<T>(pub(super) T);
 
 impl<T: fmt::Display> Serialize for Printed<T> {
@@ -335,7 +327,7 @@ mod tests {
     }
 
     #[actix_web::test]
-    async fn a_fault_keeps_its_type_and_message() {
+    async fn fault_keeps_type_and_message() {
         let (status, retry, body) = rendered(Fault::not_found("zone_not_found", "Could not find Zone")).await;
         assert_eq!((status, retry), (404, None));
         assert_eq!(body, json!({"code": 404, "type": "zone_not_found", "message": "Could not find Zone"}));
@@ -349,7 +341,7 @@ mod tests {
     }
 
     #[actix_web::test]
-    async fn an_unexpected_failure_tells_nothing() {
+    async fn internal_error_hides_details() {
         for fault in [Fault::internal("store", "table zones is gone"), Fault::unknown_schema("get_zone", 9)] {
             assert_eq!(rendered(fault).await, (500, None, json!({"code": 500, "type": "unknown"})));
         }
@@ -358,7 +350,7 @@ mod tests {
     }
 
     #[actix_web::test]
-    async fn what_may_work_later_says_so() {
+    async fn transient_errors_set_retry_after() {
         for fault in
             [Fault::overloaded("central"), Fault::unreachable("central"), Fault::unavailable("x", "y")]
         {
@@ -370,7 +362,7 @@ mod tests {
     }
 
     #[actix_web::test]
-    async fn findings_are_an_object_with_a_list() {
+    async fn violations_are_wrapped_in_an_object() {
         let finding = |index, wanted| Violation {
             path: vec![PathElement::Name("records".into()), PathElement::Index(index)],
             message: "'x' is not a 'A' Record".into(),

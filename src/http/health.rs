@@ -1,14 +1,14 @@
-//! `/healthcheck`: whether this process is ready, alive, and to be sent requests; as oslo.middleware answers, in text or
-//! JSON.
+//! `/healthcheck`: readiness, traffic and liveness probes, in the text and JSON formats of oslo.middleware.
 //!
 //! ```text
-//! /healthcheck          ready: all that it depends on is there, it is not withdrawn and not disabled by file
-//! /healthcheck/traffic  not withdrawn (as it is before it ends) and not disabled by file: what a load balancer asks
-//! /healthcheck/live     it answers
+//! /healthcheck          readiness: all dependencies are available, and the traffic check passes
+//! /healthcheck/traffic  for load balancers: not withdrawn (as during shutdown) and not disabled by file
+//! /healthcheck/live     liveness: the process responds
 //! ```
 //!
-//! Invariants: answering looks at nothing but memory and one file; without `detailed` nobody learns more than which part
-//! is missing.
+//! Invariants:
+//! - A probe reads only in-memory state and checks for one file.
+//! - Unless `detailed` is set, a response reveals only the names of unavailable dependencies.
 
 use std::path::PathBuf;
 
@@ -24,18 +24,18 @@ use super::root::not_allowed;
 use super::routes::Routes;
 use crate::health::{Health, Report};
 
-/// What `/healthcheck` tells, and how much of it.
+/// State and options of the `/healthcheck` endpoints.
 #[derive(Debug, Clone, Default)]
 pub struct HealthCheck {
-    /// How things stand in this process.
+    /// The health of this process.
     pub health: Health,
-    /// Reasons are told in full.
+    /// Include failure details in responses.
     pub detailed: bool,
-    /// While this file is there, the process is to be sent nothing.
+    /// While this file exists, the readiness and traffic checks fail.
     pub disable_by_file: Option<PathBuf>,
 }
 
-/// One thing and how it stands.
+/// The result of one check.
 #[derive(Serialize, JsonSchema)]
 struct Finding {
     #[serde(rename = "class")]
@@ -52,47 +52,45 @@ struct Answer<T> {
     reasons: T,
 }
 
-/// Serves the paths of this module.
 pub(super) fn configure(config: &mut web::ServiceConfig) {
-    let mut table = Routes::below("");
+    let mut table = Routes::with_prefix("");
     routes(&mut table);
     table.register(config);
 }
 
-/// The paths of this module.
 pub(super) fn routes(routes: &mut Routes) {
     routes
         .at("/healthcheck", ready)
-        .described(Method::GET, || told("getHealth", "Whether all is there that requests need"))
-        .described(Method::HEAD, || asked("headHealth", "The same without reasons"));
+        .described(Method::GET, || get_probe("getHealth", "Checks that all dependencies are available"))
+        .described(Method::HEAD, || head_probe("headHealth", "Checks readiness, without a body"));
     routes
         .at("/healthcheck/traffic", traffic)
-        .described(Method::GET, || told("getTrafficHealth", "Whether to send requests here"))
-        .described(Method::HEAD, || asked("headTrafficHealth", "The same without reasons"));
+        .described(Method::GET, || get_probe("getTrafficHealth", "Checks that the process accepts traffic"))
+        .described(Method::HEAD, || head_probe("headTrafficHealth", "Checks for traffic, without a body"));
     routes
         .at("/healthcheck/live", live)
-        .described(Method::GET, || told("getLiveHealth", "Whether the process answers"))
-        .described(Method::HEAD, || asked("headLiveHealth", "The same without reasons"));
+        .described(Method::GET, || get_probe("getLiveHealth", "Checks that the process responds"))
+        .described(Method::HEAD, || head_probe("headLiveHealth", "Checks liveness, without a body"));
 }
 
-fn told(id: &'static str, summary: &'static str) -> Operation {
-    let told = [200, 503];
-    told.into_iter().fold(Operation::new(id, summary), |operation, status| {
+fn get_probe(id: &'static str, summary: &'static str) -> Operation {
+    let statuses = [200, 503];
+    statuses.into_iter().fold(Operation::new(id, summary), |operation, status| {
         operation.text(status, "text/plain").or::<Reasons>(status)
     })
 }
 
-fn asked(id: &'static str, summary: &'static str) -> Operation {
+fn head_probe(id: &'static str, summary: &'static str) -> Operation {
     Operation::new(id, summary).done(204).done(503)
 }
 
-/// An answer in JSON.
+/// Health check result.
 #[derive(JsonSchema)]
 #[schemars(rename = "Health")]
 #[expect(dead_code, reason = "only its schema is used")]
 struct Reasons {
     detailed: bool,
-    /// "OK", or what is wrong; with details, each part and how it is.
+    /// "OK" or the failure reasons. In detailed mode, one object per check.
     reasons: Vec<Reason>,
 }
 
@@ -105,19 +103,19 @@ enum Reason {
 }
 
 async fn ready(request: HttpRequest, check: web::Data<HealthCheck>) -> HttpResponse {
-    let mut findings = check.doors().await;
+    let mut findings = check.traffic_checks().await;
     let Report { parts, .. } = check.health.report();
-    findings.extend(parts.into_iter().map(|(part, wants)| Finding {
+    findings.extend(parts.into_iter().map(|(part, failure)| Finding {
         part,
-        fine: wants.is_none(),
-        reason: String::from(if wants.is_none() { "OK" } else { "MISSING" }),
-        details: wants.unwrap_or_default(),
+        fine: failure.is_none(),
+        reason: String::from(if failure.is_none() { "OK" } else { "MISSING" }),
+        details: failure.unwrap_or_default(),
     }));
     check.answer(&request, findings)
 }
 
 async fn traffic(request: HttpRequest, check: web::Data<HealthCheck>) -> HttpResponse {
-    let findings = check.doors().await;
+    let findings = check.traffic_checks().await;
     check.answer(&request, findings)
 }
 
@@ -126,8 +124,8 @@ async fn live(request: HttpRequest, check: web::Data<HealthCheck>) -> HttpRespon
 }
 
 impl HealthCheck {
-    /// Whether the process is to be sent anything.
-    async fn doors(&self) -> Vec<Finding> {
+    /// Runs the checks that decide whether the process should receive traffic.
+    async fn traffic_checks(&self) -> Vec<Finding> {
         let disabled = match &self.disable_by_file {
             Some(file) => tokio::fs::try_exists(file).await.unwrap_or(false),
             None => false,
@@ -163,9 +161,9 @@ impl HealthCheck {
         }
     }
 
-    /// What is wrong, or that nothing is.
+    /// Returns the failure reasons, or just "OK".
     fn reasons(&self, findings: &[Finding]) -> Vec<String> {
-        let wrong: Vec<_> = findings
+        let failures: Vec<_> = findings
             .iter()
             .filter(|finding| !finding.fine)
             .map(|Finding { part, details, reason, .. }| match (self.detailed, reason.as_str()) {
@@ -174,6 +172,6 @@ impl HealthCheck {
                 (_, reason) => reason.to_owned(),
             })
             .collect();
-        if wrong.is_empty() { vec![String::from("OK")] } else { wrong }
+        if failures.is_empty() { vec![String::from("OK")] } else { failures }
     }
 }

@@ -1,6 +1,6 @@
-//! `/healthcheck` behind a listener of its own, for processes without an API and for questions that are not everybody's.
+//! A separate listener for `/healthcheck`, for processes without an API or to keep probes off the public port.
 //!
-//! Invariants: nothing but `/healthcheck` is answered; it is the first to listen and the last to end.
+//! It serves nothing else, and is the first listener to start and the last to stop.
 
 use std::io;
 use std::net::SocketAddr;
@@ -10,15 +10,14 @@ use actix_web::dev::Server;
 use actix_web::{App, HttpServer, web};
 
 use super::health::{self, HealthCheck};
-use super::root::nothing_here;
+use super::root::not_found_page;
 use super::server::ServerHandle;
 
-/// Time for a client to send its question.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// Most connections at once.
-const CONNECTIONS: usize = 256;
+/// Timeout for the request head, also used as the keep-alive timeout.
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
+const MAX_CONNECTIONS: usize = 256;
 
-/// A server that is bound and runs once it is awaited or spawned.
+/// A bound health check server. Call [`Self::run`] to serve.
 pub struct HealthServer {
     server: Server,
     addresses: Vec<SocketAddr>,
@@ -41,13 +40,13 @@ impl HealthServer {
             App::new()
                 .app_data(web::Data::new(check.clone()))
                 .configure(health::configure)
-                .default_service(web::to(nothing_here))
+                .default_service(web::to(not_found_page))
         };
         let mut server = HttpServer::new(app)
             .workers(1)
-            .max_connections(CONNECTIONS)
-            .keep_alive(PATIENCE)
-            .client_request_timeout(PATIENCE)
+            .max_connections(MAX_CONNECTIONS)
+            .keep_alive(CLIENT_TIMEOUT)
+            .client_request_timeout(CLIENT_TIMEOUT)
             .shutdown_timeout(1)
             .disable_signals();
         for address in addresses {
@@ -57,19 +56,19 @@ impl HealthServer {
         Ok(Self { server: server.run(), addresses })
     }
 
-    /// Where it listens.
+    /// The bound addresses.
     #[must_use]
     pub fn addresses(&self) -> &[SocketAddr] {
         &self.addresses
     }
 
-    /// A handle to stop it with.
+    /// Returns a handle that stops the server.
     #[must_use]
     pub fn handle(&self) -> ServerHandle {
         ServerHandle { server: self.server.handle(), connections: None }
     }
 
-    /// Serves until it is stopped.
+    /// Serves until stopped.
     ///
     /// # Errors
     /// If a listener fails.

@@ -1,6 +1,6 @@
-//! The start of every link: scheme and host of the request, of the proxy in front of us, or as configured.
+//! Computes the base URL for links from the request, a trusted proxy's headers or the configuration.
 //!
-//! Invariants: never ends with `/`; what a client sends is used only where it reads as a host, a scheme or a path.
+//! The URL never ends with `/`. Client input is used only if it is a well-formed host, scheme or path.
 
 use actix_web::HttpRequest;
 use actix_web::http::header::HOST;
@@ -9,15 +9,15 @@ use actix_web::http::uri::Authority;
 use super::middleware::forwarded::{Origin, is_host};
 use super::settings::ApiSettings;
 
-/// The base of a request's links, such as `http://dns.example:9001` or `https://cloud.example/dns`.
+/// Returns a URL such as `http://dns.example:9001` or `https://cloud.example/dns`.
 pub(super) fn base(request: &HttpRequest, settings: &ApiSettings) -> String {
     let origin = Origin::of(request.headers(), request.peer_addr(), &settings.trusted_proxies);
     let prefix = origin.prefix.unwrap_or_default();
     if !settings.enable_host_header {
         return format!("{}{prefix}", settings.base_uri);
     }
-    let scheme = origin.scheme.unwrap_or_else(|| own_scheme(request));
-    let host = origin.host.or_else(|| own_host(request));
+    let scheme = origin.scheme.unwrap_or_else(|| request_scheme(request));
+    let host = origin.host.or_else(|| request_host(request));
     match (host, origin.port.filter(|port| *port != default_port(scheme))) {
         (Some(host), Some(port)) if !has_port(host) => format!("{scheme}://{host}:{port}{prefix}"),
         (Some(host), _) => format!("{scheme}://{host}{prefix}"),
@@ -29,16 +29,16 @@ fn default_port(scheme: &str) -> u16 {
     if scheme == "https" { 443 } else { 80 }
 }
 
-/// True if a port follows the name or the address in brackets.
+/// Whether `host` ends in a port. Colons inside an IPv6 literal do not count.
 fn has_port(host: &str) -> bool {
     host.rsplit(']').next().is_some_and(|rest| rest.contains(':'))
 }
 
-fn own_scheme(request: &HttpRequest) -> &'static str {
+fn request_scheme(request: &HttpRequest) -> &'static str {
     if request.app_config().secure() { "https" } else { "http" }
 }
 
-fn own_host(request: &HttpRequest) -> Option<&str> {
+fn request_host(request: &HttpRequest) -> Option<&str> {
     let header = request.headers().get(HOST).and_then(|value| value.to_str().ok());
     header.or_else(|| request.uri().authority().map(Authority::as_str)).filter(|host| is_host(host))
 }
@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn the_host_header_makes_the_base() {
+    fn base_uses_host_header() {
         assert_eq!(with(&[("Host", "dns.example:8080")], &settings()), "http://dns.example:8080");
         assert_eq!(with(&[("Host", "[::1]:9001")], &settings()), "http://[::1]:9001");
         let bad = with(&[("Host", "evil/<script>")], &settings());
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn the_configured_base_is_used_when_the_header_is_not() {
+    fn configured_base_is_used_when_host_header_is_disabled() {
         let fixed = ApiSettings { enable_host_header: false, ..settings() };
         assert_eq!(with(&[("Host", "dns.example")], &fixed), "http://127.0.0.1:9001");
     }
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn proxy_headers_count_only_from_a_trusted_proxy() {
+    fn proxy_headers_require_trusted_proxy() {
         let headers = [
             ("Host", "inner"),
             ("X-Forwarded-Proto", "https"),
@@ -93,13 +93,13 @@ mod tests {
         assert_eq!(behind(&headers, "10.1.2.3:4711"), "https://cloud.example/dns");
         assert_eq!(behind(&headers, "[2001:db8::7]:4711"), "https://cloud.example/dns");
         assert_eq!(behind(&headers, "[::ffff:10.1.2.3]:4711"), "https://cloud.example/dns");
-        for stranger in ["192.0.2.1:4711", "[2001:db9::7]:4711", "[::1]:4711", "11.0.0.1:1"] {
-            assert_eq!(behind(&headers, stranger), "http://inner");
+        for untrusted in ["192.0.2.1:4711", "[2001:db9::7]:4711", "[::1]:4711", "11.0.0.1:1"] {
+            assert_eq!(behind(&headers, untrusted), "http://inner");
         }
     }
 
     #[test]
-    fn a_port_is_shown_if_it_says_something() {
+    fn only_non_default_port_is_appended() {
         let port = |proto, host, port| {
             let headers =
                 [("X-Forwarded-Proto", proto), ("X-Forwarded-Host", host), ("X-Forwarded-Port", port)];
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn the_configured_base_keeps_the_prefix_of_a_proxy() {
+    fn configured_base_keeps_proxy_prefix() {
         let request = TestRequest::get().insert_header(("X-Forwarded-Prefix", "/dns"));
         let request = request.peer_addr("10.0.0.1:1".parse().unwrap()).to_http_request();
         let trusted_proxies = vec!["10.0.0.0/8".parse().unwrap()];

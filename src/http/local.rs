@@ -1,7 +1,6 @@
-//! The API without a socket: requests go straight into the application.
+//! Calls the API in process, without a socket.
 //!
-//! Invariants: the same application as behind a listener; no thread, no timer of its own, so a paused clock governs
-//! everything that a request causes.
+//! It runs the same application as the server, with no extra threads or timers, so it works under a paused clock.
 
 use std::fmt;
 use std::rc::Rc;
@@ -19,12 +18,12 @@ use futures::future::LocalBoxFuture;
 use super::middleware::cors;
 use super::{Api, configure};
 
-type Called = LocalBoxFuture<'static, Result<ServiceResponse<BoxBody>, Error>>;
+type ResponseFuture = LocalBoxFuture<'static, Result<ServiceResponse<BoxBody>, Error>>;
 
-/// An API to be called in process; cheap to clone, bound to its thread.
+/// An in-process API client. Cheap to clone, but not `Send`.
 #[derive(Clone)]
 pub struct LocalApi {
-    call: Rc<dyn Fn(TestRequest) -> Called>,
+    call: Rc<dyn Fn(TestRequest) -> ResponseFuture>,
     api: Arc<Api>,
 }
 
@@ -34,19 +33,19 @@ impl fmt::Debug for LocalApi {
     }
 }
 
-/// What came back.
+/// An HTTP response.
 #[derive(Debug, Clone)]
 pub struct Reply {
-    /// The status.
+    /// The status code.
     pub status: StatusCode,
-    /// The headers.
+    /// The response headers.
     pub headers: HeaderMap,
-    /// The body.
+    /// The complete response body.
     pub body: Bytes,
 }
 
 impl LocalApi {
-    /// Starts the application on this thread.
+    /// Starts the application on the current thread.
     pub async fn start(api: &Arc<Api>) -> Self {
         let service = Rc::new(
             init_service(App::new().configure(configure(Arc::clone(api))).wrap(from_fn(cors::run))).await,
@@ -60,16 +59,16 @@ impl LocalApi {
         }
     }
 
-    /// What the API says that it is: the document at `/openapi.json`, without servers.
+    /// Returns the OpenAPI document served at `/openapi.json`, without `servers`.
     #[must_use]
     pub fn document(&self) -> &serde_json::Value {
         self.api.document()
     }
 
-    /// Sends a request with these headers and this body; `target` is path and query.
+    /// Sends a request. `target` is the path and query.
     ///
     /// # Errors
-    /// If the application fails without an answer, or the body of its answer does.
+    /// If the application produces no response, or the response body cannot be read.
     pub async fn send(
         &self,
         method: Method,

@@ -1,7 +1,9 @@
-//! The REST API: `/` tells the versions, `/healthcheck` how we are, `/v2` is Designate's API v2.
+//! The REST API: version discovery at `/`, probes at `/healthcheck`, and Designate's API v2 at `/v2`.
 //!
-//! Invariants: a request is checked for its shape here and for its meaning in central; types of responses are
-//! separate from those of messages; nothing here holds state between requests, so any number of instances may run.
+//! Invariants:
+//! - This layer validates syntax, and central validates semantics.
+//! - Response types are separate from RPC message types.
+//! - There is no session state, so any number of instances can run.
 
 mod admin;
 mod auth;
@@ -34,21 +36,21 @@ pub use local::{LocalApi, Reply};
 pub use server::{ApiServer, ServerHandle};
 pub use settings::ApiSettings;
 
-use self::middleware::rate_limit::Rates;
+use self::middleware::rate_limit::RateLimiter;
 use self::middleware::traffic::Counters;
 use crate::actors::central::api::Central;
 use crate::remote::neutron::Neutron;
 use crate::remote::policy::Referee;
 use crate::transport::ServiceRef;
 
-/// What all requests share.
+/// State shared by all requests.
 #[derive(Debug)]
 pub struct Api {
     central: ServiceRef<Central>,
     policy: Referee,
     auth: Authentication,
     neutron: Neutron,
-    rates: Option<Rates>,
+    limiter: Option<RateLimiter>,
     settings: ApiSettings,
     health: HealthCheck,
     counters: Arc<Counters>,
@@ -56,7 +58,7 @@ pub struct Api {
 }
 
 impl Api {
-    /// An API in front of `central`, which tells how the process is.
+    /// Creates an API that forwards requests to `central`.
     #[must_use]
     pub fn new(
         central: ServiceRef<Central>,
@@ -66,47 +68,46 @@ impl Api {
         settings: ApiSettings,
         health: HealthCheck,
     ) -> Arc<Self> {
-        let rates = Rates::new(settings.rate_limit, settings.rate_burst);
+        let limiter = RateLimiter::new(settings.rate_limit, settings.rate_burst);
         let (counters, document) = (Arc::default(), openapi::Document::default());
         let policy = policy.into();
-        Arc::new(Self { central, policy, auth, neutron, rates, settings, health, counters, document })
+        Arc::new(Self { central, policy, auth, neutron, limiter, settings, health, counters, document })
     }
 
-    /// The start of links that do not depend on the request.
+    /// The configured base URL, for links that do not depend on the request.
     fn base_uri(&self) -> &str {
         &self.settings.base_uri
     }
 
-    /// How callers are known, for the document.
-    const fn manner(&self) -> openapi::Manner {
-        openapi::Manner { by_token: self.auth.is_by_token() }
+    const fn doc_options(&self) -> openapi::DocOptions {
+        openapi::DocOptions { by_token: self.auth.is_by_token() }
     }
 
-    /// What the API says that it is.
+    /// The OpenAPI document.
     #[cfg(feature = "testing")]
     fn document(&self) -> &serde_json::Value {
-        self.document.get(|| root::tables(&self.settings), self.manner())
+        self.document.get(|| root::tables(&self.settings), self.doc_options())
     }
 
-    /// True if clients are asked to go elsewhere.
+    /// Whether the process is withdrawn from load balancing.
     fn is_withdrawn(&self) -> bool {
         self.health.health.is_withdrawn()
     }
 }
 
-/// Puts the API into an actix-web application, be it behind a listener or called directly.
+/// Mounts the API in an actix-web application.
 pub fn configure(api: Arc<Api>) -> impl FnOnce(&mut web::ServiceConfig) {
     move |config| {
-        // Before what says that it is not there.
+        // Must be registered before the `/admin` 404 fallback in `root`.
         if !api.settings.admin_extensions.is_empty() {
             config.service(admin::scope(&api.settings.admin_extensions));
         }
         config
             .app_data(web::Data::new(api.health.clone()))
             .app_data(web::Data::from(api))
-            // Most requests are for it.
+            // Registered early because it gets most of the traffic.
             .service(v2::scope())
             .configure(root::configure)
-            .default_service(web::to(root::nothing_here));
+            .default_service(web::to(root::not_found_page));
     }
 }

@@ -1,6 +1,4 @@
-//! What lies outside `/v2` besides `/healthcheck`: the list of versions, and nothing else.
-//!
-//! Invariants: nothing here asks who is calling; no request id either.
+//! Version discovery at `/` and the fallback pages. These routes have no authentication and no request id.
 
 use actix_web::http::Method;
 use actix_web::http::header::{ALLOW, HeaderValue};
@@ -14,7 +12,7 @@ use super::routes::Routes;
 use super::settings::ApiSettings;
 use super::{Api, admin, health, links, v2};
 
-/// Version id, status, date.
+/// Id, status and release date of each API version.
 const VERSIONS: [(&str, &str, &str); 6] = [
     ("v2", "SUPPORTED", "2022-06-29T00:00:00Z"),
     ("v2.0", "SUPPORTED", "2022-06-29T00:00:00Z"),
@@ -23,8 +21,7 @@ const VERSIONS: [(&str, &str, &str); 6] = [
     ("v2.3", "SUPPORTED", "2026-04-06T00:00:00Z"),
     ("v2.4", "CURRENT", "2026-04-13T00:00:00Z"),
 ];
-/// Where people read about the API.
-const HELP: &str = "https://docs.openstack.org/api-ref/dns";
+const API_REFERENCE_URL: &str = "https://docs.openstack.org/api-ref/dns";
 
 #[derive(Serialize, JsonSchema)]
 struct Versions<'a> {
@@ -46,31 +43,28 @@ struct Link<'a> {
     rel: &'static str,
 }
 
-/// Adds the paths of this module.
 pub(super) fn configure(config: &mut web::ServiceConfig) {
     routes().register(config);
-    config.service(web::resource(["/admin", "/admin/{rest:.*}"]).to(switched_off));
+    config.service(web::resource(["/admin", "/admin/{rest:.*}"]).to(admin_disabled));
 }
 
-/// What is served without asking who is calling.
+/// The unauthenticated routes.
 fn routes() -> Routes {
-    let mut routes = Routes::below("");
+    let mut routes = Routes::with_prefix("");
     routes
         .at("/", versions)
         .described(Method::GET, || {
-            Operation::new("listVersions", "Lists the versions of the API")
-                .answers::<Versions<'_>>(200)
-                .fails(&[503])
+            Operation::new("listVersions", "Lists API versions").answers::<Versions<'_>>(200).fails(&[503])
         })
         .described(Method::HEAD, || {
-            Operation::new("headVersions", "Whether there is an API").done(200).fails(&[503])
+            Operation::new("headVersions", "Checks that the API responds").done(200).fails(&[503])
         });
     health::routes(&mut routes);
     openapi::routes(&mut routes);
     routes
 }
 
-/// Everything that is served.
+/// Returns all route tables, for the OpenAPI document.
 pub(super) fn tables(settings: &ApiSettings) -> Vec<Routes> {
     let mut tables = vec![routes(), v2::routes()];
     if !settings.admin_extensions.is_empty() {
@@ -94,12 +88,12 @@ async fn versions(request: HttpRequest, api: web::Data<Api>) -> HttpResponse {
         id,
         status,
         updated,
-        links: [Link { href: &own, rel: "self" }, Link { href: HELP, rel: "help" }],
+        links: [Link { href: &own, rel: "self" }, Link { href: API_REFERENCE_URL, rel: "help" }],
     });
     json(&mut HttpResponse::Ok(), &Versions { versions })
 }
 
-/// The path is known, the method is not one of its own.
+/// Builds the HTML 405 response.
 pub(super) fn not_allowed(methods: &'static str) -> HttpResponse {
     HttpResponse::MethodNotAllowed()
         .insert_header((ALLOW, HeaderValue::from_static(methods)))
@@ -107,13 +101,11 @@ pub(super) fn not_allowed(methods: &'static str) -> HttpResponse {
         .body("<!DOCTYPE html><title>Method Not Allowed</title><h1>405 Method Not Allowed</h1>")
 }
 
-/// The admin extensions are not enabled.
-async fn switched_off() -> HttpResponse {
+async fn admin_disabled() -> HttpResponse {
     HttpResponse::NotFound().finish()
 }
 
-/// Any other path.
-pub(super) async fn nothing_here() -> HttpResponse {
+pub(super) async fn not_found_page() -> HttpResponse {
     HttpResponse::NotFound()
         .content_type("text/html; charset=UTF-8")
         .body("<!DOCTYPE html><title>Not Found</title><h1>404 Not Found</h1>")

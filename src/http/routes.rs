@@ -1,8 +1,8 @@
-//! The table of what the API serves: each path with its methods, what handles them, and what the document at `/openapi.json`
-//! says of them.
+//! The route table: paths, methods, handlers and their OpenAPI descriptions.
 //!
-//! Invariants: application and document are made of the same table, so nothing is served that is not described, and nothing
-//! described that is not served. A request is answered by the first place in the table that fits its path.
+//! Invariants:
+//! - The router and the OpenAPI document are built from the same table, so they list the same operations.
+//! - The first entry that matches a request's path handles it.
 
 use std::collections::BTreeMap;
 
@@ -13,55 +13,57 @@ use percent_encoding::percent_decode_str;
 
 use super::openapi::Operation;
 
-/// Says what an operation is.
+/// Builds an operation's OpenAPI description.
 pub(super) type Describe = fn() -> Operation;
 
-/// Paths below one prefix.
+/// The routes under one path prefix.
 pub(super) struct Routes {
     prefix: &'static str,
-    places: Vec<Place>,
+    entries: Vec<RouteEntry>,
 }
 
-/// What paths are sorted by: their first word, and how many there are.
+/// Groups paths by first segment and number of segments.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Shape {
+struct PathGroup {
     first: String,
-    words: usize,
+    segments: usize,
 }
 
-impl Shape {
+impl PathGroup {
     fn of(path: &str) -> Self {
-        let mut words = path.split('/').skip(1);
-        Self { first: words.next().unwrap_or_default().to_owned(), words: 1 + words.count() }
+        let mut segments = path.split('/').skip(1);
+        Self { first: segments.next().unwrap_or_default().to_owned(), segments: 1 + segments.count() }
     }
 
-    /// Whether the path of a request has it, `below` so many words. Any of its letters may be written as `%7A`.
-    fn is_of(&self, path: &str, below: usize) -> bool {
-        let mut words = path.split('/').skip(1 + below);
-        let first = words.next().unwrap_or_default();
-        percent_decode_str(first).eq(self.first.bytes()) && 1 + words.count() == self.words
+    /// Whether a request path belongs to this group, after skipping `prefix_len` segments. The path may be
+    /// percent-encoded.
+    fn contains(&self, path: &str, prefix_len: usize) -> bool {
+        let mut segments = path.split('/').skip(1 + prefix_len);
+        let first = segments.next().unwrap_or_default();
+        percent_decode_str(first).eq(self.first.bytes()) && 1 + segments.count() == self.segments
     }
 }
 
-/// Whether the path of a request, `below` so many words, fits one that ends with any number of words.
-fn fits_open(open: &str, path: &str, below: usize) -> bool {
-    let (mut owns, mut words) = (open.split('/').skip(1).peekable(), path.split('/').skip(1 + below));
-    while let Some(own) = owns.next() {
-        let Some(word) = words.next() else { return false };
-        let fits = match own.starts_with('{') {
-            // The last stands for what is left, which may be nothing.
-            true => owns.peek().is_none() || !word.is_empty(),
-            false => percent_decode_str(word).eq(own.bytes()),
+/// Whether a request path, after skipping `prefix_len` segments, matches a pattern that ends in a tail wildcard.
+fn matches_tail(tail: &str, path: &str, prefix_len: usize) -> bool {
+    let (mut expected, mut segments) =
+        (tail.split('/').skip(1).peekable(), path.split('/').skip(1 + prefix_len));
+    while let Some(part) = expected.next() {
+        let Some(segment) = segments.next() else { return false };
+        let is_match = match part.starts_with('{') {
+            // The tail wildcard also matches an empty remainder.
+            true => expected.peek().is_none() || !segment.is_empty(),
+            false => percent_decode_str(segment).eq(part.bytes()),
         };
-        if !fits {
+        if !is_match {
             return false;
         }
     }
     true
 }
 
-/// A path and what is on it.
-pub(super) struct Place {
+/// One path and its handlers.
+pub(super) struct RouteEntry {
     path: String,
     routes: Vec<Route>,
     otherwise: Option<Route>,
@@ -69,64 +71,63 @@ pub(super) struct Place {
 }
 
 impl Routes {
-    /// None yet, all of which will be below `prefix`.
-    pub(super) const fn below(prefix: &'static str) -> Self {
-        Self { prefix, places: Vec::new() }
+    pub(super) const fn with_prefix(prefix: &'static str) -> Self {
+        Self { prefix, entries: Vec::new() }
     }
 
-    /// A path on which methods that are not added are answered by `otherwise`.
-    pub(super) fn at<F, A>(&mut self, path: impl Into<String>, otherwise: F) -> &mut Place
+    /// Adds a path. `otherwise` handles the methods that have no handler of their own.
+    pub(super) fn at<F, A>(&mut self, path: impl Into<String>, otherwise: F) -> &mut RouteEntry
     where
         F: Handler<A>,
         A: FromRequest + 'static,
         F::Output: Responder + 'static,
     {
         let otherwise = Some(web::to(otherwise));
-        let place = Place { path: path.into(), routes: Vec::new(), otherwise, operations: Vec::new() };
-        // Just pushed, so it is there.
-        self.places.push(place);
-        let last = self.places.len() - 1;
-        #[expect(clippy::indexing_slicing, reason = "the place was pushed two lines above")]
-        &mut self.places[last]
+        let entry = RouteEntry { path: path.into(), routes: Vec::new(), otherwise, operations: Vec::new() };
+        self.entries.push(entry);
+        let last = self.entries.len() - 1;
+        #[expect(clippy::indexing_slicing, reason = "the entry was pushed two lines above")]
+        &mut self.entries[last]
     }
 
-    /// The operations: method, path from the root, description.
+    /// Returns the method, absolute path and description of every operation.
     pub(super) fn operations(&self) -> impl Iterator<Item = (&Method, String, Operation)> {
-        self.places.iter().flat_map(move |place| {
-            let path = format!("{}{}", self.prefix, place.path);
-            place.operations.iter().map(move |(method, describe)| (method, path.clone(), describe()))
+        self.entries.iter().flat_map(move |entry| {
+            let path = format!("{}{}", self.prefix, entry.path);
+            entry.operations.iter().map(move |(method, describe)| (method, path.clone(), describe()))
         })
     }
 
-    /// Adds everything to the scope of the prefix, sorted: the router tries one pattern after the other, so of a long table it is
-    /// given only what may fit. Paths that end with any number of words come first: they fit nothing that others are there for.
-    /// What fits nothing is answered by `otherwise`.
-    pub(super) fn register_sorted(self, otherwise: fn() -> Route, config: &mut web::ServiceConfig) {
-        let Self { prefix, places } = self;
-        let below = prefix.split('/').skip(1).count();
-        let (open, closed): (Vec<_>, Vec<_>) = places.into_iter().partition(Place::is_open);
-        for place in open {
-            let path = place.path.clone();
-            let fits = fn_guard(move |request| fits_open(&path, request.head().uri.path(), below));
-            let scope = web::scope("").guard(fits).default_service(otherwise());
-            config.service(scope.configure(|config| Self { prefix, places: vec![place] }.register(config)));
+    /// Registers the routes in guarded groups. actix tries patterns sequentially, so the guards let it skip most of a
+    /// long table. Tail-wildcard patterns go first, which is safe because they overlap no other route. `otherwise`
+    /// handles unmatched paths.
+    pub(super) fn register_grouped(self, otherwise: fn() -> Route, config: &mut web::ServiceConfig) {
+        let Self { prefix, entries } = self;
+        let prefix_len = prefix.split('/').skip(1).count();
+        let (tail, fixed): (Vec<_>, Vec<_>) = entries.into_iter().partition(RouteEntry::has_tail);
+        for entry in tail {
+            let path = entry.path.clone();
+            let is_match =
+                fn_guard(move |request| matches_tail(&path, request.head().uri.path(), prefix_len));
+            let scope = web::scope("").guard(is_match).default_service(otherwise());
+            config.service(scope.configure(|config| Self { prefix, entries: vec![entry] }.register(config)));
         }
-        let mut sorted = BTreeMap::<Shape, Vec<Place>>::new();
-        for place in closed {
-            sorted.entry(Shape::of(&place.path)).or_default().push(place);
+        let mut sorted = BTreeMap::<PathGroup, Vec<RouteEntry>>::new();
+        for entry in fixed {
+            sorted.entry(PathGroup::of(&entry.path)).or_default().push(entry);
         }
-        // Zones, which most requests are for, come last in the alphabet.
-        for (shape, places) in sorted.into_iter().rev() {
-            let has_shape = fn_guard(move |request| shape.is_of(request.head().uri.path(), below));
-            let scope = web::scope("").guard(has_shape).default_service(otherwise());
-            config.service(scope.configure(|config| Self { prefix, places }.register(config)));
+        // Reverse order puts `zones`, which gets most requests, first.
+        for (group, entries) in sorted.into_iter().rev() {
+            let in_group = fn_guard(move |request| group.contains(request.head().uri.path(), prefix_len));
+            let scope = web::scope("").guard(in_group).default_service(otherwise());
+            config.service(scope.configure(|config| Self { prefix, entries }.register(config)));
         }
         config.default_service(otherwise());
     }
 
-    /// Adds everything to an application, or to the scope of the prefix.
+    /// Registers the routes in table order.
     pub(super) fn register(self, config: &mut web::ServiceConfig) {
-        for Place { path, routes, otherwise, .. } in self.places {
+        for RouteEntry { path, routes, otherwise, .. } in self.entries {
             let mut resource = web::resource(path);
             for route in routes {
                 resource = resource.route(route);
@@ -154,32 +155,26 @@ macro_rules! methods {
     )+};
 }
 
-impl Place {
-    /// Whether it ends with any number of words.
-    fn is_open(&self) -> bool {
+impl RouteEntry {
+    fn has_tail(&self) -> bool {
         self.path.ends_with(":.*}")
     }
 
     methods! {
-        /// Answers GET.
         get GET;
-        /// Answers POST.
         post POST;
-        /// Answers PUT.
         put PUT;
-        /// Answers PATCH.
         patch PATCH;
-        /// Answers DELETE.
         delete DELETE;
     }
 
-    /// Says what the handler of all methods does with one.
+    /// Documents a method without adding a handler, for paths whose fallback handler serves it.
     pub(super) fn described(&mut self, method: Method, describe: Describe) -> &mut Self {
         self.operations.push((method, describe));
         self
     }
 
-    /// Refuses a method in its own way.
+    /// Adds an undocumented handler that rejects `method` with a specific error.
     pub(super) fn refuse<F, A>(&mut self, method: Method, handler: F) -> &mut Self
     where
         F: Handler<A>,
@@ -204,7 +199,7 @@ mod tests {
     }
 
     fn table() -> Routes {
-        let mut routes = Routes::below("/v2");
+        let mut routes = Routes::with_prefix("/v2");
         for path in [
             "/limits",
             "/limits/{rest:.*}",
@@ -223,12 +218,12 @@ mod tests {
         routes
     }
 
-    /// What a table answers to each path, sorted as well as plain.
+    /// Asserts that grouped and sequential registration route each path alike, and returns the distinct responses.
     async fn answers(table: fn() -> Routes, paths: Vec<String>) -> BTreeSet<web::Bytes> {
         let otherwise = || web::to(async || "nothing");
         let plain = web::scope("/v2").configure(|config| table().register(config));
         let plain = plain.default_service(otherwise());
-        let sorted = web::scope("/v2").configure(|config| table().register_sorted(otherwise, config));
+        let sorted = web::scope("/v2").configure(|config| table().register_grouped(otherwise, config));
         let outside = || App::new().default_service(web::to(async || "outside"));
         let plain = test::init_service(outside().service(plain)).await;
         let sorted = test::init_service(outside().service(sorted)).await;
@@ -246,43 +241,44 @@ mod tests {
     }
 
     #[actix_web::test]
-    async fn a_sorted_table_answers_as_the_plain_one() {
-        let words =
+    async fn grouped_routing_matches_sequential_routing() {
+        let segments =
             ["zones", "limits", "tlds", "tasks", "shares", "nameservers", "", "1", "a%2Fb", "%7Aones"];
         let mut paths = vec!["/v2".to_owned(), "/v2/".to_owned()];
-        for one in words {
+        for one in segments {
             paths.push(format!("/v2/{one}"));
-            for two in words {
+            for two in segments {
                 paths.push(format!("/v2/{one}/{two}"));
-                for three in words {
+                for three in segments {
                     paths.push(format!("/v2/{one}/{two}/{three}"));
                     paths.push(format!("/v2/{one}/{two}/{three}/1/2"));
                 }
             }
         }
         let answers = answers(table, paths).await;
-        assert_eq!(answers.len(), table().places.len() + 1, "each place, and nothing");
+        assert_eq!(answers.len(), table().entries.len() + 1, "every entry and the fallback");
     }
 
-    /// The paths of the API.
-    fn of_the_api() -> Routes {
-        let mut routes = Routes::below("/v2");
-        for place in crate::http::v2::routes().places {
-            routes.at(place.path, pattern);
+    /// The real `/v2` paths, each returning its matched pattern.
+    fn api_table() -> Routes {
+        let mut routes = Routes::with_prefix("/v2");
+        for entry in crate::http::v2::routes().entries {
+            routes.at(entry.path, pattern);
         }
         routes
     }
 
     #[actix_web::test]
-    async fn so_does_that_of_the_api() {
+    async fn grouped_routing_matches_sequential_routing_for_v2() {
         let mut paths = Vec::new();
-        for place in of_the_api().places {
-            for word in ["1", "tasks", "shares", "nameservers", ""] {
-                let words = place.path.split('/').map(|own| if own.starts_with('{') { word } else { own });
-                let path = format!("/v2{}", words.collect::<Vec<_>>().join("/"));
+        for entry in api_table().entries {
+            for segment in ["1", "tasks", "shares", "nameservers", ""] {
+                let segments =
+                    entry.path.split('/').map(|part| if part.starts_with('{') { segment } else { part });
+                let path = format!("/v2{}", segments.collect::<Vec<_>>().join("/"));
                 paths.extend(["", "/1", "/nameservers/1"].map(|more| format!("{path}{more}")));
             }
         }
-        assert!(answers(of_the_api, paths).await.len() > 40);
+        assert!(answers(api_table, paths).await.len() > 40);
     }
 }

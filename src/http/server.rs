@@ -1,8 +1,9 @@
-//! The API behind listeners: HTTP/1.1 over TCP.
+//! The API's HTTP/1.1 server. Cleartext HTTP/2 is not offered: detecting it would mean waiting for the client's first
+//! byte without a timeout.
 //!
-//! Invariants: a client gets a bounded time for its head and for its body, to take its answer, and a bounded number of
-//! connections; idle connections end. Stopping lets requests under way finish, for a bounded time. (HTTP/2 is left to TLS: telling it
-//! from HTTP/1.1 on a plain connection would mean to wait for a client's first byte without a limit.)
+//! Invariants:
+//! - Reading the head, reading the body, writing the response and idling all have timeouts. Connections are limited.
+//! - On shutdown, requests in flight get a bounded time to finish.
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,12 +18,11 @@ use super::middleware::connections::{Connections, in_use};
 use super::middleware::cors;
 use super::{Api, configure};
 
-/// How many connections may wait to be accepted.
 const BACKLOG: u32 = 4096;
-/// Time for a client to take the end of its connection.
-const DISCONNECT: Duration = Duration::from_secs(5);
+/// Time allowed for a client to acknowledge connection shutdown.
+const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A server that is bound and runs once it is awaited or spawned.
+/// A bound API server. Call [`Self::run`] to serve.
 pub struct ApiServer {
     server: Server,
     connections: Arc<Connections>,
@@ -49,8 +49,8 @@ impl std::fmt::Debug for ServerHandle {
 }
 
 impl ApiServer {
-    /// Binds the listeners; `drain` is how long requests under way may take when the server stops. Must be called
-    /// inside an actix system.
+    /// Binds the listeners. `drain` is the shutdown timeout for requests in flight. Must be called inside an actix
+    /// system.
     ///
     /// # Errors
     /// If an address cannot be bound.
@@ -76,7 +76,7 @@ impl ApiServer {
             .max_connections(max_connections)
             .keep_alive(keep_alive)
             .client_request_timeout(client_timeout)
-            .client_disconnect_timeout(DISCONNECT)
+            .client_disconnect_timeout(DISCONNECT_TIMEOUT)
             .shutdown_timeout(drain.as_secs())
             .disable_signals();
         for address in addresses {
@@ -86,19 +86,19 @@ impl ApiServer {
         Ok(Self { server: server.run(), connections, addresses })
     }
 
-    /// Where the server listens.
+    /// The bound addresses.
     #[must_use]
     pub fn addresses(&self) -> &[SocketAddr] {
         &self.addresses
     }
 
-    /// A handle to stop it with.
+    /// Returns a handle that stops the server.
     #[must_use]
     pub fn handle(&self) -> ServerHandle {
         ServerHandle { server: self.server.handle(), connections: Some(Arc::clone(&self.connections)) }
     }
 
-    /// Serves until it is stopped.
+    /// Serves until stopped.
     ///
     /// # Errors
     /// If a listener fails.
@@ -111,13 +111,13 @@ impl ApiServer {
 }
 
 impl ServerHandle {
-    /// Stops taking connections and waits for the requests under way, if `graceful`; connections that none is on end.
+    /// Stops accepting connections and closes idle ones. If `graceful`, waits for requests in flight.
     pub async fn stop(&self, graceful: bool) {
         let stopped = self.server.stop(graceful);
         match &self.connections {
             Some(connections) => tokio::select! {
                 () = stopped => {}
-                () = connections.end_idle() => {}
+                () = connections.close_idle() => {}
             },
             None => stopped.await,
         }

@@ -1,71 +1,71 @@
-//! What the HTTP layer needs to know of the configuration.
+//! The HTTP layer's view of the configuration.
 //!
-//! Invariants: `base_uri` has no slash at its end; `default_limit` is not above `max_limit`.
+//! Invariants: `base_uri` has no trailing slash, and `default_limit` does not exceed `max_limit`.
 
 use std::time::Duration;
 
 use crate::config::{AdminExtension, Config, CorsConfig, Network};
 use crate::domain::dns::record_type::RecordType;
 
-/// What an item of a change set may need.
-const BYTES_OF_AN_ITEM: usize = 1024;
+/// Body size allowance per changeset item.
+const BYTES_PER_ITEM: usize = 1024;
 
 /// Settings of the HTTP layer.
 #[derive(Debug, Clone)]
 pub struct ApiSettings {
-    /// Start of every link when the host header is not used, without a slash at its end.
+    /// Base URL for links when the `Host` header is not used. No trailing slash.
     pub base_uri: String,
-    /// Links take scheme and host from the request.
+    /// Build links from the request's scheme and host.
     pub enable_host_header: bool,
-    /// Whose `Forwarded` and `X-Forwarded-…` headers are believed: nobody's if empty.
+    /// Proxies whose `Forwarded` and `X-Forwarded-*` headers are trusted.
     pub trusted_proxies: Vec<Network>,
-    /// Items of a page when the request names no limit.
+    /// Page size when the request has no `limit`.
     pub default_limit: u64,
-    /// What `limit=max` means.
+    /// Page size for `limit=max`.
     pub max_limit: u64,
-    /// Most bytes of a request body.
+    /// Maximum request body size, in bytes.
     pub max_body: usize,
-    /// Most items of a change set.
+    /// Maximum number of items in a changeset.
     pub max_changeset_items: usize,
-    /// Most bytes of the body of a change set.
+    /// Maximum changeset body size, in bytes.
     pub max_changeset_body: usize,
-    /// Most bytes of the body of an import.
+    /// Maximum zone import body size, in bytes.
     pub max_import: usize,
-    /// Time for a client to send its head, and again for its body.
+    /// Timeout for reading the request head, and separately for the body.
     pub client_timeout: Duration,
-    /// Time an idle connection is kept.
+    /// Idle connection timeout.
     pub keep_alive: Duration,
-    /// Connections open at once, per listening thread.
+    /// Maximum concurrent connections per worker thread.
     pub max_connections: usize,
-    /// Time for everything that a request causes; then it is answered 504.
+    /// Deadline for handling a request. The response is 504 when it passes.
     pub call_timeout: Duration,
-    /// Requests per second that a project may make here in the long run; 0: any number.
+    /// Sustained requests per second per project. 0 disables rate limiting.
     pub rate_limit: u32,
-    /// Requests that it may make at once.
+    /// Burst size of the rate limit.
     pub rate_burst: u32,
-    /// Every request is logged.
+    /// Log every request.
     pub access_log: bool,
-    /// Everyone without `maintenance_role` is answered 503.
+    /// Return 503 to callers without `maintenance_role`.
     pub maintenance: bool,
-    /// The role that works on during maintenance.
+    /// The role exempt from maintenance mode.
     pub maintenance_role: String,
-    /// The record types that recordsets may have.
+    /// Record types allowed in recordsets.
     pub supported_types: Vec<RecordType>,
-    /// TSIG keys may have an empty secret.
+    /// Allow TSIG keys with an empty secret.
     pub empty_tsig_secrets: bool,
-    /// Quotas are set for projects only that the identity service knows.
+    /// Check that a project exists in the identity service before setting its quotas.
     pub verify_quota_projects: bool,
-    /// Which web pages may use it.
+    /// CORS settings.
     pub cors: CorsConfig,
-    /// Others are told of requests that fail.
+    /// Emit a notification for each failed request.
     pub tell_faults: bool,
-    /// What of `/admin` is served; nothing if empty.
+    /// The enabled `/admin` extensions.
     pub admin_extensions: Vec<AdminExtension>,
-    /// Shown by `/v2/limits`: smallest TTL, in seconds.
+    /// Minimum TTL in seconds, reported by `/v2/limits`.
     pub min_ttl: u32,
-    /// Shown by `/v2/limits`.
+    /// Reported by `/v2/limits`.
     pub max_zone_name_length: usize,
-    /// Shown by `/v2/limits`.
+    /// Reported by `/v2/limits`.
     pub max_recordset_name_length: usize,
 }
 
@@ -85,7 +85,7 @@ impl From<&Config> for ApiSettings {
             max_changeset_items: central.max_changeset_items,
             max_changeset_body: api
                 .max_request_body_size
-                .max(central.max_changeset_items.saturating_mul(BYTES_OF_AN_ITEM)),
+                .max(central.max_changeset_items.saturating_mul(BYTES_PER_ITEM)),
             max_import: api.max_import_size.max(api.max_request_body_size),
             client_timeout: api.client_request_timeout,
             keep_alive: api.keep_alive,
@@ -113,8 +113,8 @@ impl From<&Config> for ApiSettings {
 }
 
 impl ApiSettings {
-    /// Most bytes of a body that is sent to a path.
-    pub(super) fn most_body(&self, path: &str) -> usize {
+    /// Returns the maximum body size for a path, in bytes.
+    pub(super) fn body_limit(&self, path: &str) -> usize {
         let path = path.trim_end_matches('/');
         if path.ends_with("/zones/tasks/imports") {
             self.max_import

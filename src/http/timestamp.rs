@@ -1,6 +1,6 @@
-//! Points in time as the API shows them: `2026-11-23T00:43:10.000000`.
+//! The API's timestamp format: `2026-11-23T00:43:10.000000`.
 //!
-//! Invariants: UTC, whole seconds, a fraction of six zeros, no zone designator (Go clients refuse one).
+//! Always UTC, truncated to whole seconds, and without a zone designator, which Go clients reject.
 
 use std::fmt;
 
@@ -9,18 +9,17 @@ use serde::{Serialize, Serializer};
 
 use crate::domain::time::Timestamp;
 
-/// A point in time on its way to a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Moment(pub(super) Timestamp);
+pub(super) struct ApiTime(pub(super) Timestamp);
 
-impl fmt::Display for Moment {
+impl fmt::Display for ApiTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let at = jiff::Timestamp::from_second(self.0.seconds()).unwrap_or_default();
         write!(f, "{}.000000", TimeZone::UTC.to_datetime(at))
     }
 }
 
-impl Serialize for Moment {
+impl Serialize for ApiTime {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
     }
@@ -31,8 +30,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_format_is_exact() {
-        let shown = |micros| Moment(Timestamp::from_micros(micros)).to_string();
+    fn formats_whole_seconds_without_zone() {
+        let shown = |micros| ApiTime(Timestamp::from_micros(micros)).to_string();
         assert_eq!(shown(1_795_394_590_999_999), "2026-11-23T00:43:10.000000");
         assert_eq!(shown(0), "1970-01-01T00:00:00.000000");
         assert_eq!(shown(-1), "1969-12-31T23:59:59.000000");

@@ -1,6 +1,4 @@
-//! `/admin`: what only operators ask for, in parts that are switched on one by one.
-//!
-//! Invariants: without any part there is no `/admin`.
+//! `/admin`: operator-only extensions, each enabled separately. With none enabled, `/admin` is not mounted.
 
 mod quotas;
 mod reports;
@@ -18,10 +16,10 @@ use super::v2::{Answer, method_not_allowed, no_such_path, zone_file};
 use crate::actors::central::api::tasks::ExportOf;
 use crate::config::AdminExtension;
 
-/// Everything below `/admin`.
+/// The route table of the enabled extensions.
 pub(super) fn routes(extensions: &[AdminExtension]) -> Routes {
     let has = |extension| extensions.contains(&extension);
-    let mut routes = Routes::below("/admin");
+    let mut routes = Routes::with_prefix("/admin");
     if has(AdminExtension::Reports) {
         reports::routes(&mut routes);
     }
@@ -29,14 +27,14 @@ pub(super) fn routes(extensions: &[AdminExtension]) -> Routes {
         quotas::routes(&mut routes);
     }
     if has(AdminExtension::Zones) {
-        routes
-            .at("/zones/export/{zone_id}", method_not_allowed)
-            .get(export, || Operation::new("adminExportZone", "A zone as a file").text(200, "text/dns"));
+        routes.at("/zones/export/{zone_id}", method_not_allowed).get(export, || {
+            Operation::new("adminExportZone", "Exports a zone as a zone file").text(200, "text/dns")
+        });
     }
     routes
 }
 
-/// The same, to be mounted.
+/// Builds the actix scope for [`routes`], wrapped in the request pipeline.
 pub(super) fn scope(extensions: &[AdminExtension]) -> impl HttpServiceFactory + use<> {
     let routes = routes(extensions);
     web::scope("/admin")
@@ -46,6 +44,6 @@ pub(super) fn scope(extensions: &[AdminExtension]) -> impl HttpServiceFactory + 
 }
 
 async fn export(DnsCtx(ctx): DnsCtx, path: ZonePath) -> Answer {
-    ctx.only_for_admins().await?;
+    ctx.require_admin().await?;
     zone_file(ctx, ExportOf::Zone(path.zone_id)).await
 }

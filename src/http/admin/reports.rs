@@ -1,4 +1,4 @@
-//! `/admin/reports`: how many zones, records and projects there are.
+//! `/admin/reports`: counts of zones, records and projects.
 
 use crate::http::extract::query::encode_segment;
 use crate::http::openapi::{Operation, Parameter};
@@ -27,10 +27,10 @@ const COUNTS: [(&str, Counted); 4] = [
 
 pub(super) fn routes(routes: &mut Routes) {
     routes.at("/reports/counts", method_not_allowed).get(counts, || {
-        Operation::new("adminCountAll", "Numbers of zones, records and projects").answers::<Counts>(200)
+        Operation::new("adminCountAll", "Counts zones, records and projects").answers::<Counts>(200)
     });
     routes.at("/reports/counts/{what}", method_not_allowed).get(count, || {
-        Operation::new("adminCount", "One of the numbers: zones, records, tenants or zones_delayed_notify")
+        Operation::new("adminCount", "Shows one count: zones, records, tenants or zones_delayed_notify")
             .answers::<Counts>(200)
     });
     routes.at("/reports/tenants", method_not_allowed).get(tenants, || {
@@ -48,20 +48,20 @@ async fn counts(ctx: Ctx) -> Answer {
     for (name, what) in COUNTS.into_iter().filter(|(_, what)| *what != Counted::ZonesDelayedNotify) {
         all.insert(name.to_owned(), value!(ctx.central(Count { what }).await?));
     }
-    Ok(answer(&all))
+    Ok(respond(&all))
 }
 
 async fn count(ctx: Ctx, request: HttpRequest) -> Answer {
-    let wanted = request.match_info().query("what");
-    let Some((name, what)) = COUNTS.into_iter().find(|(name, _)| *name == wanted) else {
-        let message = format!("There is no report {wanted}");
+    let requested = request.match_info().query("what");
+    let Some((name, what)) = COUNTS.into_iter().find(|(name, _)| *name == requested) else {
+        let message = format!("Unknown report {requested}");
         return Err(Fault::not_found("report_not_found", message).into());
     };
     let number = ctx.central(Count { what }).await?;
-    Ok(answer(&Map::from_iter([(name.to_owned(), value!(number))])))
+    Ok(respond(&Map::from_iter([(name.to_owned(), value!(number))])))
 }
 
-fn answer(counts: &Map<String, Value>) -> HttpResponse {
+fn respond(counts: &Map<String, Value>) -> HttpResponse {
     json(&mut HttpResponse::Ok(), &value!({"counts": [counts]}))
 }
 
@@ -89,7 +89,7 @@ async fn tenant(ctx: Ctx, request: HttpRequest) -> Answer {
     Ok(json(&mut HttpResponse::Ok(), &Report { id: &project, zones_count: zones.len(), zones, links }))
 }
 
-/// Numbers by name.
+/// Counts, keyed by what is counted.
 #[derive(JsonSchema)]
 #[expect(dead_code, reason = "only its schema is used")]
 struct Counts {

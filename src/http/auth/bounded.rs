@@ -1,15 +1,14 @@
-//! A map of bounded size that forgets what was put in first.
+//! A fixed-capacity map with first-in, first-out eviction.
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
 
-/// At most `capacity` values by key.
 #[derive(Debug)]
 pub(crate) struct Bounded<K, V> {
     capacity: usize,
     values: HashMap<K, (u64, V)>,
-    /// Keys in the order they were put in.
+    /// Keys in insertion order.
     order: BTreeMap<u64, K>,
     next: u64,
 }
@@ -26,7 +25,7 @@ impl<K: Hash + Eq + Clone, V> Bounded<K, V> {
         self.values.get_mut(key).map(|(_, value)| value)
     }
 
-    /// Puts it in as the newest; what was under that key is gone.
+    /// Inserts or replaces an entry, making it the newest. Evicts the oldest entry if the map is full.
     pub(crate) fn put(&mut self, key: K, value: V) {
         self.remove(&key);
         while self.values.len() >= self.capacity {
@@ -47,9 +46,8 @@ impl<K: Hash + Eq + Clone, V> Bounded<K, V> {
         Some(value)
     }
 
-    /// Forgets what is not wanted.
-    pub(crate) fn retain(&mut self, mut wanted: impl FnMut(&V) -> bool) {
-        self.values.retain(|_, (_, value)| wanted(value));
+    pub(crate) fn retain(&mut self, mut keep: impl FnMut(&V) -> bool) {
+        self.values.retain(|_, (_, value)| keep(value));
         let values = &self.values;
         self.order.retain(|_, key| values.contains_key(key));
     }
@@ -60,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_oldest_makes_room() {
+    fn oldest_entry_is_evicted() {
         let mut map = Bounded::new(2);
         map.put("a", 1);
         map.put("b", 2);

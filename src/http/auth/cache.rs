@@ -1,8 +1,12 @@
-//! Tokens that were asked about lately.
+//! Cache of token validation results.
 //!
-//! Invariants: a token is a key only as a salted hash; a good token counts for `ttl`, never past its own end, a bad one for
-//! `negative_ttl`; many who bring the same token make one question; memory, questions and waiting are bounded. While nobody
-//! can be asked, a good token goes on to count for `grace`, never past its own end; no failure makes another token good.
+//! Invariants:
+//! - Tokens are stored only as salted hashes.
+//! - A valid token is cached for `ttl` but never past its expiry, an invalid one for `negative_ttl`.
+//! - Concurrent lookups of the same token share one validation request.
+//! - Memory use, requests in flight and waiting time are bounded.
+//! - While the source is unavailable, a cached valid token is accepted for `grace`. A failure never validates any other
+//!   token.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -23,158 +27,158 @@ use crate::clock::Clock;
 use crate::domain::auth::credentials::{Revocation, Verified};
 use crate::domain::time::Timestamp;
 
-/// How long a token that could not be asked about counts before that is tried again.
-const PAUSE: Duration = Duration::from_secs(2);
-/// How long somebody who was known a while ago waits for an answer, and how long if the last one did not come.
-const WAIT_KNOWN: (Duration, Duration) = (Duration::from_millis(500), Duration::from_millis(50));
+/// How long a stale entry is served after a failed revalidation before the next attempt.
+const REVALIDATION_BACKOFF: Duration = Duration::from_secs(2);
+/// How long a request with a stale entry waits for revalidation: normally, and after the previous attempt failed.
+const STALE_WAIT: (Duration, Duration) = (Duration::from_millis(500), Duration::from_millis(50));
 
-/// Who knows tokens.
+/// A service that validates tokens.
 #[async_trait]
 pub(crate) trait TokenSource: fmt::Debug + Send + Sync + 'static {
-    /// What the token is good for; `None` if it is not good. Bounded in time.
-    async fn ask(&self, token: &str, even_expired: bool) -> Result<Option<Verified>, NobodyKnows>;
+    /// Returns `None` for an invalid token. Implementations must apply a timeout.
+    async fn validate(&self, token: &str, allow_expired: bool)
+    -> Result<Option<Verified>, SourceUnavailable>;
 }
 
-/// Nobody can say whether a token is good.
+/// The token source failed, so the token's validity is unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct NobodyKnows;
+pub(crate) struct SourceUnavailable;
 
-/// What is known of a token: good for something, or not good.
-pub(crate) type Outcome = Result<Option<Arc<Verified>>, NobodyKnows>;
+/// Result of a lookup. `Ok(None)` means the token is invalid.
+pub(crate) type Outcome = Result<Option<Arc<Verified>>, SourceUnavailable>;
 
-/// How much is remembered, and how long.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Limits {
     pub(crate) ttl: Duration,
     pub(crate) negative_ttl: Duration,
     pub(crate) grace: Duration,
     pub(crate) capacity: usize,
-    /// Questions under way at once.
-    pub(crate) questions: usize,
-    /// How long a question may wait for its turn.
-    pub(crate) patience: Duration,
+    /// Maximum number of concurrent validation requests.
+    pub(crate) max_in_flight: usize,
+    /// Timeout for acquiring a permit. The validation itself gets three times as long.
+    pub(crate) request_timeout: Duration,
 }
 
-/// The hash of a token, and of whether it may have ended.
+/// Salted hash of the token and the `allow_expired` flag.
 type Key = [u8; 32];
 
 /// Cheap to clone.
 #[derive(Debug, Clone)]
-pub(crate) struct TokenCache(Arc<Shelf>);
+pub(crate) struct TokenCache(Arc<CacheInner>);
 
-struct Shelf {
+struct CacheInner {
     source: Arc<dyn TokenSource>,
     limits: Limits,
     clock: Clock,
     runtime: Handle,
     salt: [u8; 32],
-    turns: Semaphore,
+    permits: Semaphore,
     state: Mutex<State>,
 }
 
 struct State {
-    good: Bounded<Key, Good>,
-    bad: Bounded<Key, Instant>,
-    questions: HashMap<Key, Shared<BoxFuture<'static, Outcome>>>,
-    /// Grows when tokens are forgotten: answers to older questions are not remembered.
-    forgettings: u64,
+    valid: Bounded<Key, ValidEntry>,
+    invalid: Bounded<Key, Instant>,
+    in_flight: HashMap<Key, Shared<BoxFuture<'static, Outcome>>>,
+    /// Incremented on every revocation. Results of requests started in an earlier epoch are not cached.
+    epoch: u64,
 }
 
-struct Good {
+struct ValidEntry {
     verified: Arc<Verified>,
     fresh_until: Instant,
-    asked_at: Timestamp,
-    /// The last question about it was not answered, or not in time.
-    is_silent: bool,
+    validated_at: Timestamp,
+    /// The last revalidation failed or timed out.
+    source_failed: bool,
 }
 
-impl fmt::Debug for Shelf {
+impl fmt::Debug for CacheInner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Shelf").field("source", &self.source).finish_non_exhaustive()
+        f.debug_struct("CacheInner").field("source", &self.source).finish_non_exhaustive()
     }
 }
 
 impl TokenCache {
-    /// An empty one; questions run on `runtime`.
+    /// Creates an empty cache. Validation requests run on `runtime`.
     pub(crate) fn new(source: Arc<dyn TokenSource>, limits: Limits, clock: Clock, runtime: Handle) -> Self {
         let state = State {
-            good: Bounded::new(limits.capacity),
-            bad: Bounded::new(limits.capacity),
-            questions: HashMap::new(),
-            forgettings: 0,
+            valid: Bounded::new(limits.capacity),
+            invalid: Bounded::new(limits.capacity),
+            in_flight: HashMap::new(),
+            epoch: 0,
         };
-        let (salt, turns) = (rand::random(), Semaphore::new(limits.questions.max(1)));
-        Self(Arc::new(Shelf { source, limits, clock, runtime, salt, turns, state: Mutex::new(state) }))
+        let (salt, permits) = (rand::random(), Semaphore::new(limits.max_in_flight.max(1)));
+        Self(Arc::new(CacheInner { source, limits, clock, runtime, salt, permits, state: Mutex::new(state) }))
     }
 
-    /// What is known of the token, from memory or by asking.
-    pub(crate) async fn look_up(&self, token: &str, even_expired: bool) -> Outcome {
-        let key = self.0.key(token, even_expired);
-        let (question, known) = {
+    /// Returns the cached result, or validates the token with the source.
+    pub(crate) async fn look_up(&self, token: &str, allow_expired: bool) -> Outcome {
+        let key = self.0.key(token, allow_expired);
+        let (validation, known) = {
             let mut state = self.0.state.lock();
-            if let Some(known) = self.0.recall(&mut state, &key, even_expired) {
+            if let Some(known) = self.0.cached(&mut state, &key, allow_expired) {
                 return Ok(known);
             }
-            let asked = state.questions.get(&key).cloned();
-            let question = asked.unwrap_or_else(|| {
-                let question = self.question(key, token.to_owned(), even_expired, state.forgettings);
-                state.questions.insert(key, question.clone());
-                question
+            let pending = state.in_flight.get(&key).cloned();
+            let validation = pending.unwrap_or_else(|| {
+                let validation = self.spawn_validation(key, token.to_owned(), allow_expired, state.epoch);
+                state.in_flight.insert(key, validation.clone());
+                validation
             });
-            let known = state.good.get_mut(&key).filter(|good| self.0.counts_still(good));
-            (question, known.map(|good| good.is_silent))
+            let known = state.valid.get_mut(&key).filter(|entry| self.0.in_grace(entry));
+            (validation, known.map(|entry| entry.source_failed))
         };
-        let Some(is_silent) = known else { return question.await };
-        let (wait, mut question) = (if is_silent { WAIT_KNOWN.1 } else { WAIT_KNOWN.0 }, question);
-        if let Ok(outcome) = timeout(wait, &mut question).await {
+        let Some(source_failed) = known else { return validation.await };
+        let (wait, mut validation) = (if source_failed { STALE_WAIT.1 } else { STALE_WAIT.0 }, validation);
+        if let Ok(outcome) = timeout(wait, &mut validation).await {
             return outcome;
         }
-        // The question goes on without him, unless the token was revoked or found bad meanwhile.
-        let still_good = self.0.state.lock().good.get_mut(&key).map(|good| {
-            good.is_silent = true;
-            Arc::clone(&good.verified)
+        // Serve the stale entry while validation continues, unless the token was revoked or rejected in the meantime.
+        let stale = self.0.state.lock().valid.get_mut(&key).map(|entry| {
+            entry.source_failed = true;
+            Arc::clone(&entry.verified)
         });
-        match still_good {
+        match stale {
             Some(known) => Ok(Some(known)),
-            None => question.await,
+            None => validation.await,
         }
     }
 
-    /// Forgets the tokens that a revocation may concern.
-    pub(crate) fn forget(&self, revocations: &[Revocation]) {
+    /// Evicts every token that one of the revocations may apply to.
+    pub(crate) fn evict_revoked(&self, revocations: &[Revocation]) {
         if revocations.is_empty() {
             return;
         }
         let mut state = self.0.state.lock();
-        state.forgettings += 1;
-        state.good.retain(|good| !revocations.iter().any(|one| one.concerns(&good.verified)));
+        state.epoch += 1;
+        state.valid.retain(|entry| !revocations.iter().any(|one| one.concerns(&entry.verified)));
     }
 
-    /// Asks in a task of its own, so that no caller who goes away takes the answer from the others.
-    fn question(
+    /// Validates in a separate task, so that a cancelled caller does not cancel the request for the others.
+    fn spawn_validation(
         &self,
         key: Key,
         token: String,
-        even_expired: bool,
-        forgettings: u64,
+        allow_expired: bool,
+        epoch: u64,
     ) -> Shared<BoxFuture<'static, Outcome>> {
-        let shelf = Arc::clone(&self.0);
+        let cache = Arc::clone(&self.0);
         let task = self.0.runtime.spawn(async move {
-            let answer = match timeout(shelf.limits.patience, shelf.turns.acquire()).await {
-                // A question may have parts, each as long as a whole one is expected to take.
-                Ok(Ok(_turn)) => {
-                    let asked = shelf.source.ask(&token, even_expired);
-                    timeout(shelf.limits.patience * 3, asked).await.unwrap_or(Err(NobodyKnows))
+            let answer = match timeout(cache.limits.request_timeout, cache.permits.acquire()).await {
+                // One validation may need several HTTP requests, each with its own timeout.
+                Ok(Ok(_permit)) => {
+                    let pending = cache.source.validate(&token, allow_expired);
+                    timeout(cache.limits.request_timeout * 3, pending).await.unwrap_or(Err(SourceUnavailable))
                 }
-                _ => Err(NobodyKnows),
+                _ => Err(SourceUnavailable),
             };
-            shelf.settle(key, answer, even_expired, forgettings)
+            cache.store(key, answer, allow_expired, epoch)
         });
-        let shelf = Arc::clone(&self.0);
+        let cache = Arc::clone(&self.0);
         task.map(move |ended| {
             ended.unwrap_or_else(|_| {
-                shelf.state.lock().questions.remove(&key);
-                Err(NobodyKnows)
+                cache.state.lock().in_flight.remove(&key);
+                Err(SourceUnavailable)
             })
         })
         .boxed()
@@ -182,67 +186,70 @@ impl TokenCache {
     }
 }
 
-impl Shelf {
-    fn key(&self, token: &str, even_expired: bool) -> Key {
-        let hash = Sha256::new().chain_update(self.salt).chain_update([u8::from(even_expired)]);
+impl CacheInner {
+    fn key(&self, token: &str, allow_expired: bool) -> Key {
+        let hash = Sha256::new().chain_update(self.salt).chain_update([u8::from(allow_expired)]);
         hash.chain_update(token).finalize().into()
     }
 
-    /// What is remembered and still counts.
-    fn recall(&self, state: &mut State, key: &Key, even_expired: bool) -> Option<Option<Arc<Verified>>> {
+    /// Returns the cached result if it is still fresh.
+    fn cached(&self, state: &mut State, key: &Key, allow_expired: bool) -> Option<Option<Arc<Verified>>> {
         let now = Instant::now();
-        if let Some(good) = state.good.get_mut(key) {
-            if !even_expired && good.verified.is_over(self.clock.now()) {
-                state.good.remove(key);
+        if let Some(entry) = state.valid.get_mut(key) {
+            if !allow_expired && entry.verified.is_over(self.clock.now()) {
+                state.valid.remove(key);
                 return Some(None);
             }
-            return (now < good.fresh_until).then(|| Some(Arc::clone(&good.verified)));
+            return (now < entry.fresh_until).then(|| Some(Arc::clone(&entry.verified)));
         }
-        match state.bad.get_mut(key) {
+        match state.invalid.get_mut(key) {
             Some(until) if now < *until => Some(None),
             _ => None,
         }
     }
 
-    /// Whether a token that was good is taken for good while nobody says otherwise.
-    fn counts_still(&self, good: &Good) -> bool {
+    /// Whether a stale entry may still be served: the token is unexpired and the grace period is not over.
+    fn in_grace(&self, entry: &ValidEntry) -> bool {
         let wall = self.clock.now();
-        !good.verified.is_over(wall) && wall.since(good.asked_at) < self.limits.grace
+        !entry.verified.is_over(wall) && wall.since(entry.validated_at) < self.limits.grace
     }
 
-    /// Remembers an answer, and says what it comes to.
-    fn settle(
+    /// Caches the source's response and returns the outcome. On failure, falls back to a stale entry.
+    fn store(
         &self,
         key: Key,
-        answer: Result<Option<Verified>, NobodyKnows>,
-        even_expired: bool,
-        forgettings: u64,
+        answer: Result<Option<Verified>, SourceUnavailable>,
+        allow_expired: bool,
+        epoch: u64,
     ) -> Outcome {
         let (now, wall) = (Instant::now(), self.clock.now());
         let mut state = self.state.lock();
-        state.questions.remove(&key);
+        state.in_flight.remove(&key);
         match answer {
-            Ok(Some(verified)) if even_expired || !verified.is_over(wall) => {
+            Ok(Some(verified)) if allow_expired || !verified.is_over(wall) => {
                 let verified = Arc::new(verified);
-                state.bad.remove(&key);
-                if state.forgettings == forgettings {
+                state.invalid.remove(&key);
+                if state.epoch == epoch {
                     let fresh_until = now + self.limits.ttl;
                     let verified = Arc::clone(&verified);
-                    state.good.put(key, Good { verified, fresh_until, asked_at: wall, is_silent: false });
+                    state.valid.put(
+                        key,
+                        ValidEntry { verified, fresh_until, validated_at: wall, source_failed: false },
+                    );
                 }
                 Ok(Some(verified))
             }
             Ok(_) => {
-                state.good.remove(&key);
-                state.bad.put(key, now + self.limits.negative_ttl);
+                state.valid.remove(&key);
+                state.invalid.put(key, now + self.limits.negative_ttl);
                 Ok(None)
             }
-            Err(NobodyKnows) => match state.good.get_mut(&key) {
-                Some(good) if self.counts_still(good) => {
-                    (good.fresh_until, good.is_silent) = (now + PAUSE, true);
-                    Ok(Some(Arc::clone(&good.verified)))
+            Err(SourceUnavailable) => match state.valid.get_mut(&key) {
+                Some(entry) if self.in_grace(entry) => {
+                    (entry.fresh_until, entry.source_failed) = (now + REVALIDATION_BACKOFF, true);
+                    Ok(Some(Arc::clone(&entry.verified)))
                 }
-                _ => Err(NobodyKnows),
+                _ => Err(SourceUnavailable),
             },
         }
     }

@@ -1,7 +1,8 @@
-//! Who is calling: proved by a token, or claimed by headers where nobody checks.
+//! Authentication of API callers, by token or (in no-auth mode) by unverified headers.
 //!
-//! Invariants: where tokens are asked for, nothing that a client says of itself counts; no failure lets anybody in; a token
-//! is passed to whoever knows tokens and is in no log line and no answer.
+//! Invariants:
+//! - With token authentication, identity headers sent by the client are ignored.
+//! - Authentication fails closed, and tokens never appear in logs or responses.
 
 mod bounded;
 mod cache;
@@ -32,64 +33,68 @@ use crate::remote::http::{Token, TrustError};
 use crate::remote::keystone::Keystone;
 use crate::transport::{Fault, ServiceRef};
 
-/// How long central may take to look a token up.
-const CENTRAL: Duration = Duration::from_secs(5);
-/// Questions to central that are under way at once.
-const QUESTIONS: usize = 64;
-/// Longest time that a token which an operator made counts without being asked about.
+/// Timeout for a static token lookup in central.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum number of concurrent static token lookups.
+const MAX_LOOKUPS: usize = 64;
+/// Upper bound on the cache TTL of a static token.
 const STATIC_TTL: Duration = Duration::from_secs(5);
-/// Longest token that is asked about, in bytes.
-const MAX_TOKEN: usize = 4096;
+/// Longer tokens are rejected without a lookup.
+const MAX_TOKEN_BYTES: usize = 4096;
 
-/// How callers are known.
+/// The API's authentication strategy.
 #[derive(Debug, Clone)]
 pub struct Authentication(Kind);
 
 #[derive(Debug, Clone)]
 enum Kind {
-    Claims,
-    Tokens(Gate),
+    NoAuth,
+    Tokens(TokenAuth),
 }
 
-/// What lets in who has a token.
 #[derive(Debug, Clone)]
-struct Gate {
+struct TokenAuth {
     cache: TokenCache,
     challenge: HeaderValue,
     service_roles: Arc<[String]>,
-    /// What access rules call us.
+    /// This service's type, as named in application credential access rules.
     service: Arc<str>,
     keystone: Option<Arc<Keystone>>,
-    /// Where questions run that are not the cache's.
+    /// Runs the Keystone requests that bypass the cache.
     runtime: Handle,
 }
 
-/// A caller, and what his token opens elsewhere.
+/// An authenticated caller and its service catalogue.
 #[derive(Debug)]
 pub(super) struct Caller {
     pub(super) identity: Identity,
     pub(super) catalogue: Arc<Catalogue>,
-    /// What he may show to those other services.
+    /// The token to forward to other OpenStack services.
     pub(super) token: Option<Token>,
 }
 
 impl Authentication {
-    /// Whoever says who he is, is it.
+    /// No authentication: identity headers are trusted as sent.
     #[must_use]
     pub const fn none() -> Self {
-        Self(Kind::Claims)
+        Self(Kind::NoAuth)
     }
 
-    /// Callers are known by tokens of Keystone; questions to it run on `runtime`.
+    /// Authenticates with Keystone tokens. Requests to Keystone run on `runtime`.
     ///
     /// # Errors
-    /// If the authorities that its certificate must be from cannot be read.
+    /// If the CA file cannot be loaded.
     pub fn keystone(config: &AuthConfig, clock: Clock, runtime: Handle) -> Result<Self, TrustError> {
         let keystone = Arc::new(Keystone::new(config.keystone.clone(), clock)?);
         let source: Arc<dyn TokenSource> = Arc::clone(&keystone) as _;
-        let (questions, patience) = (config.keystone.max_requests, config.keystone.timeout);
-        Ok(Self(Kind::Tokens(Gate {
-            cache: TokenCache::new(source, limits(config, questions, patience), clock, runtime.clone()),
+        let (max_in_flight, request_timeout) = (config.keystone.max_requests, config.keystone.timeout);
+        Ok(Self(Kind::Tokens(TokenAuth {
+            cache: TokenCache::new(
+                source,
+                limits(config, max_in_flight, request_timeout),
+                clock,
+                runtime.clone(),
+            ),
             challenge: challenge(&config.keystone.challenge()),
             service_roles: config.keystone.service_token_roles.clone().into(),
             service: config.keystone.service_type.as_str().into(),
@@ -98,14 +103,14 @@ impl Authentication {
         })))
     }
 
-    /// Callers are known by tokens that operators made; questions to central run on `runtime`.
+    /// Authenticates with static tokens created by an operator. Lookups in central run on `runtime`.
     #[must_use]
     pub fn tokens(config: &AuthConfig, central: ServiceRef<Central>, clock: Clock, runtime: Handle) -> Self {
-        let source: Arc<dyn TokenSource> = Arc::new(StaticTokens { central, patience: CENTRAL });
-        let limits = limits(config, QUESTIONS, CENTRAL);
-        // Asking costs little here, and nobody tells when a token is revoked.
+        let source: Arc<dyn TokenSource> = Arc::new(StaticTokens { central, timeout: LOOKUP_TIMEOUT });
+        let limits = limits(config, MAX_LOOKUPS, LOOKUP_TIMEOUT);
+        // Lookups are cheap and there are no revocation events, so use a short TTL.
         let limits = Limits { ttl: limits.ttl.min(STATIC_TTL), ..limits };
-        Self(Kind::Tokens(Gate {
+        Self(Kind::Tokens(TokenAuth {
             cache: TokenCache::new(source, limits, clock, runtime.clone()),
             challenge: HeaderValue::from_static("X-Auth-Token realm=\"ordain\""),
             service_roles: Arc::default(),
@@ -115,41 +120,38 @@ impl Authentication {
         }))
     }
 
-    /// What is to be done beside, so that revoked tokens are forgotten soon; none if nothing is.
+    /// Returns the background task that polls Keystone for revocations, or `None` if polling is disabled.
     #[must_use]
     pub fn revocations(&self, config: &AuthConfig, clock: Clock) -> Option<RevocationWatch> {
-        let Kind::Tokens(Gate { cache, keystone: Some(keystone), .. }) = &self.0 else { return None };
+        let Kind::Tokens(TokenAuth { cache, keystone: Some(keystone), .. }) = &self.0 else { return None };
         let interval = config.keystone.revocation_interval;
-        let wanted = config.strategy == AuthStrategy::Keystone && !interval.is_zero();
-        wanted.then(|| RevocationWatch::new(Arc::clone(keystone), cache.clone(), interval, clock))
+        let enabled = config.strategy == AuthStrategy::Keystone && !interval.is_zero();
+        enabled.then(|| RevocationWatch::new(Arc::clone(keystone), cache.clone(), interval, clock))
     }
 
-    /// True if callers prove who they are.
     pub(super) const fn is_by_token(&self) -> bool {
         matches!(self.0, Kind::Tokens(_))
     }
 
-    /// False if the identity service says that there is no such project. Where it may not tell the caller, or nobody can be
-    /// asked, there may be one.
+    /// Returns false only if Keystone reports that the project does not exist. Access denied and outages count as true.
     pub(super) async fn may_have_project(&self, token: Option<&Token>, project: &ProjectId) -> bool {
-        let Kind::Tokens(Gate { keystone: Some(keystone), runtime, .. }) = &self.0 else { return true };
+        let Kind::Tokens(TokenAuth { keystone: Some(keystone), runtime, .. }) = &self.0 else { return true };
         let (Some(token), false) = (token.cloned(), project.as_str().is_empty()) else { return true };
         let (keystone, project) = (Arc::clone(keystone), project.clone());
-        let asking = runtime.spawn(async move { keystone.may_have_project(&token, &project).await });
-        match asking.await {
+        let lookup = runtime.spawn(async move { keystone.may_have_project(&token, &project).await });
+        match lookup.await {
             Ok(Ok(answer)) => answer,
             Ok(Err(error)) => {
-                tracing::warn!(%error, "nobody says whether there is such a project");
+                tracing::warn!(%error, "failed to look up project in keystone; assuming it exists");
                 true
             }
             Err(_) => true,
         }
     }
 
-    /// The caller of a request.
     pub(super) async fn caller(&self, request: &RequestHead) -> Result<Caller, ApiError> {
         match &self.0 {
-            Kind::Claims => Ok(Caller {
+            Kind::NoAuth => Ok(Caller {
                 identity: noauth::claimed(request.headers()),
                 catalogue: Arc::default(),
                 token: None,
@@ -159,23 +161,23 @@ impl Authentication {
     }
 }
 
-impl Gate {
+impl TokenAuth {
     async fn caller(&self, request: &RequestHead) -> Result<Caller, ApiError> {
         let headers = request.headers();
-        let brought_by_service = match headers.contains_key("x-service-token") {
+        let via_service = match headers.contains_key("x-service-token") {
             true => {
                 let service = self.verified(headers, "x-service-token", false).await?;
-                // Services whose users have none of the roles send theirs all the same: it changes nothing then.
+                // A service token without a service role is accepted but has no effect. Some services send such tokens.
                 self.service_roles.iter().any(|role| service.identity.has_role(role))
             }
             false => false,
         };
-        let verified = self.verified(headers, "x-auth-token", brought_by_service).await?;
+        let verified = self.verified(headers, "x-auth-token", via_service).await?;
         let (method, path) = (request.method.as_str(), request.uri.path());
-        if !verified.covers(&self.service, method, path, brought_by_service) {
-            return Err(self.stranger());
+        if !verified.covers(&self.service, method, path, via_service) {
+            return Err(self.unauthorized());
         }
-        // Only Keystone's tokens mean anything to others, and ours are nobody else's business.
+        // Forward only Keystone tokens. Static tokens must not leak to other services.
         let token = headers.get("x-auth-token").filter(|_| self.keystone.is_some());
         let token = token.and_then(|token| Token::new(token.to_str().ok()?.trim()));
         let (identity, catalogue) = (verified.identity.clone(), Arc::clone(&verified.catalogue));
@@ -186,42 +188,42 @@ impl Gate {
         &self,
         headers: &HeaderMap,
         name: &str,
-        even_expired: bool,
+        allow_expired: bool,
     ) -> Result<Arc<Verified>, ApiError> {
         let mut tokens = headers.get_all(name);
-        let (Some(token), None) = (tokens.next(), tokens.next()) else { return Err(self.stranger()) };
+        let (Some(token), None) = (tokens.next(), tokens.next()) else { return Err(self.unauthorized()) };
         let readable = token.to_str().ok().map(str::trim);
         let plausible = readable.filter(|token| {
-            (1..=MAX_TOKEN).contains(&token.len()) && token.bytes().all(|byte| byte.is_ascii_graphic())
+            (1..=MAX_TOKEN_BYTES).contains(&token.len()) && token.bytes().all(|byte| byte.is_ascii_graphic())
         });
-        let Some(token) = plausible else { return Err(self.stranger()) };
-        match self.cache.look_up(token, even_expired).await {
+        let Some(token) = plausible else { return Err(self.unauthorized()) };
+        match self.cache.look_up(token, allow_expired).await {
             Ok(Some(verified)) => Ok(verified),
-            Ok(None) => Err(self.stranger()),
-            Err(cache::NobodyKnows) => Err(ApiError::from(Fault::unavailable(
+            Ok(None) => Err(self.unauthorized()),
+            Err(cache::SourceUnavailable) => Err(ApiError::from(Fault::unavailable(
                 "identity_unavailable",
-                "The identity service cannot be asked about the token now",
+                "The identity service is unavailable",
             ))),
         }
     }
 
-    fn stranger(&self) -> ApiError {
+    fn unauthorized(&self) -> ApiError {
         ApiError::Unauthorized(self.challenge.clone())
     }
 }
 
-const fn limits(config: &AuthConfig, questions: usize, patience: Duration) -> Limits {
+const fn limits(config: &AuthConfig, max_in_flight: usize, request_timeout: Duration) -> Limits {
     Limits {
         ttl: config.cache_ttl,
         negative_ttl: config.cache_negative_ttl,
         grace: config.outage_grace,
         capacity: config.cache_capacity,
-        questions,
-        patience,
+        max_in_flight,
+        request_timeout,
     }
 }
 
-/// The configuration has checked that it is text.
+/// Config validation has already checked that `text` is a valid header value.
 fn challenge(text: &str) -> HeaderValue {
     HeaderValue::try_from(text).unwrap_or(HeaderValue::from_static("Keystone"))
 }

@@ -1,9 +1,10 @@
-//! Who is calling, without proof: what the strategy `none` reads from the headers.
+//! The `none` strategy: reads the caller's identity from unverified headers.
 //!
-//! Invariants: absent headers mean the defaults of Designate's no-auth mode (an admin); an empty project header means
-//! a caller without a project, an empty roles header one without roles; `OpenStack-System-Scope: all` makes one who acts
-//! for the whole cloud and no project. A header that is there is never taken for absent,
-//! whatever its octets.
+//! Invariants:
+//! - Absent headers take Designate's no-auth defaults (an admin).
+//! - An empty project header means no project, and an empty roles header no roles.
+//! - `OpenStack-System-Scope: all` gives system scope and no project.
+//! - A header with invalid UTF-8 is never treated as absent.
 
 use std::borrow::Cow;
 
@@ -12,7 +13,6 @@ use actix_web::http::header::HeaderMap;
 use crate::domain::auth::identity::{Identity, TokenScope};
 use crate::domain::ids::ProjectId;
 
-/// The identity that the client claims.
 pub(crate) fn claimed(headers: &HeaderMap) -> Identity {
     let or_default =
         |name, default: &'static str| header(headers, name).unwrap_or(Cow::Borrowed(default)).into_owned();
@@ -29,7 +29,7 @@ pub(crate) fn claimed(headers: &HeaderMap) -> Identity {
     }
 }
 
-/// A header's text, with a mark in place of what is not UTF-8.
+/// Returns a header value, decoded as lossy UTF-8.
 pub(crate) fn header<'h>(headers: &'h HeaderMap, name: &str) -> Option<Cow<'h, str>> {
     headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()))
 }
@@ -48,7 +48,7 @@ mod tests {
     }
 
     #[test]
-    fn headers_name_user_project_and_roles() {
+    fn headers_set_user_project_and_roles() {
         let default = of(&[]);
         assert_eq!(default.project, Some(ProjectId::new("noauth-project")));
         assert!(default.has_role("admin") && !default.system);
@@ -56,13 +56,13 @@ mod tests {
             of(&[("X-Auth-User-ID", "u"), ("X-Auth-Project-ID", "p"), ("X-Roles", "member, reader,")]);
         assert_eq!((named.user.as_deref(), named.project), (Some("u"), Some(ProjectId::new("p"))));
         assert_eq!(named.roles, ["member", "reader"]);
-        let nobody = of(&[("X-Auth-Project-ID", ""), ("X-Roles", "")]);
-        assert_eq!((nobody.project, nobody.roles.len()), (None, 0));
+        let empty = of(&[("X-Auth-Project-ID", ""), ("X-Roles", "")]);
+        assert_eq!((empty.project, empty.roles.len()), (None, 0));
         let system = of(&[("X-Auth-Project-ID", "p"), ("OpenStack-System-Scope", "all")]);
         assert_eq!((system.project, system.scope), (None, TokenScope::System));
     }
     #[test]
-    fn headers_that_are_not_ascii_are_no_absent_headers() {
+    fn non_ascii_headers_do_not_fall_back_to_defaults() {
         let named = of(&[("X-Auth-Project-ID", "größe"), ("X-Roles", "lesère,reader")]);
         assert_eq!(named.project, Some(ProjectId::new("größe")));
         assert_eq!(named.roles, ["lesère", "reader"]);

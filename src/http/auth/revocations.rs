@@ -1,7 +1,7 @@
-//! Forgets tokens that were revoked, before their time in memory is over.
+//! Evicts revoked tokens from the cache before their TTL ends.
 //!
-//! Invariants: what cannot be learnt is asked for again from where the last answer ended; without it tokens are still asked
-//! about again after their time in memory.
+//! After a failed poll, the next one resumes from the last successful poll. If polling never works, the TTL still
+//! applies.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,18 +13,18 @@ use super::cache::TokenCache;
 use crate::clock::Clock;
 use crate::remote::keystone::{Keystone, KeystoneError};
 
-/// How far clocks of ours and Keystone's may differ, and answers be late.
+/// Overlap between polls, to cover clock skew with Keystone and delayed events.
 const OVERLAP: Duration = Duration::from_secs(60);
 
-/// So many rounds are left out after Keystone had nothing to tell.
-const SELDOM: u32 = 6;
+/// Number of intervals to wait after the revocation endpoint returns 404.
+const NOT_FOUND_BACKOFF: u32 = 6;
 
-/// Asks Keystone again and again what was revoked.
+/// Polls Keystone for revocation events.
 #[derive(Debug)]
 pub struct RevocationWatch {
     keystone: Arc<Keystone>,
     cache: TokenCache,
-    every: Duration,
+    period: Duration,
     clock: Clock,
 }
 
@@ -32,47 +32,47 @@ impl RevocationWatch {
     pub(super) const fn new(
         keystone: Arc<Keystone>,
         cache: TokenCache,
-        every: Duration,
+        period: Duration,
         clock: Clock,
     ) -> Self {
-        Self { keystone, cache, every, clock }
+        Self { keystone, cache, period, clock }
     }
 
-    /// Goes on until `stop` is cancelled.
+    /// Runs until `stop` is cancelled.
     pub async fn run(self, stop: CancellationToken) {
-        let mut rounds = interval(self.every);
-        rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut ticker = interval(self.period);
+        ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut since = self.clock.now();
-        let mut told = false;
+        let mut logged = false;
         loop {
             tokio::select! {
                 () = stop.cancelled() => return,
-                _ = rounds.tick() => {}
+                _ = ticker.tick() => {}
             }
             let now = self.clock.now();
-            let asked = self.keystone.revoked_since(since.minus(OVERLAP));
+            let poll = self.keystone.revoked_since(since.minus(OVERLAP));
             let answer = tokio::select! {
                 () = stop.cancelled() => return,
-                answer = asked => answer,
+                answer = poll => answer,
             };
             match answer {
                 Ok(revocations) => {
-                    self.cache.forget(&revocations);
-                    (since, told) = (now, false);
+                    self.cache.evict_revoked(&revocations);
+                    (since, logged) = (now, false);
                 }
                 Err(KeystoneError::Unexpected { status: 404, .. }) => {
-                    if !told {
+                    if !logged {
                         tracing::info!(
-                            "keystone tells no revocations; tokens are asked about again after cache_ttl"
+                            "keystone has no revocation events endpoint; tokens are revalidated after cache_ttl"
                         );
                     }
-                    told = true;
-                    // It may have been somebody in front of it.
-                    rounds.reset_after(self.every * SELDOM);
+                    logged = true;
+                    // Keep polling, less often: the 404 may have come from a proxy.
+                    ticker.reset_after(self.period * NOT_FOUND_BACKOFF);
                 }
-                Err(error) if !told => {
-                    tracing::warn!(%error, "what was revoked cannot be learnt now");
-                    told = true;
+                Err(error) if !logged => {
+                    tracing::warn!(%error, "failed to poll keystone for revocations");
+                    logged = true;
                 }
                 Err(_) => {}
             }

@@ -1,11 +1,11 @@
-//! Central as one who knows tokens: those that operators made.
+//! Token source for static tokens, whose hashes are stored in central.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
 
-use super::cache::{NobodyKnows, TokenSource};
+use super::cache::{SourceUnavailable, TokenSource};
 use crate::actors::central::api::Central;
 use crate::actors::central::api::static_tokens::FindStaticToken;
 use crate::domain::auth::credentials::Verified;
@@ -13,20 +13,19 @@ use crate::domain::auth::identity::Identity;
 use crate::domain::auth::static_token::TokenHash;
 use crate::transport::{Cx, ServiceRef};
 
-/// Asks central, which has the hashes.
 #[derive(Debug)]
 pub(super) struct StaticTokens {
     pub(super) central: ServiceRef<Central>,
-    pub(super) patience: Duration,
+    pub(super) timeout: Duration,
 }
 
 #[async_trait]
 impl TokenSource for StaticTokens {
-    async fn ask(&self, token: &str, _: bool) -> Result<Option<Verified>, NobodyKnows> {
+    async fn validate(&self, token: &str, _: bool) -> Result<Option<Verified>, SourceUnavailable> {
         let message = FindStaticToken { hash: TokenHash::of(token) };
-        let found = self.central.call(&Cx::system(self.patience), message).await.map_err(|fault| {
-            tracing::warn!(%fault, "a token cannot be checked");
-            NobodyKnows
+        let found = self.central.call(&Cx::system(self.timeout), message).await.map_err(|fault| {
+            tracing::warn!(%fault, "failed to look up static token in central");
+            SourceUnavailable
         })?;
         Ok(found.map(|token| Verified {
             identity: Identity {

@@ -1,25 +1,21 @@
-//! Content negotiation: does the client take what we have?
+//! Content negotiation with the `Accept` header.
 //!
-//! Invariants: an absent or empty `Accept` takes everything; the most specific matching range decides (RFC 9110,
-//! section 12.5.1); what is no range is left out, and with nothing else in it the header is taken for an empty one.
+//! Invariants:
+//! - The most specific matching range decides (RFC 9110, section 12.5.1).
+//! - Malformed ranges are ignored. A header that is absent or has no valid range accepts everything.
 
 use actix_web::http::header::{ACCEPT, HeaderMap};
 
-/// A media type on offer, as type and subtype.
+/// Type and subtype.
 pub(crate) type Media = (&'static str, &'static str);
 
-/// What nearly every operation answers.
 pub(crate) const JSON: Media = ("application", "json");
-/// What operations that change a resource in part may be asked for as well.
 pub(crate) const JSON_PATCH: Media = ("application", "json-patch+json");
-/// Plain text.
 pub(crate) const TEXT: Media = ("text", "plain");
-/// A zone file.
 pub(crate) const DNS: Media = ("text", "dns");
-/// A page for people.
 pub(crate) const HTML: Media = ("text", "html");
 
-/// True if the client takes one of `offers`.
+/// Whether the client accepts at least one of `offers`.
 pub(crate) fn accepts(headers: &HeaderMap, offers: &[Media]) -> bool {
     if headers.get(ACCEPT).is_none() {
         return true;
@@ -35,7 +31,7 @@ pub(crate) fn accepts(headers: &HeaderMap, offers: &[Media]) -> bool {
     ranges().next().is_none() || offers.iter().any(|offer| weight(ranges(), *offer) > 0.0)
 }
 
-/// The quality that the most specific range gives to `offer`; zero if none matches.
+/// Returns the q-value of the most specific range that matches `offer`, or zero if none does.
 fn weight<'a>(ranges: impl Iterator<Item = &'a str>, offer: Media) -> f32 {
     let mut best = (0_u8, 0.0_f32);
     for range in ranges {
@@ -68,7 +64,7 @@ mod tests {
 
     use super::*;
 
-    fn takes_json(accept: &'static str) -> bool {
+    fn accepts_json(accept: &'static str) -> bool {
         let mut headers = HeaderMap::new();
         headers.insert(ACCEPT, HeaderValue::from_static(accept));
         accepts(&headers, &[JSON])
@@ -87,7 +83,7 @@ mod tests {
             "text/html,application/json",
             "nonsense",
         ] {
-            assert!(takes_json(accept), "{accept}");
+            assert!(accepts_json(accept), "{accept}");
         }
         for accept in [
             "text/html",
@@ -98,7 +94,7 @@ mod tests {
             "nonsense, text/html",
             "text/*",
         ] {
-            assert!(!takes_json(accept), "{accept}");
+            assert!(!accepts_json(accept), "{accept}");
         }
         let mut headers = HeaderMap::new();
         headers.insert(ACCEPT, HeaderValue::from_static("application/json-patch+json"));

@@ -1,7 +1,8 @@
-//! Request bodies: read within limits, and JSON objects in the order they were written.
+//! Request body extractors with size and time limits.
 //!
-//! Invariants: never more than the configured bytes are held; a client that sends too slowly is dropped; whatever
-//! arrives ends in an object or in a typed error.
+//! Invariants:
+//! - No more than the configured number of bytes is buffered, and slow clients time out.
+//! - Any input yields either a value or a typed error.
 
 use std::fmt;
 use std::pin::Pin;
@@ -19,15 +20,14 @@ use crate::http::Api;
 use crate::http::error::ApiError;
 use crate::transport::{Fault, FaultCode};
 
-/// A JSON object, its members in the client's order. Two may have one name: who sets fields in order lets the later
-/// count.
+/// A JSON object with its members in request order. Duplicate names are retained, so the last one applied wins.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Object {
     members: Vec<(String, Value)>,
 }
 
 impl Object {
-    /// Reads a body that must hold one object.
+    /// Parses a body that must be a single JSON object.
     pub(crate) fn parse(body: &[u8]) -> Result<Self, ApiError> {
         if body.iter().all(u8::is_ascii_whitespace) {
             return Err(Fault::new(FaultCode::Invalid, "empty_request_body").into());
@@ -40,12 +40,11 @@ impl Object {
         }
     }
 
-    /// An object that is a member of another.
+    /// Wraps a nested object.
     pub(crate) fn of(members: &serde_json::Map<String, Value>) -> Self {
         Self { members: members.iter().map(|(name, value)| (name.clone(), value.clone())).collect() }
     }
 
-    /// The members in order.
     pub(crate) fn members(&self) -> impl Iterator<Item = (&str, &Value)> {
         self.members.iter().map(|(name, value)| (name.as_str(), value))
     }
@@ -118,12 +117,12 @@ impl FromRequest for Object {
         let (payload, request) = (payload.take(), request.clone());
         Box::pin(async move {
             check_content_type(request.method(), request.headers())?;
-            Self::parse(&received(&request, payload).await?)
+            Self::parse(&read_body(&request, payload).await?)
         })
     }
 }
 
-/// An object that need not be given: a body that is empty or null is none.
+/// An optional JSON object. An empty or `null` body yields an object with no members.
 #[derive(Debug)]
 pub(crate) struct MaybeObject(pub(crate) Object);
 
@@ -135,7 +134,7 @@ impl FromRequest for MaybeObject {
         let (payload, request) = (payload.take(), request.clone());
         Box::pin(async move {
             check_content_type(request.method(), request.headers())?;
-            let body = received(&request, payload).await?;
+            let body = read_body(&request, payload).await?;
             match body.trim_ascii() {
                 b"" | b"null" => Ok(Self(Object::default())),
                 body => Object::parse(body).map(Self),
@@ -144,12 +143,11 @@ impl FromRequest for MaybeObject {
     }
 }
 
-/// A body as it came, and of which type the client says it is.
+/// An unparsed body and its declared media type.
 #[derive(Debug)]
 pub(crate) struct Raw {
-    /// The media type in small letters, without parameters.
+    /// Lowercase, without parameters.
     pub(crate) media: String,
-    /// The octets.
     pub(crate) body: Bytes,
 }
 
@@ -161,17 +159,17 @@ impl FromRequest for Raw {
         let (payload, request) = (payload.take(), request.clone());
         Box::pin(async move {
             let media = media(request.headers()).to_ascii_lowercase();
-            Ok(Self { media, body: received(&request, payload).await? })
+            Ok(Self { media, body: read_body(&request, payload).await? })
         })
     }
 }
 
-/// The body, if it is not too long and does not take too long.
-async fn received(request: &HttpRequest, payload: Payload) -> Result<Bytes, ApiError> {
+/// Reads the body, enforcing the size limit and the client timeout.
+async fn read_body(request: &HttpRequest, payload: Payload) -> Result<Bytes, ApiError> {
     let Some(api) = request.app_data::<web::Data<Api>>() else {
         return Err(Fault::internal("unknown", "no application state").into());
     };
-    let read = read(payload, api.settings.most_body(request.path()));
+    let read = read(payload, api.settings.body_limit(request.path()));
     match tokio::time::timeout(api.settings.client_timeout, read).await {
         Ok(body) => body,
         Err(_) => Err(Fault::new(FaultCode::Other(408), "request_timeout").into()),
@@ -183,13 +181,13 @@ fn media(headers: &HeaderMap) -> &str {
     value.split(';').next().unwrap_or_default().trim()
 }
 
-/// A type of body that is not read here.
+/// Builds the 415 error.
 pub(crate) fn unsupported(media: &str) -> ApiError {
-    let message = format!("Content-type {media} is not supported here");
+    let message = format!("Content-type {media} is not supported for this operation");
     Fault::new(FaultCode::Other(415), "unsupported_content_type").with_message(message).into()
 }
 
-/// JSON, or a JSON patch; the latter is refused where it would mean one.
+/// Accepts JSON. The JSON Patch media type is treated as plain JSON, except on PATCH, where it is rejected.
 fn check_content_type(method: &Method, headers: &HeaderMap) -> Result<(), ApiError> {
     let media = media(headers);
     let patch = media.eq_ignore_ascii_case("application/json-patch+json");
@@ -199,11 +197,12 @@ fn check_content_type(method: &Method, headers: &HeaderMap) -> Result<(), ApiErr
     Err(unsupported(media))
 }
 
-async fn read(mut payload: Payload, most: usize) -> Result<Bytes, ApiError> {
+async fn read(mut payload: Payload, max_bytes: usize) -> Result<Bytes, ApiError> {
     let mut body = BytesMut::new();
     while let Some(chunk) = payload.next().await {
-        let chunk = chunk.map_err(|error| ApiError::bad_request(format!("body not received: {error}")))?;
-        if body.len() + chunk.len() > most {
+        let chunk =
+            chunk.map_err(|error| ApiError::bad_request(format!("failed to read request body: {error}")))?;
+        if body.len() + chunk.len() > max_bytes {
             return Err(ApiError::BodyTooLarge);
         }
         if body.is_empty() {
@@ -229,14 +228,14 @@ mod tests {
     }
 
     #[test]
-    fn an_object_keeps_the_order_of_its_members() {
+    fn member_order_is_preserved() {
         let object = Object::parse(br#" {"z": 1, "a": {"y": null}, "z": [2]} "#).unwrap();
         let members: Vec<_> = object.members().map(|(name, value)| (name, value.clone())).collect();
         assert_eq!(members, [("z", json!(1)), ("a", json!({"y": null})), ("z", json!([2]))]);
     }
 
     #[test]
-    fn everything_else_is_a_typed_error() {
+    fn non_objects_yield_typed_errors() {
         for body in ["", " \n", "null"] {
             assert_eq!(kind(body.as_bytes()), "empty_request_body", "{body}");
         }

@@ -1,6 +1,7 @@
-//! JSON of which only so much is kept as a request may need: a body of many megabytes must not become a hundred times as much.
+//! A JSON parser with bounded memory use, so that a multi-megabyte body cannot expand a hundredfold.
 //!
-//! Invariants: nothing is kept of lists, of what lies deeper than wanted, or of objects with more than [`MOST`] members.
+//! Array items and objects below the depth limit are discarded. An object with over [`MAX_MEMBERS`] members is an
+//! error.
 
 use std::fmt;
 
@@ -8,15 +9,13 @@ use serde::Deserializer;
 use serde::de::{DeserializeSeed, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value};
 
-/// Members of one object.
-const MOST: usize = 1000;
+const MAX_MEMBERS: usize = 1000;
 
-/// Reads a value with objects as deep as this; those below have no members.
+/// Parses JSON to the given object depth. Deeper objects come back empty.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Shallow(pub(crate) u8);
+pub(crate) struct BoundedJson(pub(crate) u8);
 
-impl Shallow {
-    /// The value of a whole body.
+impl BoundedJson {
     pub(crate) fn parse(self, body: &[u8]) -> Result<Value, serde_json::Error> {
         let mut text = serde_json::Deserializer::from_slice(body);
         let value = self.deserialize(&mut text)?;
@@ -24,7 +23,7 @@ impl Shallow {
     }
 }
 
-impl<'de> DeserializeSeed<'de> for Shallow {
+impl<'de> DeserializeSeed<'de> for BoundedJson {
     type Value = Value;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
@@ -32,7 +31,7 @@ impl<'de> DeserializeSeed<'de> for Shallow {
     }
 }
 
-impl<'de> Visitor<'de> for Shallow {
+impl<'de> Visitor<'de> for BoundedJson {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -41,14 +40,14 @@ impl<'de> Visitor<'de> for Shallow {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Value, A::Error> {
         let mut members = Map::new();
-        let Some(below) = self.0.checked_sub(1) else {
+        let Some(depth) = self.0.checked_sub(1) else {
             while map.next_entry::<IgnoredAny, IgnoredAny>()?.is_some() {}
             return Ok(Value::Object(members));
         };
         while let Some(name) = map.next_key::<String>()? {
-            members.insert(name, map.next_value_seed(Self(below))?);
-            if members.len() > MOST {
-                return Err(A::Error::custom("an object has too many members"));
+            members.insert(name, map.next_value_seed(Self(depth))?);
+            if members.len() > MAX_MEMBERS {
+                return Err(A::Error::custom("object has too many members"));
             }
         }
         Ok(Value::Object(members))
@@ -67,8 +66,8 @@ impl<'de> Visitor<'de> for Shallow {
         Ok(text.into())
     }
 
-    fn visit_bool<E>(self, truth: bool) -> Result<Value, E> {
-        Ok(truth.into())
+    fn visit_bool<E>(self, flag: bool) -> Result<Value, E> {
+        Ok(flag.into())
     }
 
     fn visit_i64<E>(self, number: i64) -> Result<Value, E> {
@@ -95,15 +94,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_wanted_is_kept() {
+    fn arrays_and_deep_objects_are_discarded() {
         let body = br#" {"zonefile": "a\nb", "attributes": {"k": "v", "deep": {"x": 1}}, "n": [1, {"y": 2}, -3], "m": null} "#;
-        let kept = json!({"zonefile": "a\nb", "attributes": {"k": "v", "deep": {}}, "n": [], "m": null});
-        assert_eq!(Shallow(2).parse(body).unwrap(), kept);
-        assert_eq!(Shallow(2).parse(b"[1, 2]").unwrap(), json!([]));
+        let expected = json!({"zonefile": "a\nb", "attributes": {"k": "v", "deep": {}}, "n": [], "m": null});
+        assert_eq!(BoundedJson(2).parse(body).unwrap(), expected);
+        assert_eq!(BoundedJson(2).parse(b"[1, 2]").unwrap(), json!([]));
         for wrong in ["", "{", "{} {}", "{\"a\": }"] {
-            assert!(Shallow(2).parse(wrong.as_bytes()).is_err(), "{wrong}");
+            assert!(BoundedJson(2).parse(wrong.as_bytes()).is_err(), "{wrong}");
         }
-        let many: Map<String, Value> = (0..=MOST).map(|number| (number.to_string(), Value::Null)).collect();
-        assert!(Shallow(2).parse(Value::Object(many).to_string().as_bytes()).is_err());
+        let many: Map<String, Value> =
+            (0..=MAX_MEMBERS).map(|number| (number.to_string(), Value::Null)).collect();
+        assert!(BoundedJson(2).parse(Value::Object(many).to_string().as_bytes()).is_err());
     }
 }

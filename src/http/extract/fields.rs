@@ -1,7 +1,8 @@
-//! Which members a body may have, and who may set them.
+//! Declares the fields of a request body and which of them the client may set.
 //!
-//! Invariants: an unknown member is refused; a read-only one is accepted only with the value that is there, an
-//! immutable one only if nothing is there or with that value; members are looked at in the client's order.
+//! Invariants:
+//! - Fields are processed in request order, and unknown fields are rejected.
+//! - A read-only field is accepted only with its current value. An immutable field may also be set while it is null.
 
 use std::cell::OnceCell;
 
@@ -12,29 +13,25 @@ use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::http::error::ApiError;
 use crate::transport::Fault;
 
-/// Who may set a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Access {
-    /// The client, at any time.
     Write,
-    /// The client, once.
+    /// The client may set it once.
     Immutable,
-    /// The service.
     ReadOnly,
 }
 
-/// The members of a resource.
+/// The fields of one resource type.
 #[derive(Debug)]
-pub(crate) struct Shape {
-    /// The resource's name in messages.
+pub(crate) struct FieldSet {
+    /// Resource name used in error messages.
     pub(crate) resource: &'static str,
-    /// Its members.
     pub(crate) members: &'static [(&'static str, Access)],
 }
 
-impl Shape {
-    /// Goes through `object`; hands every member that is to be set to `set`. `current` renders the resource as it is
-    /// now (null before it is created) and is called at most once, when a member must be compared with it.
+impl FieldSet {
+    /// Validates `object` and calls `set` for each field to apply. `current` renders the existing resource (null on
+    /// create). It is called at most once, and only if a field has to be compared.
     pub(crate) fn read<'o>(
         &self,
         object: &'o Object,
@@ -70,7 +67,7 @@ impl Shape {
     }
 }
 
-/// The text in quotes, as Python writes it.
+/// Quotes a string like Python's `repr`.
 fn quoted(text: &str) -> String {
     let quote = if text.contains('\'') && !text.contains('"') { '"' } else { '\'' };
     let mut out = String::with_capacity(text.len() + 2);
@@ -89,7 +86,7 @@ fn quoted(text: &str) -> String {
     out
 }
 
-/// A member that must be given and is not.
+/// Builds the violation for a missing required field.
 pub(crate) fn missing(name: &str) -> Violation {
     Violation {
         path: vec![name_at("records"), PathElement::Index(0), name_at(name)],
@@ -99,7 +96,7 @@ pub(crate) fn missing(name: &str) -> Violation {
     }
 }
 
-/// The values of members that must be given; every one that is not is told.
+/// Unwraps required fields, or reports all that are missing.
 pub(crate) fn required<T, const N: usize>(members: [(&str, Option<T>); N]) -> Result<[T; N], ApiError> {
     let absent: Vec<Violation> =
         members.iter().filter(|(_, value)| value.is_none()).map(|(name, _)| missing(name)).collect();
@@ -107,12 +104,10 @@ pub(crate) fn required<T, const N: usize>(members: [(&str, Option<T>); N]) -> Re
     values.try_into().map_err(|_| Fault::violations(absent).into())
 }
 
-/// A step of a path.
 pub(crate) fn name_at(name: &str) -> PathElement {
     PathElement::Name(name.to_owned())
 }
 
-/// A list of one text.
 pub(crate) fn list(text: &str) -> ValidatorValue {
     ValidatorValue::List(vec![Some(text.to_owned())])
 }
@@ -123,7 +118,7 @@ mod tests {
 
     use super::*;
 
-    const SHAPE: Shape = Shape {
+    const FIELDS: FieldSet = FieldSet {
         resource: "thing",
         members: &[
             ("name", Access::Immutable),
@@ -133,11 +128,11 @@ mod tests {
         ],
     };
 
-    /// Which members were set, or the message.
+    /// Returns the names of the fields set, or the error message.
     fn read(body: &str, current: &Value) -> Result<Vec<String>, String> {
         let object = Object::parse(body.as_bytes()).unwrap();
         let mut set = Vec::new();
-        SHAPE
+        FIELDS
             .read(
                 &object,
                 || current.clone(),
@@ -157,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn before_creation_everything_but_read_only_members_can_be_set() {
+    fn create_accepts_all_but_read_only_fields() {
         assert_eq!(
             read(r#"{"size": 1, "name": "n", "status": null}"#, &Value::Null).unwrap(),
             ["size", "name"]
@@ -166,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn echoed_members_are_accepted_when_equal() {
+    fn unchanged_read_only_fields_are_accepted() {
         let current = json!({"name": "n", "size": 1, "status": "ACTIVE", "updated_at": null});
         let echo = r#"{"name": "n", "status": "ACTIVE", "updated_at": null}"#;
         assert_eq!(read(echo, &current).unwrap(), [""; 0]);
@@ -175,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_members_are_named_until_the_first_that_may_not_change() {
+    fn unknown_fields_are_listed_up_to_first_read_only_field() {
         assert_eq!(refused(r#"{"b": 1, "size": 2, "a'": 3}"#, &Value::Null), r#"['b', "a'"]"#);
         assert_eq!(refused(r#"{"b": 1, "status": 2, "c": 3}"#, &Value::Null), "['b', 'status']");
         assert_eq!(refused(r#"{"a'\"\\": 1}"#, &Value::Null), r#"['a\'"\\']"#);

@@ -1,7 +1,10 @@
-//! What a caller switches on by header or query: sudo, all projects, managed records, hard delete, shares, counts.
+//! Request flags set by header or query: sudo, all projects, edit managed records, hard delete, delete shares, hide
+//! counts.
 //!
-//! Invariants: each switch is judged by its own rule, in this order, sudo by the original project and the rest by the
-//! one it acts for; a switch that is off is never judged; a query item beats its header and is taken out of the query.
+//! Invariants:
+//! - Flags are checked against their policy rules in that order, and only when set.
+//! - Sudo is checked against the original project, the other flags against the sudo project.
+//! - A query parameter overrides the matching header and is removed from the query.
 
 use actix_web::http::header::HeaderMap;
 
@@ -12,7 +15,7 @@ use crate::domain::ids::ProjectId;
 use crate::http::error::ApiError;
 use crate::remote::policy::Referee;
 
-/// Completes `identity` with the switches; answers whether counts are to be hidden.
+/// Applies the flags to `identity`. Returns whether counts should be hidden.
 pub(crate) async fn apply(
     identity: &mut Identity,
     headers: &HeaderMap,
@@ -24,38 +27,37 @@ pub(crate) async fn apply(
         .into_iter()
         .find_map(|name| header(name).filter(|project| !project.is_empty()));
     if let Some(project) = sudo {
-        allowed(Rule::UseSudo, identity, policy).await?;
+        authorize(Rule::UseSudo, identity, policy).await?;
         identity.original_project = identity.project.replace(ProjectId::new(project));
     }
     let on = |name, item: Option<String>| match item {
-        Some(value) => truth(&value),
-        None => header(name).is_some_and(|value| truth(&value)),
+        Some(value) => is_truthy(&value),
+        None => header(name).is_some_and(|value| is_truthy(&value)),
     };
     if on("x-auth-all-projects", query.take(&["all_projects", "all_tenants"])) {
-        allowed(Rule::AllTenants, identity, policy).await?;
+        authorize(Rule::AllTenants, identity, policy).await?;
         identity.flags.all_projects = true;
     }
     if on("x-designate-edit-managed-records", query.take(&["edit_managed_records"])) {
-        allowed(Rule::EditManagedRecords, identity, policy).await?;
+        authorize(Rule::EditManagedRecords, identity, policy).await?;
         identity.flags.edit_managed_records = true;
     }
     if on("x-designate-hard-delete", None) {
-        allowed(Rule::HardDelete, identity, policy).await?;
+        authorize(Rule::HardDelete, identity, policy).await?;
         identity.flags.hard_delete = true;
     }
     identity.flags.delete_shares = on("x-designate-delete-shares", None);
     Ok(on("openstack-dns-hide-counts", None))
 }
 
-async fn allowed(rule: Rule, identity: &Identity, policy: &Referee) -> Result<(), ApiError> {
+async fn authorize(rule: Rule, identity: &Identity, policy: &Referee) -> Result<(), ApiError> {
     match policy.decide(rule, identity, &Target::owned_by(identity.project.as_ref())).await? {
         Decision::Allowed => Ok(()),
         Decision::Forbidden | Decision::WrongScope => Err(ApiError::forbidden()),
     }
 }
 
-/// What counts as "on"; everything else is "off".
-fn truth(text: &str) -> bool {
+fn is_truthy(text: &str) -> bool {
     ["1", "t", "true", "on", "y", "yes"].iter().any(|word| word.eq_ignore_ascii_case(text.trim()))
 }
 
@@ -67,7 +69,7 @@ mod tests {
     use super::*;
     use crate::domain::auth::policy::{Policy, PolicyInForce};
 
-    fn switched(
+    fn apply_flags(
         roles: &str,
         headers: &[(&'static str, &'static str)],
         query: &str,
@@ -83,13 +85,13 @@ mod tests {
         let policy = Referee::from(PolicyInForce::new(Policy::defaults().unwrap()));
         let request = request.to_http_request();
         let applied = apply(&mut identity, request.headers(), &mut query, &policy);
-        // Nobody is asked, so nothing is waited for.
+        // The default policy has no remote rules, so the future is ready immediately.
         let hide = applied.now_or_never().unwrap()?;
         Ok((identity, query, hide))
     }
 
     #[test]
-    fn an_admin_may_switch_everything_on() {
+    fn admin_may_set_all_flags() {
         let headers = [
             ("X-Auth-Sudo-Tenant-ID", "p9"),
             ("X-Auth-Sudo-Project-ID", "p2"),
@@ -98,7 +100,8 @@ mod tests {
             ("X-Designate-Delete-Shares", "1"),
             ("OpenStack-DNS-Hide-Counts", "on"),
         ];
-        let (identity, query, hide) = switched("admin", &headers, "edit_managed_records=t&name=x").unwrap();
+        let (identity, query, hide) =
+            apply_flags("admin", &headers, "edit_managed_records=t&name=x").unwrap();
         assert_eq!(identity.project, Some(ProjectId::new("p2")));
         assert_eq!(identity.original_project, Some(ProjectId::new("p1")));
         let flags = identity.flags;
@@ -108,30 +111,30 @@ mod tests {
     }
 
     #[test]
-    fn a_query_item_beats_its_header() {
+    fn query_parameter_overrides_header() {
         let (identity, ..) =
-            switched("member", &[("X-Auth-All-Projects", "true")], "all_tenants=false").unwrap();
+            apply_flags("member", &[("X-Auth-All-Projects", "true")], "all_tenants=false").unwrap();
         assert!(!identity.flags.all_projects);
-        assert!(switched("member", &[("X-Auth-All-Projects", "false")], "all_projects=true").is_err());
+        assert!(apply_flags("member", &[("X-Auth-All-Projects", "false")], "all_projects=true").is_err());
     }
 
     #[test]
-    fn a_member_may_only_delete_shares_and_hide_counts() {
+    fn member_may_only_delete_shares_and_hide_counts() {
         let harmless = [("X-Designate-Delete-Shares", "true"), ("OpenStack-DNS-Hide-Counts", "true")];
-        assert!(switched("member", &harmless, "").is_ok());
+        assert!(apply_flags("member", &harmless, "").is_ok());
         for header in [
             ("X-Auth-Sudo-Project-ID", "p1"),
             ("X-Auth-All-Projects", "true"),
             ("X-Designate-Edit-Managed-Records", "true"),
             ("X-Designate-Hard-Delete", "true"),
         ] {
-            assert!(switched("member", &[header], "").is_err(), "{header:?}");
+            assert!(apply_flags("member", &[header], "").is_err(), "{header:?}");
         }
         let off = [
             ("X-Auth-Sudo-Project-ID", ""),
             ("X-Auth-All-Projects", "maybe"),
             ("X-Designate-Hard-Delete", "0"),
         ];
-        assert!(switched("member", &off, "").is_ok());
+        assert!(apply_flags("member", &off, "").is_ok());
     }
 }

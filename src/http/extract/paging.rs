@@ -1,8 +1,8 @@
-//! Lists: limit, marker, order and filters of the request; envelope, links and count of the answer.
+//! Pagination: parses limit, marker, sort order and filters, and renders the list envelope.
 //!
-//! Invariants: an unknown or repeated parameter is refused, never ignored; no filter gets through that is too much for a
-//! database; `links.next` is there exactly when as
-//! many items were returned as were asked for.
+//! Invariants:
+//! - Unknown or repeated parameters are rejected, as are filters too expensive for the database.
+//! - `links.next` is present exactly when the page is full.
 
 use std::fmt;
 
@@ -20,34 +20,34 @@ use crate::http::settings::ApiSettings;
 use crate::transport::{Fault, FaultCode};
 
 const PAGING: [&str; 4] = ["limit", "marker", "sort_key", "sort_dir"];
-/// Most wildcards of one filter: databases match them by recursion, and one of many thousands would end the process.
+/// Wildcards per filter. Databases match them recursively, so thousands of them could crash the process.
 const MAX_WILDCARDS: usize = 64;
-/// Most bytes of a filter with wildcards: what it costs to match one grows with its length times that of the text.
-const MAX_PATTERN: usize = 255;
+/// Length limit for a filter with wildcards. Matching costs pattern length times text length.
+const MAX_PATTERN_BYTES: usize = 255;
 
-/// Reads what part of a list is wanted. `keys` are the names that `sort_key` may have; the first is the default.
+/// Parses the pagination parameters. `keys` lists the allowed values of `sort_key`.
 pub(crate) fn page<K: Copy>(
     query: &Query,
     settings: &ApiSettings,
     keys: &[(&str, K)],
     default: K,
 ) -> Result<PageRequest<K>, ApiError> {
-    let (limit, marker, sort_key, direction) = part(query, settings, keys, default, uuid)?;
+    let (limit, marker, sort_key, direction) = parse_page(query, settings, keys, default, uuid)?;
     Ok(PageRequest { limit, marker, sort_key, direction })
 }
 
-/// As [`page`], of a list whose items are numbered, and in the order of their numbers: limit, marker, direction.
-pub(crate) fn page_of_numbers(
+/// Like [`page`], for a list ordered by generation number. Returns limit, marker and direction.
+pub(crate) fn generation_page(
     query: &Query,
     settings: &ApiSettings,
     keys: &[(&str, ())],
 ) -> Result<(u64, Option<Generation>, Direction), ApiError> {
     let number = |text: &str| text.parse().ok().map(Generation::new);
-    let (limit, marker, (), direction) = part(query, settings, keys, (), number)?;
+    let (limit, marker, (), direction) = parse_page(query, settings, keys, (), number)?;
     Ok((limit, marker, direction))
 }
 
-fn part<K: Copy, M>(
+fn parse_page<K: Copy, M>(
     query: &Query,
     settings: &ApiSettings,
     keys: &[(&str, K)],
@@ -73,7 +73,7 @@ fn part<K: Copy, M>(
         None | Some("" | "asc") => Direction::Ascending,
         Some("desc") => Direction::Descending,
         Some(other) => {
-            let message = format!("sort_dir is asc or desc, not {other}");
+            let message = format!("sort_dir must be asc or desc, not {other}");
             return Err(Fault::invalid("invalid_sort_dir", message).into());
         }
     };
@@ -82,7 +82,8 @@ fn part<K: Copy, M>(
 
 fn invalid_sort_key<'a>(name: &str, keys: impl Iterator<Item = &'a str>) -> ApiError {
     let keys: Vec<String> = keys.map(|key| format!("'{key}'")).collect();
-    Fault::invalid("invalid_sort_key", format!("sort_key is one of [{}], not {name}", keys.join(", "))).into()
+    Fault::invalid("invalid_sort_key", format!("sort_key must be one of [{}], not {name}", keys.join(", ")))
+        .into()
 }
 
 fn limit(text: Option<&str>, settings: &ApiSettings) -> Result<u64, ApiError> {
@@ -99,65 +100,60 @@ fn limit(text: Option<&str>, settings: &ApiSettings) -> Result<u64, ApiError> {
         .and_then(|limit| u64::try_from(limit).ok())
         .filter(|limit| *limit > 0)
         .ok_or_else(|| {
-            let message = format!("limit is a number from 1 to {}, or max", settings.max_limit);
+            let message = format!("limit must be a number from 1 to {}, or max", settings.max_limit);
             Fault::invalid("invalid_limit", message).into()
         })
 }
 
-/// Refuses parameters other than those of paging and the filters `accepted`, filters with wildcards beyond reason, and
-/// the character U+0000, which no stored text holds and PostgreSQL does not take.
-pub(crate) fn only(query: &Query, accepted: &[&str]) -> Result<(), ApiError> {
+/// Rejects parameters other than pagination and the `accepted` filters, patterns over the wildcard limits, and NUL
+/// characters, which PostgreSQL does not accept.
+pub(crate) fn check_filters(query: &Query, accepted: &[&str]) -> Result<(), ApiError> {
     let unknown: Vec<&str> =
         query.names().filter(|name| !PAGING.contains(name) && !accepted.contains(name)).collect();
     if !unknown.is_empty() {
         return Err(ApiError::bad_request(format!("Invalid filters {}", unknown.join(", "))));
     }
     if let Some(name) = accepted.iter().find(|name| query.get(name).is_some_and(|text| text.contains('\0'))) {
-        return Err(ApiError::bad_request(format!("Filter {name} has a NUL character")));
+        return Err(ApiError::bad_request(format!("Filter {name} contains a NUL character")));
     }
     let excessive = |name: &&&str| {
         query.get(name).is_some_and(|filter| {
             let wildcards = filter.bytes().filter(|byte| *byte == b'*').count();
-            wildcards > MAX_WILDCARDS || (wildcards > 0 && filter.len() > MAX_PATTERN)
+            wildcards > MAX_WILDCARDS || (wildcards > 0 && filter.len() > MAX_PATTERN_BYTES)
         })
     };
     match accepted.iter().find(excessive) {
         Some(name) => Err(ApiError::bad_request(format!(
-            "Filter {name} has more than {MAX_WILDCARDS} wildcards, or wildcards in more than {MAX_PATTERN} bytes"
+            "Filter {name} has more than {MAX_WILDCARDS} wildcards, or wildcards in more than {MAX_PATTERN_BYTES} bytes"
         ))),
         None => Ok(()),
     }
 }
 
-/// What a list says about how many items match.
+/// The `metadata.total_count` of a list response.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Count {
-    /// Nothing: this list has no `metadata`.
+    /// The response has no `metadata`.
     Absent,
-    /// The caller does not want to know.
+    /// `metadata` is empty because the caller asked to hide counts.
     Hidden,
-    /// So many.
     Total(u64),
 }
 
-/// A list on its way to the client.
+/// One page of a list response.
 pub(crate) struct List<'a, T> {
-    /// The name of the collection in the envelope.
+    /// JSON key of the items.
     pub(crate) collection: &'static str,
-    /// Where it is, below the base of links.
+    /// Path of the list, relative to the base URL.
     pub(crate) path: &'a dyn fmt::Display,
-    /// The items.
     pub(crate) items: Vec<T>,
-    /// The id of the last item.
+    /// Id of the last item, used as the next page's marker.
     pub(crate) last: Option<&'a dyn fmt::Display>,
-    /// How many were asked for.
     pub(crate) limit: u64,
-    /// How many match.
     pub(crate) count: Count,
 }
 
 impl<T: Serialize> List<'_, T> {
-    /// The response.
     pub(crate) fn respond(&self, ctx: &Ctx) -> HttpResponse {
         json(&mut HttpResponse::Ok(), &Envelope { list: self, base: &ctx.base, query: &ctx.query })
     }
@@ -235,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn defaults_and_values() {
+    fn parses_defaults_and_values() {
         let plain = read("").unwrap();
         assert_eq!((plain.limit, plain.marker, plain.sort_key), (20, None, 'c'));
         assert_eq!(plain.direction, Direction::Ascending);
@@ -250,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn every_bad_parameter_has_its_type() {
+    fn invalid_parameters_have_specific_error_types() {
         for (query, expected) in [
             ("limit=0", "invalid_limit"),
             ("limit=-1", "invalid_limit"),
@@ -270,24 +266,27 @@ mod tests {
     }
 
     #[test]
-    fn unknown_filters_are_named() {
-        assert!(only(&Query::parse("name=a&limit=1&marker=&sort_key=&sort_dir="), &["name"]).is_ok());
-        let error = only(&Query::parse("name=a&colour=red&size=1"), &["name"]).unwrap_err();
+    fn error_lists_unknown_filters() {
+        assert!(
+            check_filters(&Query::parse("name=a&limit=1&marker=&sort_key=&sort_dir="), &["name"]).is_ok()
+        );
+        let error = check_filters(&Query::parse("name=a&colour=red&size=1"), &["name"]).unwrap_err();
         assert_eq!(error.to_string(), "bad_request: Invalid filters colour, size");
     }
 
     #[test]
-    fn filters_have_no_nul() {
-        let error = only(&Query::parse("name=a%00"), &["data", "name"]).unwrap_err();
-        assert_eq!(error.to_string(), "bad_request: Filter name has a NUL character");
+    fn nul_in_filter_is_rejected() {
+        let error = check_filters(&Query::parse("name=a%00"), &["data", "name"]).unwrap_err();
+        assert_eq!(error.to_string(), "bad_request: Filter name contains a NUL character");
     }
 
     #[test]
-    fn filters_that_are_too_much_for_a_database_are_refused() {
-        let filtered = |filter: &str| only(&Query::parse(&format!("data={filter}")), &["name", "data"]);
+    fn expensive_wildcard_filters_are_rejected() {
+        let filtered =
+            |filter: &str| check_filters(&Query::parse(&format!("data={filter}")), &["name", "data"]);
         assert!(filtered(&"*a".repeat(MAX_WILDCARDS)).is_ok());
-        assert!(filtered(&"a".repeat(60_000)).is_ok(), "no pattern, however long");
-        for filter in ["*a".repeat(MAX_WILDCARDS + 1), format!("*{}", "a".repeat(MAX_PATTERN))] {
+        assert!(filtered(&"a".repeat(60_000)).is_ok(), "filters without wildcards have no length limit");
+        for filter in ["*a".repeat(MAX_WILDCARDS + 1), format!("*{}", "a".repeat(MAX_PATTERN_BYTES))] {
             let error = filtered(&filter).unwrap_err().to_string();
             assert!(error.starts_with("bad_request: Filter data has more than 64 wildcards"), "{error}");
         }

@@ -1,6 +1,4 @@
-//! Ids in paths and markers.
-//!
-//! Invariants: a text is taken for a UUID once hyphens, braces, `urn:` and letter case are put aside; nothing else is.
+//! Parses UUIDs in paths and markers, ignoring hyphens, braces, a `urn:` prefix and letter case.
 
 use std::future::{Ready, ready};
 
@@ -15,7 +13,6 @@ use crate::domain::ids::{
 use crate::http::error::ApiError;
 use crate::transport::Fault;
 
-/// The UUID that a client's text means.
 pub(crate) fn uuid(text: &str) -> Option<Uuid> {
     if let Ok(uuid) = Uuid::try_parse(text) {
         return Some(uuid);
@@ -74,11 +71,11 @@ paths! {
     PoolPath { pool_id: PoolId }
     /// `/zones/tasks/imports/{import_id}`
     ImportPath { import_id: TaskId }
-    /// The same, which to delete it has another name.
+    /// The same path for DELETE, whose error messages use a different parameter name.
     ZoneImportPath { zone_import_id: TaskId }
     /// `/zones/tasks/exports/{export_id}`
     ExportPath { export_id: TaskId }
-    /// The same, which to delete it has another name.
+    /// The same path for DELETE, whose error messages use a different parameter name.
     ZoneExportPath { zone_export_id: TaskId }
     /// `/zones/{zone_id}/shares/{zone_share_id}`
     SharePath { zone_id: ZoneId, zone_share_id: ShareId }
@@ -93,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_spelling_of_a_uuid_is_taken() {
+    fn all_uuid_spellings_are_accepted() {
         let plain = Uuid::from_u128(0xa86d_ba58_0043_4cc6_a1bb_69d5_e86f_3ca3);
         for text in [
             "a86dba58-0043-4cc6-a1bb-69d5e86f3ca3",

@@ -1,7 +1,8 @@
-//! The query string of a request: decoded pairs in the order they came, and their way back into a URL.
+//! Order-preserving decoding and encoding of query strings.
 //!
-//! Invariants: decoding never fails (a stray `%` stays, bytes that are no UTF-8 are replaced); encoding is that of
-//! HTML forms with `+` for a blank, and reads back to the same pairs.
+//! Invariants:
+//! - Decoding never fails: a stray `%` is left as is and invalid UTF-8 is replaced.
+//! - Encoding follows HTML forms (`+` for a space) and round-trips.
 
 use std::collections::HashSet;
 use std::fmt;
@@ -10,14 +11,13 @@ use percent_encoding::percent_decode_str;
 
 use crate::domain::url;
 
-/// The decoded pairs of a query string.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Query {
     pairs: Vec<(String, String)>,
 }
 
 impl Query {
-    /// Reads `a=1&b=2`; empty parts are skipped, a part without `=` has an empty value.
+    /// Parses `a=1&b=2`. Empty parts are skipped, and a part without `=` has an empty value.
     pub(crate) fn parse(text: &str) -> Self {
         let pairs = text
             .split('&')
@@ -30,23 +30,23 @@ impl Query {
         Self { pairs }
     }
 
-    /// The first value of that name.
+    /// Returns the first value of `name`.
     pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.pairs.iter().find(|(n, _)| n == name).map(|(_, value)| value.as_str())
     }
 
-    /// All names, in order, repetitions included.
+    /// All names in order, including duplicates.
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         self.pairs.iter().map(|(name, _)| name.as_str())
     }
 
-    /// A name that occurs more than once.
+    /// Returns the first name that occurs twice.
     pub(crate) fn repeated(&self) -> Option<&str> {
         let mut seen = HashSet::with_capacity(self.pairs.len());
         self.names().find(|name| !seen.insert(*name))
     }
 
-    /// Takes out all pairs of these names; answers the first value.
+    /// Removes all pairs with one of these names and returns the first value.
     pub(crate) fn take(&mut self, names: &[&str]) -> Option<String> {
         if !self.names().any(|name| names.contains(&name)) {
             return None;
@@ -62,14 +62,13 @@ impl Query {
         first
     }
 
-    /// Prints the pairs for a URL, with a leading `?` unless there is nothing to print. A `marker` replaces the one
-    /// that is there, or comes last.
+    /// Formats the query with a leading `?`, or as nothing if empty. `marker` replaces the existing marker or is
+    /// appended.
     pub(crate) fn encoded<'a>(&'a self, marker: Option<&'a dyn fmt::Display>) -> Encoded<'a> {
         Encoded { query: self, marker }
     }
 }
 
-/// A query as part of a URL.
 pub(crate) struct Encoded<'a> {
     query: &'a Query,
     marker: Option<&'a dyn fmt::Display>,
@@ -99,7 +98,7 @@ impl fmt::Display for Encoded<'_> {
     }
 }
 
-/// Prints a text as a part of a path.
+/// Percent-encodes a path segment.
 pub(crate) fn encode_segment(text: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     write!(f, "{}", url::encode(text))
 }
@@ -135,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn encoding_reads_back_and_needs_no_question_mark_when_empty() {
+    fn encoding_round_trips() {
         let query = Query::parse("name=*.a%26b.&description=x+y%2Bz");
         let printed = query.encoded(None).to_string();
         assert_eq!(printed, "?name=%2A.a%26b.&description=x+y%2Bz");
@@ -144,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn a_marker_is_replaced_in_place_or_comes_last() {
+    fn marker_is_replaced_or_appended() {
         let with = |text: &str| Query::parse(text).encoded(Some(&"m2")).to_string();
         assert_eq!(with("marker=m1&limit=1"), "?marker=m2&limit=1");
         assert_eq!(with("limit=1"), "?limit=1&marker=m2");
@@ -152,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn taking_removes_every_occurrence() {
+    fn take_removes_every_occurrence() {
         let mut query = Query::parse("a=1&all_projects=yes&b=2&all_tenants=no");
         assert_eq!(query.take(&["all_projects", "all_tenants"]).as_deref(), Some("yes"));
         assert_eq!(query, Query::parse("a=1&b=2"));

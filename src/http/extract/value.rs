@@ -1,8 +1,8 @@
-//! JSON values as the fields of resources take them: strings from scalars, integers from digits, with the sentences
-//! that clients of Designate know.
+//! Coerces JSON values to field types, with Designate's conversion rules and error messages.
 //!
-//! Invariants: a list or an object is never a scalar; null is refused unless the field may be empty; no text holds the
-//! character U+0000, which PostgreSQL has no place for.
+//! Invariants:
+//! - Arrays and objects never coerce to scalars, and null is accepted only for optional fields.
+//! - Strings never contain NUL, which PostgreSQL cannot store.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -14,10 +14,10 @@ use super::path_id;
 use crate::domain::dns::ttl::Ttl;
 use crate::http::error::ApiError;
 
-/// Most characters of a description.
+/// In characters.
 pub(crate) const MAX_DESCRIPTION: usize = 160;
 
-/// The failure of one field.
+/// Builds a field error that names a Python exception class, as Designate does.
 pub(crate) fn rejected(class: &str, detail: impl fmt::Display) -> ApiError {
     let article = if class.starts_with(['A', 'I']) { "an" } else { "a" };
     ApiError::invalid_object(format!(
@@ -25,57 +25,59 @@ pub(crate) fn rejected(class: &str, detail: impl fmt::Display) -> ApiError {
     ))
 }
 
-/// The failure of a field whose value is of the right kind but not allowed.
+/// Builds the error for a value that has the right type but is not allowed.
 pub(crate) fn bad_value(detail: impl fmt::Display) -> ApiError {
     rejected("ValueError", detail)
 }
 
-/// A null where something is needed.
-fn empty(field: &str) -> ApiError {
+fn null_error(field: &str) -> ApiError {
     bad_value(format_args!("Field `{field}' cannot be None"))
 }
 
-/// A string of at most `most` characters.
-pub(crate) fn text<'v>(value: &'v Value, field: &str, most: usize) -> Result<Cow<'v, str>, ApiError> {
+/// Coerces a scalar to a string of at most `max_chars` characters.
+pub(crate) fn text<'v>(value: &'v Value, field: &str, max_chars: usize) -> Result<Cow<'v, str>, ApiError> {
     let text = match value {
-        Value::Null => return Err(empty(field)),
+        Value::Null => return Err(null_error(field)),
         Value::Array(_) | Value::Object(_) => {
             let given = type_name(value);
             return Err(bad_value(format_args!("A string is required in field {field}, not a {given}")));
         }
         scalar => printed(scalar),
     };
-    checked(&text, field, most)?;
+    checked(&text, field, max_chars)?;
     Ok(text)
 }
 
-/// Refuses a text that is too long or that no database holds.
-pub(crate) fn checked(text: &str, field: &str, most: usize) -> Result<(), ApiError> {
+/// Rejects a string that is too long or contains NUL.
+pub(crate) fn checked(text: &str, field: &str, max_chars: usize) -> Result<(), ApiError> {
     if text.contains('\0') {
         return Err(bad_value(format_args!("A NUL character is not allowed in field {field}")));
     }
-    // A string has at most as many characters as bytes, so most need no counting.
-    if text.len() > most && text.chars().count() > most {
+    // The byte length bounds the character count, so most strings need no counting.
+    if text.len() > max_chars && text.chars().count() > max_chars {
         return Err(bad_value(format_args!("Value too long for {field}")));
     }
     Ok(())
 }
 
-/// A string of at most `most` characters, or none.
-pub(crate) fn optional_text(value: &Value, field: &str, most: usize) -> Result<Option<String>, ApiError> {
+pub(crate) fn optional_text(
+    value: &Value,
+    field: &str,
+    max_chars: usize,
+) -> Result<Option<String>, ApiError> {
     match value {
         Value::Null => Ok(None),
-        value => text(value, field, most).map(|text| Some(text.into_owned())),
+        value => text(value, field, max_chars).map(|text| Some(text.into_owned())),
     }
 }
 
-/// A whole number; those beyond 64 bits become the nearest that fits.
+/// Coerces to an integer, saturating at the bounds of `i64`.
 pub(crate) fn integer(value: &Value, field: &str) -> Result<i64, ApiError> {
     match value {
-        Value::Null => Err(empty(field)),
-        Value::Bool(truth) => Ok(i64::from(*truth)),
+        Value::Null => Err(null_error(field)),
+        Value::Bool(flag) => Ok(i64::from(*flag)),
         Value::Number(number) => Ok(number.as_i64().unwrap_or_else(|| {
-            // Truncates towards zero and saturates, as wanted.
+            // The cast truncates towards zero and saturates, as intended.
             number.as_f64().map_or(i64::MAX, |float| float as i64)
         })),
         Value::String(text) => digits(text)
@@ -99,10 +101,9 @@ fn digits(text: &str) -> Option<i64> {
     Some(text.parse().unwrap_or(if negative { i64::MIN } else { i64::MAX }))
 }
 
-/// An id.
 pub(crate) fn uuid(value: &Value, field: &str) -> Result<Uuid, ApiError> {
     match value {
-        Value::Null => Err(empty(field)),
+        Value::Null => Err(null_error(field)),
         value => value
             .as_str()
             .and_then(path_id::uuid)
@@ -110,18 +111,16 @@ pub(crate) fn uuid(value: &Value, field: &str) -> Result<Uuid, ApiError> {
     }
 }
 
-/// One of few texts.
+/// Parses an enum value with `read`.
 pub(crate) fn one_of<T>(value: &Value, read: impl Fn(&str) -> Option<T>) -> Result<T, ApiError> {
     let known = value.as_str().and_then(read);
     known.ok_or_else(|| bad_value(format_args!("Field value {} is invalid", printed(value))))
 }
 
-/// A time to live.
 pub(crate) fn ttl(value: &Value) -> Result<Ttl, ApiError> {
     Ttl::new(integer(value, "ttl")?).map_err(bad_value)
 }
 
-/// A time to live, or none.
 pub(crate) fn optional_ttl(value: &Value) -> Result<Option<Ttl>, ApiError> {
     match value {
         Value::Null => Ok(None),
@@ -129,7 +128,7 @@ pub(crate) fn optional_ttl(value: &Value) -> Result<Option<Ttl>, ApiError> {
     }
 }
 
-/// The value as Python prints it, which is how clients see it quoted.
+/// Formats a value like Python's `str`, as it appears in Designate's error messages.
 pub(crate) fn printed(value: &Value) -> Cow<'_, str> {
     match value {
         Value::String(text) => Cow::Borrowed(text),
@@ -140,7 +139,7 @@ pub(crate) fn printed(value: &Value) -> Cow<'_, str> {
     }
 }
 
-/// The name of the value's type in Python.
+/// The Python name of the value's type.
 pub(crate) fn type_name(value: &Value) -> &'static str {
     match value {
         Value::Null => "NoneType",
@@ -166,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn strings_are_made_of_scalars() {
+    fn scalars_coerce_to_strings() {
         for (value, expected) in
             [(json!("x"), "x"), (json!(5), "5"), (json!(1.5), "1.5"), (json!(true), "True")]
         {
@@ -191,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn integers_are_made_of_numbers_digits_and_truths() {
+    fn numbers_digits_and_booleans_coerce_to_integers() {
         for (value, expected) in [
             (json!(300), 300),
             (json!("300"), 300),
@@ -227,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ttl_has_its_range() {
+    fn ttl_range_is_enforced() {
         assert_eq!(ttl(&json!(2_147_483_647)).unwrap(), Ttl::MAX);
         assert_eq!(
             message(ttl(&json!(2_147_483_648_u64))),

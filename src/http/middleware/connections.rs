@@ -1,9 +1,10 @@
-//! Ends connections that are held without being used: a request after the first that never gets complete, an answer
-//! that is never read. (actix-web limits the time of the first head and of an idle connection only.)
+//! Closes stalled connections: a follow-up request that never completes, or a response that is never read. actix-web
+//! only times out the first request head and idle connections.
 //!
-//! Invariants: while a request is served its connection is left alone, and so it is while its client goes on taking the
-//! answer; otherwise it lives no longer than the patience, plus one round; a connection that is gone leaves nothing behind
-//! after the next round.
+//! Invariants:
+//! - A connection is never closed while a request is being handled or the client keeps reading the response.
+//! - Otherwise it is closed within the idle timeout plus one sweep interval.
+//! - The entry of a closed connection is removed by the next sweep.
 
 use std::any::Any;
 use std::net::{Shutdown, TcpStream};
@@ -25,83 +26,81 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use super::traffic::Counters;
 use crate::http::Api;
 
-/// The pause between two rounds at the end.
-const ROUND: Duration = Duration::from_millis(50);
-/// How long a connection without a request may stand at the end: its client may have sent one.
-const ON_ITS_WAY: Duration = Duration::from_millis(500);
+/// Sweep interval during shutdown.
+const DRAIN_INTERVAL: Duration = Duration::from_millis(50);
+/// Idle timeout during shutdown. Not zero, because a request may already be in transit.
+const DRAIN_IDLE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// All connections of one server.
+/// Tracks the open connections of one server.
 #[derive(Debug)]
 pub(crate) struct Connections {
     open: Mutex<Vec<Weak<Connection>>>,
-    patience: Duration,
+    idle_timeout: Duration,
     counters: Arc<Counters>,
 }
 
-/// One connection: a second handle of its socket, and since when no request of it is being served.
+/// A duplicate handle of the socket, and when it became idle (`None` while a request is being handled).
 #[derive(Debug)]
 struct Connection {
     socket: TcpStream,
-    waiting_since: Mutex<Option<Instant>>,
+    idle_since: Mutex<Option<Instant>>,
 }
 
 impl Connections {
-    /// None yet; `patience` is the time between two requests, writing the answer and reading the head included.
-    pub(crate) const fn new(patience: Duration, counters: Arc<Counters>) -> Self {
-        Self { open: Mutex::new(Vec::new()), patience, counters }
+    /// `idle_timeout` limits the time between two requests, including writing the response and reading the next head.
+    pub(crate) const fn new(idle_timeout: Duration, counters: Arc<Counters>) -> Self {
+        Self { open: Mutex::new(Vec::new()), idle_timeout, counters }
     }
 
-    /// Takes up a new connection. If the process has no handle left for it, it goes unwatched.
+    /// Registers a new connection. If the process is out of file descriptors, the connection is not monitored.
     pub(crate) fn opened(&self, io: &dyn Any, data: &mut Extensions) {
         data.insert(self.counters.connection());
         let Some(io) = io.downcast_ref::<actix_web::rt::net::TcpStream>() else { return };
         let Ok(handle) = io.as_fd().try_clone_to_owned() else { return };
-        let waiting_since = Mutex::new(Some(Instant::now()));
-        let connection = Arc::new(Connection { socket: TcpStream::from(handle), waiting_since });
+        let idle_since = Mutex::new(Some(Instant::now()));
+        let connection = Arc::new(Connection { socket: TcpStream::from(handle), idle_since });
         self.open.lock().push(Arc::downgrade(&connection));
         data.insert(connection);
     }
 
-    /// Ends, round after round, what has waited for too long. Never resolves.
+    /// Periodically closes connections that exceed the idle timeout. Never returns.
     pub(crate) async fn watch(&self) {
-        let mut rounds =
-            interval((self.patience / 4).clamp(Duration::from_millis(50), Duration::from_secs(5)));
-        rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut ticker =
+            interval((self.idle_timeout / 4).clamp(Duration::from_millis(50), Duration::from_secs(5)));
+        ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            rounds.tick().await;
-            self.end(self.patience, Shutdown::Both);
+            ticker.tick().await;
+            self.sweep(self.idle_timeout, Shutdown::Both);
         }
     }
 
-    /// Ends, round after round, what no request is on, except for what is so new that one may be on its way. Never
-    /// resolves.
-    pub(crate) async fn end_idle(&self) {
-        let mut rounds = interval(ROUND);
-        rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    /// Periodically closes connections idle for longer than [`DRAIN_IDLE_TIMEOUT`], for shutdown. Never returns.
+    pub(crate) async fn close_idle(&self) {
+        let mut ticker = interval(DRAIN_INTERVAL);
+        ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            rounds.tick().await;
-            // An answer that is being taken is left to be taken.
-            self.end(ON_ITS_WAY, Shutdown::Read);
+            ticker.tick().await;
+            // Close only the read half, so that a response in progress can finish.
+            self.sweep(DRAIN_IDLE_TIMEOUT, Shutdown::Read);
         }
     }
 
-    /// Ends what has waited for longer than `patience`.
-    fn end(&self, patience: Duration, how: Shutdown) {
+    fn sweep(&self, idle_timeout: Duration, how: Shutdown) {
         let now = Instant::now();
         self.open.lock().retain(|connection| {
             let Some(connection) = connection.upgrade() else { return false };
-            let waited = connection.waiting_since.lock().map(|since| now.saturating_duration_since(since));
-            let overdue = waited.is_some_and(|waited| waited > patience);
+            let waited = connection.idle_since.lock().map(|since| now.saturating_duration_since(since));
+            let overdue = waited.is_some_and(|waited| waited > idle_timeout);
             if overdue && let Err(error) = connection.socket.shutdown(how) {
-                tracing::debug!(%error, "connection was gone already");
+                tracing::debug!(%error, "failed to shut down idle connection");
             }
             !overdue
         });
     }
 }
 
-/// Marks the connection as in use while a request is served, and lets it end with the answer while the API is withdrawn;
-/// middleware around the whole application.
+/// Outermost middleware. Marks the connection as in use during a request, and sets `Connection: close` while the API is
+/// withdrawn.
 pub(crate) async fn in_use(
     request: ServiceRequest,
     next: Next<impl MessageBody + 'static>,
@@ -114,16 +113,16 @@ pub(crate) async fn in_use(
         response.response_mut().head_mut().set_connection_type(ConnectionType::Close);
     }
     drop(in_use);
-    Ok(response.map_body(|_, body| Taken { body: body.boxed(), connection }))
+    Ok(response.map_body(|_, body| TrackedBody { body: body.boxed(), connection }))
 }
 
-/// An answer whose connection is in use whenever more of it is asked for: what came before was taken.
-struct Taken {
+/// A response body that resets the idle timer on every poll, since a poll means the client read the previous chunk.
+struct TrackedBody {
     body: BoxBody,
     connection: Option<Arc<Connection>>,
 }
 
-impl MessageBody for Taken {
+impl MessageBody for TrackedBody {
     type Error = <BoxBody as MessageBody>::Error;
 
     fn size(&self) -> BodySize {
@@ -133,7 +132,7 @@ impl MessageBody for Taken {
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Self::Error>>> {
         let this = self.get_mut();
         if let Some(connection) = &this.connection {
-            connection.waiting_since.lock().iter_mut().for_each(|since| *since = Instant::now());
+            connection.idle_since.lock().iter_mut().for_each(|since| *since = Instant::now());
         }
         Pin::new(&mut this.body).poll_next(cx)
     }
@@ -144,18 +143,18 @@ impl MessageBody for Taken {
     }
 }
 
-/// Until it is dropped, a request is being served.
+/// Marks a connection as in use until dropped.
 struct InUse<'c>(&'c Connection);
 
 impl<'c> InUse<'c> {
     fn of(connection: &'c Connection) -> Self {
-        *connection.waiting_since.lock() = None;
+        *connection.idle_since.lock() = None;
         Self(connection)
     }
 }
 
 impl Drop for InUse<'_> {
     fn drop(&mut self) {
-        *self.0.waiting_since.lock() = Some(Instant::now());
+        *self.0.idle_since.lock() = Some(Instant::now());
     }
 }

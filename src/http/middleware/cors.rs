@@ -1,7 +1,10 @@
-//! Web pages of other origins (Fetch standard, section 3.2, "CORS protocol"): what their browsers are told.
+//! CORS response headers (Fetch standard, section 3.2). `actix-cors` is not used because it answers a refused preflight
+//! with 400.
 //!
-//! Invariants: nothing is told unless the origin is configured, and a request is answered all the same; a browser that asks
-//! beforehand is allowed all it asks for or nothing; to all origins at once nobody's credentials are ever allowed.
+//! Invariants:
+//! - A request from an origin that is not allowed is served normally, without CORS headers.
+//! - A preflight is granted in full or not at all.
+//! - Credentials are never allowed for the wildcard origin.
 
 use actix_web::Error;
 use actix_web::body::MessageBody;
@@ -19,10 +22,9 @@ use actix_web::web;
 use crate::config::CorsConfig;
 use crate::http::Api;
 
-/// What pages may do.
-const METHODS: [&str; 6] = ["GET", "PUT", "POST", "DELETE", "PATCH", "HEAD"];
-/// What they may send, besides what all pages may.
-const HEADERS: [&str; 8] = [
+const ALLOWED_METHODS: [&str; 6] = ["GET", "PUT", "POST", "DELETE", "PATCH", "HEAD"];
+/// Request headers allowed in addition to [`SAFELISTED_HEADERS`].
+const ALLOWED_HEADERS: [&str; 8] = [
     "x-auth-token",
     "x-auth-sudo-tenant-id",
     "x-auth-sudo-project-id",
@@ -32,64 +34,69 @@ const HEADERS: [&str; 8] = [
     "x-designate-delete-shares",
     "openstack-dns-hide-counts",
 ];
-/// What all pages may send; of content types only three, so that it is asked for.
-const SIMPLE: [&str; 5] = ["accept", "accept-language", "content-language", "content-type", "range"];
-/// What they may read, besides what all pages may.
-const EXPOSED: &str = "X-OpenStack-Request-ID,Host";
+/// CORS-safelisted request headers. They can still appear in a preflight: only three content types are safelisted.
+const SAFELISTED_HEADERS: [&str; 5] =
+    ["accept", "accept-language", "content-language", "content-type", "range"];
+/// Response headers exposed in addition to the safelisted ones.
+const EXPOSED_HEADERS: &str = "X-OpenStack-Request-ID,Host";
 
-type Told = Vec<(HeaderName, HeaderValue)>;
+type CorsHeaders = Vec<(HeaderName, HeaderValue)>;
 
-/// Middleware around everything.
+/// Middleware that wraps the whole application.
 pub(crate) async fn run<B: MessageBody + 'static>(
     request: ServiceRequest,
     next: Next<B>,
 ) -> Result<ServiceResponse<B>, Error> {
-    let told = match request.app_data::<web::Data<Api>>() {
-        Some(api) => tell(&api.settings.cors, request.method(), request.headers()),
+    let granted = match request.app_data::<web::Data<Api>>() {
+        Some(api) => cors_headers(&api.settings.cors, request.method(), request.headers()),
         None => None,
     };
     let mut response = next.call(request).await?;
-    for (name, value) in told.into_iter().flatten() {
+    for (name, value) in granted.into_iter().flatten() {
         response.headers_mut().append(name, value);
     }
     Ok(response)
 }
 
-/// What a browser is told; `None` if nothing.
-fn tell(config: &CorsConfig, method: &Method, headers: &HeaderMap) -> Option<Told> {
+/// Returns the CORS headers for a request, or `None` if it gets none.
+fn cors_headers(config: &CorsConfig, method: &Method, headers: &HeaderMap) -> Option<CorsHeaders> {
     if config.allowed_origin.is_empty() {
         return None;
     }
     let origin = headers.get(ORIGIN)?;
-    let is_named = config.allowed_origin.iter().any(|allowed| allowed.as_bytes() == origin.as_bytes());
-    let mut told = Told::new();
+    let is_listed = config.allowed_origin.iter().any(|allowed| allowed.as_bytes() == origin.as_bytes());
+    let mut granted = CorsHeaders::new();
     if *method == Method::OPTIONS {
-        let wanted = headers.get(ACCESS_CONTROL_REQUEST_METHOD)?;
-        METHODS.iter().find(|method| method.as_bytes() == wanted.as_bytes())?;
-        told.push((ACCESS_CONTROL_ALLOW_METHODS, wanted.clone()));
-        if let Some(wanted) = headers.get(ACCESS_CONTROL_REQUEST_HEADERS) {
-            let names = wanted.to_str().ok()?.split(',').map(str::trim).filter(|name| !name.is_empty());
-            let known =
-                |name: &str| HEADERS.iter().chain(&SIMPLE).any(|known| known.eq_ignore_ascii_case(name));
+        let requested = headers.get(ACCESS_CONTROL_REQUEST_METHOD)?;
+        ALLOWED_METHODS.iter().find(|method| method.as_bytes() == requested.as_bytes())?;
+        granted.push((ACCESS_CONTROL_ALLOW_METHODS, requested.clone()));
+        if let Some(requested) = headers.get(ACCESS_CONTROL_REQUEST_HEADERS) {
+            let names = requested.to_str().ok()?.split(',').map(str::trim).filter(|name| !name.is_empty());
+            let known = |name: &str| {
+                ALLOWED_HEADERS
+                    .iter()
+                    .chain(&SAFELISTED_HEADERS)
+                    .any(|known| known.eq_ignore_ascii_case(name))
+            };
             if !names.into_iter().all(known) {
                 return None;
             }
-            told.push((ACCESS_CONTROL_ALLOW_HEADERS, wanted.clone()));
+            granted.push((ACCESS_CONTROL_ALLOW_HEADERS, requested.clone()));
         }
-        told.push((ACCESS_CONTROL_MAX_AGE, HeaderValue::from(config.max_age.as_secs())));
+        granted.push((ACCESS_CONTROL_MAX_AGE, HeaderValue::from(config.max_age.as_secs())));
     } else {
-        told.push((ACCESS_CONTROL_EXPOSE_HEADERS, HeaderValue::from_static(EXPOSED)));
+        granted.push((ACCESS_CONTROL_EXPOSE_HEADERS, HeaderValue::from_static(EXPOSED_HEADERS)));
     }
-    if is_named {
-        told.push((ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone()));
-        told.push((VARY, HeaderValue::from_static("Origin")));
+    if is_listed {
+        granted.push((ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone()));
+        granted.push((VARY, HeaderValue::from_static("Origin")));
         if config.allow_credentials {
-            told.push((ACCESS_CONTROL_ALLOW_CREDENTIALS, HeaderValue::from_static("true")));
+            granted.push((ACCESS_CONTROL_ALLOW_CREDENTIALS, HeaderValue::from_static("true")));
         }
     } else if config.allowed_origin.iter().any(|allowed| allowed == "*") {
-        told.push((ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*")));
+        granted.push((ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*")));
     } else {
         return None;
     }
-    Some(told)
+    Some(granted)
 }

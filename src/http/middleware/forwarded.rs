@@ -1,12 +1,11 @@
-//! Where a request comes from and what its client asked for, as the proxies in front of us say: `Forwarded` (RFC 7239) or,
-//! without it, the `X-Forwarded-…` headers.
+//! Determines the client's address and original URL from `Forwarded` (RFC 7239) or, if it is absent, `X-Forwarded-*`.
 //!
-//! A list grows to the right, one item per proxy: the last is from our peer, the one before from whom our peer names as
-//! its client, and so on. Items are believed from the right as long as the one who wrote them is a trusted proxy; the
-//! leftmost of these tells what the client itself asked for.
+//! Each proxy appends one item, so the last item comes from the direct peer. Items are trusted from right to left for
+//! as long as a trusted proxy wrote them. The leftmost trusted item describes the client's request.
 //!
-//! Invariants: nothing is believed that did not come through trusted proxies alone; what cannot be read is not guessed at;
-//! only what reads as a host, a scheme, a port or a path is passed on.
+//! Invariants:
+//! - A value is used only if it passed through trusted proxies alone.
+//! - Malformed headers are ignored. Only well-formed hosts, schemes, ports and paths are returned.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -14,23 +13,21 @@ use actix_web::http::header::HeaderMap;
 
 use crate::config::Network;
 
-/// What is known of a request's origin.
+/// The client's view of a request. All fields except `client` are set only if a trusted proxy supplies them.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Origin<'h> {
-    /// The client's address; none if a proxy hides it.
+    /// `None` if a proxy obfuscates the address.
     pub(crate) client: Option<IpAddr>,
-    /// `http` or `https`, if a proxy tells.
+    /// `http` or `https`.
     pub(crate) scheme: Option<&'static str>,
-    /// Host and perhaps port that the client asked for, if a proxy tells.
+    /// May include a port.
     pub(crate) host: Option<&'h str>,
-    /// The port that the client connected to, if a proxy tells.
     pub(crate) port: Option<u16>,
-    /// The path below which the client sees us, without a slash at its end, if a proxy tells.
+    /// Path prefix of the API, without a trailing slash.
     pub(crate) prefix: Option<&'h str>,
 }
 
 impl<'h> Origin<'h> {
-    /// The origin of a request from `peer`.
     pub(crate) fn of(headers: &'h HeaderMap, peer: Option<SocketAddr>, trusted: &[Network]) -> Self {
         let peer = peer.map(|peer| peer.ip().to_canonical());
         let is_trusted = |address: IpAddr| trusted.iter().any(|network| network.contains(address));
@@ -42,7 +39,7 @@ impl<'h> Origin<'h> {
             None => Self::from_lists(headers, peer, &is_trusted),
         };
         let hops = origin.hops;
-        origin.found.prefix = believed(headers, "x-forwarded-prefix", hops).and_then(prefix);
+        origin.found.prefix = trusted_item(headers, "x-forwarded-prefix", hops).and_then(prefix);
         origin.found
     }
 
@@ -53,11 +50,11 @@ impl<'h> Origin<'h> {
     ) -> Walked<'h> {
         let clients = elements.iter().map(|element| element.client.and_then(address));
         let (client, hops) = walk(clients.rev(), peer, is_trusted);
-        let believed = || elements.iter().skip(elements.len().saturating_sub(hops));
+        let trusted_elements = || elements.iter().skip(elements.len().saturating_sub(hops));
         let found = Self {
             client,
-            scheme: believed().find_map(|element| element.proto.and_then(scheme)),
-            host: believed().find_map(|element| element.host.filter(|host| is_host(host))),
+            scheme: trusted_elements().find_map(|element| element.proto.and_then(scheme)),
+            host: trusted_elements().find_map(|element| element.host.filter(|host| is_host(host))),
             port: None,
             prefix: None,
         };
@@ -75,23 +72,23 @@ impl<'h> Origin<'h> {
         let (client, hops) = walk(clients.into_iter().rev(), peer, is_trusted);
         let found = Self {
             client,
-            scheme: believed(headers, "x-forwarded-proto", hops).and_then(scheme),
-            host: believed(headers, "x-forwarded-host", hops).filter(|host| is_host(host)),
-            port: believed(headers, "x-forwarded-port", hops).and_then(|port| port.parse().ok()),
+            scheme: trusted_item(headers, "x-forwarded-proto", hops).and_then(scheme),
+            host: trusted_item(headers, "x-forwarded-host", hops).filter(|host| is_host(host)),
+            port: trusted_item(headers, "x-forwarded-port", hops).and_then(|port| port.parse().ok()),
             prefix: None,
         };
         Walked { found, hops }
     }
 }
 
-/// An origin, and how many items of each list are believed.
+/// An origin and the number of trusted items in each header list.
 struct Walked<'h> {
     found: Origin<'h>,
     hops: usize,
 }
 
-/// Goes from our peer, which is trusted, towards the client: its address, and how many items were written by trusted
-/// proxies. `clients` come from the right.
+/// Follows the proxy chain from the trusted peer towards the client. `clients` is in right-to-left order. Returns the
+/// client address and the number of items written by trusted proxies.
 fn walk(
     clients: impl Iterator<Item = Option<IpAddr>>,
     peer: Option<IpAddr>,
@@ -105,11 +102,11 @@ fn walk(
             break;
         }
     }
-    // Also one who names no client may say what it was asked for.
+    // A trusted peer that names no client may still supply scheme and host.
     (client, hops.max(1))
 }
 
-/// The header's lines in order; none if one of them is no text.
+/// Returns the header's values in order: `None` if it is absent, empty if any value is not ASCII.
 fn lines<'h>(headers: &'h HeaderMap, name: &str) -> Option<Vec<&'h str>> {
     headers.contains_key(name).then(|| {
         let lines: Result<_, _> = headers.get_all(name).map(|value| value.to_str()).collect();
@@ -117,8 +114,8 @@ fn lines<'h>(headers: &'h HeaderMap, name: &str) -> Option<Vec<&'h str>> {
     })
 }
 
-/// The leftmost of the last `hops` items of a list.
-fn believed<'h>(headers: &'h HeaderMap, name: &str, hops: usize) -> Option<&'h str> {
+/// Returns the leftmost of the last `hops` items of a list header.
+fn trusted_item<'h>(headers: &'h HeaderMap, name: &str, hops: usize) -> Option<&'h str> {
     let items: Vec<_> =
         lines(headers, name)?.into_iter().flat_map(|line| line.split(',')).map(str::trim).collect();
     items.get(items.len().saturating_sub(hops)).copied()
@@ -132,7 +129,7 @@ struct Element<'h> {
     host: Option<&'h str>,
 }
 
-/// The elements of all lines of `Forwarded`; none if one cannot be read.
+/// Parses all `Forwarded` values. Returns `None` if any is malformed.
 fn elements<'h>(lines: &[&'h str]) -> Option<Vec<Element<'h>>> {
     let mut elements = Vec::new();
     for line in lines {
@@ -160,8 +157,8 @@ fn elements<'h>(lines: &[&'h str]) -> Option<Vec<Element<'h>>> {
     Some(elements)
 }
 
-/// Reads `name=value` and answers what follows. A value is a token or in quotes; one that needs a backslash is none of
-/// ours and is left out.
+/// Parses `name=value` and returns the remaining input. The value is a token or a quoted string. Values with backslash
+/// escapes are skipped, since no supported parameter needs them.
 fn pair<'h>(text: &'h str, element: &mut Element<'h>) -> Option<&'h str> {
     let (name, value) = text.split_once('=')?;
     let (value, rest) = match value.strip_prefix('"') {
@@ -182,18 +179,18 @@ fn pair<'h>(text: &'h str, element: &mut Element<'h>) -> Option<&'h str> {
             (Some(value).filter(|value| !value.contains('\\')), rest.strip_prefix('"')?)
         }
     };
-    let place = match name.trim_end() {
+    let field = match name.trim_end() {
         name if name.eq_ignore_ascii_case("for") => &mut element.client,
         name if name.eq_ignore_ascii_case("proto") => &mut element.proto,
         name if name.eq_ignore_ascii_case("host") => &mut element.host,
         name if name.is_empty() || name.contains([',', ';', '"', ' ']) => return None,
         _ => return Some(rest),
     };
-    *place = value;
+    *field = value;
     Some(rest)
 }
 
-/// The address of a node: with or without port, an IPv6 one in brackets or not; names and `unknown` have none.
+/// Parses a node's IP address, with optional port and IPv6 brackets. Names and `unknown` yield `None`.
 fn address(node: &str) -> Option<IpAddr> {
     let address = node.parse::<IpAddr>().ok().or_else(|| node.parse::<SocketAddr>().ok().map(|at| at.ip()));
     let bracketed = || node.strip_prefix('[')?.strip_suffix(']')?.parse().ok();
@@ -210,7 +207,7 @@ fn prefix(text: &str) -> Option<&str> {
     Some(text).filter(|text| text.starts_with('/') && !text.starts_with("//") && text.bytes().all(plain))
 }
 
-/// True if it may stand as the host of a link.
+/// Whether `text` is safe to use as the host of a URL.
 pub(crate) fn is_host(text: &str) -> bool {
     let plain = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'_' | b':' | b'[' | b']');
     !text.is_empty() && text.bytes().all(plain)
@@ -222,7 +219,7 @@ mod tests {
 
     use super::*;
 
-    /// Client, scheme and host of a request from `peer` with these headers.
+    /// Returns the client, scheme and host for a request from `peer`.
     fn origin(
         peer: &str,
         headers: &[(&str, &str)],
@@ -250,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stranger_is_not_believed() {
+    fn headers_from_untrusted_peer_are_ignored() {
         let spoofed = [
             ("Forwarded", "for=10.9.9.9;proto=https;host=evil.example"),
             ("X-Forwarded-For", "10.9.9.9"),
@@ -263,8 +260,8 @@ mod tests {
     }
 
     #[test]
-    fn what_a_client_makes_up_before_its_proxy_is_not_believed() {
-        // The client claims to be a proxy itself; ours appends what it saw.
+    fn spoofed_items_before_trusted_proxy_are_ignored() {
+        // The client poses as a proxy. The trusted proxy appends the real values.
         let headers = [
             ("X-Forwarded-For", "203.0.113.66, 192.0.2.1"),
             ("X-Forwarded-Proto", "http, https"),
@@ -279,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn several_trusted_hops_lead_to_the_client() {
+    fn client_is_found_through_multiple_proxies() {
         let headers = [
             ("X-Forwarded-For", "203.0.113.66, 192.0.2.1, 10.0.0.2"),
             ("X-Forwarded-For", "2001:db8::3"),
@@ -293,13 +290,13 @@ mod tests {
             ("Forwarded", "For=\"[2001:db8::3]:8080\";proto=http"),
         ];
         assert_eq!(origin("10.0.0.1", &forwarded), full("192.0.2.1", "https", "cloud.example"));
-        // A proxy that only replaces, behind one that appends.
+        // The inner proxy replaces `X-Forwarded-Proto` instead of appending to it.
         let replaced = [("X-Forwarded-For", "192.0.2.1, 10.0.0.2"), ("X-Forwarded-Proto", "https")];
         assert_eq!(origin("10.0.0.1", &replaced), (Some("192.0.2.1".into()), Some("https"), None));
     }
 
     #[test]
-    fn quoted_values_and_ipv6_are_read() {
+    fn parses_quoted_values_and_ipv6() {
         for (text, expected) in [
             ("for=\"[2001:db9::17]:4711\"", from("2001:db9::17")),
             (
@@ -317,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hidden_client_stays_hidden_and_nothing_before_it_counts() {
+    fn obfuscated_client_ends_the_chain() {
         for hidden in ["unknown", "_hidden", "\"_SEVKISEK\"", "proxy.example"] {
             let text =
                 format!("for=192.0.2.9;host=evil.example, for={hidden};host=cloud.example;proto=https");
@@ -327,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_is_not_guessed_at() {
+    fn malformed_headers_are_ignored() {
         for text in [
             "for",
             "for=\"192.0.2.1",

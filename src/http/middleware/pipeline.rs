@@ -1,8 +1,9 @@
-//! What every request below `/v2` passes, in this order: request id, body limit, identity, switches, maintenance,
-//! trailing slashes, then the resources; and errors on their way back.
+//! Middleware for `/v2` and `/admin`. In order: request id, body limit, authentication, rate limit, request flags,
+//! maintenance mode, trailing slashes, the handler, and error rendering.
 //!
-//! Invariants: every response has `X-Openstack-Request-Id`, the id that error bodies and log lines show; a resource
-//! finds a complete context in the request and has nothing left to check but its own business.
+//! Invariants:
+//! - Every response has `X-Openstack-Request-Id`, matching the id in error bodies and logs.
+//! - Handlers receive a complete context and need only resource-specific checks.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -27,33 +28,32 @@ use crate::http::extract::query::Query;
 use crate::http::links;
 use crate::transport::{Cx, Fault, TraceParent};
 
-/// What log lines of requests are told by.
-const ACCESS: &str = "ordain::access";
-/// How long it may take to have others told of a failure.
-const TELLING: Duration = Duration::from_secs(1);
+/// Tracing target of the access log.
+const ACCESS_LOG: &str = "ordain::access";
+/// Timeout for handing a fault notification to central.
+const NOTIFY_TIMEOUT: Duration = Duration::from_secs(1);
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-openstack-request-id");
 
-/// The pipeline, as middleware around the resources.
 pub(crate) async fn run(
     mut request: ServiceRequest,
     next: Next<impl MessageBody + 'static>,
 ) -> Result<ServiceResponse<BoxBody>, actix_web::Error> {
     let id = RequestId::random();
     let api = request.app_data::<web::Data<Api>>().cloned();
-    let under_way = api.as_ref().map(|api| api.counters.request());
-    let (begin, mut who) = (Instant::now(), None);
-    let mut response = match prepare(&mut request, id, &mut who).await {
+    let in_flight = api.as_ref().map(|api| api.counters.request());
+    let (begin, mut logged_caller) = (Instant::now(), None);
+    let mut response = match prepare(&mut request, id, &mut logged_caller).await {
         Ok(Step::Answer(response)) => request.into_response(response),
         Ok(Step::Serve(prepared)) => {
-            let told = api.as_ref().filter(|api| api.settings.tell_faults).map(|api| {
+            let fault_context = api.as_ref().filter(|api| api.settings.tell_faults).map(|api| {
                 let url = format!("{}{}", links::base(request.request(), &api.settings), request.uri());
                 (api.clone(), prepared.cx.clone(), url)
             });
             request.extensions_mut().insert(prepared);
             let response = next.call(request).await?.map_into_boxed_body();
-            if let (Some((api, cx, url)), Some(error)) = (told, response.response().error()) {
+            if let (Some((api, cx, url)), Some(error)) = (fault_context, response.response().error()) {
                 let (status, exception) = (response.status().as_u16(), error.to_string());
-                tell(&api, &cx, EmitFault { url, status, exception }).await;
+                notify_fault(&api, &cx, EmitFault { url, status, exception }).await;
             }
             render(response, id)
         }
@@ -62,29 +62,29 @@ pub(crate) async fn run(
     if let Ok(value) = HeaderValue::try_from(id.to_string()) {
         response.headers_mut().insert(REQUEST_ID, value);
     }
-    let (asked, status) = (response.request(), response.status().as_u16());
+    let (served, status) = (response.request(), response.status().as_u16());
     if api.as_ref().is_some_and(|api| api.settings.access_log)
-        && tracing::enabled!(target: ACCESS, tracing::Level::INFO)
+        && tracing::enabled!(target: ACCESS_LOG, tracing::Level::INFO)
     {
-        let client = client(asked).map(tracing::field::display);
-        let (method, path) = (asked.method(), asked.path());
-        let Who { user, project } = who.unwrap_or_default();
+        let client = client(served).map(tracing::field::display);
+        let (method, path) = (served.method(), served.path());
+        let LoggedCaller { user, project } = logged_caller.unwrap_or_default();
         let micros = u64::try_from(begin.elapsed().as_micros()).unwrap_or(u64::MAX);
         tracing::info!(
-            target: ACCESS,
+            target: ACCESS_LOG,
             request = %id, client, user, project, %method, path, status, micros, "request answered"
         );
     }
-    if let Some(request) = under_way {
+    if let Some(request) = in_flight {
         request.answered();
     }
     Ok(response)
 }
 
-/// Has others told of a failure; that is not worth much time.
-async fn tell(api: &Api, cx: &Cx, fault: EmitFault) {
-    if let Err(error) = api.central.cast(&cx.detached(TELLING), fault).await {
-        tracing::info!(%error, "others are not told of a request that failed");
+/// Emits a fault notification for a failed request, best effort.
+async fn notify_fault(api: &Api, cx: &Cx, fault: EmitFault) {
+    if let Err(error) = api.central.cast(&cx.detached(NOTIFY_TIMEOUT), fault).await {
+        tracing::info!(%error, "failed to emit API fault notification");
     }
 }
 
@@ -93,9 +93,9 @@ enum Step {
     Serve(Prepared),
 }
 
-/// Who asked, for the log.
+/// The caller, as shown in the access log.
 #[derive(Default)]
-struct Who {
+struct LoggedCaller {
     user: Option<String>,
     project: Option<String>,
 }
@@ -103,7 +103,7 @@ struct Who {
 async fn prepare(
     request: &mut ServiceRequest,
     id: RequestId,
-    who: &mut Option<Who>,
+    logged_caller: &mut Option<LoggedCaller>,
 ) -> Result<Step, ApiError> {
     let Some(api) = request.app_data::<web::Data<Api>>().cloned() else {
         return Err(Fault::internal("unknown", "no application state").into());
@@ -112,23 +112,22 @@ async fn prepare(
         return Ok(Step::Answer(HttpResponse::Ok().finish()));
     }
     let length = request.headers().get(CONTENT_LENGTH).and_then(|value| value.to_str().ok());
-    let most = api.settings.most_body(request.path()) as u64;
-    if length.and_then(|digits| digits.parse::<u64>().ok()).is_some_and(|length| length > most) {
+    let max_bytes = api.settings.body_limit(request.path()) as u64;
+    if length.and_then(|digits| digits.parse::<u64>().ok()).is_some_and(|length| length > max_bytes) {
         return Err(ApiError::BodyTooLarge);
     }
     let mut query = Query::parse(request.query_string());
     let Caller { identity: mut caller, catalogue, token } = api.auth.caller(request.head()).await?;
     let project = caller.project.as_ref().map(|project| project.as_str().to_owned());
-    *who = api.settings.access_log.then(|| Who { user: caller.user.clone(), project });
-    if let Some(Err(wait)) = api.rates.as_ref().map(|rates| rates.take(&caller)) {
-        return Err(ApiError::TooMany(wait.as_secs() + 1));
+    *logged_caller = api.settings.access_log.then(|| LoggedCaller { user: caller.user.clone(), project });
+    if let Some(Err(wait)) = api.limiter.as_ref().map(|limiter| limiter.take(&caller)) {
+        return Err(ApiError::RateLimited(wait.as_secs() + 1));
     }
-    let switched = flags::apply(&mut caller, request.headers(), &mut query, &api.policy).await;
-    let hide_counts =
-        switched.map_err(|refused| match api.auth.is_by_token() && refused.is("forbidden") {
-            true => ApiError::SwitchRefused,
-            false => refused,
-        })?;
+    let applied = flags::apply(&mut caller, request.headers(), &mut query, &api.policy).await;
+    let hide_counts = applied.map_err(|refused| match api.auth.is_by_token() && refused.is("forbidden") {
+        true => ApiError::FlagDenied,
+        false => refused,
+    })?;
     if api.settings.maintenance && !caller.has_role(&api.settings.maintenance_role) {
         return Err(ApiError::Maintenance);
     }
@@ -145,7 +144,7 @@ async fn prepare(
     Ok(Step::Serve(Prepared { cx, query, hide_counts, catalogue, token }))
 }
 
-/// Whose request it is, as far as trusted proxies say.
+/// Returns the client's address, taking trusted proxies into account.
 fn client(request: &HttpRequest) -> Option<IpAddr> {
     let api = request.app_data::<web::Data<Api>>()?;
     Origin::of(request.headers(), request.peer_addr(), &api.settings.trusted_proxies).client
@@ -155,7 +154,7 @@ fn traceparent(request: &ServiceRequest) -> Option<TraceParent> {
     request.headers().get("traceparent")?.to_str().ok()?.parse().ok()
 }
 
-/// Takes slashes off the end of the path, so that the resources never see them.
+/// Removes trailing slashes from the path before routing.
 fn strip_slashes(request: &mut ServiceRequest) {
     let path = request.path();
     let stripped = path.trim_end_matches('/');
@@ -172,7 +171,7 @@ fn strip_slashes(request: &mut ServiceRequest) {
     }
 }
 
-/// Gives errors of the resources their body.
+/// Renders the body of a handler's error, with the request id.
 fn render(response: ServiceResponse<BoxBody>, id: RequestId) -> ServiceResponse<BoxBody> {
     let Some(error) = response.response().error() else { return response };
     let rendered = match error.as_error::<ApiError>() {

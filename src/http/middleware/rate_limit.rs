@@ -1,7 +1,6 @@
-//! How many requests a project may make here.
+//! Per-project token-bucket rate limiting for one API instance.
 //!
-//! Invariants: each project has a bucket of its own that fills steadily up to its size; a request takes one from it or is
-//! refused at once, with the time after which there will be one; memory is bounded.
+//! A request over the limit is rejected immediately, with the time until the next token. Memory use is bounded.
 
 use std::time::Duration;
 
@@ -12,37 +11,33 @@ use crate::domain::auth::identity::Identity;
 use crate::domain::ids::ProjectId;
 use crate::http::auth::Bounded;
 
-/// Projects that are remembered; who is forgotten has a full bucket.
-const PROJECTS: usize = 10_000;
+/// Maximum number of buckets. An evicted project starts again with a full bucket.
+const MAX_BUCKETS: usize = 10_000;
 
-/// The buckets of one API.
 #[derive(Debug)]
-pub(crate) struct Rates {
+pub(crate) struct RateLimiter {
     per_second: f64,
-    size: f64,
+    burst: f64,
     buckets: Mutex<Bounded<String, Bucket>>,
 }
 
 #[derive(Debug, Clone, Copy)]
 struct Bucket {
-    left: f64,
+    tokens: f64,
     at: Instant,
 }
 
-impl Rates {
-    /// Buckets of `size` that get `per_second` a second; `None` if that is nothing: then there is no limit.
-    pub(crate) fn new(per_second: u32, size: u32) -> Option<Self> {
-        let (per_second, size) = (f64::from(per_second), f64::from(size.max(1)));
-        (per_second > 0.0).then(|| Self { per_second, size, buckets: Mutex::new(Bounded::new(PROJECTS)) })
+impl RateLimiter {
+    /// Returns `None` (no limit) if `per_second` is zero. `burst` is the bucket capacity.
+    pub(crate) fn new(per_second: u32, burst: u32) -> Option<Self> {
+        let (per_second, burst) = (f64::from(per_second), f64::from(burst.max(1)));
+        (per_second > 0.0).then(|| Self { per_second, burst, buckets: Mutex::new(Bounded::new(MAX_BUCKETS)) })
     }
 
-    /// Takes one for a caller.
-    ///
-    /// # Errors
-    /// If there is none: how long until there is.
+    /// Takes a token from the caller's bucket. If it is empty, returns the time until the next token.
     pub(crate) fn take(&self, caller: &Identity) -> Result<(), Duration> {
         let project = caller.project.as_ref().map(ProjectId::as_str);
-        // A user without a project is not the project of the same name.
+        // The prefix keeps a user without a project apart from a project with the same id.
         let key = match (project, caller.user.as_deref()) {
             (Some(project), _) => format!("p{project}"),
             (None, user) => format!("u{}", user.unwrap_or_default()),
@@ -50,15 +45,15 @@ impl Rates {
         let now = Instant::now();
         let mut buckets = self.buckets.lock();
         let Some(bucket) = buckets.get_mut(&key) else {
-            buckets.put(key, Bucket { left: self.size - 1.0, at: now });
+            buckets.put(key, Bucket { tokens: self.burst - 1.0, at: now });
             return Ok(());
         };
-        let filled = bucket.left + (now - bucket.at).as_secs_f64() * self.per_second;
-        *bucket = Bucket { left: filled.min(self.size), at: now };
-        if bucket.left < 1.0 {
-            return Err(Duration::from_secs_f64((1.0 - bucket.left) / self.per_second));
+        let filled = bucket.tokens + (now - bucket.at).as_secs_f64() * self.per_second;
+        *bucket = Bucket { tokens: filled.min(self.burst), at: now };
+        if bucket.tokens < 1.0 {
+            return Err(Duration::from_secs_f64((1.0 - bucket.tokens) / self.per_second));
         }
-        bucket.left -= 1.0;
+        bucket.tokens -= 1.0;
         Ok(())
     }
 }
@@ -72,18 +67,18 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn every_project_has_a_bucket_that_fills() {
-        let rates = Rates::new(2, 3).unwrap();
+    async fn buckets_are_per_project_and_refill() {
+        let limiter = RateLimiter::new(2, 3).unwrap();
         for _ in 0..3 {
-            assert_eq!(rates.take(&of("a")), Ok(()));
+            assert_eq!(limiter.take(&of("a")), Ok(()));
         }
-        assert_eq!(rates.take(&of("a")), Err(Duration::from_millis(500)));
-        assert_eq!(rates.take(&of("b")), Ok(()));
+        assert_eq!(limiter.take(&of("a")), Err(Duration::from_millis(500)));
+        assert_eq!(limiter.take(&of("b")), Ok(()));
         tokio::time::advance(Duration::from_millis(500)).await;
-        assert_eq!((rates.take(&of("a")).is_ok(), rates.take(&of("a")).is_ok()), (true, false));
+        assert_eq!((limiter.take(&of("a")).is_ok(), limiter.take(&of("a")).is_ok()), (true, false));
         tokio::time::advance(Duration::from_secs(3600)).await;
-        let taken = (0..10).filter(|_| rates.take(&of("a")).is_ok()).count();
-        assert_eq!(taken, 3, "no more than the size");
-        assert!(Rates::new(0, 3).is_none());
+        let taken = (0..10).filter(|_| limiter.take(&of("a")).is_ok()).count();
+        assert_eq!(taken, 3, "refill is capped at the burst size");
+        assert!(RateLimiter::new(0, 3).is_none());
     }
 }

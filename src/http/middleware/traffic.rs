@@ -1,6 +1,6 @@
-//! What goes through this API, and whether clients are asked to go elsewhere: what its actor tells and sets.
+//! Traffic counters and the withdrawal switch, exposed to the API's actor.
 //!
-//! Invariants: a connection counts until its socket is closed, a request until it is answered or its client is gone.
+//! A connection is counted until its socket closes, and a request until it is answered or its client disconnects.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -8,29 +8,27 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use crate::actors::api::api::{Front, Traffic};
 use crate::http::Api;
 
-/// The counters of one API.
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
     connections: AtomicU64,
-    under_way: AtomicU64,
+    in_flight: AtomicU64,
     answered: AtomicU64,
 }
 
 impl Counters {
-    /// Counts a connection for as long as the value lives.
+    /// Counts a connection until the guard is dropped.
     pub(crate) fn connection(self: &Arc<Self>) -> OpenConnection {
         self.connections.fetch_add(1, Ordering::Relaxed);
         OpenConnection(Arc::clone(self))
     }
 
-    /// Counts a request for as long as the value lives.
-    pub(crate) fn request(&self) -> UnderWay<'_> {
-        self.under_way.fetch_add(1, Ordering::Relaxed);
-        UnderWay(self)
+    /// Counts a request as in flight until the guard is dropped.
+    pub(crate) fn request(&self) -> InFlight<'_> {
+        self.in_flight.fetch_add(1, Ordering::Relaxed);
+        InFlight(self)
     }
 }
 
-/// A connection that is counted.
 #[derive(Debug)]
 pub(crate) struct OpenConnection(Arc<Counters>);
 
@@ -40,35 +38,34 @@ impl Drop for OpenConnection {
     }
 }
 
-/// A request that is counted.
 #[derive(Debug)]
-pub(crate) struct UnderWay<'c>(&'c Counters);
+pub(crate) struct InFlight<'c>(&'c Counters);
 
-impl UnderWay<'_> {
-    /// Its answer is ready.
+impl InFlight<'_> {
+    /// Counts the request as answered.
     pub(crate) fn answered(self) {
         self.0.answered.fetch_add(1, Ordering::Relaxed);
     }
 }
 
-impl Drop for UnderWay<'_> {
+impl Drop for InFlight<'_> {
     fn drop(&mut self) {
-        self.0.under_way.fetch_sub(1, Ordering::Relaxed);
+        self.0.in_flight.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
 impl Front for Api {
     fn traffic(&self) -> Traffic {
-        let Counters { connections, under_way, answered } = &*self.counters;
+        let Counters { connections, in_flight, answered } = &*self.counters;
         Traffic {
             withdrawn: self.is_withdrawn(),
             connections: connections.load(Ordering::Relaxed),
-            under_way: under_way.load(Ordering::Relaxed),
+            under_way: in_flight.load(Ordering::Relaxed),
             answered: answered.load(Ordering::Relaxed),
         }
     }
 
-    fn admit(&self, welcome: bool) {
-        self.health.health.withdraw(!welcome);
+    fn admit(&self, admitted: bool) {
+        self.health.health.withdraw(!admitted);
     }
 }

@@ -1,6 +1,6 @@
-//! The document: the table of routes, turned into OpenAPI 3.1.
+//! Generates the OpenAPI 3.1 document from the route table.
 //!
-//! Invariants: the same table gives the same octets; every response that declares a body declares its schema.
+//! The output is deterministic, and every response body has a schema.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,37 +9,37 @@ use schemars::{Schema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 
 use super::example::example;
-use super::operation::{Answer, Body, Content, Count, Operation, Sent, members};
+use super::operation::{Answer, Body, BodySchema, Content, Count, Operation, members};
 use super::parameters::{Parameter, in_path};
 use super::schemas;
 use crate::http::routes::Routes;
 
-/// Where schemas of types lie.
 const SCHEMAS: &str = "/components/schemas";
-/// Failures of any request that passes the pipeline, whatever is on its path.
-const PIPELINE: [u16; 8] = [401, 403, 406, 413, 429, 500, 503, 504];
+/// Error statuses that the pipeline can return for any request.
+const PIPELINE_ERRORS: [u16; 8] = [401, 403, 406, 413, 429, 500, 503, 504];
 
-/// How the API is configured, as far as the document shows it.
+/// The configuration that affects the document.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Manner {
-    /// Callers bring tokens.
+pub(crate) struct DocOptions {
+    /// Token authentication is enabled.
     pub(crate) by_token: bool,
 }
 
 struct Builder {
     generator: SchemaGenerator,
     parameters: BTreeMap<&'static str, Value>,
-    manner: Manner,
+    doc_options: DocOptions,
 }
 
-/// The document of these routes without its servers, which depend on the request.
-pub(super) fn document(tables: &[Routes], manner: Manner) -> Value {
+/// Builds the document without `servers`, which depends on the request.
+pub(super) fn document(tables: &[Routes], doc_options: DocOptions) -> Value {
     let settings = SchemaSettings::draft2020_12().with(|settings| {
         settings.contract = Contract::Serialize;
         settings.definitions_path = SCHEMAS.into();
         settings.meta_schema = None;
     });
-    let mut builder = Builder { generator: settings.into_generator(), parameters: BTreeMap::new(), manner };
+    let mut builder =
+        Builder { generator: settings.into_generator(), parameters: BTreeMap::new(), doc_options };
     let mut paths: BTreeMap<String, Map<String, Value>> = BTreeMap::new();
     for (method, path, operation) in tables.iter().flat_map(Routes::operations) {
         let described = builder.operation(&path, operation);
@@ -50,7 +50,7 @@ pub(super) fn document(tables: &[Routes], manner: Manner) -> Value {
 
 impl Builder {
     fn operation(&mut self, path: &str, operation: Operation) -> Value {
-        let piped = path.starts_with("/v2") || path.starts_with("/admin");
+        let in_pipeline = path.starts_with("/v2") || path.starts_with("/admin");
         let tag = path
             .split('/')
             .find(|segment| !["", "v2", "admin"].contains(segment) && !segment.starts_with('{'));
@@ -59,19 +59,19 @@ impl Builder {
             _ if path.contains("/recordsets") => "recordsets",
             _ if path.contains("/shares") => "shares",
             _ if path.starts_with("/admin") => "admin",
-            _ if !piped => "service",
+            _ if !in_pipeline => "service",
             _ => tag.unwrap_or("service"),
         };
         let Operation { id, summary, mut parameters, body, answers, failures } = operation;
         let mut listed: Vec<Value> = in_path(path).collect();
         let mut failed: BTreeSet<u16> = failures.into_iter().collect();
-        if piped {
-            failed.extend(PIPELINE);
+        if in_pipeline {
+            failed.extend(PIPELINE_ERRORS);
             if !listed.is_empty() {
                 failed.extend([400, 404]);
             }
             parameters.extend([Parameter::AllProjects, Parameter::Sudo]);
-            if !self.manner.by_token {
+            if !self.doc_options.by_token {
                 parameters.extend([
                     Parameter::Claim("X-Auth-User-ID", "User"),
                     Parameter::Claim("X-Auth-Project-ID", "Project"),
@@ -82,7 +82,7 @@ impl Builder {
         listed.extend(parameters.iter().map(|parameter| self.parameter(parameter)));
         let mut responses = Map::new();
         for answer in answers {
-            responses.insert(answer.status.to_string(), self.answer(answer, piped));
+            responses.insert(answer.status.to_string(), self.answer(answer, in_pipeline));
         }
         for status in failed {
             let status = status.to_string();
@@ -96,7 +96,7 @@ impl Builder {
         if let (Some(body), Value::Object(described)) = (body, &mut described) {
             described.insert("requestBody".to_owned(), self.body(body));
         }
-        if let (false, Value::Object(described)) = (piped, &mut described) {
+        if let (false, Value::Object(described)) = (in_pipeline, &mut described) {
             described.insert("security".to_owned(), json!([]));
         }
         described
@@ -108,19 +108,19 @@ impl Builder {
         json!({"$ref": format!("#/components/parameters/{name}")})
     }
 
-    fn answer(&mut self, answer: Answer, piped: bool) -> Value {
+    fn answer(&mut self, answer: Answer, in_pipeline: bool) -> Value {
         let description = match answer.status {
-            200 => "What was asked for.",
-            201 => "It is made.",
-            202 => "Accepted; it is under way.",
-            204 => "Done.",
-            301 => "It is elsewhere.",
-            304 => "It is as it was.",
-            _ => "It cannot be sent requests now.",
+            200 => "Success.",
+            201 => "Created.",
+            202 => "Accepted for asynchronous processing.",
+            204 => "Success, with no response body.",
+            301 => "Moved permanently.",
+            304 => "Not modified.",
+            _ => "The health check failed.",
         };
         let mut described = Map::from_iter([("description".to_owned(), json!(description))]);
         let mut headers = Map::new();
-        if piped {
+        if in_pipeline {
             let request = json!({"$ref": "#/components/headers/RequestId"});
             headers.insert("X-Openstack-Request-Id".to_owned(), request);
         }
@@ -157,13 +157,13 @@ impl Builder {
         let mut content = Map::new();
         for (media, sent) in body.content {
             let schema = match sent {
-                Sent::Text => json!({"type": "string"}),
-                Sent::Of(make) => make(&mut self.generator).to_value(),
-                Sent::Members { of, shape, new, required } => {
+                BodySchema::Text => json!({"type": "string"}),
+                BodySchema::Of(make) => make(&mut self.generator).to_value(),
+                BodySchema::Members { of, fields, new, required } => {
                     let whole = of(&mut self.generator);
                     let mut properties = self.properties(&whole);
-                    let wanted: BTreeSet<&str> = members(shape, new).collect();
-                    properties.retain(|name, _| wanted.contains(name.as_str()));
+                    let writable: BTreeSet<&str> = members(fields, new).collect();
+                    properties.retain(|name, _| writable.contains(name.as_str()));
                     let mut schema =
                         json!({"type": "object", "properties": properties, "additionalProperties": false});
                     if let (false, Value::Object(schema)) = (required.is_empty(), &mut schema) {
@@ -177,7 +177,7 @@ impl Builder {
         json!({"required": body.required, "content": content})
     }
 
-    /// A schema, and an example made of it if it has JSON.
+    /// Builds a media type object: the schema and, for JSON, a generated example.
     fn media(&self, schema: &Value) -> Value {
         let text = schema.get("type").is_some_and(|kind| kind == "string");
         match text {
@@ -186,7 +186,7 @@ impl Builder {
         }
     }
 
-    /// The properties of a schema, or of that which it refers to.
+    /// Returns the properties of a schema, following a `$ref`.
     fn properties(&self, schema: &Schema) -> Map<String, Value> {
         let own = schema
             .get("$ref")
@@ -206,11 +206,11 @@ impl Builder {
             "responses": failures(),
             "headers": {
                 "RequestId": {
-                    "description": "The id of the request, which error bodies and the service's log show.",
+                    "description": "The request ID, also shown in error bodies and in the service log.",
                     "schema": {"type": "string"},
                 },
                 "Location": {
-                    "description": "Where the thing is.",
+                    "description": "The URL of the resource.",
                     "schema": {"type": "string", "format": "uri"},
                 },
             },
@@ -219,14 +219,14 @@ impl Builder {
             "openapi": "3.1.0",
             "info": {
                 "title": "Ordain",
-                "summary": "DNS as a service, as OpenStack Designate's API v2 has it.",
+                "summary": "DNS as a service, compatible with the OpenStack Designate API v2.",
                 "description": DESCRIPTION,
                 "version": env!("CARGO_PKG_VERSION"),
                 "license": {"name": "Apache 2.0", "identifier": "Apache-2.0"},
             },
             "paths": paths,
         });
-        if self.manner.by_token {
+        if self.doc_options.by_token {
             let token = json!({"Token": {"type": "apiKey", "in": "header", "name": "X-Auth-Token"}});
             if let Value::Object(components) = &mut components {
                 components.insert("securitySchemes".to_owned(), token);
@@ -234,7 +234,7 @@ impl Builder {
         }
         if let Value::Object(document) = &mut document {
             document.insert("components".to_owned(), components);
-            if self.manner.by_token {
+            if self.doc_options.by_token {
                 document.insert("security".to_owned(), json!([{"Token": []}]));
             }
         }
@@ -242,9 +242,9 @@ impl Builder {
     }
 }
 
-const DESCRIPTION: &str = "Every answer to a request below /v2 or /admin has the header X-Openstack-Request-Id. Request \
-bodies are described as clients ought to send them; as in Designate, scalars of another type are converted where that \
-is possible (\"300\" is 300), and a member that only the service sets is accepted with the value it has.";
+const DESCRIPTION: &str = "Every response under /v2 and /admin has an X-Openstack-Request-Id header. Request \
+schemas show the canonical types. As in Designate, other scalar types are converted where that \
+is possible (\"300\" becomes 300), and a read-only field is accepted if it has its current value.";
 
 fn list(collection: &str, item: &Value, count: Count) -> Value {
     let mut links = json!({"self": {"type": "string", "format": "uri-reference"}});
@@ -257,9 +257,9 @@ fn list(collection: &str, item: &Value, count: Count) -> Value {
     ]);
     let mut required = vec![json!(collection), json!("links")];
     let total = json!({"total_count": {"type": "integer", "minimum": 0, "examples": [1]}});
-    if let Count::Told | Count::Wanted = count {
+    if let Count::Always | Count::UnlessHidden = count {
         let mut metadata = json!({"type": "object", "properties": total});
-        if let (Count::Told, Value::Object(metadata)) = (count, &mut metadata) {
+        if let (Count::Always, Value::Object(metadata)) = (count, &mut metadata) {
             metadata.insert("required".to_owned(), json!(["total_count"]));
         }
         properties.insert("metadata".to_owned(), metadata);
@@ -268,7 +268,7 @@ fn list(collection: &str, item: &Value, count: Count) -> Value {
     json!({"type": "object", "properties": properties, "required": required})
 }
 
-/// What failures look like, by status.
+/// Builds the shared error responses, keyed by status.
 fn failures() -> Map<String, Value> {
     let json = |name: &str| {
         let reference = format!("#/components/schemas/{name}");
@@ -282,24 +282,24 @@ fn failures() -> Map<String, Value> {
     });
     let unacceptable = ("application/json".to_owned(), json!({"schema": unacceptable}));
     [
-        (400, "The request is malformed, or not possible now.", vec![json("Error")]),
-        (401, "The caller did not prove who he is, or has no project.", Vec::new()),
-        (403, "A rule says no.", vec![json("Error"), text("text/html")]),
-        (404, "It is not there, or not for the caller to see.", vec![json("Error")]),
+        (400, "The request is malformed, or invalid in the current state.", vec![json("Error")]),
+        (401, "Authentication failed, or the caller has no project.", Vec::new()),
+        (403, "Denied by policy.", vec![json("Error"), text("text/html")]),
+        (404, "The resource does not exist or is not visible to the caller.", vec![json("Error")]),
         (
             406,
-            "The client takes nothing that there is.",
+            "No available media type matches the Accept header.",
             vec![unacceptable, text("text/plain"), text("text/html")],
         ),
-        (408, "The body did not arrive in time.", vec![json("Error")]),
-        (409, "It is there already.", vec![json("Error")]),
-        (412, "It is not any more as the client knew it.", vec![json("Error")]),
-        (413, "The body is too large, or a quota is reached.", vec![json("Error"), text("text/plain")]),
-        (415, "The body is of a type that is not read here.", vec![json("Error")]),
-        (429, "The project has sent too many requests.", vec![json("Error")]),
-        (500, "It failed, and not by the client's fault.", vec![json("Error")]),
-        (503, "A part of the service is not there, or has too much to do.", vec![json("Error")]),
-        (504, "A part of the service did not answer in time.", vec![json("Error")]),
+        (408, "Timed out reading the request body.", vec![json("Error")]),
+        (409, "The request conflicts with an existing resource.", vec![json("Error")]),
+        (412, "A precondition failed because the resource has changed.", vec![json("Error")]),
+        (413, "The body is too large, or a quota is exceeded.", vec![json("Error"), text("text/plain")]),
+        (415, "The request's media type is not supported.", vec![json("Error")]),
+        (429, "The project exceeded its rate limit.", vec![json("Error")]),
+        (500, "Internal server error.", vec![json("Error")]),
+        (503, "A dependency is unavailable or overloaded.", vec![json("Error")]),
+        (504, "A dependency timed out.", vec![json("Error")]),
     ]
     .into_iter()
     .map(|(status, description, content)| {

@@ -1,8 +1,8 @@
-//! Examples, made of schemas: of each part the example it brings, its first word, or the simplest value it allows.
+//! Generates examples from schemas, using each schema's own example, its first enum value or its simplest valid value.
 
 use serde_json::{Map, Value, json};
 
-/// A value that `schema` allows. What it refers to is in `definitions`.
+/// Returns a value that is valid for `schema`. References are resolved in `definitions`.
 pub(super) fn example(schema: &Value, definitions: &Map<String, Value>) -> Value {
     if let Some(Value::String(reference)) = schema.get("$ref") {
         let name = reference.rsplit('/').next().unwrap_or_default();
@@ -33,8 +33,8 @@ pub(super) fn example(schema: &Value, definitions: &Map<String, Value>) -> Value
         }
         "array" => {
             let item = schema.get("items").map(|item| example(item, definitions));
-            let least = schema.get("minItems").and_then(Value::as_u64).unwrap_or(1).max(1);
-            Value::Array((0..least).filter_map(|_| item.clone()).collect())
+            let min_items = schema.get("minItems").and_then(Value::as_u64).unwrap_or(1).max(1);
+            Value::Array((0..min_items).filter_map(|_| item.clone()).collect())
         }
         "string" if schema.get("format").is_some_and(|format| format == "uri-reference") => {
             json!("http://127.0.0.1:9001/v2")

@@ -1,7 +1,8 @@
-//! `/openapi.json`: what the API is, for programs, made of the table that it is served by.
+//! Serves `/openapi.json`, generated from the same route table as the API.
 //!
-//! Invariants: nobody is asked who he is; the document is made once; its octets change only with the program, its
-//! configuration, and the address it was asked for.
+//! Invariants:
+//! - No authentication is required.
+//! - The document is built once. It depends only on the binary, the configuration and the request's base URL.
 
 mod document;
 mod example;
@@ -19,55 +20,53 @@ use actix_web::{HttpRequest, HttpResponse, web};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-pub(super) use document::Manner;
+pub(super) use document::DocOptions;
 pub(super) use operation::{Body, Count, Operation};
 pub(super) use parameters::Parameter;
 pub(super) use schemas::{
-    ActionWord, AnyId, EffectWord, HealthWord, Hosts, RecordTypeWord, StatusWord, StepWord, TaskStatusWord,
-    TransferStatusWord, TsigAlgorithmWord, TsigScopeWord, ZoneKindWord,
+    ActionSchema, AnyId, EffectSchema, HealthSchema, Hosts, RecordTypeSchema, StatusSchema, StepSchema,
+    TaskStatusSchema, TransferStatusSchema, TsigAlgorithmSchema, TsigScopeSchema, ZoneKindSchema,
 };
 
 use super::root::not_allowed;
 use super::routes::Routes;
 use super::{Api, links, root};
 
-/// How long it may be kept without asking again.
 const CACHE: HeaderValue = HeaderValue::from_static("public, max-age=300");
-const DEPENDS_ON: HeaderValue = HeaderValue::from_static(
+const VARY_HEADERS: HeaderValue = HeaderValue::from_static(
     "Host, Forwarded, X-Forwarded-Proto, X-Forwarded-Host, X-Forwarded-Port, X-Forwarded-Prefix",
 );
 
-/// The document, once somebody wanted it.
+/// The lazily built document.
 #[derive(Debug, Default)]
 pub(super) struct Document {
-    whole: OnceLock<Value>,
-    /// The octets behind the servers.
-    rest: OnceLock<String>,
+    parsed: OnceLock<Value>,
+    /// The serialized document, without `servers`.
+    serialized: OnceLock<String>,
 }
 
 impl Document {
-    /// The document of these routes, without servers.
-    pub(super) fn get(&self, tables: impl FnOnce() -> Vec<Routes>, manner: Manner) -> &Value {
-        self.whole.get_or_init(|| document::document(&tables(), manner))
+    /// Returns the document without `servers`, building it on first use.
+    pub(super) fn get(&self, tables: impl FnOnce() -> Vec<Routes>, doc_options: DocOptions) -> &Value {
+        self.parsed.get_or_init(|| document::document(&tables(), doc_options))
     }
 
-    fn text(&self, base: &str, tables: impl FnOnce() -> Vec<Routes>, manner: Manner) -> String {
-        let rest = self.rest.get_or_init(|| self.get(tables, manner).to_string());
+    fn text(&self, base: &str, tables: impl FnOnce() -> Vec<Routes>, doc_options: DocOptions) -> String {
+        let serialized = self.serialized.get_or_init(|| self.get(tables, doc_options).to_string());
         let servers = json!([{"url": base}]);
-        // The document is an object with members.
-        format!("{{\"servers\":{servers},{}", rest.strip_prefix('{').unwrap_or(rest))
+        // The document is a non-empty JSON object, so `servers` can be spliced in after the brace.
+        format!("{{\"servers\":{servers},{}", serialized.strip_prefix('{').unwrap_or(serialized))
     }
 }
 
-/// Adds the document's own path.
 pub(super) fn routes(routes: &mut Routes) {
     routes
         .at("/openapi.json", serve)
         .described(Method::GET, || {
-            Operation::new("getOpenApi", "This document").answers::<Value>(200).done(304)
+            Operation::new("getOpenApi", "Returns this OpenAPI document").answers::<Value>(200).done(304)
         })
         .described(Method::HEAD, || {
-            Operation::new("headOpenApi", "Whether this document has changed").done(200).done(304)
+            Operation::new("headOpenApi", "Checks whether this document has changed").done(200).done(304)
         });
 }
 
@@ -76,7 +75,7 @@ async fn serve(request: HttpRequest, api: web::Data<Api>) -> HttpResponse {
         return not_allowed("GET, HEAD");
     }
     let base = links::base(&request, &api.settings);
-    let text = api.document.text(&base, || root::tables(&api.settings), api.manner());
+    let text = api.document.text(&base, || root::tables(&api.settings), api.doc_options());
     let digest: String = Sha256::digest(&text).iter().take(16).map(|byte| format!("{byte:02x}")).collect();
     let tag = EntityTag::new_strong(digest).to_string();
     let known = request.headers().get(IF_NONE_MATCH).and_then(|value| value.to_str().ok());
@@ -87,7 +86,7 @@ async fn serve(request: HttpRequest, api: web::Data<Api>) -> HttpResponse {
     };
     response
         .insert_header((CACHE_CONTROL, CACHE))
-        .insert_header((VARY, DEPENDS_ON))
+        .insert_header((VARY, VARY_HEADERS))
         .insert_header((ETAG, tag));
     if known {
         return response.finish();

@@ -1,17 +1,16 @@
-//! What the document says of one operation.
+//! Builder for the OpenAPI description of one operation.
 //!
-//! Invariants: schemas are made of the types that are rendered and of the shapes that bodies are read by; every status that
-//! the pipeline may answer for any request is added to each operation that passes it.
+//! Schemas are derived from the response types and field sets that the handlers use. The pipeline's error statuses are
+//! added to every operation behind it.
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 
 use super::parameters::Parameter;
-use crate::http::extract::fields::{Access, Shape};
+use crate::http::extract::fields::{Access, FieldSet};
 
-/// Makes a schema, and those that it refers to.
-type Make = fn(&mut SchemaGenerator) -> Schema;
+/// Generates a schema and registers the schemas it references.
+type SchemaFn = fn(&mut SchemaGenerator) -> Schema;
 
-/// What is said of an operation.
 pub(crate) struct Operation {
     pub(super) id: &'static str,
     pub(super) summary: &'static str,
@@ -21,49 +20,53 @@ pub(crate) struct Operation {
     pub(super) failures: Vec<u16>,
 }
 
-/// What is answered.
+/// One documented response.
 pub(super) struct Answer {
     pub(super) status: u16,
     pub(super) located: bool,
     pub(super) content: Vec<(&'static str, Content)>,
 }
 
-/// What a body looks like.
+/// The schema of a response body.
 pub(super) enum Content {
-    /// As a type is rendered.
-    Of(Make),
-    /// A page of a list.
-    List { collection: &'static str, item: Make, count: Count },
-    /// Any text.
+    /// The schema of a Rust type.
+    Of(SchemaFn),
+    List {
+        collection: &'static str,
+        item: SchemaFn,
+        count: Count,
+    },
     Text,
 }
 
-/// Whether a list tells how many match.
+/// Whether a list response includes `total_count`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Count {
-    /// It does not.
-    Untold,
-    /// It does.
-    Told,
-    /// It does, unless the client does not want to know.
-    Wanted,
-    /// It has neither count nor pages.
+    Never,
+    Always,
+    /// Included unless the client hides counts.
+    UnlessHidden,
+    /// The list has neither a count nor pagination.
     Unpaged,
 }
 
-/// What a client sends.
+/// A request body.
 pub(crate) struct Body {
-    pub(super) content: Vec<(&'static str, Sent)>,
+    pub(super) content: Vec<(&'static str, BodySchema)>,
     pub(super) required: bool,
 }
 
-/// One way to send it.
-pub(super) enum Sent {
-    /// The members of a shape that a client may give, each as the type `of` renders it.
-    Members { of: Make, shape: &'static Shape, new: bool, required: &'static [&'static str] },
-    /// As a type is read.
-    Of(Make),
-    /// Any text.
+/// The schema of a request body for one media type.
+pub(super) enum BodySchema {
+    /// The writable fields of `fields`, with their schemas taken from `of`.
+    Members {
+        of: SchemaFn,
+        fields: &'static FieldSet,
+        new: bool,
+        required: &'static [&'static str],
+    },
+    /// The schema of a Rust type.
+    Of(SchemaFn),
     Text,
 }
 
@@ -72,27 +75,26 @@ fn make<T: JsonSchema>(generator: &mut SchemaGenerator) -> Schema {
 }
 
 impl Operation {
-    /// An operation that passes the pipeline.
     pub(crate) const fn new(id: &'static str, summary: &'static str) -> Self {
         Self { id, summary, parameters: Vec::new(), body: None, answers: Vec::new(), failures: Vec::new() }
     }
 
-    /// It answers a thing as `T` is rendered.
+    /// Adds a JSON response of type `T`.
     pub(crate) fn answers<T: JsonSchema>(self, status: u16) -> Self {
         self.answer(status, vec![("application/json", Content::Of(make::<T>))])
     }
 
-    /// It answers nothing but a status.
+    /// Adds a response without a body.
     pub(crate) fn done(self, status: u16) -> Self {
         self.answer(status, Vec::new())
     }
 
-    /// It answers a text of some type.
+    /// Adds a text response.
     pub(crate) fn text(self, status: u16, media: &'static str) -> Self {
         self.add(status, media, Content::Text)
     }
 
-    /// It answers a page of a list.
+    /// Adds a list response and its pagination parameters.
     pub(crate) fn lists<T: JsonSchema>(self, collection: &'static str, count: Count) -> Self {
         let content = Content::List { collection, item: make::<T>, count };
         let mut list = self.answer(200, vec![("application/json", content)]);
@@ -100,19 +102,19 @@ impl Operation {
             list.parameters.extend([Parameter::Limit, Parameter::Marker, Parameter::SortDirection]);
             list.failures.push(400);
         }
-        if count == Count::Wanted {
+        if count == Count::UnlessHidden {
             list.parameters.push(Parameter::HideCounts);
         }
         list
     }
 
-    /// The items of the list are numbered, and its marker is a number.
+    /// Uses a numeric marker instead of a UUID.
     pub(crate) fn numbered(mut self) -> Self {
         self.parameters.retain(|parameter| *parameter != Parameter::Marker);
         self.with(Parameter::Number)
     }
 
-    /// The last answer says where the new thing is.
+    /// Adds a `Location` header to the most recently added response.
     pub(crate) fn located(mut self) -> Self {
         if let Some(answer) = self.answers.last_mut() {
             answer.located = true;
@@ -120,38 +122,38 @@ impl Operation {
         self
     }
 
-    /// The list can be sorted by these keys.
+    /// Adds the `sort_key` parameter.
     pub(crate) fn sorted<K>(mut self, keys: &[(&'static str, K)]) -> Self {
         self.parameters.push(Parameter::SortKey(keys.iter().map(|(name, _)| *name).collect()));
         self
     }
 
-    /// The list can be filtered by these members.
+    /// Adds one filter parameter per name.
     pub(crate) fn filtered(mut self, names: &[&'static str]) -> Self {
         self.parameters.extend(names.iter().map(|name| Parameter::Filter(name)));
         self
     }
 
-    /// It takes a body.
+    /// Adds a request body and the errors that reading it can cause.
     pub(crate) fn takes(mut self, body: Body) -> Self {
         self.failures.extend([400, 408, 413, 415]);
         self.body = Some(body);
         self
     }
 
-    /// It takes this header or query item.
+    /// Adds a header or query parameter.
     pub(crate) fn with(mut self, parameter: Parameter) -> Self {
         self.parameters.push(parameter);
         self
     }
 
-    /// It may be refused in these ways, too.
+    /// Adds error statuses.
     pub(crate) fn fails(mut self, statuses: &[u16]) -> Self {
         self.failures.extend(statuses);
         self
     }
 
-    /// The same as JSON, as `T` is rendered.
+    /// Adds a JSON representation of type `T` to the response with this status.
     pub(crate) fn or<T: JsonSchema>(self, status: u16) -> Self {
         self.add(status, "application/json", Content::Of(make::<T>))
     }
@@ -173,40 +175,39 @@ impl Operation {
 }
 
 impl Body {
-    /// A new thing: the members of `shape` that a client may set, each as `T` renders it.
-    pub(crate) fn new<T: JsonSchema>(shape: &'static Shape, required: &'static [&'static str]) -> Self {
-        Self::json(Sent::Members { of: make::<T>, shape, new: true, required })
+    /// A create body: the writable and immutable fields, with their schemas taken from `T`.
+    pub(crate) fn new<T: JsonSchema>(fields: &'static FieldSet, required: &'static [&'static str]) -> Self {
+        Self::json(BodySchema::Members { of: make::<T>, fields, new: true, required })
     }
 
-    /// Changes of a thing: the members of `shape` that may change.
-    pub(crate) fn changes<T: JsonSchema>(shape: &'static Shape) -> Self {
-        Self::json(Sent::Members { of: make::<T>, shape, new: false, required: &[] })
+    /// An update body: the writable fields only.
+    pub(crate) fn changes<T: JsonSchema>(fields: &'static FieldSet) -> Self {
+        Self::json(BodySchema::Members { of: make::<T>, fields, new: false, required: &[] })
     }
 
-    /// A JSON object as `T` is read.
+    /// A JSON body of type `T`.
     pub(crate) fn of<T: JsonSchema>() -> Self {
-        Self::json(Sent::Of(make::<T>))
+        Self::json(BodySchema::Of(make::<T>))
     }
 
-    /// Or a text of some type.
+    /// Also accepts a text body of this media type.
     pub(crate) fn or_text(mut self, media: &'static str) -> Self {
-        self.content.push((media, Sent::Text));
+        self.content.push((media, BodySchema::Text));
         self
     }
 
-    /// It may be left out.
     pub(crate) const fn optional(mut self) -> Self {
         self.required = false;
         self
     }
 
-    fn json(sent: Sent) -> Self {
+    fn json(sent: BodySchema) -> Self {
         Self { content: vec![("application/json", sent)], required: true }
     }
 }
 
-/// The members of `shape` that a client may give for a new thing, or change.
-pub(super) fn members(shape: &Shape, new: bool) -> impl Iterator<Item = &'static str> {
-    let wanted = move |access: Access| access == Access::Write || (new && access == Access::Immutable);
-    shape.members.iter().filter(move |(_, access)| wanted(*access)).map(|(name, _)| *name)
+/// Returns the fields that a client may set on create (`new`) or on update.
+pub(super) fn members(fields: &FieldSet, new: bool) -> impl Iterator<Item = &'static str> {
+    let settable = move |access: Access| access == Access::Write || (new && access == Access::Immutable);
+    fields.members.iter().filter(move |(_, access)| settable(*access)).map(|(name, _)| *name)
 }

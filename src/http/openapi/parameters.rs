@@ -1,44 +1,33 @@
-//! What the document says of parameters: those of paths, of lists, and the headers that switch something.
+//! OpenAPI descriptions of path, query and header parameters.
 
 use serde_json::{Value, json};
 
-/// A parameter that is not in the path.
+/// A query or header parameter.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Parameter {
-    /// How many items of a list.
     Limit,
-    /// The item after which the page begins.
     Marker,
-    /// The number after which the page begins.
+    /// A numeric pagination marker.
     Number,
-    /// Only items of which this is so.
+    /// A filter with its own name and description.
     Condition(&'static str, &'static str),
-    /// What a list is sorted by.
     SortKey(Vec<&'static str>),
-    /// How it is sorted.
     SortDirection,
-    /// Only items whose member matches.
+    /// A wildcard filter on the named field.
     Filter(&'static str),
-    /// Whole zones with their backend's files.
     HardDelete,
-    /// Shares go with the zone.
     DeleteShares,
-    /// Managed records may be changed.
     EditManagedRecords,
-    /// Lists of recordsets without a count.
     HideCounts,
-    /// The caller acts for another project.
     Sudo,
-    /// The caller sees all projects.
     AllProjects,
-    /// A report with details.
     Detail,
-    /// Who is calling, where nobody asks for proof.
+    /// A no-auth identity header: header name and component name.
     Claim(&'static str, &'static str),
 }
 
 impl Parameter {
-    /// Its name in the document's list of parameters, if all operations mean the same by it.
+    /// Returns the name under `components/parameters`, if the definition is the same for all operations.
     pub(super) const fn shared(&self) -> Option<&'static str> {
         Some(match self {
             Self::Limit => "Limit",
@@ -57,61 +46,61 @@ impl Parameter {
         })
     }
 
-    /// As the document has it.
+    /// Returns the OpenAPI parameter object.
     pub(super) fn describe(&self) -> Value {
-        let switch = |name, description| header(name, description, json!({"type": "boolean"}));
+        let flag = |name, description| header(name, description, json!({"type": "boolean"}));
         match self {
             Self::Limit => query(
                 "limit",
-                "Most items of the page; `max` asks for as many as the service gives.",
+                "Maximum number of items per page. `max` selects the configured maximum.",
                 json!({"anyOf": [{"type": "integer", "minimum": 1}, {"const": "max"}]}),
             ),
             Self::Marker => query(
                 "marker",
-                "The id of the last item of the page before.",
+                "The ID of the last item on the previous page.",
                 json!({"type": "string", "format": "uuid"}),
             ),
             Self::Number => query(
                 "marker",
-                "The number of the last item of the page before.",
+                "The number of the last item on the previous page.",
                 json!({"type": "integer", "minimum": 0}),
             ),
             Self::Condition(name, description) => query(name, description, json!({"type": "string"})),
             Self::SortKey(keys) => query(
                 "sort_key",
-                "What the list is sorted by (created_at if it is not given), and then by id.",
+                "The field to sort by (default: created_at). Ties are sorted by ID.",
                 json!({"type": "string", "enum": keys}),
             ),
             Self::SortDirection => {
-                query("sort_dir", "How it is sorted.", json!({"enum": ["asc", "desc"], "default": "asc"}))
+                query("sort_dir", "The sort direction.", json!({"enum": ["asc", "desc"], "default": "asc"}))
             }
             Self::Filter(name) => query(
                 name,
-                "Only items with this value, in which `*` stands for any characters (at most 64 of them).",
+                "Filters by this field. `*` matches any characters and may occur up to 64 times.",
                 json!({"type": "string"}),
             ),
             Self::HardDelete => {
-                switch("X-Designate-Hard-Delete", "Name servers' own files of the zone go, too.")
+                flag("X-Designate-Hard-Delete", "Also deletes the zone's files on the name servers.")
             }
-            Self::DeleteShares => switch("X-Designate-Delete-Shares", "The zone goes although it is shared."),
+            Self::DeleteShares => flag("X-Designate-Delete-Shares", "Deletes the zone even if it is shared."),
             Self::EditManagedRecords => {
-                switch("X-Designate-Edit-Managed-Records", "Records that the service manages may be changed.")
+                flag("X-Designate-Edit-Managed-Records", "Allows changes to managed records.")
             }
-            Self::HideCounts => switch("OpenStack-DNS-Hide-Counts", "The list does not tell how many match."),
+            Self::HideCounts => flag("OpenStack-DNS-Hide-Counts", "Omits total_count from the response."),
             Self::Sudo => header(
                 "X-Auth-Sudo-Project-ID",
-                "The project for which the caller acts, if he may. X-Auth-Sudo-Tenant-ID is the same.",
+                "Acts as this project, if policy allows. X-Auth-Sudo-Tenant-ID is an alias.",
                 json!({"type": "string"}),
             ),
-            Self::AllProjects => switch(
+            Self::AllProjects => flag(
                 "X-Auth-All-Projects",
-                "The request is about things of all projects, if the caller may. The query item all_projects is the same.",
+                "Includes resources of all projects, if policy allows. Equivalent to the all_projects query parameter.",
             ),
             Self::Detail => {
-                query("detail", "Accepted; all details are told in any case.", json!({"type": "string"}))
+                query("detail", "Ignored. Details are always included.", json!({"type": "string"}))
             }
             Self::Claim(name, _) => {
-                header(name, "Who is calling: nobody asks for proof.", json!({"type": "string"}))
+                header(name, "Caller identity in no-auth mode. Not verified.", json!({"type": "string"}))
             }
         }
     }
@@ -125,15 +114,15 @@ fn header(name: &str, description: &str, schema: Value) -> Value {
     parameter("header", name, description, schema)
 }
 
-fn parameter(place: &str, name: &str, description: &str, schema: Value) -> Value {
-    let mut parameter = json!({"name": name, "in": place, "description": description});
+fn parameter(location: &str, name: &str, description: &str, schema: Value) -> Value {
+    let mut parameter = json!({"name": name, "in": location, "description": description});
     if let Value::Object(members) = &mut parameter {
         members.insert("schema".to_owned(), schema);
     }
     parameter
 }
 
-/// The parameters in a path such as `/zones/{zone_id}`.
+/// Returns the parameter objects for a path template such as `/zones/{zone_id}`.
 pub(super) fn in_path(path: &str) -> impl Iterator<Item = Value> {
     path.split('/').filter_map(|segment| segment.strip_prefix('{')?.strip_suffix('}')).map(|name| {
         let schema = match name {

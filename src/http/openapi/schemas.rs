@@ -1,6 +1,4 @@
-//! Schemas of the values that rendered types are made of, and of errors.
-//!
-//! Invariants: lists of words are those of the domain.
+//! JSON schemas of ids, timestamps, enums and error bodies. Enum values come from the domain types.
 
 use std::borrow::Cow;
 
@@ -20,9 +18,8 @@ use crate::domain::zone::changeset::{Effect, Step};
 use crate::domain::zone::status::{Action, Status};
 use crate::domain::zone::task::TaskStatus;
 use crate::http::error::Printed;
-use crate::http::timestamp::Moment;
+use crate::http::timestamp::ApiTime;
 
-/// An id that stands in examples.
 pub(super) const EXAMPLE_ID: &str = "a86dba58-0043-4cc6-a1bb-69d5e86f3ca3";
 
 macro_rules! inline {
@@ -47,8 +44,8 @@ fn id() -> Schema {
     json_schema!({"type": "string", "format": "uuid", "examples": [EXAMPLE_ID]})
 }
 
-fn words<const N: usize>(words: [&'static str; N]) -> Schema {
-    json_schema!({"type": "string", "enum": words.as_slice()})
+fn string_enum<const N: usize>(string_enum: [&'static str; N]) -> Schema {
+    json_schema!({"type": "string", "enum": string_enum.as_slice()})
 }
 
 inline! {
@@ -64,72 +61,61 @@ inline! {
     [] TaskId => id();
     [] ServiceStatusId => id();
     [] ProjectId => json_schema!({"type": "string", "examples": ["4335d1f0f2a44d5c8dd6bcb3e1e0d3bb"]});
-    // UTC without a designator, which is why this is no date-time.
-    [] Moment => json_schema!({
+    // Not `format: date-time`, because the UTC designator is omitted.
+    [] ApiTime => json_schema!({
         "type": "string",
         "pattern": r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.000000$",
         "examples": ["2026-11-23T00:43:10.000000"],
     });
-    // What is printed besides is an address.
+    // `Printed` fields are URLs unless the field overrides its schema.
     [T] Printed<T> => json_schema!({"type": "string", "format": "uri-reference"});
 }
 
-/// Any UUID.
+// Marker types for `#[schemars(with = "…")]`.
 pub(crate) struct AnyId;
-/// The status of a zone or a recordset.
-pub(crate) struct StatusWord;
-/// What is under way with it.
-pub(crate) struct ActionWord;
-/// The type of a zone.
-pub(crate) struct ZoneKindWord;
-/// The type of a recordset.
-pub(crate) struct RecordTypeWord;
-/// The status of an import or export.
-pub(crate) struct TaskStatusWord;
-/// The status of a transfer.
-pub(crate) struct TransferStatusWord;
-/// The algorithm of a TSIG key.
-pub(crate) struct TsigAlgorithmWord;
-/// What a TSIG key is for.
-pub(crate) struct TsigScopeWord;
-/// How a service is.
-pub(crate) struct HealthWord;
-/// What a change set is to do with a recordset.
-pub(crate) struct StepWord;
-/// What it did with it.
-pub(crate) struct EffectWord;
-/// A host, with a port or without.
+pub(crate) struct StatusSchema;
+pub(crate) struct ActionSchema;
+pub(crate) struct ZoneKindSchema;
+pub(crate) struct RecordTypeSchema;
+pub(crate) struct TaskStatusSchema;
+pub(crate) struct TransferStatusSchema;
+pub(crate) struct TsigAlgorithmSchema;
+pub(crate) struct TsigScopeSchema;
+pub(crate) struct HealthSchema;
+pub(crate) struct StepSchema;
+pub(crate) struct EffectSchema;
+/// A list of hosts, each with an optional port.
 pub(crate) struct Hosts;
 
 inline! {
     [] AnyId => id();
-    [] StatusWord => words([Status::Pending, Status::Active, Status::Error, Status::Deleted].map(Status::as_str));
-    [] ActionWord => words([Action::Create, Action::Update, Action::Delete, Action::None].map(Action::as_str));
-    [] ZoneKindWord => words([ZoneKind::Primary, ZoneKind::Secondary, ZoneKind::Catalog].map(ZoneKind::as_str));
-    [] RecordTypeWord => {
+    [] StatusSchema => string_enum([Status::Pending, Status::Active, Status::Error, Status::Deleted].map(Status::as_str));
+    [] ActionSchema => string_enum([Action::Create, Action::Update, Action::Delete, Action::None].map(Action::as_str));
+    [] ZoneKindSchema => string_enum([ZoneKind::Primary, ZoneKind::Secondary, ZoneKind::Catalog].map(ZoneKind::as_str));
+    [] RecordTypeSchema => {
         let names: Vec<&str> = RecordType::NAMED.iter().filter_map(|kind| kind.name()).collect();
         json_schema!({"anyOf": [
             {"type": "string", "enum": names},
-            {"description": "What came from the master of a secondary zone (RFC 3597).", "type": "string", "pattern": "^TYPE[0-9]{1,5}$"},
+            {"description": "An unknown type transferred into a secondary zone (RFC 3597).", "type": "string", "pattern": "^TYPE[0-9]{1,5}$"},
         ]})
     };
-    [] StepWord => words(Step::ALL.map(Step::as_str));
-    [] EffectWord => words(Effect::ALL.map(Effect::as_str));
-    [] TaskStatusWord => words([TaskStatus::Pending, TaskStatus::Complete, TaskStatus::Error].map(TaskStatus::as_str));
-    [] TransferStatusWord => words([TransferStatus::Active, TransferStatus::Complete].map(TransferStatus::as_str));
-    [] TsigAlgorithmWord => words(TsigAlgorithm::ALL.map(TsigAlgorithm::as_str));
-    [] TsigScopeWord => words([TsigScope::Pool, TsigScope::Zone].map(TsigScope::as_str));
-    [] HealthWord => words([Health::Up, Health::Down, Health::Warning, Health::Stopped].map(Health::as_str));
+    [] StepSchema => string_enum(Step::ALL.map(Step::as_str));
+    [] EffectSchema => string_enum(Effect::ALL.map(Effect::as_str));
+    [] TaskStatusSchema => string_enum([TaskStatus::Pending, TaskStatus::Complete, TaskStatus::Error].map(TaskStatus::as_str));
+    [] TransferStatusSchema => string_enum([TransferStatus::Active, TransferStatus::Complete].map(TransferStatus::as_str));
+    [] TsigAlgorithmSchema => string_enum(TsigAlgorithm::ALL.map(TsigAlgorithm::as_str));
+    [] TsigScopeSchema => string_enum([TsigScope::Pool, TsigScope::Zone].map(TsigScope::as_str));
+    [] HealthSchema => string_enum([Health::Up, Health::Down, Health::Warning, Health::Stopped].map(Health::as_str));
     [] Hosts => json_schema!({"type": "array", "items": {"type": "string", "examples": ["192.0.2.53:5300"]}});
 }
 
-/// Schemas of errors, by name.
+/// Returns the error body schemas with their component names.
 pub(super) fn errors() -> [(&'static str, Value); 2] {
-    let finding = json!({
+    let violation = json!({
         "type": "object",
         "properties": {
             "path": {
-                "description": "Where the flaw is. The admin quotas join the steps with dots.",
+                "description": "Path of the invalid field. The admin quota API uses a dotted string.",
                 "anyOf": [
                     {"type": "array", "items": {"type": ["string", "integer"]}},
                     {"type": "string"},
@@ -143,19 +129,19 @@ pub(super) fn errors() -> [(&'static str, Value); 2] {
         },
         "required": ["path", "message", "validator"],
     });
-    let findings = json!({"type": "array", "items": finding});
+    let violations = json!({"type": "array", "items": violation});
     let error = json!({
-        "description": "Why a request is refused.",
+        "description": "An error response.",
         "type": "object",
         "properties": {
-            "code": {"type": "integer", "description": "The status."},
-            "type": {"type": "string", "description": "The kind of failure, such as zone_not_found."},
+            "code": {"type": "integer", "description": "The HTTP status code."},
+            "type": {"type": "string", "description": "The error type, such as zone_not_found."},
             "message": {"type": "string"},
             "errors": {
-                "description": "What is wrong with the body, in place of a message.",
+                "description": "Validation errors. Present instead of message.",
                 "anyOf": [
-                    {"type": "object", "properties": {"errors": findings}, "required": ["errors"]},
-                    findings,
+                    {"type": "object", "properties": {"errors": violations}, "required": ["errors"]},
+                    violations,
                 ],
             },
             "request_id": {"type": "string", "pattern": "^req-"},
@@ -168,8 +154,8 @@ pub(super) fn errors() -> [(&'static str, Value); 2] {
             "request_id": format!("req-{EXAMPLE_ID}"),
         }],
     });
-    let stranger = json!({
-        "description": "What callers are told who did not prove who they are.",
+    let unauthorized = json!({
+        "description": "The response to an unauthenticated request.",
         "type": "object",
         "properties": {
             "error": {
@@ -184,5 +170,5 @@ pub(super) fn errors() -> [(&'static str, Value); 2] {
         },
         "required": ["error"],
     });
-    [("Error", error), ("Unauthorized", stranger)]
+    [("Error", error), ("Unauthorized", unauthorized)]
 }

@@ -1,4 +1,4 @@
-//! `/v2/blacklists`: patterns of names that no new zone may have.
+//! `/v2/blacklists`: regular expressions that new zone names must not match.
 
 use crate::http::openapi::{Body, Count, Operation};
 use crate::http::routes::Routes;
@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::collection::{BY_PATTERN, SelfLink, Shown, Url, filter, wanted};
+use super::collection::{BY_PATTERN, Collection, SelfLink, Url, filter, page_request};
 use super::zones::locate;
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::blacklists::{
@@ -21,13 +21,13 @@ use crate::domain::tenancy::blacklist_entry::{Blacklist, BlacklistChanges};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, Shape, required};
+use crate::http::extract::fields::{Access, FieldSet, required};
 use crate::http::extract::path_id::BlacklistPath;
 use crate::http::extract::value::{MAX_DESCRIPTION, bad_value, optional_text, text};
-use crate::http::timestamp::Moment;
+use crate::http::timestamp::ApiTime;
 
 const PATH: &str = "/v2/blacklists";
-const SHAPE: Shape = Shape {
+const FIELDS: FieldSet = FieldSet {
     resource: "blacklist",
     members: &[
         ("id", Access::ReadOnly),
@@ -45,13 +45,13 @@ pub(super) fn routes(routes: &mut Routes) {
         .at("/blacklists", method_not_allowed)
         .get(find, || {
             Operation::new("listBlacklists", "Lists blacklist entries")
-                .lists::<View<'_>>("blacklists", Count::Untold)
+                .lists::<View<'_>>("blacklists", Count::Never)
                 .sorted(&BY_PATTERN)
                 .filtered(&FILTERS)
         })
         .post(create, || {
             Operation::new("createBlacklist", "Creates a blacklist entry")
-                .takes(Body::new::<View<'_>>(&SHAPE, &FILTERS))
+                .takes(Body::new::<View<'_>>(&FIELDS, &FILTERS))
                 .answers::<View<'_>>(201)
                 .located()
                 .fails(&[409])
@@ -60,8 +60,8 @@ pub(super) fn routes(routes: &mut Routes) {
         .at("/blacklists/{blacklist_id}", method_not_allowed)
         .get(show, || Operation::new("getBlacklist", "Shows a blacklist entry").answers::<View<'_>>(200))
         .patch(update, || {
-            Operation::new("updateBlacklist", "Changes a blacklist entry")
-                .takes(Body::changes::<View<'_>>(&SHAPE))
+            Operation::new("updateBlacklist", "Updates a blacklist entry")
+                .takes(Body::changes::<View<'_>>(&FIELDS))
                 .answers::<View<'_>>(200)
                 .fails(&[409])
         })
@@ -79,10 +79,10 @@ async fn create(ctx: Ctx, object: Object) -> Answer {
 }
 
 async fn find(ctx: Ctx) -> Answer {
-    let page = wanted(&ctx, &BY_PATTERN, NamedSortKey::CreatedAt, &["pattern"])?;
+    let page = page_request(&ctx, &BY_PATTERN, NamedSortKey::CreatedAt, &["pattern"])?;
     let limit = page.limit;
     let found = ctx.central(FindBlacklists { pattern: filter(&ctx, "pattern"), page }).await?;
-    let list = Shown { collection: "blacklists", path: &PATH, counted: false };
+    let list = Collection { collection: "blacklists", path: &PATH, counted: false };
     Ok(list.page(
         &ctx,
         limit,
@@ -111,7 +111,7 @@ async fn delete(ctx: Ctx, path: BlacklistPath) -> Answer {
 
 fn read(object: &Object, current: impl Fn() -> Value) -> Result<BlacklistChanges, ApiError> {
     let mut given = BlacklistChanges::default();
-    SHAPE.read(object, current, |member, value| {
+    FIELDS.read(object, current, |member, value| {
         match member {
             "pattern" => {
                 let pattern = text(value, "pattern", MAX_TEXT)?;
@@ -136,8 +136,8 @@ struct View<'a> {
     pattern: &'a str,
     #[schemars(length(max = 160))]
     description: Option<&'a str>,
-    created_at: Moment,
-    updated_at: Option<Moment>,
+    created_at: ApiTime,
+    updated_at: Option<ApiTime>,
     links: SelfLink<'a>,
 }
 
@@ -147,8 +147,8 @@ impl<'a> View<'a> {
             id: blacklist.id,
             pattern: &blacklist.pattern,
             description: blacklist.description.as_deref(),
-            created_at: Moment(blacklist.created_at),
-            updated_at: blacklist.updated_at.map(Moment),
+            created_at: ApiTime(blacklist.created_at),
+            updated_at: blacklist.updated_at.map(ApiTime),
             links: SelfLink::new(base, PATH, blacklist.id.uuid()),
         }
     }

@@ -1,4 +1,4 @@
-//! `/v2/zones/{zone_id}/changes`: the history of a zone.
+//! `/v2/zones/{zone_id}/changes`: a zone's change history.
 
 use std::fmt;
 
@@ -19,34 +19,34 @@ use crate::domain::zone::delta::RrSet;
 use crate::domain::zone::history::{ChangeFilter, ChangePage, ChangedSet, MOST, Since, ZoneChange};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, Printed};
-use crate::http::extract::paging::{Count, List, only, page_of_numbers};
+use crate::http::extract::paging::{Count, List, check_filters, generation_page};
 use crate::http::extract::path_id::ZonePath;
-use crate::http::openapi::{self, Operation, Parameter, RecordTypeWord};
+use crate::http::openapi::{self, Operation, Parameter, RecordTypeSchema};
 use crate::http::routes::Routes;
-use crate::http::timestamp::Moment;
+use crate::http::timestamp::ApiTime;
 
 const SORT_KEYS: [(&str, ()); 1] = [("generation", ())];
 const FILTERS: [&str; 4] = ["name", "type", "serial", "since"];
 
 pub(super) fn routes(routes: &mut Routes) {
     routes.at("/zones/{zone_id}/changes", method_not_allowed).get(find, || {
-        Operation::new("listZoneChanges", "Lists the changes of a zone, oldest first")
-            .lists::<View<'_>>("changes", openapi::Count::Told)
+        Operation::new("listZoneChanges", "Lists a zone's changes, oldest first")
+            .lists::<View<'_>>("changes", openapi::Count::Always)
             .numbered()
             .sorted(&SORT_KEYS)
             .filtered(&["name", "type"])
-            .with(Parameter::Condition("serial", "Only changes that were published with this serial."))
+            .with(Parameter::Condition("serial", "Returns only changes published with this serial."))
             .with(Parameter::Condition(
                 "since",
-                "Only changes after this serial, or from this time (UTC) on: 2026-11-23T00:43:10.",
+                "Returns only changes after this serial, or since this UTC time (2026-11-23T00:43:10).",
             ))
             .fails(&[409])
     });
 }
 
 async fn find(ctx: Ctx, path: ZonePath) -> Answer {
-    let (limit, marker, direction) = page_of_numbers(&ctx.query, &ctx.api.settings, &SORT_KEYS)?;
-    only(&ctx.query, &FILTERS)?;
+    let (limit, marker, direction) = generation_page(&ctx.query, &ctx.api.settings, &SORT_KEYS)?;
+    check_filters(&ctx.query, &FILTERS)?;
     let serial = filter(&ctx, "serial").map(|text| serial(&text)).transpose()?;
     let since = filter(&ctx, "since").map(|text| since(&text)).transpose()?;
     let filter = ChangeFilter { name: filter(&ctx, "name"), kind: filter(&ctx, "type"), serial, since };
@@ -56,7 +56,7 @@ async fn find(ctx: Ctx, path: ZonePath) -> Answer {
     let last = found.items.last().map(|change| change.generation);
     let list = List {
         collection: "changes",
-        path: &Place(path.zone_id),
+        path: &ListPath(path.zone_id),
         items: found.items.iter().map(View::of).collect(),
         last: last.as_ref().map(|generation| generation as &dyn fmt::Display),
         limit,
@@ -67,10 +67,10 @@ async fn find(ctx: Ctx, path: ZonePath) -> Answer {
 
 fn serial(text: &str) -> Result<Serial, ApiError> {
     let number = text.parse().map(Serial::new);
-    number.map_err(|_| ApiError::bad_request(format!("serial is a number from 0 to {}", u32::MAX)))
+    number.map_err(|_| ApiError::bad_request(format!("serial must be a number from 0 to {}", u32::MAX)))
 }
 
-/// A serial, or a time.
+/// Parses `since` as a serial or a timestamp.
 fn since(text: &str) -> Result<Since, ApiError> {
     if !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit()) {
         return serial(text).map(Since::Serial);
@@ -78,29 +78,29 @@ fn since(text: &str) -> Result<Since, ApiError> {
     let utc = || text.parse::<DateTime>().ok()?.to_zoned(TimeZone::UTC).ok();
     let at = text.parse::<jiff::Timestamp>().ok().or_else(|| utc().map(|time| time.timestamp()));
     let at = at.map(|at| Since::Time(Timestamp::from_micros(at.as_microsecond())));
-    at.ok_or_else(|| ApiError::bad_request("since is a serial, or a time such as 2026-11-23T00:43:10"))
+    at.ok_or_else(|| ApiError::bad_request("since must be a serial or a time such as 2026-11-23T00:43:10"))
 }
 
-struct Place(ZoneId);
+struct ListPath(ZoneId);
 
-impl fmt::Display for Place {
+impl fmt::Display for ListPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "/v2/zones/{}/changes", self.0)
     }
 }
 
-/// An accepted change of a zone.
+/// An accepted change to a zone.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "ZoneChange")]
 struct View<'a> {
-    /// Its number among the changes of the zone.
+    /// The change's sequence number within the zone.
     generation: u64,
-    /// The serial that it was published with; none until then.
+    /// The serial it was published with. Null until it is published.
     serial: Option<u32>,
-    /// When it was accepted.
-    created_at: Moment,
-    published_at: Option<Moment>,
-    /// None for what the service does by itself, and for what was done before this was kept.
+    /// When the change was accepted.
+    created_at: ApiTime,
+    published_at: Option<ApiTime>,
+    /// Null for changes made by the service itself, and for changes older than this field.
     request_id: Option<&'a str>,
     user_id: Option<&'a str>,
     project_id: Option<&'a ProjectId>,
@@ -113,16 +113,16 @@ struct View<'a> {
 struct SetView<'a> {
     name: &'a str,
     #[serde(rename = "type")]
-    #[schemars(with = "RecordTypeWord")]
+    #[schemars(with = "RecordTypeSchema")]
     kind: Printed<RecordType>,
     old: Option<Records<'a>>,
     new: Option<Records<'a>>,
 }
 
-/// The records of a name and a type.
+/// The TTL and records of a recordset.
 #[derive(Serialize, JsonSchema)]
 struct Records<'a> {
-    /// In seconds; none: that of the zone.
+    /// TTL in seconds. Null means the zone's TTL.
     ttl: Option<u32>,
     records: &'a [String],
 }
@@ -144,8 +144,8 @@ impl<'a> View<'a> {
         Self {
             generation: change.generation.number(),
             serial: change.serial.map(Serial::number),
-            created_at: Moment(change.at),
-            published_at: change.published_at.map(Moment),
+            created_at: ApiTime(change.at),
+            published_at: change.published_at.map(ApiTime),
             request_id: change.author.request.as_deref(),
             user_id: change.author.user.as_deref(),
             project_id: change.author.project.as_ref(),

@@ -1,6 +1,4 @@
-//! What the lists of simple resources have in common: what of them is wanted, and how they and their items are shown.
-//!
-//! Invariants: every list refuses parameters that it does not know.
+//! Shared list handling for simple resources: sort keys, filters, pages and links. Unknown parameters are rejected.
 
 use schemars::JsonSchema;
 use std::fmt;
@@ -12,20 +10,20 @@ use uuid::Uuid;
 use crate::domain::page::{NamedSortKey, Page, PageRequest, PlainSortKey};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, Printed};
-use crate::http::extract::paging::{Count, List, only, page};
+use crate::http::extract::paging::{Count, List, check_filters, page};
 
-/// Sort keys of things with a name.
+/// Sort keys for resources with a `name`.
 pub(super) const BY_NAME: [(&str, NamedSortKey); 4] = named("name");
-/// The same for things whose name is a pattern.
+/// Sort keys for resources with a `pattern`.
 pub(super) const BY_PATTERN: [(&str, NamedSortKey); 4] = named("pattern");
-/// Sort keys of things without a name.
+/// Sort keys for unnamed resources.
 pub(super) const PLAIN: [(&str, PlainSortKey); 3] = [
     ("created_at", PlainSortKey::CreatedAt),
     ("id", PlainSortKey::Id),
     ("updated_at", PlainSortKey::UpdatedAt),
 ];
 
-/// The same without the id.
+/// Timestamp sort keys only.
 pub(super) const BY_TIME: [(&str, PlainSortKey); 2] =
     [("created_at", PlainSortKey::CreatedAt), ("updated_at", PlainSortKey::UpdatedAt)];
 
@@ -38,32 +36,31 @@ const fn named(name: &'static str) -> [(&'static str, NamedSortKey); 4] {
     ]
 }
 
-/// What of a list with these sort keys and filters is wanted.
-pub(super) fn wanted<K: Copy>(
+/// Parses the pagination parameters and rejects unknown filters.
+pub(super) fn page_request<K: Copy>(
     ctx: &Ctx,
     keys: &[(&str, K)],
     default: K,
     filters: &[&'static str],
 ) -> Result<PageRequest<K>, ApiError> {
     let page = page(&ctx.query, &ctx.api.settings, keys, default)?;
-    only(&ctx.query, filters)?;
+    check_filters(&ctx.query, filters)?;
     Ok(page)
 }
 
-/// The text that a filter asks for.
 pub(super) fn filter(ctx: &Ctx, name: &str) -> Option<String> {
     ctx.query.get(name).map(str::to_owned)
 }
 
-/// How a list is called, where it is, and whether it tells how many match.
-pub(super) struct Shown<'a> {
+/// A list's JSON key, its path, and whether it includes `total_count`.
+pub(super) struct Collection<'a> {
     pub(super) collection: &'static str,
     pub(super) path: &'a dyn fmt::Display,
     pub(super) counted: bool,
 }
 
-impl Shown<'_> {
-    /// The page that was found, each item as `view` shows it.
+impl Collection<'_> {
+    /// Renders a page, converting each item with `view`.
     pub(super) fn page<'i, T, V: Serialize>(
         &self,
         ctx: &Ctx,
@@ -85,10 +82,10 @@ impl Shown<'_> {
     }
 }
 
-/// Where a thing is.
+/// The URL of one resource.
 pub(super) struct Url<'a> {
     pub(super) base: &'a str,
-    /// The path of its collection.
+    /// Path of the resource's collection.
     pub(super) path: &'static str,
     pub(super) id: Uuid,
 }
@@ -99,7 +96,7 @@ impl fmt::Display for Url<'_> {
     }
 }
 
-/// The links of a thing that has none but to itself.
+/// The link to this resource.
 #[derive(Serialize, JsonSchema)]
 #[schemars(inline)]
 pub(super) struct SelfLink<'a> {

@@ -1,9 +1,10 @@
-//! `/v2/zones/tasks/exports`: files made of zones.
+//! `/v2/zones/tasks/exports`: zone file exports.
 //!
-//! Invariants: a file is of one state of its zone, however many parts it is read in; no more than a part is kept here; a file
-//! that cannot be read to its end ends with its connection, so that nobody takes it for whole.
+//! Invariants:
+//! - A file is a consistent snapshot of the zone, although it is read in chunks. Only one chunk is buffered.
+//! - If a read fails midway, the connection is aborted so that the client cannot mistake the file for complete.
 
-use crate::http::openapi::{Count, Operation, TaskStatusWord};
+use crate::http::openapi::{Count, Operation, TaskStatusSchema};
 use crate::http::routes::Routes;
 use schemars::JsonSchema;
 use std::fmt;
@@ -15,10 +16,10 @@ use bytes::Bytes;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde::Serialize;
 
-use super::collection::{PLAIN, Shown, Url, wanted};
+use super::collection::{Collection, PLAIN, Url, page_request};
 use super::imports::{FILTERS, task_filter};
 use super::zones::locate;
-use super::{Answer, method_not_allowed, nothing_to_read};
+use super::{Answer, get_not_found, method_not_allowed};
 use crate::actors::central::api::tasks::{
     CreateExport, DeleteTask, ExportOf, ExportPart, FindTasks, GetTask, ReadExport,
 };
@@ -28,15 +29,15 @@ use crate::domain::zone::task::{Task, TaskKind};
 use crate::http::context::{Ctx, DnsCtx};
 use crate::http::error::{ApiError, Printed, json};
 use crate::http::extract::path_id::{ExportPath, ZoneExportPath, ZonePath};
-use crate::http::timestamp::Moment;
+use crate::http::timestamp::ApiTime;
 use crate::transport::RetryPolicy;
 
 const PATH: &str = "/v2/zones/tasks/exports";
 
 pub(super) fn routes(routes: &mut Routes) {
     routes.at("/zones/tasks/exports", method_not_allowed).get(find, || {
-        Operation::new("listExports", "Lists exports of zones")
-            .lists::<View<'_>>("exports", Count::Told)
+        Operation::new("listExports", "Lists zone exports")
+            .lists::<View<'_>>("exports", Count::Always)
             .sorted(&PLAIN)
             .filtered(&FILTERS)
     });
@@ -44,13 +45,13 @@ pub(super) fn routes(routes: &mut Routes) {
         .at("/zones/tasks/exports/{export_id}", method_not_allowed)
         .get(show, || Operation::new("getExport", "Shows an export").answers::<View<'_>>(200))
         .delete(delete, || Operation::new("deleteExport", "Deletes an export").done(204));
-    routes
-        .at("/zones/tasks/exports/{export_id}/export", method_not_allowed)
-        .get(file, || Operation::new("getExportFile", "The file of an export").text(200, "text/dns"));
-    routes.at("/zones/{zone_id}/tasks/export", method_not_allowed).post(create, || {
-        Operation::new("createExport", "Makes a file of a zone").answers::<View<'_>>(202).located()
+    routes.at("/zones/tasks/exports/{export_id}/export", method_not_allowed).get(file, || {
+        Operation::new("getExportFile", "Downloads an exported zone file").text(200, "text/dns")
     });
-    routes.at("/zones/{zone_id}/tasks/exports", nothing_to_read);
+    routes.at("/zones/{zone_id}/tasks/export", method_not_allowed).post(create, || {
+        Operation::new("createExport", "Exports a zone as a zone file").answers::<View<'_>>(202).located()
+    });
+    routes.at("/zones/{zone_id}/tasks/exports", get_not_found);
 }
 
 async fn create(ctx: Ctx, path: ZonePath) -> Answer {
@@ -61,11 +62,11 @@ async fn create(ctx: Ctx, path: ZonePath) -> Answer {
 }
 
 async fn find(ctx: Ctx) -> Answer {
-    let page = wanted(&ctx, &PLAIN, PlainSortKey::CreatedAt, &FILTERS)?;
+    let page = page_request(&ctx, &PLAIN, PlainSortKey::CreatedAt, &FILTERS)?;
     let limit = page.limit;
     let filter = task_filter(&ctx)?.unwrap_or_else(TaskFilter::nothing);
     let found = ctx.central(FindTasks { kind: TaskKind::Export, filter, page }).await?;
-    let list = Shown { collection: "exports", path: &PATH, counted: true };
+    let list = Collection { collection: "exports", path: &PATH, counted: true };
     Ok(list.page(&ctx, limit, &found, |task| task.id.uuid(), |task| View::of(task, &ctx.base)))
 }
 
@@ -83,7 +84,7 @@ async fn file(DnsCtx(ctx): DnsCtx, path: ExportPath) -> Answer {
     zone_file(ctx, ExportOf::Task(path.export_id)).await
 }
 
-/// The file of a zone, sent while it is read.
+/// Streams a zone file from central.
 pub(crate) async fn zone_file(ctx: Ctx, of: ExportOf) -> Answer {
     let first = ctx.central(ReadExport { of, after: None }).await?;
     let ctx = Rc::new(ctx);
@@ -96,17 +97,17 @@ pub(crate) async fn zone_file(ctx: Ctx, of: ExportOf) -> Answer {
         }
     });
     let parts = stream::once(ready(Ok(first.text))).chain(rest);
-    // An empty chunk would end the file.
+    // An empty chunk would terminate the chunked response.
     let parts = parts.try_filter(|text| ready(!text.is_empty())).map_ok(Bytes::from);
     Ok(HttpResponse::Ok().content_type("text/dns; charset=UTF-8").streaming(parts))
 }
 
-/// Another part, from whichever central is there some time: the client has begun to take the file.
+/// Reads the next chunk. Retries with backoff on any central instance, because the response has already started.
 async fn next_part(ctx: &Ctx, message: ReadExport) -> Result<ExportPart, ApiError> {
     let central = ctx.api.central.retrying(RetryPolicy::PATIENT);
     let part = central.call(&ctx.cx.detached(ctx.api.settings.call_timeout), message).await;
     Ok(part.inspect_err(
-        |fault| tracing::warn!(request = %ctx.cx.request, %fault, "the file of a zone is cut short"),
+        |fault| tracing::warn!(request = %ctx.cx.request, %fault, "failed to read zone export; aborting the response"),
     )?)
 }
 
@@ -114,14 +115,14 @@ async fn next_part(ctx: &Ctx, message: ReadExport) -> Result<ExportPart, ApiErro
 #[schemars(rename = "Export")]
 struct View<'a> {
     id: TaskId,
-    #[schemars(with = "TaskStatusWord")]
+    #[schemars(with = "TaskStatusSchema")]
     status: &'static str,
     message: Option<&'a str>,
     location: Option<&'a str>,
     zone_id: Option<ZoneId>,
     project_id: Option<&'a ProjectId>,
-    created_at: Moment,
-    updated_at: Option<Moment>,
+    created_at: ApiTime,
+    updated_at: Option<ApiTime>,
     version: u64,
     links: Links<'a>,
 }
@@ -146,7 +147,7 @@ impl fmt::Display for FileUrl<'_> {
 impl<'a> View<'a> {
     fn of(task: &'a Task, base: &'a str) -> Self {
         let url = || Url { base, path: PATH, id: task.id.uuid() };
-        let here = task.location.as_deref().is_some_and(|location| location.starts_with("designate://"));
+        let is_local = task.location.as_deref().is_some_and(|location| location.starts_with("designate://"));
         Self {
             id: task.id,
             status: task.status.as_str(),
@@ -154,10 +155,10 @@ impl<'a> View<'a> {
             location: task.location.as_deref(),
             zone_id: task.zone_id,
             project_id: task.project_id.as_ref(),
-            created_at: Moment(task.created_at),
-            updated_at: task.updated_at.map(Moment),
+            created_at: ApiTime(task.created_at),
+            updated_at: task.updated_at.map(ApiTime),
             version: task.version,
-            links: Links { own: Printed(url()), export: here.then(|| Printed(FileUrl(url()))) },
+            links: Links { own: Printed(url()), export: is_local.then(|| Printed(FileUrl(url()))) },
         }
     }
 }

@@ -1,7 +1,7 @@
-//! `/v2/reverse/floatingips`: the PTR records of floating IPs.
+//! `/v2/reverse/floatingips`: PTR records for floating IPs.
 //!
-//! Invariants: the network service says, to the caller's own token, which floating IPs there are; without its answer nothing
-//! is shown and nothing changed.
+//! Neutron, queried with the caller's token, decides which floating IPs exist. If it fails, nothing is shown or
+//! changed.
 
 use std::fmt;
 
@@ -21,7 +21,7 @@ use crate::domain::zone::floating_ip::{Address, FloatingIp, Ptr};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, Printed, json};
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, Shape};
+use crate::http::extract::fields::{Access, FieldSet};
 use crate::http::extract::value::{MAX_DESCRIPTION, bad_value, optional_text, optional_ttl, text};
 use crate::http::openapi::{Body, Operation};
 use crate::http::routes::Routes;
@@ -29,11 +29,9 @@ use crate::remote::neutron::{Asker, NeutronError};
 use crate::transport::{Fault, FaultCode};
 
 const PATH: &str = "/v2/reverse/floatingips";
-/// Most characters of a region.
 const MAX_REGION: usize = 100;
-/// Most characters of a name.
 const MAX_NAME: usize = 255;
-const SHAPE: Shape = Shape {
+const FIELDS: FieldSet = FieldSet {
     resource: "floatingip",
     members: &[
         ("id", Access::ReadOnly),
@@ -61,19 +59,19 @@ pub(super) fn routes(routes: &mut Routes) {
                 .fails(&[504])
         })
         .patch(update, || {
-            Operation::new("setFloatingIp", "Sets the PTR record of a floating IP, or removes it")
-                .takes(Body::changes::<View<'_>>(&SHAPE))
+            Operation::new("setFloatingIp", "Sets or removes a floating IP's PTR record")
+                .takes(Body::changes::<View<'_>>(&FIELDS))
                 .answers::<Option<View<'_>>>(202)
                 .fails(&[504])
         });
 }
 
 async fn find(ctx: Ctx) -> Answer {
-    let asked = Instant::now();
+    let started = Instant::now();
     let (seen, regions) =
-        ctx.api.neutron.floating_ips(asker(&ctx)?).await.map_err(|error| unanswered(&error))?;
+        ctx.api.neutron.floating_ips(neutron_caller(&ctx)?).await.map_err(|error| neutron_error(&error))?;
     let ptrs = ctx
-        .central(FindPtrs { seen: seen.clone(), gone: Gone::OthersIn(regions), age: since(asked) })
+        .central(FindPtrs { seen: seen.clone(), gone: Gone::OthersIn(regions), age: elapsed_ms(started) })
         .await?;
     let floatingips = seen.iter().zip(&ptrs).map(|(ip, ptr)| View::of(ip, ptr.as_ref(), &ctx.base)).collect();
     let links = Links { own: Printed(Url { base: &ctx.base, ip: None }) };
@@ -81,50 +79,49 @@ async fn find(ctx: Ctx) -> Answer {
 }
 
 async fn show(ctx: Ctx, request: HttpRequest) -> Answer {
-    let asked = Instant::now();
-    let ip = wanted(&ctx, id(&request)?).await?;
-    let look = FindPtrs { seen: vec![ip.clone()], gone: Gone::Unknown, age: since(asked) };
-    let ptrs = ctx.central(look).await?;
+    let started = Instant::now();
+    let ip = fetch_ip(&ctx, id(&request)?).await?;
+    let lookup = FindPtrs { seen: vec![ip.clone()], gone: Gone::Unknown, age: elapsed_ms(started) };
+    let ptrs = ctx.central(lookup).await?;
     let ptr = ptrs.first().and_then(Option::as_ref);
     Ok(json(&mut HttpResponse::Ok(), &View::of(&ip, ptr, &ctx.base)))
 }
 
 async fn update(ctx: Ctx, request: HttpRequest, object: Object) -> Answer {
     let id = id(&request)?;
-    let Given { ptrdname, ttl, description } = read(&object)?;
-    let asked = Instant::now();
-    let ip = wanted(&ctx, id).await?;
+    let PtrFields { ptrdname, ttl, description } = read(&object)?;
+    let started = Instant::now();
+    let ip = fetch_ip(&ctx, id).await?;
     match ptrdname {
         Some(Some(ptrdname)) => {
-            let wish = SetPtr { ip: ip.clone(), ptrdname, ttl, description, age: since(asked) };
-            let ptr = ctx.central(wish).await?;
+            let message = SetPtr { ip: ip.clone(), ptrdname, ttl, description, age: elapsed_ms(started) };
+            let ptr = ctx.central(message).await?;
             Ok(json(&mut HttpResponse::Accepted(), &View::of(&ip, Some(&ptr), &ctx.base)))
         }
         Some(None) => {
             ctx.central(UnsetPtr { ip }).await?;
             Ok(json(&mut HttpResponse::Accepted(), &Value::Null))
         }
-        // Without a name nothing is changed.
+        // A body without `ptrdname` changes nothing.
         None => Ok(json(&mut HttpResponse::Accepted(), &Value::Null)),
     }
 }
 
-/// Milliseconds since then.
-fn since(then: Instant) -> u64 {
+fn elapsed_ms(then: Instant) -> u64 {
     u64::try_from(then.elapsed().as_millis()).unwrap_or(u64::MAX)
 }
 
-/// What a client says of a PTR record; what it does not say is reset.
+/// The fields of a PTR update. An omitted TTL or description is reset.
 #[derive(Default)]
-struct Given {
+struct PtrFields {
     ptrdname: Option<Option<Name>>,
     ttl: Option<Ttl>,
     description: Option<String>,
 }
 
-fn read(object: &Object) -> Result<Given, ApiError> {
-    let mut given = Given::default();
-    SHAPE.read(
+fn read(object: &Object) -> Result<PtrFields, ApiError> {
+    let mut given = PtrFields::default();
+    FIELDS.read(
         object,
         || Value::Null,
         |member, value| {
@@ -143,10 +140,10 @@ fn read(object: &Object) -> Result<Given, ApiError> {
     Ok(given)
 }
 
-/// The region and the id in the path.
+/// Parses the `region:uuid` path parameter.
 fn id(request: &HttpRequest) -> Result<(String, FloatingIpId), ApiError> {
     let text = request.match_info().query("floatingip_id");
-    let malformed = || ApiError::bad_request("A floating IP's id is a region, a colon and a UUID");
+    let malformed = || ApiError::bad_request("A floating IP ID must have the form region:UUID");
     let (region, id) = text.rsplit_once(':').ok_or_else(malformed)?;
     let is_region = (1..=MAX_REGION).contains(&region.len())
         && region.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_".contains(&byte));
@@ -157,40 +154,39 @@ fn id(request: &HttpRequest) -> Result<(String, FloatingIpId), ApiError> {
     }
 }
 
-/// The floating IP, if it is the caller's project's; otherwise there is none, and no PTR record of it either.
-async fn wanted(ctx: &Ctx, (region, id): (String, FloatingIpId)) -> Result<FloatingIp, ApiError> {
-    match ctx.api.neutron.floating_ip(asker(ctx)?, &region, id).await {
+/// Fetches the project's floating IP. If Neutron does not have it, has central drop its PTR record and returns 404.
+async fn fetch_ip(ctx: &Ctx, (region, id): (String, FloatingIpId)) -> Result<FloatingIp, ApiError> {
+    match ctx.api.neutron.floating_ip(neutron_caller(ctx)?, &region, id).await {
         Ok(Some(ip)) => return Ok(ip),
         Ok(None) => {
             ctx.central(FindPtrs { seen: Vec::new(), gone: Gone::One(region, id), age: 0 }).await?;
         }
-        // Nobody was asked, so nothing is known of its record.
+        // Neutron was not queried, so the PTR record must be left alone.
         Err(NeutronError::NoRegion) => {}
-        Err(error) => return Err(unanswered(&error)),
+        Err(error) => return Err(neutron_error(&error)),
     }
     Err(Fault::not_found("not_found", "The project has no such floating IP").into())
 }
 
-fn asker(ctx: &Ctx) -> Result<Asker, ApiError> {
+fn neutron_caller(ctx: &Ctx) -> Result<Asker, ApiError> {
     let project = ctx.cx.caller.project.clone();
     let project =
         project.ok_or_else(|| Fault::unauthorized("missing_project_id", "A project ID is required"))?;
     Ok(Asker { token: ctx.token.clone(), catalogue: ctx.catalogue.clone(), project })
 }
 
-/// The network service has not told.
-fn unanswered(error: &NeutronError) -> ApiError {
+fn neutron_error(error: &NeutronError) -> ApiError {
     let text = match error {
         NeutronError::NoEndpoint | NeutronError::NoRegion => {
             return Fault::forbidden("no_endpoint", "There is no network service").into();
         }
         NeutronError::Busy => return Fault::unavailable("overloaded", error.to_string()).into(),
-        NeutronError::Silent { .. } | NeutronError::NoClient => "The network service does not answer",
+        NeutronError::Silent { .. } | NeutronError::NoClient => "The network service is unreachable",
         NeutronError::Unexpected { .. } | NeutronError::Unreadable { .. } => {
-            "The network service does not answer as it should"
+            "The network service returned an unexpected response"
         }
     };
-    tracing::warn!(%error, "floating IPs are not known");
+    tracing::warn!(%error, "failed to fetch floating IPs from neutron");
     Fault::new(FaultCode::Timeout, "neutron_communication_failure").with_message(text).into()
 }
 

@@ -1,6 +1,6 @@
-//! `/v2/zones/tasks/imports`: zones made of files.
+//! `/v2/zones/tasks/imports`: zone file imports.
 
-use crate::http::openapi::{Body, Count, Operation, TaskStatusWord};
+use crate::http::openapi::{Body, Count, Operation, TaskStatusSchema};
 use crate::http::routes::Routes;
 use schemars::JsonSchema;
 use std::collections::BTreeMap;
@@ -10,11 +10,11 @@ use actix_web::http::Method;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::collection::{PLAIN, Shown, Url, filter, wanted};
+use super::collection::{Collection, PLAIN, Url, filter, page_request};
 use super::zones::body;
 use super::zones::locate;
 use super::zones::view::ZoneUrl;
-use super::{Answer, method_not_allowed, no_such_path, nothing_to_read};
+use super::{Answer, get_not_found, method_not_allowed, no_such_path};
 use crate::actors::central::api::tasks::{CreateImport, DeleteTask, FindTasks, GetTask};
 use crate::domain::ids::{ProjectId, TaskId, ZoneId};
 use crate::domain::page::{PlainSortKey, TaskFilter};
@@ -22,9 +22,9 @@ use crate::domain::zone::task::{Task, TaskKind};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, Printed, json};
 use crate::http::extract::body::{Raw, unsupported};
-use crate::http::extract::bounded_json::Shallow;
+use crate::http::extract::bounded_json::BoundedJson;
 use crate::http::extract::path_id::{self, ImportPath, ZoneImportPath};
-use crate::http::timestamp::Moment;
+use crate::http::timestamp::ApiTime;
 
 const PATH: &str = "/v2/zones/tasks/imports";
 
@@ -34,13 +34,13 @@ pub(super) fn routes(routes: &mut Routes) {
     routes
         .at("/zones/tasks/imports", method_not_allowed)
         .get(find, || {
-            Operation::new("listImports", "Lists imports of zones")
-                .lists::<View<'_>>("imports", Count::Told)
+            Operation::new("listImports", "Lists zone imports")
+                .lists::<View<'_>>("imports", Count::Always)
                 .sorted(&PLAIN)
                 .filtered(&FILTERS)
         })
         .post(create, || {
-            Operation::new("createImport", "Makes a zone of a file")
+            Operation::new("createImport", "Creates a zone from a zone file")
                 .takes(Body::of::<Order>().or_text("text/dns"))
                 .answers::<View<'_>>(202)
                 .located()
@@ -50,13 +50,13 @@ pub(super) fn routes(routes: &mut Routes) {
         .at("/zones/tasks/imports/{import_id}", method_not_allowed)
         .get(show, || Operation::new("getImport", "Shows an import").answers::<View<'_>>(200))
         .delete(delete, || {
-            Operation::new("deleteImport", "Deletes an import, not its zone; ends one that is under way")
+            Operation::new("deleteImport", "Deletes an import but not its zone; cancels it if in progress")
                 .done(204)
         });
-    routes.at("/zones/{zone_id}/tasks/imports", nothing_to_read).refuse(Method::POST, no_such_path);
+    routes.at("/zones/{zone_id}/tasks/imports", get_not_found).refuse(Method::POST, no_such_path);
 }
 
-/// A file to be imported.
+/// A zone file to import.
 #[derive(JsonSchema)]
 #[schemars(rename = "NewImport")]
 #[expect(dead_code, reason = "only its schema is used")]
@@ -67,7 +67,7 @@ struct Order {
         @ IN NS ns1.example.org.\nwww IN A 192.0.2.1\n"
     )]
     zonefile: String,
-    /// By what the zone finds its pool.
+    /// Attributes that the scheduler uses to select a pool.
     #[serde(skip_serializing_if = "Option::is_none")]
     attributes: Option<BTreeMap<String, String>>,
 }
@@ -75,7 +75,7 @@ struct Order {
 async fn create(ctx: Ctx, raw: Raw) -> Answer {
     let message = match raw.media.as_str() {
         "text/dns" => CreateImport { zonefile: text(raw.body.to_vec())?, attributes: BTreeMap::new() },
-        "application/json" => order(&raw.body)?,
+        "application/json" => parse_json(&raw.body)?,
         other => return Err(unsupported(other)),
     };
     let task = ctx.central(message).await?;
@@ -84,10 +84,12 @@ async fn create(ctx: Ctx, raw: Raw) -> Answer {
     Ok(json(&mut response, &View::of(&task, &ctx.base)))
 }
 
-/// A file within a JSON object; what else is in it does not matter.
-fn order(body: &[u8]) -> Result<CreateImport, ApiError> {
-    // The attributes are an object in the object.
-    let body = Shallow(2).parse(body).map_err(|error| ApiError::bad_request(format!("no JSON: {error}")))?;
+/// Parses a JSON import request. Unknown fields are ignored.
+fn parse_json(body: &[u8]) -> Result<CreateImport, ApiError> {
+    // Depth 2 covers the nested `attributes` object.
+    let body = BoundedJson(2)
+        .parse(body)
+        .map_err(|error| ApiError::bad_request(format!("invalid JSON: {error}")))?;
     let Some(zonefile) = body.get("zonefile").and_then(Value::as_str) else {
         return Err(ApiError::bad_request("zonefile is missing"));
     };
@@ -98,20 +100,20 @@ fn order(body: &[u8]) -> Result<CreateImport, ApiError> {
     Ok(CreateImport { zonefile: text(zonefile.as_bytes().to_vec())?, attributes })
 }
 
-/// Text that a database holds.
+/// Checks that the zone file can be stored: valid UTF-8 without NUL.
 fn text(bytes: Vec<u8>) -> Result<String, ApiError> {
     let text = String::from_utf8(bytes).map_err(|_| ApiError::bad_request("the zone file is not UTF-8"))?;
     if text.contains('\0') {
-        return Err(ApiError::bad_request("the zone file has a NUL character"));
+        return Err(ApiError::bad_request("the zone file contains a NUL character"));
     }
     Ok(text)
 }
 
-/// What of a list of imports or exports is wanted.
+/// Parses the filters of an import or export list. Returns `None` if nothing can match.
 pub(super) fn task_filter(ctx: &Ctx) -> Result<Option<TaskFilter>, ApiError> {
     let zone_id = match filter(ctx, "zone_id") {
         None => None,
-        // What is no id is no zone's id.
+        // A malformed id matches no zone.
         Some(text) => match path_id::uuid(&text) {
             Some(uuid) => Some(uuid.into()),
             None => return Ok(None),
@@ -121,11 +123,11 @@ pub(super) fn task_filter(ctx: &Ctx) -> Result<Option<TaskFilter>, ApiError> {
 }
 
 async fn find(ctx: Ctx) -> Answer {
-    let page = wanted(&ctx, &PLAIN, PlainSortKey::CreatedAt, &FILTERS)?;
+    let page = page_request(&ctx, &PLAIN, PlainSortKey::CreatedAt, &FILTERS)?;
     let limit = page.limit;
     let filter = task_filter(&ctx)?.unwrap_or_else(TaskFilter::nothing);
     let found = ctx.central(FindTasks { kind: TaskKind::Import, filter, page }).await?;
-    let list = Shown { collection: "imports", path: &PATH, counted: true };
+    let list = Collection { collection: "imports", path: &PATH, counted: true };
     Ok(list.page(&ctx, limit, &found, |task| task.id.uuid(), |task| View::of(task, &ctx.base)))
 }
 
@@ -143,13 +145,13 @@ async fn delete(ctx: Ctx, path: ZoneImportPath) -> Answer {
 #[schemars(rename = "Import")]
 struct View<'a> {
     id: TaskId,
-    #[schemars(with = "TaskStatusWord")]
+    #[schemars(with = "TaskStatusSchema")]
     status: &'static str,
     message: Option<&'a str>,
     zone_id: Option<ZoneId>,
     project_id: Option<&'a ProjectId>,
-    created_at: Moment,
-    updated_at: Option<Moment>,
+    created_at: ApiTime,
+    updated_at: Option<ApiTime>,
     version: u64,
     links: Links<'a>,
 }
@@ -171,8 +173,8 @@ impl<'a> View<'a> {
             message: task.message.as_deref(),
             zone_id: task.zone_id,
             project_id: task.project_id.as_ref(),
-            created_at: Moment(task.created_at),
-            updated_at: task.updated_at.map(Moment),
+            created_at: ApiTime(task.created_at),
+            updated_at: task.updated_at.map(ApiTime),
             version: task.version,
             links: Links {
                 own: Printed(Url { base, path: PATH, id: task.id.uuid() }),

@@ -1,6 +1,4 @@
-//! `GET /v2/limits`: the limits in force for the caller's project.
-//!
-//! Invariants: no rule guards it.
+//! `GET /v2/limits`: the effective limits of the caller's project. No policy rule applies.
 
 use crate::http::openapi::Operation;
 use crate::http::routes::Routes;
@@ -27,7 +25,7 @@ struct Limits {
 
 pub(super) fn routes(routes: &mut Routes) {
     routes.at("/limits", method_not_allowed).get(show, || {
-        Operation::new("getLimits", "The limits in force for the caller's project").answers::<Limits>(200)
+        Operation::new("getLimits", "Shows the limits of the caller's project").answers::<Limits>(200)
     });
     routes.at("/limits/{rest:.*}", method_not_allowed);
 }

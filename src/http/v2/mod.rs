@@ -1,6 +1,6 @@
-//! The resources below `/v2`, each in a file of its own.
+//! The `/v2` resources, one module each.
 //!
-//! Invariants: a known path with an unknown method is 405, an unknown path 404; both after the pipeline.
+//! An unknown path returns 404 and an unsupported method 405, both only after the pipeline has run.
 
 mod blacklists;
 mod changes;
@@ -36,9 +36,8 @@ pub(super) use quotas::{View as QuotasView, project as project_in_path};
 
 pub(super) type Answer = Result<HttpResponse, ApiError>;
 
-/// Everything below `/v2`.
 pub(super) fn routes() -> Routes {
-    let mut routes = Routes::below("/v2");
+    let mut routes = Routes::with_prefix("/v2");
     limits::routes(&mut routes);
     service_statuses::routes(&mut routes);
     tlds::routes(&mut routes);
@@ -47,18 +46,18 @@ pub(super) fn routes() -> Routes {
     quotas::routes(&mut routes);
     pools::routes(&mut routes);
     floating_ips::routes(&mut routes);
-    // Before `/zones/{zone_id}`, so that these words are not taken for malformed ids.
+    // Registered before `/zones/{zone_id}`, so that these segments are not parsed as malformed ids.
     routes.at("/zones/tasks", no_such_path);
     routes.at("/zones/tasks/recordsets", no_such_path);
-    routes.at("/zones/nameservers", nothing_below);
+    routes.at("/zones/nameservers", no_subresource);
     for path in ["/zones/recordsets", "/zones/shares"] {
-        routes.at(path, nothing_below).refuse(Method::POST, no_such_path);
+        routes.at(path, no_subresource).refuse(Method::POST, no_such_path);
     }
     routes
         .at("/zones//{rest:.*}", method_not_allowed)
         .refuse(Method::GET, id_is_empty)
         .refuse(Method::POST, id_is_empty);
-    // Patterns are tried one after the other, and most requests are for recordsets.
+    // Patterns are tried in order, and recordsets get the most requests.
     recordsets::routes(&mut routes);
     transfer_requests::routes(&mut routes);
     transfer_accepts::routes(&mut routes);
@@ -72,11 +71,11 @@ pub(super) fn routes() -> Routes {
     routes
 }
 
-/// The same, to be mounted.
+/// Builds the actix scope for [`routes`], wrapped in the request pipeline.
 pub(super) fn scope() -> impl HttpServiceFactory {
     web::scope("/v2")
         .wrap(from_fn(pipeline::run))
-        .configure(|config| routes().register_sorted(|| web::to(no_such_path), config))
+        .configure(|config| routes().register_grouped(|| web::to(no_such_path), config))
 }
 
 pub(super) async fn no_such_path() -> Answer {
@@ -87,26 +86,26 @@ pub(super) async fn method_not_allowed() -> Answer {
     Err(ApiError::method_not_allowed())
 }
 
-/// Nothing to read, and nothing else allowed.
-async fn nothing_to_read(request: HttpRequest) -> Answer {
+/// 404 for GET, 405 for other methods.
+async fn get_not_found(request: HttpRequest) -> Answer {
     Err(match *request.method() {
         Method::GET => ApiError::no_such_path(),
         _ => ApiError::method_not_allowed(),
     })
 }
 
-/// A path that lacks an id: refused without a text.
+/// 404 without a message, for a path that lacks its id.
 async fn id_is_missing() -> Answer {
     Err(Fault::new(FaultCode::NotFound, "not_found").into())
 }
 
-/// The id of a zone is left out, as clients do that have none.
+/// 400 for `/zones//…`, which clients send when their zone id is empty.
 async fn id_is_empty() -> Answer {
     Err(Fault::invalid("invalid_uuid", "Invalid UUID zone_id: ").into())
 }
 
-/// A path with nothing on it below a resource: nothing to read, change or delete, and nothing else allowed.
-async fn nothing_below(request: HttpRequest) -> Answer {
+/// 404 for GET, PATCH and DELETE, 405 for other methods.
+async fn no_subresource(request: HttpRequest) -> Answer {
     Err(match *request.method() {
         Method::GET | Method::PATCH | Method::DELETE => ApiError::no_such_path(),
         _ => ApiError::method_not_allowed(),

@@ -1,6 +1,4 @@
-//! `/v2/pools`: pools of name servers.
-//!
-//! Invariants: the servers of a pool are not shown and cannot be changed here.
+//! `/v2/pools`: name server pools. Their targets and nameservers are neither shown nor editable here.
 
 use crate::http::openapi::{Body, Count, Operation};
 use crate::http::routes::Routes;
@@ -11,7 +9,7 @@ use actix_web::HttpResponse;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::collection::{BY_NAME, SelfLink, Shown, Url, filter, wanted};
+use super::collection::{BY_NAME, Collection, SelfLink, Url, filter, page_request};
 use super::zones::body;
 use super::zones::locate;
 use super::{Answer, method_not_allowed};
@@ -26,23 +24,21 @@ use crate::domain::pool::Pool;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, Shape, missing, required};
+use crate::http::extract::fields::{Access, FieldSet, missing, required};
 use crate::http::extract::path_id::PoolPath;
 use crate::http::extract::value::{
     MAX_DESCRIPTION, bad_value, integer, optional_text, rejected, text, type_name,
 };
-use crate::http::timestamp::Moment;
+use crate::http::timestamp::ApiTime;
 use crate::transport::Fault;
 
 const PATH: &str = "/v2/pools";
-/// Most characters of a name.
 const MAX_NAME: usize = 50;
-/// Most characters of a project's id.
 const MAX_PROJECT: usize = 36;
-/// Greatest priority of an NS record; the least is 1.
+/// NS record priorities range from 1 to this value.
 const MAX_PRIORITY: u16 = 10_000;
 
-const SHAPE: Shape = Shape {
+const FIELDS: FieldSet = FieldSet {
     resource: "pool",
     members: &[
         ("id", Access::ReadOnly),
@@ -55,8 +51,8 @@ const SHAPE: Shape = Shape {
         ("updated_at", Access::ReadOnly),
     ],
 };
-const NS_RECORD: Shape =
-    Shape { resource: "ns_record", members: &[("priority", Access::Write), ("hostname", Access::Write)] };
+const NS_RECORD: FieldSet =
+    FieldSet { resource: "ns_record", members: &[("priority", Access::Write), ("hostname", Access::Write)] };
 
 const FILTERS: [&str; 1] = ["name"];
 
@@ -65,13 +61,13 @@ pub(super) fn routes(routes: &mut Routes) {
         .at("/pools", method_not_allowed)
         .get(find, || {
             Operation::new("listPools", "Lists pools")
-                .lists::<View<'_>>("pools", Count::Untold)
+                .lists::<View<'_>>("pools", Count::Never)
                 .sorted(&BY_NAME)
                 .filtered(&FILTERS)
         })
         .post(create, || {
             Operation::new("createPool", "Creates a pool")
-                .takes(Body::new::<View<'_>>(&SHAPE, &FILTERS))
+                .takes(Body::new::<View<'_>>(&FIELDS, &FILTERS))
                 .answers::<View<'_>>(201)
                 .located()
                 .fails(&[409])
@@ -80,8 +76,8 @@ pub(super) fn routes(routes: &mut Routes) {
         .at("/pools/{pool_id}", method_not_allowed)
         .get(show, || Operation::new("getPool", "Shows a pool").answers::<View<'_>>(200))
         .patch(update, || {
-            Operation::new("updatePool", "Changes a pool")
-                .takes(Body::changes::<View<'_>>(&SHAPE))
+            Operation::new("updatePool", "Updates a pool")
+                .takes(Body::changes::<View<'_>>(&FIELDS))
                 .answers::<View<'_>>(202)
                 .fails(&[409])
         })
@@ -98,10 +94,10 @@ async fn create(ctx: Ctx, object: Object) -> Answer {
 }
 
 async fn find(ctx: Ctx) -> Answer {
-    let page = wanted(&ctx, &BY_NAME, NamedSortKey::CreatedAt, &["name"])?;
+    let page = page_request(&ctx, &BY_NAME, NamedSortKey::CreatedAt, &["name"])?;
     let limit = page.limit;
     let found = ctx.central(FindPools { name: filter(&ctx, "name"), page }).await?;
-    let list = Shown { collection: "pools", path: &PATH, counted: false };
+    let list = Collection { collection: "pools", path: &PATH, counted: false };
     Ok(list.page(&ctx, limit, &found, |pool| pool.id.uuid(), |pool| View::of(pool, &ctx.base)))
 }
 
@@ -124,7 +120,7 @@ async fn delete(ctx: Ctx, path: PoolPath) -> Answer {
 
 fn read(object: &Object, current: impl Fn() -> Value) -> Result<PoolChanges, ApiError> {
     let mut given = PoolChanges::default();
-    SHAPE.read(object, current, |member, value| set(&mut given, member, value))?;
+    FIELDS.read(object, current, |member, value| set(&mut given, member, value))?;
     Ok(given)
 }
 
@@ -141,14 +137,20 @@ fn set(given: &mut PoolChanges, member: &str, value: &Value) -> Result<(), ApiEr
 
 fn ns_records(value: &Value) -> Result<Vec<(Name, u16)>, ApiError> {
     let Value::Array(items) = value else {
-        return Err(rejected("TypeError", format_args!("ns_records is a list, not '{}'", type_name(value))));
+        return Err(rejected(
+            "TypeError",
+            format_args!("ns_records must be a list, not '{}'", type_name(value)),
+        ));
     };
     items.iter().map(ns_record).collect()
 }
 
 fn ns_record(value: &Value) -> Result<(Name, u16), ApiError> {
     let Value::Object(members) = value else {
-        return Err(rejected("TypeError", format_args!("an ns_record is no '{}'", type_name(value))));
+        return Err(rejected(
+            "TypeError",
+            format_args!("an ns_record must be an object, not '{}'", type_name(value)),
+        ));
     };
     let object = Object::of(members);
     let (mut hostname, mut priority) = (None, None);
@@ -184,7 +186,7 @@ fn ns_record(value: &Value) -> Result<(Name, u16), ApiError> {
 #[schemars(rename = "Pool")]
 struct View<'a> {
     id: PoolId,
-    /// The project that it was made for; pools are everybody's, and nothing follows from it.
+    /// The project the pool was created for. Informational only: all projects can use every pool.
     #[schemars(length(max = 36))]
     project_id: Option<&'a ProjectId>,
     #[schemars(length(max = 50), example = &"default")]
@@ -193,8 +195,8 @@ struct View<'a> {
     description: Option<&'a str>,
     attributes: &'a BTreeMap<String, String>,
     ns_records: Vec<NsView<'a>>,
-    created_at: Moment,
-    updated_at: Option<Moment>,
+    created_at: ApiTime,
+    updated_at: Option<ApiTime>,
     links: SelfLink<'a>,
 }
 
@@ -220,8 +222,8 @@ impl<'a> View<'a> {
             description: pool.description.as_deref(),
             attributes: &pool.attributes,
             ns_records: pool.ns_in_order().into_iter().map(ns).collect(),
-            created_at: Moment(pool.created_at),
-            updated_at: pool.updated_at.map(Moment),
+            created_at: ApiTime(pool.created_at),
+            updated_at: pool.updated_at.map(ApiTime),
             links: SelfLink::new(base, PATH, pool.id.uuid()),
         }
     }

@@ -1,6 +1,4 @@
-//! `/v2/quotas`: the limits of projects.
-//!
-//! Invariants: the answer is always the whole set that is in force.
+//! `/v2/quotas`: project quotas. Responses always contain the full set of effective limits.
 
 use crate::http::openapi::{Body, Operation};
 use crate::http::routes::Routes;
@@ -16,13 +14,13 @@ use crate::domain::tenancy::quota::{Quotas, Resource};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, Shape};
+use crate::http::extract::fields::{Access, FieldSet};
 use crate::http::extract::value::{bad_value, integer};
 use crate::transport::Fault;
 
-/// Least and greatest limit; below zero means none.
+/// Valid limits. -1 means unlimited.
 const RANGE: std::ops::RangeInclusive<i64> = -1..=2_147_483_647;
-const SHAPE: Shape = Shape {
+const FIELDS: FieldSet = FieldSet {
     resource: "quota",
     members: &[
         ("zones", Access::Write),
@@ -34,21 +32,23 @@ const SHAPE: Shape = Shape {
 };
 
 pub(super) fn routes(routes: &mut Routes) {
-    routes.at("/quotas", method_not_allowed).get(own, || {
+    routes.at("/quotas", method_not_allowed).get(show_own, || {
         Operation::new("getOwnQuotas", "Shows the quotas of the caller's project").answers::<View>(200)
     });
     routes
         .at("/quotas/{project_id}", method_not_allowed)
-        .get(show, || Operation::new("getQuotas", "Shows the quotas of a project").answers::<View>(200))
+        .get(show, || Operation::new("getQuotas", "Shows a project's quotas").answers::<View>(200))
         .patch(set, || {
-            Operation::new("setQuotas", "Sets quotas of a project")
-                .takes(Body::changes::<View>(&SHAPE))
+            Operation::new("setQuotas", "Sets a project's quotas")
+                .takes(Body::changes::<View>(&FIELDS))
                 .answers::<View>(200)
         })
-        .delete(reset, || Operation::new("resetQuotas", "Gives a project the default quotas").done(204));
+        .delete(reset, || {
+            Operation::new("resetQuotas", "Resets a project's quotas to the defaults").done(204)
+        });
 }
 
-async fn own(ctx: Ctx) -> Answer {
+async fn show_own(ctx: Ctx) -> Answer {
     let Some(project) = ctx.cx.caller.project.clone() else {
         return Err(Fault::unauthorized("missing_project_id", "A project ID is required").into());
     };
@@ -64,7 +64,7 @@ async fn show(ctx: Ctx, request: HttpRequest) -> Answer {
 async fn set(ctx: Ctx, request: HttpRequest, object: Object) -> Answer {
     let project = project(&request)?;
     let mut limits = Vec::new();
-    SHAPE.read(
+    FIELDS.read(
         &object,
         || Value::Null,
         |member, value| {
@@ -87,7 +87,6 @@ async fn reset(ctx: Ctx, request: HttpRequest) -> Answer {
     Ok(HttpResponse::NoContent().finish())
 }
 
-/// Reads a limit.
 fn limit(resource: Resource, value: &Value) -> Result<(Resource, i64), ApiError> {
     let field = resource.as_str();
     let limit = integer(value, field)?;
@@ -100,16 +99,16 @@ fn limit(resource: Resource, value: &Value) -> Result<(Resource, i64), ApiError>
     Ok((resource, limit))
 }
 
-/// The project in the path: any text, but one that a database holds.
+/// Returns the project id in the path. Any string without NUL is accepted.
 pub(crate) fn project(request: &HttpRequest) -> Result<ProjectId, ApiError> {
     let text = request.match_info().query("project_id");
     if text.contains('\0') {
-        return Err(ApiError::bad_request("A project ID has no NUL character"));
+        return Err(ApiError::bad_request("A project ID must not contain a NUL character"));
     }
     Ok(ProjectId::new(text))
 }
 
-/// The limits as clients see them.
+/// A project's quotas. -1 means unlimited.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "Quotas")]
 pub(crate) struct View {

@@ -1,8 +1,8 @@
-//! `/v2/service_statuses`: which instances of which services are running; `/v2/service_status` is the same.
+//! `/v2/service_statuses` (alias `/v2/service_status`): the running service instances.
 //!
-//! Invariants: exactly the fields that clients know; the instance's own id is not one of them.
+//! Responses have exactly Designate's fields, so the internal instance id is not exposed.
 
-use crate::http::openapi::{self, HealthWord, Operation};
+use crate::http::openapi::{self, HealthSchema, Operation};
 use crate::http::routes::Routes;
 use schemars::JsonSchema;
 use std::collections::BTreeMap;
@@ -18,9 +18,9 @@ use crate::domain::page::{ServiceFilter, ServiceSortKey};
 use crate::domain::service::status::ServiceStatus;
 use crate::http::context::Ctx;
 use crate::http::error::{Printed, json};
-use crate::http::extract::paging::{Count, List, only, page};
+use crate::http::extract::paging::{Count, List, check_filters, page};
 use crate::http::extract::path_id::ServicePath;
-use crate::http::timestamp::Moment;
+use crate::http::timestamp::ApiTime;
 
 const SORT_KEYS: [(&str, ServiceSortKey); 6] = [
     ("created_at", ServiceSortKey::CreatedAt),
@@ -36,21 +36,21 @@ const FILTERS: [&str; 3] = ["hostname", "service_name", "status"];
 pub(super) fn routes(routes: &mut Routes) {
     routes
         .at("/service_statuses", method_not_allowed)
-        .get(find, || list("listServiceStatuses", "Lists instances of services"));
+        .get(find, || list("listServiceStatuses", "Lists service instances"));
     routes
         .at("/service_statuses/{service_id}", method_not_allowed)
-        .get(show, || one("getServiceStatus", "Shows an instance of a service"));
+        .get(show, || one("getServiceStatus", "Shows a service instance"));
     routes
         .at("/service_status", method_not_allowed)
-        .get(find, || list("listServiceStatus", "The same as /v2/service_statuses"));
+        .get(find, || list("listServiceStatus", "Alias of /v2/service_statuses"));
     routes
         .at("/service_status/{service_id}", method_not_allowed)
-        .get(show, || one("getServiceStatusAlias", "The same as /v2/service_statuses/{service_id}"));
+        .get(show, || one("getServiceStatusAlias", "Alias of /v2/service_statuses/{service_id}"));
 }
 
 fn list(id: &'static str, summary: &'static str) -> Operation {
     Operation::new(id, summary)
-        .lists::<StatusView<'_>>("service_statuses", openapi::Count::Untold)
+        .lists::<StatusView<'_>>("service_statuses", openapi::Count::Never)
         .sorted(&SORT_KEYS)
         .filtered(&FILTERS)
 }
@@ -61,7 +61,7 @@ fn one(id: &'static str, summary: &'static str) -> Operation {
 
 async fn find(ctx: Ctx) -> Answer {
     let page = page(&ctx.query, &ctx.api.settings, &SORT_KEYS, ServiceSortKey::CreatedAt)?;
-    only(&ctx.query, &FILTERS)?;
+    check_filters(&ctx.query, &FILTERS)?;
     let limit = page.limit;
     let filter = |name| ctx.query.get(name).map(str::to_owned);
     let filter = ServiceFilter {
@@ -93,13 +93,13 @@ struct StatusView<'a> {
     id: ServiceStatusId,
     hostname: &'a str,
     service_name: &'a str,
-    #[schemars(with = "HealthWord")]
+    #[schemars(with = "HealthSchema")]
     status: &'static str,
     stats: &'a BTreeMap<String, String>,
     capabilities: &'a BTreeMap<String, String>,
-    heartbeated_at: Moment,
-    created_at: Moment,
-    updated_at: Option<Moment>,
+    heartbeated_at: ApiTime,
+    created_at: ApiTime,
+    updated_at: Option<ApiTime>,
     links: Links<'a>,
 }
 
@@ -112,9 +112,9 @@ impl<'a> StatusView<'a> {
             status: status.health.as_str(),
             stats: &status.stats,
             capabilities: &status.capabilities,
-            heartbeated_at: Moment(status.heartbeated_at),
-            created_at: Moment(status.created_at),
-            updated_at: status.updated_at.map(Moment),
+            heartbeated_at: ApiTime(status.heartbeated_at),
+            created_at: ApiTime(status.created_at),
+            updated_at: status.updated_at.map(ApiTime),
             links: Links { own: Printed(StatusUrl { base, id: status.id }) },
         }
     }

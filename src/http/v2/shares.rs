@@ -1,4 +1,4 @@
-//! `/v2/zones/{zone_id}/shares`: whom a zone is shared with.
+//! `/v2/zones/{zone_id}/shares`: sharing a zone with other projects.
 
 use crate::http::openapi::{Body, Count, Operation};
 use crate::http::routes::Routes;
@@ -9,7 +9,7 @@ use actix_web::HttpResponse;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::collection::{BY_TIME, Shown, filter, wanted};
+use super::collection::{BY_TIME, Collection, filter, page_request};
 use super::zones::view::ZoneUrl;
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::shares::{FindShares, GetShare, ShareZone, UnshareZone};
@@ -19,14 +19,13 @@ use crate::domain::tenancy::share::Share;
 use crate::http::context::Ctx;
 use crate::http::error::{Printed, json};
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, Shape, required};
+use crate::http::extract::fields::{Access, FieldSet, required};
 use crate::http::extract::path_id::{SharePath, ZonePath};
 use crate::http::extract::value::text;
-use crate::http::timestamp::Moment;
+use crate::http::timestamp::ApiTime;
 
-/// Most characters of a project's id.
 const MAX_PROJECT: usize = 36;
-const SHAPE: Shape = Shape {
+const FIELDS: FieldSet = FieldSet {
     resource: "shared_zone",
     members: &[
         ("id", Access::ReadOnly),
@@ -38,33 +37,33 @@ const SHAPE: Shape = Shape {
     ],
 };
 
-/// The zone is in the path: there the second changes nothing.
+/// `zone_id` is accepted but ignored, because the path already names the zone.
 const FILTERS: [&str; 2] = ["target_project_id", "zone_id"];
 
 pub(super) fn routes(routes: &mut Routes) {
     routes
         .at("/zones/{zone_id}/shares", method_not_allowed)
         .get(find, || {
-            Operation::new("listShares", "Lists whom a zone is shared with")
-                .lists::<View<'_>>("shared_zones", Count::Untold)
+            Operation::new("listShares", "Lists a zone's shares")
+                .lists::<View<'_>>("shared_zones", Count::Never)
                 .sorted(&BY_TIME)
                 .filtered(&FILTERS)
         })
         .post(create, || {
             Operation::new("shareZone", "Shares a zone with a project")
-                .takes(Body::new::<View<'_>>(&SHAPE, &["target_project_id"]))
+                .takes(Body::new::<View<'_>>(&FIELDS, &["target_project_id"]))
                 .answers::<View<'_>>(201)
                 .fails(&[409])
         });
     routes
         .at("/zones/{zone_id}/shares/{zone_share_id}", method_not_allowed)
-        .get(show, || Operation::new("getShare", "Shows a share of a zone").answers::<View<'_>>(200))
-        .delete(delete, || Operation::new("unshareZone", "Ends a share of a zone").done(204));
+        .get(show, || Operation::new("getShare", "Shows a zone share").answers::<View<'_>>(200))
+        .delete(delete, || Operation::new("unshareZone", "Deletes a zone share").done(204));
 }
 
 async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
     let mut target = None;
-    SHAPE.read(
+    FIELDS.read(
         &object,
         || Value::Null,
         |_, value| {
@@ -79,11 +78,11 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
 }
 
 async fn find(ctx: Ctx, path: ZonePath) -> Answer {
-    let page = wanted(&ctx, &BY_TIME, PlainSortKey::CreatedAt, &FILTERS)?;
+    let page = page_request(&ctx, &BY_TIME, PlainSortKey::CreatedAt, &FILTERS)?;
     let (limit, target) = (page.limit, filter(&ctx, "target_project_id"));
     let found = ctx.central(FindShares { zone_id: path.zone_id, target, page }).await?;
     let path = Shares { base: "", zone: path.zone_id };
-    let list = Shown { collection: "shared_zones", path: &path, counted: false };
+    let list = Collection { collection: "shared_zones", path: &path, counted: false };
     Ok(list.page(&ctx, limit, &found, |share| share.id.uuid(), |share| View::of(share, &ctx.base)))
 }
 
@@ -116,8 +115,8 @@ struct View<'a> {
     project_id: &'a ProjectId,
     #[schemars(length(max = 36))]
     target_project_id: &'a ProjectId,
-    created_at: Moment,
-    updated_at: Option<Moment>,
+    created_at: ApiTime,
+    updated_at: Option<ApiTime>,
     links: Links<'a>,
 }
 
@@ -148,8 +147,8 @@ impl<'a> View<'a> {
             zone_id: zone,
             project_id: &share.project_id,
             target_project_id: &share.target_project_id,
-            created_at: Moment(share.created_at),
-            updated_at: share.updated_at.map(Moment),
+            created_at: ApiTime(share.created_at),
+            updated_at: share.updated_at.map(ApiTime),
             links: Links {
                 own: Printed(ShareUrl { of: Shares { base, zone }, id: share.id }),
                 zone: Printed(ZoneUrl { base, id: zone }),

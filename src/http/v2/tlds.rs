@@ -1,4 +1,4 @@
-//! `/v2/tlds`: top-level domains that zones may be created under.
+//! `/v2/tlds`: the top-level domains under which zones may be created.
 
 use crate::http::openapi::{Body, Count, Operation};
 use crate::http::routes::Routes;
@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::collection::{BY_NAME, SelfLink, Shown, Url, filter, wanted};
+use super::collection::{BY_NAME, Collection, SelfLink, Url, filter, page_request};
 use super::zones::locate;
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::tlds::{CreateTld, DeleteTld, FindTlds, GetTld, UpdateTld};
@@ -18,13 +18,13 @@ use crate::domain::tenancy::tld::{Tld, TldChanges};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, Shape, required};
+use crate::http::extract::fields::{Access, FieldSet, required};
 use crate::http::extract::path_id::TldPath;
 use crate::http::extract::value::{MAX_DESCRIPTION, bad_value, optional_text, text};
-use crate::http::timestamp::Moment;
+use crate::http::timestamp::ApiTime;
 
 const PATH: &str = "/v2/tlds";
-const SHAPE: Shape = Shape {
+const FIELDS: FieldSet = FieldSet {
     resource: "tld",
     members: &[
         ("id", Access::ReadOnly),
@@ -42,13 +42,13 @@ pub(super) fn routes(routes: &mut Routes) {
         .at("/tlds", method_not_allowed)
         .get(find, || {
             Operation::new("listTlds", "Lists top-level domains")
-                .lists::<View<'_>>("tlds", Count::Untold)
+                .lists::<View<'_>>("tlds", Count::Never)
                 .sorted(&BY_NAME)
                 .filtered(&FILTERS)
         })
         .post(create, || {
             Operation::new("createTld", "Creates a top-level domain")
-                .takes(Body::new::<View<'_>>(&SHAPE, &FILTERS))
+                .takes(Body::new::<View<'_>>(&FIELDS, &FILTERS))
                 .answers::<View<'_>>(201)
                 .located()
                 .fails(&[409])
@@ -57,8 +57,8 @@ pub(super) fn routes(routes: &mut Routes) {
         .at("/tlds/{tld_id}", method_not_allowed)
         .get(show, || Operation::new("getTld", "Shows a top-level domain").answers::<View<'_>>(200))
         .patch(update, || {
-            Operation::new("updateTld", "Changes a top-level domain")
-                .takes(Body::changes::<View<'_>>(&SHAPE))
+            Operation::new("updateTld", "Updates a top-level domain")
+                .takes(Body::changes::<View<'_>>(&FIELDS))
                 .answers::<View<'_>>(200)
                 .fails(&[409])
         })
@@ -75,10 +75,10 @@ async fn create(ctx: Ctx, object: Object) -> Answer {
 }
 
 async fn find(ctx: Ctx) -> Answer {
-    let page = wanted(&ctx, &BY_NAME, NamedSortKey::CreatedAt, &["name"])?;
+    let page = page_request(&ctx, &BY_NAME, NamedSortKey::CreatedAt, &["name"])?;
     let limit = page.limit;
     let found = ctx.central(FindTlds { name: filter(&ctx, "name"), page }).await?;
-    let list = Shown { collection: "tlds", path: &PATH, counted: false };
+    let list = Collection { collection: "tlds", path: &PATH, counted: false };
     Ok(list.page(&ctx, limit, &found, |tld| tld.id.uuid(), |tld| View::of(tld, &ctx.base)))
 }
 
@@ -101,7 +101,7 @@ async fn delete(ctx: Ctx, path: TldPath) -> Answer {
 
 fn read(object: &Object, current: impl Fn() -> Value) -> Result<TldChanges, ApiError> {
     let mut given = TldChanges::default();
-    SHAPE.read(object, current, |member, value| {
+    FIELDS.read(object, current, |member, value| {
         match member {
             "name" => {
                 let name = text(value, "name", MAX_TEXT)?;
@@ -123,8 +123,8 @@ struct View<'a> {
     name: &'a str,
     #[schemars(length(max = 160))]
     description: Option<&'a str>,
-    created_at: Moment,
-    updated_at: Option<Moment>,
+    created_at: ApiTime,
+    updated_at: Option<ApiTime>,
     links: SelfLink<'a>,
 }
 
@@ -134,8 +134,8 @@ impl<'a> View<'a> {
             id: tld.id,
             name: &tld.name,
             description: tld.description.as_deref(),
-            created_at: Moment(tld.created_at),
-            updated_at: tld.updated_at.map(Moment),
+            created_at: ApiTime(tld.created_at),
+            updated_at: tld.updated_at.map(ApiTime),
             links: SelfLink::new(base, PATH, tld.id.uuid()),
         }
     }

@@ -1,8 +1,6 @@
-//! `/v2/zones/tasks/transfer_accepts`: offers of zones that were accepted.
-//!
-//! Invariants: the key is shown to whoever gave it, in the answer to that, and never again.
+//! `/v2/zones/tasks/transfer_accepts`: accepted zone ownership transfers. Only the create response shows the key.
 
-use crate::http::openapi::{Body, Count, Operation, TransferStatusWord};
+use crate::http::openapi::{Body, Count, Operation, TransferStatusSchema};
 use crate::http::routes::Routes;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
@@ -10,10 +8,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::collection::{PLAIN, Shown, Url, filter, wanted};
+use super::collection::{Collection, PLAIN, Url, filter, page_request};
 use super::zones::locate;
 use super::zones::view::ZoneUrl;
-use super::{Answer, method_not_allowed, no_such_path, nothing_to_read};
+use super::{Answer, get_not_found, method_not_allowed, no_such_path};
 use crate::actors::central::api::transfers::{AcceptTransfer, FindTransferAccepts, GetTransferAccept};
 use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
 use crate::domain::page::PlainSortKey;
@@ -21,16 +19,15 @@ use crate::domain::tenancy::ownership_transfer::{TransferAccept, TransferKey};
 use crate::http::context::Ctx;
 use crate::http::error::{Printed, json};
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, Shape, missing};
+use crate::http::extract::fields::{Access, FieldSet, missing};
 use crate::http::extract::path_id::TransferAcceptPath;
 use crate::http::extract::value::{text, uuid};
-use crate::http::timestamp::Moment;
+use crate::http::timestamp::ApiTime;
 use crate::transport::Fault;
 
 const PATH: &str = "/v2/zones/tasks/transfer_accepts";
-/// Most characters of a key.
 const MAX_KEY: usize = 160;
-const SHAPE: Shape = Shape {
+const FIELDS: FieldSet = FieldSet {
     resource: "transfer_accept",
     members: &[
         ("id", Access::ReadOnly),
@@ -50,30 +47,31 @@ pub(super) fn routes(routes: &mut Routes) {
     routes
         .at("/zones/tasks/transfer_accepts", method_not_allowed)
         .get(find, || {
-            Operation::new("listTransferAccepts", "Lists accepted offers of zones")
-                .lists::<View<'_>>("transfer_accepts", Count::Told)
+            Operation::new("listTransferAccepts", "Lists accepted zone transfer requests")
+                .lists::<View<'_>>("transfer_accepts", Count::Always)
                 .sorted(&PLAIN)
                 .filtered(&FILTERS)
         })
         .post(create, || {
-            Operation::new("acceptTransfer", "Accepts an offer of a zone")
+            Operation::new("acceptTransfer", "Accepts a zone transfer request")
                 .takes(Body::of::<Acceptance>())
                 .answers::<View<'_>>(201)
                 .located()
                 .fails(&[404, 409])
         });
     routes.at("/zones/tasks/transfer_accepts/{transfer_accept_id}", method_not_allowed).get(show, || {
-        Operation::new("getTransferAccept", "Shows an accepted offer").answers::<View<'_>>(200)
+        Operation::new("getTransferAccept", "Shows an accepted zone transfer request")
+            .answers::<View<'_>>(200)
     });
-    routes.at("/zones/{zone_id}/tasks/transfer_accepts", nothing_to_read).refuse(Method::POST, no_such_path);
+    routes.at("/zones/{zone_id}/tasks/transfer_accepts", get_not_found).refuse(Method::POST, no_such_path);
 }
 
-/// What accepts an offer.
+/// A request to accept a zone ownership transfer.
 #[derive(JsonSchema)]
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "only its schema is used")]
 struct Acceptance {
-    /// The key of the offer.
+    /// The key of the transfer request.
     #[schemars(length(max = 160), example = "9Z2R50Y0")]
     key: String,
     zone_transfer_request_id: TransferRequestId,
@@ -81,7 +79,7 @@ struct Acceptance {
 
 async fn create(ctx: Ctx, object: Object) -> Answer {
     let (mut key, mut request) = (None, None);
-    SHAPE.read(
+    FIELDS.read(
         &object,
         || Value::Null,
         |member, value| {
@@ -104,10 +102,10 @@ async fn create(ctx: Ctx, object: Object) -> Answer {
 }
 
 async fn find(ctx: Ctx) -> Answer {
-    let page = wanted(&ctx, &PLAIN, PlainSortKey::CreatedAt, &FILTERS)?;
+    let page = page_request(&ctx, &PLAIN, PlainSortKey::CreatedAt, &FILTERS)?;
     let limit = page.limit;
     let found = ctx.central(FindTransferAccepts { status: filter(&ctx, "status"), page }).await?;
-    let list = Shown { collection: "transfer_accepts", path: &PATH, counted: true };
+    let list = Collection { collection: "transfer_accepts", path: &PATH, counted: true };
     Ok(list.page(&ctx, limit, &found, |accept| accept.id.uuid(), |accept| View::of(accept, None, &ctx.base)))
 }
 
@@ -122,13 +120,13 @@ struct View<'a> {
     id: TransferAcceptId,
     zone_transfer_request_id: TransferRequestId,
     project_id: &'a ProjectId,
-    /// The key that was given, when it is given.
+    /// The submitted key. Null except in the create response.
     key: Option<&'a str>,
-    #[schemars(with = "TransferStatusWord")]
+    #[schemars(with = "TransferStatusSchema")]
     status: &'static str,
     zone_id: ZoneId,
-    created_at: Moment,
-    updated_at: Option<Moment>,
+    created_at: ApiTime,
+    updated_at: Option<ApiTime>,
     links: Links<'a>,
 }
 
@@ -149,8 +147,8 @@ impl<'a> View<'a> {
             key,
             status: accept.status.as_str(),
             zone_id: accept.zone_id,
-            created_at: Moment(accept.created_at),
-            updated_at: accept.updated_at.map(Moment),
+            created_at: ApiTime(accept.created_at),
+            updated_at: accept.updated_at.map(ApiTime),
             links: Links {
                 own: Printed(Url { base, path: PATH, id: accept.id.uuid() }),
                 zone: Printed(ZoneUrl { base, id: accept.zone_id }),

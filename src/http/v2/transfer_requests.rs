@@ -1,8 +1,8 @@
-//! `/v2/zones/tasks/transfer_requests`: offers of zones to other projects.
+//! `/v2/zones/tasks/transfer_requests`: requests to transfer a zone's ownership to another project.
 //!
-//! Invariants: whoever may not see all of an offer sees neither its key nor whose it is.
+//! Callers without access to the detailed view see neither the key nor the owning project.
 
-use crate::http::openapi::{Body, Count, Operation, TransferStatusWord};
+use crate::http::openapi::{Body, Count, Operation, TransferStatusSchema};
 use crate::http::routes::Routes;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
@@ -10,9 +10,9 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::collection::{PLAIN, SelfLink, Shown, Url, filter, wanted};
+use super::collection::{Collection, PLAIN, SelfLink, Url, filter, page_request};
 use super::zones::locate;
-use super::{Answer, id_is_missing, method_not_allowed, nothing_to_read};
+use super::{Answer, get_not_found, id_is_missing, method_not_allowed};
 use crate::actors::central::api::transfers::{
     CreateTransferRequest, DeleteTransferRequest, FindTransferRequests, GetTransferRequest, ShownRequest,
     UpdateTransferRequest,
@@ -22,17 +22,16 @@ use crate::domain::page::PlainSortKey;
 use crate::http::context::Ctx;
 use crate::http::error::json;
 use crate::http::extract::body::{MaybeObject, Object};
-use crate::http::extract::fields::{Access, Shape};
+use crate::http::extract::fields::{Access, FieldSet};
 use crate::http::extract::path_id::{TransferRequestPath, ZonePath};
 use crate::http::extract::value::{MAX_DESCRIPTION, optional_text};
-use crate::http::timestamp::Moment;
+use crate::http::timestamp::ApiTime;
 use crate::transport::Fault;
 
 pub(super) const PATH: &str = "/v2/zones/tasks/transfer_requests";
-/// Most characters of a project's id.
 const MAX_PROJECT: usize = 36;
 
-const fn shape(target: Access, zone: Access) -> [(&'static str, Access); 10] {
+const fn fields(target: Access, zone: Access) -> [(&'static str, Access); 10] {
     [
         ("id", Access::ReadOnly),
         ("zone_id", zone),
@@ -47,8 +46,10 @@ const fn shape(target: Access, zone: Access) -> [(&'static str, Access); 10] {
     ]
 }
 
-const NEW: Shape = Shape { resource: "transfer_request", members: &shape(Access::Write, Access::ReadOnly) };
-const MADE: Shape = Shape { resource: "transfer_request", members: &shape(Access::ReadOnly, Access::Write) };
+const CREATE_FIELDS: FieldSet =
+    FieldSet { resource: "transfer_request", members: &fields(Access::Write, Access::ReadOnly) };
+const UPDATE_FIELDS: FieldSet =
+    FieldSet { resource: "transfer_request", members: &fields(Access::ReadOnly, Access::Write) };
 
 const FILTERS: [&str; 1] = ["status"];
 
@@ -56,8 +57,8 @@ pub(super) fn routes(routes: &mut Routes) {
     routes
         .at("/zones/tasks/transfer_requests", method_not_allowed)
         .get(find, || {
-            Operation::new("listTransferRequests", "Lists offers of zones")
-                .lists::<View<'_>>("transfer_requests", Count::Untold)
+            Operation::new("listTransferRequests", "Lists zone transfer requests")
+                .lists::<View<'_>>("transfer_requests", Count::Never)
                 .sorted(&PLAIN)
                 .filtered(&FILTERS)
         })
@@ -65,32 +66,29 @@ pub(super) fn routes(routes: &mut Routes) {
     routes
         .at("/zones/tasks/transfer_requests/{zone_transfer_request_id}", method_not_allowed)
         .get(show, || {
-            Operation::new("getTransferRequest", "Shows an offer of a zone").answers::<View<'_>>(200)
+            Operation::new("getTransferRequest", "Shows a zone transfer request").answers::<View<'_>>(200)
         })
         .patch(update, || {
-            Operation::new("updateTransferRequest", "Changes the description of an offer")
+            Operation::new("updateTransferRequest", "Updates a transfer request's description")
                 .takes(Body::of::<Changes>())
                 .answers::<View<'_>>(200)
         })
-        .delete(delete, || Operation::new("deleteTransferRequest", "Withdraws an offer").done(204));
-    routes.at("/zones/{zone_id}/tasks/transfer_requests", nothing_to_read).post(create, || {
-        Operation::new(
-            "createTransferRequest",
-            "Offers a zone to another project, or to anybody who has the key",
-        )
-        .takes(Body::of::<Offer>().optional())
-        .answers::<View<'_>>(201)
-        .located()
-        .fails(&[409])
+        .delete(delete, || Operation::new("deleteTransferRequest", "Deletes a transfer request").done(204));
+    routes.at("/zones/{zone_id}/tasks/transfer_requests", get_not_found).post(create, || {
+        Operation::new("createTransferRequest", "Creates a request to transfer a zone to another project")
+            .takes(Body::of::<Offer>().optional())
+            .answers::<View<'_>>(201)
+            .located()
+            .fails(&[409])
     });
 }
 
-/// What a client may say about a new offer.
+/// A new zone transfer request.
 #[derive(JsonSchema)]
 #[schemars(rename = "NewTransferRequest", deny_unknown_fields)]
 #[expect(dead_code, reason = "only its schema is used")]
 struct Offer {
-    /// The project that may accept; none: whoever has the key.
+    /// The project allowed to accept. If omitted, any project with the key can accept.
     #[schemars(length(max = 36), example = "4335d1f0f2a44d5c8dd6bcb3e1e0d3bb")]
     #[serde(skip_serializing_if = "Option::is_none")]
     target_project_id: Option<String>,
@@ -99,7 +97,7 @@ struct Offer {
     description: Option<String>,
 }
 
-/// What may change of it.
+/// The updatable fields of a transfer request.
 #[derive(JsonSchema)]
 #[schemars(rename = "TransferRequestChanges", deny_unknown_fields)]
 #[expect(dead_code, reason = "only its schema is used")]
@@ -111,7 +109,7 @@ struct Changes {
 
 async fn create(ctx: Ctx, path: ZonePath, object: MaybeObject) -> Answer {
     let (mut target, mut description) = (None, None);
-    NEW.read(
+    CREATE_FIELDS.read(
         &object.0,
         || Value::Null,
         |member, value| {
@@ -123,17 +121,17 @@ async fn create(ctx: Ctx, path: ZonePath, object: MaybeObject) -> Answer {
         },
     )?;
     let target = target.map(ProjectId::new);
-    let made = ctx.central(CreateTransferRequest { zone_id: path.zone_id, target, description }).await?;
+    let created = ctx.central(CreateTransferRequest { zone_id: path.zone_id, target, description }).await?;
     let mut response = HttpResponse::Created();
-    locate(&mut response, &Url { base: &ctx.base, path: PATH, id: made.request.id.uuid() });
-    Ok(json(&mut response, &View::of(&made, &ctx.base)))
+    locate(&mut response, &Url { base: &ctx.base, path: PATH, id: created.request.id.uuid() });
+    Ok(json(&mut response, &View::of(&created, &ctx.base)))
 }
 
 async fn find(ctx: Ctx) -> Answer {
-    let page = wanted(&ctx, &PLAIN, PlainSortKey::CreatedAt, &FILTERS)?;
+    let page = page_request(&ctx, &PLAIN, PlainSortKey::CreatedAt, &FILTERS)?;
     let limit = page.limit;
     let found = ctx.central(FindTransferRequests { status: filter(&ctx, "status"), page }).await?;
-    let list = Shown { collection: "transfer_requests", path: &PATH, counted: false };
+    let list = Collection { collection: "transfer_requests", path: &PATH, counted: false };
     Ok(list.page(&ctx, limit, &found, |shown| shown.request.id.uuid(), |shown| View::of(shown, &ctx.base)))
 }
 
@@ -146,9 +144,13 @@ async fn update(ctx: Ctx, path: TransferRequestPath, object: Object) -> Answer {
     let shown = ctx.central(GetTransferRequest { id: path.zone_transfer_request_id }).await?;
     let mut description = None;
     let current = || serde_json::to_value(View::of(&shown, "")).unwrap_or_default();
-    MADE.read(&object, current, |member, value| {
+    UPDATE_FIELDS.read(&object, current, |member, value| {
         if member == "zone_id" {
-            return Err(Fault::invalid("invalid_operation", "The zone of a transfer request is fixed").into());
+            return Err(Fault::invalid(
+                "invalid_operation",
+                "The zone of a transfer request cannot be changed",
+            )
+            .into());
         }
         description = Some(optional_text(value, "description", MAX_DESCRIPTION)?);
         Ok(())
@@ -166,7 +168,7 @@ async fn delete(ctx: Ctx, path: TransferRequestPath) -> Answer {
 #[serde(untagged)]
 #[schemars(rename = "TransferRequest")]
 enum View<'a> {
-    /// As whoever may see all of it sees it.
+    /// The detailed view, for callers that policy allows to see it.
     Whole {
         id: TransferRequestId,
         zone_id: ZoneId,
@@ -174,19 +176,19 @@ enum View<'a> {
         target_project_id: Option<&'a ProjectId>,
         description: Option<&'a str>,
         key: &'a str,
-        #[schemars(with = "TransferStatusWord")]
+        #[schemars(with = "TransferStatusSchema")]
         status: &'static str,
         zone_name: &'a str,
-        created_at: Moment,
-        updated_at: Option<Moment>,
+        created_at: ApiTime,
+        updated_at: Option<ApiTime>,
         links: SelfLink<'a>,
     },
-    /// As others see it.
+    /// The summary view, for all other callers.
     Short {
         id: TransferRequestId,
         zone_id: ZoneId,
         description: Option<&'a str>,
-        #[schemars(with = "TransferStatusWord")]
+        #[schemars(with = "TransferStatusSchema")]
         status: &'static str,
         zone_name: &'a str,
         links: SelfLink<'a>,
@@ -217,8 +219,8 @@ impl<'a> View<'a> {
             key: request.key.reveal(),
             status,
             zone_name,
-            created_at: Moment(request.created_at),
-            updated_at: request.updated_at.map(Moment),
+            created_at: ApiTime(request.created_at),
+            updated_at: request.updated_at.map(ApiTime),
             links,
         }
     }

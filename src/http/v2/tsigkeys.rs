@@ -1,8 +1,6 @@
-//! `/v2/tsigkeys`: keys that sign DNS messages.
-//!
-//! Invariants: the secret is shown to whoever may see the key, and is in no error.
+//! `/v2/tsigkeys`: TSIG keys. Any caller allowed to read a key sees its secret, but errors never contain it.
 
-use crate::http::openapi::{AnyId, Body, Count, Operation, TsigAlgorithmWord, TsigScopeWord};
+use crate::http::openapi::{AnyId, Body, Count, Operation, TsigAlgorithmSchema, TsigScopeSchema};
 use crate::http::routes::Routes;
 use actix_web::HttpResponse;
 use schemars::JsonSchema;
@@ -10,7 +8,7 @@ use serde::Serialize;
 use serde_json::Value;
 use uuid::Uuid;
 
-use super::collection::{BY_NAME, SelfLink, Shown, Url, filter, wanted};
+use super::collection::{BY_NAME, Collection, SelfLink, Url, filter, page_request};
 use super::zones::locate;
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::tsig_keys::{
@@ -23,16 +21,16 @@ use crate::domain::violation::{PathElement, Violation};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, Shape, list, missing, name_at};
+use crate::http::extract::fields::{Access, FieldSet, list, missing, name_at};
 use crate::http::extract::path_id::TsigKeyPath;
 use crate::http::extract::value::{one_of, text, uuid};
-use crate::http::timestamp::Moment;
+use crate::http::timestamp::ApiTime;
 use crate::transport::Fault;
 
 const PATH: &str = "/v2/tsigkeys";
-/// Most characters of a name and of a secret.
-const MAX: usize = 160;
-const SHAPE: Shape = Shape {
+/// Maximum length of a name or secret, in characters.
+const MAX_LENGTH: usize = 160;
+const FIELDS: FieldSet = FieldSet {
     resource: "tsigkey",
     members: &[
         ("id", Access::ReadOnly),
@@ -53,14 +51,14 @@ pub(super) fn routes(routes: &mut Routes) {
         .at("/tsigkeys", method_not_allowed)
         .get(find, || {
             Operation::new("listTsigKeys", "Lists TSIG keys")
-                .lists::<View<'_>>("tsigkeys", Count::Untold)
+                .lists::<View<'_>>("tsigkeys", Count::Never)
                 .sorted(&BY_NAME)
                 .filtered(&FILTERS)
         })
         .post(create, || {
             Operation::new("createTsigKey", "Creates a TSIG key")
                 .takes(Body::new::<View<'_>>(
-                    &SHAPE,
+                    &FIELDS,
                     &["name", "algorithm", "secret", "scope", "resource_id"],
                 ))
                 .answers::<View<'_>>(201)
@@ -71,8 +69,8 @@ pub(super) fn routes(routes: &mut Routes) {
         .at("/tsigkeys/{tsigkey_id}", method_not_allowed)
         .get(show, || Operation::new("getTsigKey", "Shows a TSIG key").answers::<View<'_>>(200))
         .patch(update, || {
-            Operation::new("updateTsigKey", "Changes a TSIG key")
-                .takes(Body::changes::<View<'_>>(&SHAPE))
+            Operation::new("updateTsigKey", "Updates a TSIG key")
+                .takes(Body::changes::<View<'_>>(&FIELDS))
                 .answers::<View<'_>>(200)
                 .fails(&[409])
         })
@@ -97,7 +95,7 @@ async fn create(ctx: Ctx, object: Object) -> Answer {
     Ok(json(&mut response, &View::of(&key, &ctx.base)))
 }
 
-/// Every member that must be given and is not.
+/// Returns a violation for each missing required field.
 fn absent(given: &TsigKeyChanges) -> Vec<Violation> {
     [
         ("name", given.name.is_none()),
@@ -113,11 +111,11 @@ fn absent(given: &TsigKeyChanges) -> Vec<Violation> {
 }
 
 async fn find(ctx: Ctx) -> Answer {
-    let page = wanted(&ctx, &BY_NAME, NamedSortKey::CreatedAt, &FILTERS)?;
+    let page = page_request(&ctx, &BY_NAME, NamedSortKey::CreatedAt, &FILTERS)?;
     let limit = page.limit;
     let (name, algorithm, scope) = (filter(&ctx, "name"), filter(&ctx, "algorithm"), filter(&ctx, "scope"));
     let found = ctx.central(FindTsigKeys { name, algorithm, scope, page }).await?;
-    let list = Shown { collection: "tsigkeys", path: &PATH, counted: false };
+    let list = Collection { collection: "tsigkeys", path: &PATH, counted: false };
     Ok(list.page(&ctx, limit, &found, |key| key.id.uuid(), |key| View::of(key, &ctx.base)))
 }
 
@@ -140,11 +138,11 @@ async fn delete(ctx: Ctx, path: TsigKeyPath) -> Answer {
 
 fn read(ctx: &Ctx, object: &Object, current: impl Fn() -> Value) -> Result<TsigKeyChanges, ApiError> {
     let mut given = TsigKeyChanges::default();
-    SHAPE.read(object, current, |member, value| {
+    FIELDS.read(object, current, |member, value| {
         match member {
-            "name" => given.name = Some(text(value, "name", MAX)?.into_owned()),
+            "name" => given.name = Some(text(value, "name", MAX_LENGTH)?.into_owned()),
             "algorithm" => given.algorithm = Some(one_of(value, TsigAlgorithm::from_text)?),
-            "secret" => given.secret = Some(TsigSecret::new(text(value, "secret", MAX)?)),
+            "secret" => given.secret = Some(TsigSecret::new(text(value, "secret", MAX_LENGTH)?)),
             "scope" => given.scope = Some(one_of(value, TsigScope::from_text)?),
             _ => given.resource_id = Some(uuid(value, "resource_id")?),
         }
@@ -166,17 +164,17 @@ struct View<'a> {
     id: TsigKeyId,
     #[schemars(length(max = 160), example = "transfer-key")]
     name: &'a str,
-    #[schemars(with = "TsigAlgorithmWord")]
+    #[schemars(with = "TsigAlgorithmSchema")]
     algorithm: &'static str,
     #[schemars(length(max = 160), example = "c2VjcmV0IG9mIHNpeHRlZW4=")]
     secret: &'a str,
-    #[schemars(with = "TsigScopeWord")]
+    #[schemars(with = "TsigScopeSchema")]
     scope: &'static str,
-    /// The pool or zone that the key is for.
+    /// The ID of the pool or zone that the key applies to.
     #[schemars(with = "AnyId")]
     resource_id: Uuid,
-    created_at: Moment,
-    updated_at: Option<Moment>,
+    created_at: ApiTime,
+    updated_at: Option<ApiTime>,
     links: SelfLink<'a>,
 }
 
@@ -189,8 +187,8 @@ impl<'a> View<'a> {
             secret: key.secret.reveal(),
             scope: key.scope.as_str(),
             resource_id: key.resource_id,
-            created_at: Moment(key.created_at),
-            updated_at: key.updated_at.map(Moment),
+            created_at: ApiTime(key.created_at),
+            updated_at: key.updated_at.map(ApiTime),
             links: SelfLink::new(base, PATH, key.id.uuid()),
         }
     }

@@ -1,6 +1,6 @@
-//! `/v2/zones/{zone_id}/changesets` and `…/tasks/rollback`: many recordsets changed together.
+//! `/v2/zones/{zone_id}/changesets` and `…/tasks/rollback`: atomic changes to multiple recordsets.
 //!
-//! Invariants: all that is wrong with a change set is told at once, what cannot be read as well as what may not be.
+//! A rejected changeset reports all of its errors in one response, both syntactic and semantic.
 
 pub(crate) mod body;
 
@@ -20,13 +20,13 @@ use crate::http::error::{ApiError, Printed, json};
 use crate::http::extract::body::Object;
 use crate::http::extract::path_id::ZonePath;
 use crate::http::openapi::{
-    ActionWord, Body, EffectWord, Operation, Parameter, RecordTypeWord, StatusWord, StepWord,
+    ActionSchema, Body, EffectSchema, Operation, Parameter, RecordTypeSchema, StatusSchema, StepSchema,
 };
 use crate::http::routes::Routes;
 
 pub(super) fn routes(routes: &mut Routes) {
     routes.at("/zones/{zone_id}/changesets", method_not_allowed).post(create, || {
-        Operation::new("createChangeset", "Changes many recordsets of a zone, all or none")
+        Operation::new("createChangeset", "Changes multiple recordsets of a zone atomically")
             .takes(Body::of::<Order>())
             .answers::<View<'_>>(200)
             .answers::<View<'_>>(202)
@@ -34,7 +34,7 @@ pub(super) fn routes(routes: &mut Routes) {
             .fails(&[409, 412])
     });
     routes.at("/zones/{zone_id}/tasks/rollback", method_not_allowed).post(roll_back, || {
-        Operation::new("rollbackZone", "Makes the recordsets of a zone what they were under a serial")
+        Operation::new("rollbackZone", "Restores a zone's recordsets to an earlier serial")
             .takes(Body::of::<Wanted>())
             .answers::<View<'_>>(200)
             .answers::<View<'_>>(202)
@@ -43,29 +43,29 @@ pub(super) fn routes(routes: &mut Routes) {
     });
 }
 
-/// Changes of recordsets that are made together.
+/// Recordset changes that are applied atomically.
 #[derive(JsonSchema)]
 #[schemars(rename = "NewChangeset", deny_unknown_fields)]
 #[expect(dead_code, reason = "only its schema is used")]
 struct Order {
-    /// Only if all that was accepted for the zone is published, and under this serial.
+    /// Apply only if the zone has no unpublished changes and its serial equals this value.
     #[schemars(range(max = 4294967295u32))]
     #[serde(skip_serializing_if = "Option::is_none")]
     if_serial: Option<u32>,
-    /// Nothing is changed: the answer is what would come of it.
+    /// Validate the request and return the result without applying it.
     #[serde(skip_serializing_if = "Option::is_none")]
     dry_run: Option<bool>,
     #[schemars(length(min = 1))]
     changes: Vec<Change>,
 }
 
-/// What is done with one recordset: named by name and type, or by its id if it is replaced or deleted.
+/// An operation on one recordset, identified by name and type or, for `replace` and `delete`, by ID.
 #[derive(JsonSchema)]
 #[schemars(rename = "Change", deny_unknown_fields)]
 #[expect(dead_code, reason = "only its schema is used")]
 struct Change {
-    /// `create`: it must not be there; `replace`, `delete`: it must be there; `upsert`: either.
-    #[schemars(with = "StepWord")]
+    /// `create` requires that the recordset does not exist, `replace` and `delete` that it does. `upsert` allows both.
+    #[schemars(with = "StepSchema")]
     op: (),
     #[serde(skip_serializing_if = "Option::is_none")]
     id: Option<RecordsetId>,
@@ -73,73 +73,75 @@ struct Change {
     #[serde(skip_serializing_if = "Option::is_none")]
     name: Option<String>,
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<RecordTypeWord>")]
+    #[schemars(with = "Option<RecordTypeSchema>")]
     kind: Option<()>,
-    /// All of its records: those that it had do not remain.
+    /// The complete list of records. It replaces any existing records.
     #[schemars(example = ["192.0.2.1"])]
     #[serde(skip_serializing_if = "Option::is_none")]
     records: Option<Vec<String>>,
-    /// In seconds; none: that of the zone.
+    /// TTL in seconds. Null means the zone's TTL.
     #[schemars(range(max = 2147483647))]
     #[serde(skip_serializing_if = "Option::is_none")]
     ttl: Option<u32>,
     #[schemars(length(max = 160))]
     #[serde(skip_serializing_if = "Option::is_none")]
     description: Option<String>,
-    /// Only if this is the version of the recordset.
+    /// Apply only if the recordset has this version.
     #[serde(skip_serializing_if = "Option::is_none")]
     if_match: Option<u64>,
 }
 
-/// What a zone is to be like.
+/// A request to restore a zone's earlier recordsets.
 #[derive(JsonSchema)]
 #[schemars(rename = "Rollback", deny_unknown_fields)]
 #[expect(dead_code, reason = "only its schema is used")]
 struct Wanted {
-    /// A serial that the zone had.
+    /// The earlier serial to restore.
     #[schemars(range(max = 4294967295u32))]
     serial: u32,
-    /// Nothing is changed: the answer is what would come of it.
+    /// Validate the request and return the result without applying it.
     #[serde(skip_serializing_if = "Option::is_none")]
     dry_run: Option<bool>,
 }
 
-/// Refuses a member of the body that is given as a condition: whoever asks for a trial is not to get a change.
-fn expect_in_body(ctx: &Ctx, members: &[&str]) -> Result<(), ApiError> {
+/// Rejects body fields sent as query parameters. Ignoring `?dry_run=true` would apply a change by accident.
+fn reject_in_query(ctx: &Ctx, members: &[&str]) -> Result<(), ApiError> {
     match members.iter().find(|member| ctx.query.get(member).is_some()) {
-        Some(member) => Err(ApiError::bad_request(format!("{member} is a member of the body"))),
+        Some(member) => {
+            Err(ApiError::bad_request(format!("{member} must be sent in the body, not the query")))
+        }
         None => Ok(()),
     }
 }
 
 async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
-    expect_in_body(&ctx, &["dry_run", "if_serial"])?;
+    reject_in_query(&ctx, &["dry_run", "if_serial"])?;
     let settings = &ctx.api.settings;
-    let (supported, most) = (&settings.supported_types, settings.max_changeset_items);
-    let read = body::changeset(&object, path.zone_id, supported, most)?;
+    let (supported, max_items) = (&settings.supported_types, settings.max_changeset_items);
+    let read = body::changeset(&object, path.zone_id, supported, max_items)?;
     if read.violations.is_empty() {
         let applied = ctx.central(read.message).await?;
-        return Ok(answer(&ctx, &applied));
+        return Ok(respond(&ctx, &applied));
     }
-    // What can be read is looked at nevertheless, so that nobody has to ask twice.
-    let judged = match read.message.items.is_empty() {
+    // Dry-run the well-formed items too, so that the client gets all errors in one response.
+    let dry_run_error = match read.message.items.is_empty() {
         true => None,
         false => ctx.central(ApplyChangeset { dry_run: true, ..read.message }).await.err(),
     };
-    Err(body::refused(read.violations, judged))
+    Err(body::merge_errors(read.violations, dry_run_error))
 }
 
 async fn roll_back(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
-    expect_in_body(&ctx, &["dry_run", "serial"])?;
+    reject_in_query(&ctx, &["dry_run", "serial"])?;
     let message = body::rollback(&object, path.zone_id)?;
     let applied = ctx.central(message).await?;
-    Ok(answer(&ctx, &applied))
+    Ok(respond(&ctx, &applied))
 }
 
-/// 202 while a change is under way.
-fn answer(ctx: &Ctx, applied: &Applied) -> HttpResponse {
-    let under_way = !applied.dry_run && applied.changes_anything();
-    let status = if under_way { StatusCode::ACCEPTED } else { StatusCode::OK };
+/// Returns 202 if the zone changed, otherwise 200.
+fn respond(ctx: &Ctx, applied: &Applied) -> HttpResponse {
+    let pending = !applied.dry_run && applied.changes_anything();
+    let status = if pending { StatusCode::ACCEPTED } else { StatusCode::OK };
     json(&mut HttpResponse::build(status), &View::of(applied, &ctx.base))
 }
 
@@ -147,28 +149,28 @@ fn answer(ctx: &Ctx, applied: &Applied) -> HttpResponse {
 #[schemars(rename = "Changeset")]
 struct View<'a> {
     zone_id: ZoneId,
-    /// The serial that DNS shows; that of the change set follows once it is published.
+    /// The serial currently served in DNS. It advances when the change set is published.
     serial: u32,
-    /// The number of the change among those of the zone.
+    /// The change's sequence number within the zone.
     generation: u64,
-    /// The status of the zone.
-    #[schemars(with = "StatusWord")]
+    /// The zone's status.
+    #[schemars(with = "StatusSchema")]
     status: &'static str,
-    #[schemars(with = "ActionWord")]
+    #[schemars(with = "ActionSchema")]
     action: &'static str,
-    /// Nothing was changed.
+    /// True if this was a dry run and nothing was applied.
     dry_run: bool,
     changes: Vec<Changed<'a>>,
     links: Links<'a>,
 }
 
-/// What became of an item.
+/// The result of one operation.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "Changed")]
 struct Changed<'a> {
-    #[schemars(with = "StepWord")]
+    #[schemars(with = "StepSchema")]
     op: &'static str,
-    #[schemars(with = "EffectWord")]
+    #[schemars(with = "EffectSchema")]
     result: &'static str,
     recordset: RecordsetView<'a>,
 }

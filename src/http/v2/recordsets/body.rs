@@ -1,7 +1,7 @@
-//! What clients may say about a recordset, when they create it and when they change it.
+//! Parses recordset create and update bodies.
 //!
-//! Invariants: what comes out is lexically a recordset of its type, every record readable; all bad records of one
-//! request are told together, each by the client's own index.
+//! Every returned record is valid for its type. All invalid records are reported together, by their index in the
+//! request.
 
 use std::collections::HashSet;
 
@@ -22,11 +22,11 @@ use crate::domain::zone::recordset_rules::{
 };
 use crate::http::error::ApiError;
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, Shape, list, name_at};
+use crate::http::extract::fields::{Access, FieldSet, list, name_at};
 use crate::http::extract::value::{bad_value, optional_text, optional_ttl, printed, rejected, text};
 use crate::transport::{Fault, FaultCode};
 
-/// Most characters of a description.
+/// In characters.
 const MAX_DESCRIPTION: usize = 160;
 
 const MEMBERS: [(&str, Access); 14] = [
@@ -42,16 +42,16 @@ const MEMBERS: [(&str, Access); 14] = [
     ("version", Access::ReadOnly),
     ("created_at", Access::ReadOnly),
     ("updated_at", Access::ReadOnly),
-    // A change may not even name these two.
+    // An update must not contain these two, even unchanged.
     ("status", Access::ReadOnly),
     ("action", Access::ReadOnly),
 ];
-pub(crate) const NEW_RECORDSET: Shape = Shape { resource: "recordset", members: &MEMBERS };
-pub(crate) const RECORDSET: Shape = Shape { resource: "recordset", members: MEMBERS.split_at(12).0 };
+pub(crate) const NEW_RECORDSET: FieldSet = FieldSet { resource: "recordset", members: &MEMBERS };
+pub(crate) const RECORDSET: FieldSet = FieldSet { resource: "recordset", members: MEMBERS.split_at(12).0 };
 
-/// The members that a body sets; those that depend on each other are looked at once all are known.
+/// The fields present in a body. Interdependent fields are validated after all have been read.
 #[derive(Debug, Default)]
-struct Given<'o> {
+struct BodyFields<'o> {
     name: Option<Name>,
     kind: Option<&'o Value>,
     records: Option<&'o Value>,
@@ -59,7 +59,7 @@ struct Given<'o> {
     description: Option<Option<String>>,
 }
 
-impl<'o> Given<'o> {
+impl<'o> BodyFields<'o> {
     fn set(&mut self, member: &str, value: &'o Value) -> Result<(), ApiError> {
         match member {
             "name" => {
@@ -78,23 +78,22 @@ impl<'o> Given<'o> {
     }
 }
 
-/// Reads the body of a recordset to be created in `zone_id`.
 pub(crate) fn new_recordset(
     object: &Object,
     zone_id: ZoneId,
     supported: &[RecordType],
 ) -> Result<CreateRecordset, ApiError> {
-    let mut given = Given::default();
+    let mut given = BodyFields::default();
     NEW_RECORDSET.read(object, || Value::Null, |member, value| given.set(member, value))?;
     let kind = kind(given.kind.unwrap_or(&Value::Null), supported)?;
     if let Some(name) = &given.name {
-        check_owner(kind, name).map_err(|error| misplaced(&error))?;
+        check_owner(kind, name).map_err(|error| placement_error(&error))?;
     }
     let records = given.records.map_or(Ok(Vec::new()), |value| records(value, kind, given.name.as_ref()))?;
     let Some(name) = given.name else {
         return Err(Fault::new(FaultCode::Invalid, "invalid_object").into());
     };
-    check_creatable(kind, &name).map_err(|error| misplaced(&error))?;
+    check_creatable(kind, &name).map_err(|error| placement_error(&error))?;
     Ok(CreateRecordset {
         zone_id,
         name,
@@ -105,9 +104,9 @@ pub(crate) fn new_recordset(
     })
 }
 
-/// Reads the body of a change to `recordset`.
+/// Parses an update body for `recordset`.
 pub(crate) fn changes(object: &Object, recordset: &Recordset) -> Result<RecordsetChanges, ApiError> {
-    let mut given = Given::default();
+    let mut given = BodyFields::default();
     let current = || serde_json::to_value(RecordsetView::of(recordset, "")).unwrap_or_default();
     RECORDSET.read(object, current, |member, value| given.set(member, value))?;
     let records =
@@ -115,8 +114,8 @@ pub(crate) fn changes(object: &Object, recordset: &Recordset) -> Result<Recordse
     Ok(RecordsetChanges { ttl: given.ttl, description: given.description, records })
 }
 
-/// A name or type that clients may not use, or not together.
-pub(crate) fn misplaced(error: &PlacementError) -> ApiError {
+/// Builds the error for a disallowed name, type or combination of the two.
+pub(crate) fn placement_error(error: &PlacementError) -> ApiError {
     Fault::invalid(error.kind(), error.to_string()).into()
 }
 
@@ -136,7 +135,7 @@ fn kind(value: &Value, supported: &[RecordType]) -> Result<RecordType, ApiError>
     .into())
 }
 
-/// The records, each once, or everything that is wrong with them.
+/// Returns the deduplicated records, or all of their errors.
 fn records(value: &Value, kind: RecordType, name: Option<&Name>) -> Result<Vec<String>, ApiError> {
     let Value::Array(items) = value else {
         return Err(Fault::violations(vec![Violation {
@@ -173,7 +172,7 @@ fn records(value: &Value, kind: RecordType, name: Option<&Name>) -> Result<Vec<S
     if !violations.is_empty() {
         return Err(Fault::violations(violations).into());
     }
-    volume.check().map_err(|error| misplaced(&error))?;
+    volume.check().map_err(|error| placement_error(&error))?;
     Ok(records)
 }
 

@@ -1,7 +1,6 @@
-//! `/v2/zones/{zone_id}/recordsets` and `/v2/recordsets`: recordsets of a zone, and those of all zones.
+//! `/v2/zones/{zone_id}/recordsets`, and the read-only `/v2/recordsets` across all zones.
 //!
-//! Invariants: a change is refused in the order fetch, protection, shape, rule; below `/v2/recordsets` nothing can be
-//! changed.
+//! An update is checked in this order: lookup, protected recordsets, body, policy.
 
 pub(crate) mod body;
 pub(crate) mod view;
@@ -30,7 +29,7 @@ use crate::http::context::{AnyCtx, Ctx};
 use crate::http::error::{ApiError, json};
 use crate::http::extract::accept::{TEXT, accepts};
 use crate::http::extract::body::Object;
-use crate::http::extract::paging::{Count, List, only, page};
+use crate::http::extract::paging::{Count, List, check_filters, page};
 use crate::http::extract::path_id::{self, LoneRecordsetPath, RecordsetPath, ZonePath};
 use crate::transport::Fault;
 
@@ -43,7 +42,7 @@ const SORT_KEYS: [(&str, RecordsetSortKey); 7] = [
     ("type", RecordsetSortKey::Type),
     ("ttl", RecordsetSortKey::Ttl),
 ];
-/// In a zone recordsets can be sorted by id, too.
+/// Like [`SORT_KEYS`], plus `id`.
 const SORT_KEYS_IN_ZONE: [(&str, RecordsetSortKey); 8] = [
     ("created_at", RecordsetSortKey::CreatedAt),
     ("id", RecordsetSortKey::Id),
@@ -76,7 +75,7 @@ pub(super) fn routes(routes: &mut Routes) {
         .at("/zones/{zone_id}/recordsets/{recordset_id}", method_not_allowed)
         .get(show, || Operation::new("getRecordset", "Shows a recordset").answers::<RecordsetView<'_>>(200))
         .put(update, || {
-            Operation::new("updateRecordset", "Changes what is given of a recordset")
+            Operation::new("updateRecordset", "Updates the given fields of a recordset")
                 .takes(Body::changes::<RecordsetView<'_>>(&body::RECORDSET))
                 .answers::<RecordsetView<'_>>(200)
                 .answers::<RecordsetView<'_>>(202)
@@ -89,9 +88,9 @@ pub(super) fn routes(routes: &mut Routes) {
         });
     routes
         .at("/recordsets", method_not_allowed)
-        .get(find_everywhere, || list("listRecordsets", "Lists the recordsets of all zones", &SORT_KEYS));
+        .get(find_in_all_zones, || list("listRecordsets", "Lists the recordsets of all zones", &SORT_KEYS));
     routes.at("/recordsets/{recordset_id}", method_not_allowed).get(redirect, || {
-        Operation::new("findRecordset", "Leads to a recordset below its zone")
+        Operation::new("findRecordset", "Redirects to the recordset's URL under its zone")
             .answers::<Moved>(301)
             .located()
             .text(301, "text/plain")
@@ -100,7 +99,7 @@ pub(super) fn routes(routes: &mut Routes) {
 
 fn list<K>(id: &'static str, summary: &'static str, keys: &[(&'static str, K)]) -> Operation {
     Operation::new(id, summary)
-        .lists::<RecordsetView<'_>>("recordsets", openapi::Count::Wanted)
+        .lists::<RecordsetView<'_>>("recordsets", openapi::Count::UnlessHidden)
         .sorted(keys)
         .filtered(&FILTERS)
 }
@@ -121,14 +120,14 @@ async fn show(ctx: Ctx, path: RecordsetPath) -> Answer {
 }
 
 async fn update(ctx: Ctx, path: RecordsetPath, object: Result<Object, ApiError>) -> Answer {
-    // Only JSON of another kind waits for what protects the recordset.
+    // Defer `invalid_object` (JSON that is not an object) until after the protection check. Other errors return now.
     let object = match object {
         Err(error) if !error.is("invalid_object") => return Err(error),
         object => object,
     };
     let message = GetRecordset { zone_id: Some(path.zone_id), id: path.recordset_id };
     let recordset = ctx.central(message).await?;
-    changeable(&recordset, ctx.cx.caller.flags.edit_managed_records)?;
+    check_updatable(&recordset, ctx.cx.caller.flags.edit_managed_records)?;
     let changes = body::changes(&object?, &recordset)?;
     let message = UpdateRecordset { zone_id: path.zone_id, id: path.recordset_id, changes };
     let recordset = ctx.central(message).await?;
@@ -136,15 +135,15 @@ async fn update(ctx: Ctx, path: RecordsetPath, object: Result<Object, ApiError>)
     Ok(json(&mut response, &RecordsetView::of(&recordset, &ctx.base)))
 }
 
-/// What protects a recordset is told before what is wrong with the body.
-fn changeable(recordset: &Recordset, edit_managed: bool) -> Result<(), ApiError> {
+/// Rejects updates to managed and apex NS recordsets. This takes precedence over errors in the body.
+fn check_updatable(recordset: &Recordset, edit_managed: bool) -> Result<(), ApiError> {
     if recordset.managed && !edit_managed {
         return Err(ApiError::bad_request("Managed records may not be updated"));
     }
     if recordset.kind == RecordType::Ns && recordset.name == recordset.zone_name {
         return Err(ApiError::bad_request("The NS recordset at the apex may not be updated"));
     }
-    check_creatable(recordset.kind, &recordset.name).map_err(|error| body::misplaced(&error))
+    check_creatable(recordset.kind, &recordset.name).map_err(|error| body::placement_error(&error))
 }
 
 async fn delete(ctx: Ctx, path: RecordsetPath) -> Answer {
@@ -157,7 +156,7 @@ async fn find_in_zone(ctx: Ctx, path: ZonePath) -> Answer {
     find(&ctx, Some(path.zone_id), &SORT_KEYS_IN_ZONE).await
 }
 
-async fn find_everywhere(ctx: Ctx) -> Answer {
+async fn find_in_all_zones(ctx: Ctx) -> Answer {
     find(&ctx, None, &SORT_KEYS).await
 }
 
@@ -166,7 +165,7 @@ async fn find(ctx: &Ctx, zone_id: Option<ZoneId>, keys: &[(&str, RecordsetSortKe
     if page.sort_key == RecordsetSortKey::TenantId && !ctx.cx.caller.flags.all_projects {
         page.sort_key = RecordsetSortKey::CreatedAt;
     }
-    only(&ctx.query, &FILTERS)?;
+    check_filters(&ctx.query, &FILTERS)?;
     let limit = page.limit;
     let filter = |name| ctx.query.get(name).map(str::to_owned);
     let filter = RecordsetFilter {
@@ -176,7 +175,7 @@ async fn find(ctx: &Ctx, zone_id: Option<ZoneId>, keys: &[(&str, RecordsetSortKe
         data: filter("data"),
         status: filter("status"),
         description: filter("description"),
-        // The recordsets of a zone are in no other: there the parameter changes nothing.
+        // The `zone_id` filter is ignored when the path already names a zone.
         zone_id: if zone_id.is_some() { None } else { zone_filter(ctx.query.get("zone_id"))? },
     };
     let found = ctx.central(FindRecordsets { zone_id, filter, page, count: !ctx.hide_counts }).await?;
@@ -211,7 +210,7 @@ impl fmt::Display for ListPath {
     }
 }
 
-/// Leads to the recordset below its zone.
+/// Redirects to the recordset's URL under its zone.
 async fn redirect(AnyCtx(ctx): AnyCtx, path: LoneRecordsetPath, request: HttpRequest) -> Answer {
     let recordset = ctx.central(GetRecordset { zone_id: None, id: path.recordset_id }).await?;
     let url = RecordsetUrl::of(&recordset, &ctx.base);
@@ -231,7 +230,7 @@ struct Moved {
     description: (),
 }
 
-/// 202 while a change is under way; a recordset without records has none.
+/// Returns 202, unless the recordset has no records and so nothing to propagate.
 fn accepted_if_any(recordset: &Recordset, otherwise: StatusCode) -> StatusCode {
     if recordset.records.is_empty() { otherwise } else { StatusCode::ACCEPTED }
 }

@@ -1,9 +1,6 @@
-//! A recordset as clients see it.
-//!
-//! Invariants: the order of the fields is the order in which they are rendered; nothing of a recordset that is not
-//! listed here gets out.
+//! The API representation of a recordset. Only these fields are exposed, in declaration order.
 
-use crate::http::openapi::{ActionWord, RecordTypeWord, StatusWord};
+use crate::http::openapi::{ActionSchema, RecordTypeSchema, StatusSchema};
 use schemars::JsonSchema;
 use std::fmt;
 
@@ -14,43 +11,42 @@ use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
 use crate::domain::zone::recordset::Recordset;
 use crate::http::error::Printed;
-use crate::http::timestamp::Moment;
+use crate::http::timestamp::ApiTime;
 
-/// A recordset: all records of a name and a type.
+/// A recordset: all records with the same name and type.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "Recordset")]
 pub(crate) struct RecordsetView<'a> {
     id: RecordsetId,
     zone_id: ZoneId,
     project_id: Option<&'a ProjectId>,
-    /// The name, with a dot at its end.
+    /// The fully qualified name, with a trailing dot.
     #[schemars(length(max = 255), example = "www.example.com.")]
     name: &'a str,
     zone_name: &'a str,
     #[serde(rename = "type")]
-    #[schemars(with = "RecordTypeWord")]
+    #[schemars(with = "RecordTypeSchema")]
     kind: Printed<RecordType>,
-    /// The data of each record, as in a zone file.
+    /// The data of each record, in zone file format.
     #[schemars(example = ["192.0.2.1"])]
     records: &'a [String],
     #[schemars(length(max = 160))]
     description: Option<&'a str>,
-    /// In seconds; none: that of the zone.
+    /// TTL in seconds. Null means the zone's TTL.
     #[schemars(range(max = 2147483647))]
     ttl: Option<u32>,
-    #[schemars(with = "StatusWord")]
+    #[schemars(with = "StatusSchema")]
     status: &'static str,
-    /// What is under way.
-    #[schemars(with = "ActionWord")]
+    /// The pending action.
+    #[schemars(with = "ActionSchema")]
     action: &'static str,
     version: u64,
-    created_at: Moment,
-    updated_at: Option<Moment>,
+    created_at: ApiTime,
+    updated_at: Option<ApiTime>,
     links: Links<'a>,
 }
 
 impl<'a> RecordsetView<'a> {
-    /// The view, its links beginning with `base`.
     pub(crate) fn of(recordset: &'a Recordset, base: &'a str) -> Self {
         Self {
             id: recordset.id,
@@ -65,8 +61,8 @@ impl<'a> RecordsetView<'a> {
             status: recordset.status.as_str(),
             action: recordset.action.as_str(),
             version: recordset.version,
-            created_at: Moment(recordset.created_at),
-            updated_at: recordset.updated_at.map(Moment),
+            created_at: ApiTime(recordset.created_at),
+            updated_at: recordset.updated_at.map(ApiTime),
             links: Links { own: Printed(RecordsetUrl::of(recordset, base)) },
         }
     }
@@ -79,7 +75,6 @@ struct Links<'a> {
     own: Printed<RecordsetUrl<'a>>,
 }
 
-/// Where a recordset is.
 pub(crate) struct RecordsetUrl<'a> {
     base: &'a str,
     zone_id: ZoneId,
@@ -87,7 +82,6 @@ pub(crate) struct RecordsetUrl<'a> {
 }
 
 impl<'a> RecordsetUrl<'a> {
-    /// The place of `recordset`.
     pub(crate) fn of(recordset: &Recordset, base: &'a str) -> Self {
         Self { base, zone_id: recordset.zone_id, id: recordset.id }
     }

@@ -1,6 +1,4 @@
-//! What clients may say about a zone, when they create it and when they change it.
-//!
-//! Invariants: what comes out is valid by itself; whether it may be is for central to say.
+//! Parses zone create, update and move bodies. Checks that depend on policy or stored data are left to central.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -17,7 +15,7 @@ use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::domain::zone::{Zone, ZoneChanges, ZoneKind};
 use crate::http::error::ApiError;
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, Shape, list, missing, name_at};
+use crate::http::extract::fields::{Access, FieldSet, list, missing, name_at};
 use crate::http::extract::path_id;
 use crate::http::extract::value::{
     MAX_DESCRIPTION, bad_value, checked, optional_text, optional_ttl, printed, rejected, text, ttl,
@@ -25,12 +23,12 @@ use crate::http::extract::value::{
 };
 use crate::transport::Fault;
 
-/// Most characters of a key or a value of an attribute.
+/// Maximum length of an attribute key or value, in characters.
 const MAX_ATTRIBUTE: usize = 50;
-/// Most masters of a zone: each is waited for when none answers.
+/// Bounds the refresh time, since each unresponsive master costs one timeout.
 const MAX_MASTERS: usize = 16;
 
-const fn shape(pool_id: Access) -> [(&'static str, Access); 18] {
+const fn fields(pool_id: Access) -> [(&'static str, Access); 18] {
     [
         ("id", Access::ReadOnly),
         ("pool_id", pool_id),
@@ -53,13 +51,13 @@ const fn shape(pool_id: Access) -> [(&'static str, Access); 18] {
     ]
 }
 
-/// A pool may be named when a zone is created, though the scheduler decides.
-pub(crate) const NEW_ZONE: Shape = Shape { resource: "zone", members: &shape(Access::Write) };
-pub(crate) const ZONE: Shape = Shape { resource: "zone", members: &shape(Access::ReadOnly) };
+/// `pool_id` is accepted on create, but the scheduler selects the pool.
+pub(crate) const NEW_ZONE: FieldSet = FieldSet { resource: "zone", members: &fields(Access::Write) };
+pub(crate) const ZONE: FieldSet = FieldSet { resource: "zone", members: &fields(Access::ReadOnly) };
 
-/// The members that a body sets.
+/// The fields present in a body.
 #[derive(Debug, Default)]
-struct Given {
+struct BodyFields {
     name: Option<Name>,
     kind: Option<ZoneKind>,
     email: Option<String>,
@@ -69,24 +67,24 @@ struct Given {
     masters: Option<Vec<HostPort>>,
 }
 
-impl Given {
+impl BodyFields {
     fn set(&mut self, member: &str, value: &Value, new: bool) -> Result<(), ApiError> {
         match member {
             "name" => {
                 let name = parse_domain(&text(value, "name", MAX_TEXT)?, "name");
                 self.name = Some(name.map_err(bad_value)?);
             }
-            // Clients send null for the usual one.
+            // Clients send null for the default type.
             "type" if new && value.is_null() => {}
             "type" => self.kind = Some(kind(value)?),
-            // Clients send null for none; whether a zone needs one depends on its type.
+            // Clients send null for no email. `check_kind` decides whether one is required.
             "email" if new && value.is_null() => {}
             "email" => {
                 let email = text(value, "email", MAX_TEXT)?;
                 check_email(&email).map_err(bad_value)?;
                 self.email = Some(email.into_owned());
             }
-            // A new zone without a TTL gets the configured one.
+            // A new zone without a TTL gets the configured default.
             "ttl" if new => self.ttl = optional_ttl(value)?,
             "ttl" => self.ttl = Some(ttl(value)?),
             "description" => {
@@ -100,7 +98,7 @@ impl Given {
         Ok(())
     }
 
-    /// The rules between the type of a zone and its other members.
+    /// Validates the fields that depend on the zone type.
     fn check_kind(&self, kind: ZoneKind, new: bool) -> Result<(), ApiError> {
         let masters = self.masters.as_deref();
         match kind {
@@ -110,9 +108,9 @@ impl Given {
                     return Err(violation(&["type"], "maxItems", list("masters"), message));
                 }
                 if new && self.email.is_none() {
-                    let wanted = ValidatorValue::Text("email".to_owned());
+                    let expected = ValidatorValue::Text("email".to_owned());
                     let message = "'email' is a required property";
-                    return Err(violation(&["type", "email"], "required", wanted, message));
+                    return Err(violation(&["type", "email"], "required", expected, message));
                 }
             }
             ZoneKind::Secondary => {
@@ -122,9 +120,9 @@ impl Given {
                 }
                 for (member, given) in [("email", self.email.is_some()), ("ttl", self.ttl.is_some())] {
                     if given {
-                        let wanted = ValidatorValue::Text(member.to_owned());
+                        let expected = ValidatorValue::Text(member.to_owned());
                         let message = format!("'{member}' cannot be given for a SECONDARY zone");
-                        return Err(violation(&["type"], "not_allowed", wanted, &message));
+                        return Err(violation(&["type"], "not_allowed", expected, &message));
                     }
                 }
             }
@@ -138,9 +136,8 @@ impl Given {
     }
 }
 
-/// Reads the body of a zone to be created.
 pub(crate) fn new_zone(object: &Object) -> Result<CreateZone, ApiError> {
-    let mut given = Given::default();
+    let mut given = BodyFields::default();
     NEW_ZONE.read(object, || Value::Null, |member, value| given.set(member, value, true))?;
     let kind = given.kind.unwrap_or(ZoneKind::Primary);
     given.check_kind(kind, true)?;
@@ -158,13 +155,13 @@ pub(crate) fn new_zone(object: &Object) -> Result<CreateZone, ApiError> {
     })
 }
 
-/// Reads the body of a change to `zone`.
+/// Parses an update body for `zone`.
 pub(crate) fn changes(object: &Object, zone: &Zone) -> Result<ZoneChanges, ApiError> {
-    let mut given = Given::default();
+    let mut given = BodyFields::default();
     let current = || serde_json::to_value(ZoneView::of(zone, "")).unwrap_or_default();
     ZONE.read(object, current, |member, value| given.set(member, value, false))?;
     if zone.kind == ZoneKind::Secondary {
-        // What the zone has already may be sent back.
+        // Clients may echo the current values.
         given.email = given.email.filter(|email| *email != zone.email);
         given.ttl = given.ttl.filter(|ttl| *ttl != zone.ttl);
     }
@@ -207,10 +204,13 @@ pub(crate) fn attributes(value: &Value) -> Result<BTreeMap<String, String>, ApiE
 
 fn masters(value: &Value) -> Result<Vec<HostPort>, ApiError> {
     let Value::Array(items) = value else {
-        return Err(rejected("TypeError", format_args!("masters is a list, not '{}'", type_name(value))));
+        return Err(rejected(
+            "TypeError",
+            format_args!("masters must be a list, not '{}'", type_name(value)),
+        ));
     };
     if items.len() > MAX_MASTERS {
-        return Err(bad_value(format_args!("a zone has {MAX_MASTERS} masters at most")));
+        return Err(bad_value(format_args!("a zone can have at most {MAX_MASTERS} masters")));
     }
     items
         .iter()
@@ -218,9 +218,9 @@ fn masters(value: &Value) -> Result<Vec<HostPort>, ApiError> {
         .collect()
 }
 
-/// The pool that a body asks to move `zone` to.
+/// Parses a pool move body and returns the target pool, if it names one.
 pub(crate) fn destination(object: &Object, zone: &Zone) -> Result<Option<PoolId>, ApiError> {
-    let (mut given, mut pool) = (Given::default(), None);
+    let (mut given, mut pool) = (BodyFields::default(), None);
     let current = || serde_json::to_value(ZoneView::of(zone, "")).unwrap_or_default();
     NEW_ZONE.read(object, current, |member, value| {
         if member == "pool_id" && !value.is_null() {
@@ -232,7 +232,7 @@ pub(crate) fn destination(object: &Object, zone: &Zone) -> Result<Option<PoolId>
     Ok(pool)
 }
 
-/// Checked for its form only.
+/// Checks only the syntax.
 fn pool_id(value: &Value) -> Result<(), ApiError> {
     match value {
         Value::Null => Ok(()),

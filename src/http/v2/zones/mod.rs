@@ -1,7 +1,6 @@
-//! `/v2/zones`: zones and the name servers of their pool.
+//! `/v2/zones`: zones and their name servers.
 //!
-//! Invariants: a change is refused in the order fetch, state, shape, rule; every answer shows the zone as the
-//! database has it.
+//! An update is checked in this order: lookup, zone state, body, policy. Responses always show the zone as stored.
 
 pub(crate) mod body;
 pub(crate) mod tasks;
@@ -18,7 +17,7 @@ use actix_web::{HttpResponse, HttpResponseBuilder};
 use serde::Serialize;
 
 use self::view::{ZoneUrl, ZoneView};
-use super::{Answer, method_not_allowed, no_such_path, nothing_below};
+use super::{Answer, method_not_allowed, no_subresource, no_such_path};
 use crate::actors::central::api::zones::{DeleteZone, FindZones, GetZone, GetZoneNameservers, UpdateZone};
 use crate::domain::page::{ZoneFilter, ZoneSortKey};
 use crate::domain::zone::Zone;
@@ -26,7 +25,7 @@ use crate::domain::zone::status::Status;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
-use crate::http::extract::paging::{Count, List, only, page};
+use crate::http::extract::paging::{Count, List, check_filters, page};
 use crate::http::extract::path_id::ZonePath;
 
 const SORT_KEYS: [(&str, ZoneSortKey); 8] = [
@@ -46,7 +45,7 @@ pub(super) fn routes(routes: &mut Routes) {
         .at("/zones", method_not_allowed)
         .get(find, || {
             Operation::new("listZones", "Lists zones")
-                .lists::<ZoneView<'_>>("zones", openapi::Count::Told)
+                .lists::<ZoneView<'_>>("zones", openapi::Count::Always)
                 .sorted(&SORT_KEYS)
                 .filtered(&FILTERS)
         })
@@ -63,7 +62,7 @@ pub(super) fn routes(routes: &mut Routes) {
         .at("/zones/{zone_id}", method_not_allowed)
         .get(show, || Operation::new("getZone", "Shows a zone").answers::<ZoneView<'_>>(200))
         .patch(update, || {
-            Operation::new("updateZone", "Changes a zone")
+            Operation::new("updateZone", "Updates a zone")
                 .takes(Body::changes::<ZoneView<'_>>(&body::ZONE))
                 .answers::<ZoneView<'_>>(200)
                 .answers::<ZoneView<'_>>(202)
@@ -81,7 +80,7 @@ pub(super) fn routes(routes: &mut Routes) {
     });
     routes.at("/zones/{zone_id}/nameservers/{rest:.*}", method_not_allowed);
     routes.at("/zones/{zone_id}/tasks", no_such_path);
-    routes.at("/zones/{zone_id}/{rest}", nothing_below);
+    routes.at("/zones/{zone_id}/{rest}", no_subresource);
 }
 
 async fn create(ctx: Ctx, object: Object) -> Answer {
@@ -96,7 +95,7 @@ async fn find(ctx: Ctx) -> Answer {
     if page.sort_key == ZoneSortKey::TenantId && !ctx.cx.caller.flags.all_projects {
         page.sort_key = ZoneSortKey::CreatedAt;
     }
-    only(&ctx.query, &FILTERS)?;
+    check_filters(&ctx.query, &FILTERS)?;
     let limit = page.limit;
     let filter = |name| ctx.query.get(name).map(str::to_owned);
     let filter = ZoneFilter {
@@ -165,7 +164,7 @@ fn accepted_if_pending(zone: &Zone, otherwise: StatusCode) -> StatusCode {
     if zone.progress.status == Status::Pending { StatusCode::ACCEPTED } else { otherwise }
 }
 
-/// Says where the new thing is.
+/// Sets the `Location` header.
 pub(super) fn locate(response: &mut HttpResponseBuilder, url: &dyn fmt::Display) {
     if let Ok(value) = HeaderValue::try_from(url.to_string()) {
         response.insert_header((LOCATION, value));

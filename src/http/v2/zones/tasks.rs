@@ -1,4 +1,4 @@
-//! `/v2/zones/{zone_id}/tasks/…`: what is done to one zone without leaving anything to look at.
+//! `/v2/zones/{zone_id}/tasks/…`: zone actions that create no task resource (abandon, xfr and pool move).
 
 use crate::http::openapi::{Body, Operation, Parameter};
 use crate::http::routes::Routes;
@@ -18,13 +18,12 @@ use crate::http::v2::{Answer, id_is_missing, method_not_allowed, no_such_path};
 
 pub(crate) fn routes(routes: &mut Routes) {
     routes.at("/zones/{zone_id}/tasks/abandon", method_not_allowed).post(abandon, || {
-        Operation::new("abandonZone", "Forgets a zone and leaves name servers alone")
+        Operation::new("abandonZone", "Deletes a zone without removing it from the name servers")
             .done(204)
             .with(Parameter::DeleteShares)
     });
     routes.at("/zones/{zone_id}/tasks/xfr", method_not_allowed).post(xfr, || {
-        Operation::new("transferZone", "Asks the masters of a secondary zone for what is new")
-            .answers::<String>(202)
+        Operation::new("transferZone", "Refreshes a secondary zone from its masters").answers::<String>(202)
     });
     routes.at("/zones/{zone_id}/tasks/pool_move", method_not_allowed).post(pool_move, || {
         Operation::new("moveZone", "Moves a zone to another pool")
@@ -41,12 +40,12 @@ pub(crate) fn routes(routes: &mut Routes) {
     routes.at("/zones/tasks/{word}", no_such_path);
 }
 
-/// Where a zone is moved to.
+/// The destination of a pool move.
 #[derive(JsonSchema)]
 #[schemars(rename = "ZoneMove", deny_unknown_fields)]
 #[expect(dead_code, reason = "only its schema is used")]
 struct Destination {
-    /// The pool; without one the scheduler chooses.
+    /// The target pool. If omitted, the scheduler selects one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pool_id: Option<PoolId>,
 }

@@ -1,9 +1,6 @@
-//! A zone as clients see it.
-//!
-//! Invariants: the order of the fields is the order in which they are rendered; nothing of a zone that is not listed
-//! here gets out.
+//! The API representation of a zone. Only these fields are exposed, in declaration order.
 
-use crate::http::openapi::{ActionWord, Hosts, StatusWord, ZoneKindWord};
+use crate::http::openapi::{ActionSchema, Hosts, StatusSchema, ZoneKindSchema};
 use schemars::JsonSchema;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,51 +11,50 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::{PoolId, ProjectId, ZoneId};
 use crate::domain::zone::Zone;
 use crate::http::error::Printed;
-use crate::http::timestamp::Moment;
+use crate::http::timestamp::ApiTime;
 
-/// A zone.
+/// A DNS zone.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "Zone")]
 pub(crate) struct ZoneView<'a> {
     id: ZoneId,
     pool_id: PoolId,
     project_id: Option<&'a ProjectId>,
-    /// The name, with a dot at its end.
+    /// The fully qualified name, with a trailing dot.
     #[schemars(length(max = 255), example = "example.com.")]
     name: &'a str,
-    /// Who is responsible; needed for a PRIMARY zone.
+    /// The administrative contact. Required for a PRIMARY zone.
     #[schemars(length(max = 255), example = "admin@example.com")]
     email: &'a str,
     #[schemars(length(max = 160))]
     description: Option<&'a str>,
     #[schemars(range(max = 2147483647), example = 3600)]
     ttl: u32,
-    /// The serial that DNS shows.
+    /// The SOA serial currently served in DNS.
     serial: u32,
-    /// Other projects share it, or it is shared with the caller.
+    /// True if the zone is shared with other projects or with the caller.
     shared: bool,
-    #[schemars(with = "StatusWord")]
+    #[schemars(with = "StatusSchema")]
     status: &'static str,
-    /// What is under way.
-    #[schemars(with = "ActionWord")]
+    /// The pending action.
+    #[schemars(with = "ActionSchema")]
     action: &'static str,
     version: u64,
-    /// By what a zone finds its pool.
+    /// Attributes that the scheduler uses to select a pool.
     attributes: &'a BTreeMap<String, String>,
     #[serde(rename = "type")]
-    #[schemars(with = "ZoneKindWord")]
+    #[schemars(with = "ZoneKindSchema")]
     kind: &'static str,
-    /// Where a SECONDARY zone is transferred from.
+    /// The servers that a SECONDARY zone is transferred from.
     #[schemars(with = "Hosts")]
     masters: Masters<'a>,
-    created_at: Moment,
-    updated_at: Option<Moment>,
-    transferred_at: Option<Moment>,
+    created_at: ApiTime,
+    updated_at: Option<ApiTime>,
+    transferred_at: Option<ApiTime>,
     links: Links<'a>,
 }
 
 impl<'a> ZoneView<'a> {
-    /// The view, its links beginning with `base`.
     pub(crate) fn of(zone: &'a Zone, base: &'a str) -> Self {
         Self {
             id: zone.id,
@@ -76,9 +72,9 @@ impl<'a> ZoneView<'a> {
             attributes: &zone.attributes,
             kind: zone.kind.as_str(),
             masters: Masters(&zone.masters),
-            created_at: Moment(zone.created_at),
-            updated_at: zone.updated_at.map(Moment),
-            transferred_at: zone.transferred_at.map(Moment),
+            created_at: ApiTime(zone.created_at),
+            updated_at: zone.updated_at.map(ApiTime),
+            transferred_at: zone.transferred_at.map(ApiTime),
             links: Links { own: Printed(ZoneUrl { base, id: zone.id }) },
         }
     }
@@ -91,7 +87,6 @@ struct Links<'a> {
     own: Printed<ZoneUrl<'a>>,
 }
 
-/// Where a zone is.
 pub(crate) struct ZoneUrl<'a> {
     pub(crate) base: &'a str,
     pub(crate) id: ZoneId,

@@ -1,4 +1,4 @@
-//! Every rule for the body of a recordset.
+//! Tests of recordset body validation.
 
 use serde_json::{Value, json};
 
@@ -25,15 +25,15 @@ fn body(kind: &str, name: &str, records: &Value) -> Value {
     json!({"name": name, "type": kind, "records": records})
 }
 
-/// Status, type and message.
+/// Returns the error's status, type and message.
 fn refused(body: &Value) -> (u16, String, Option<String>) {
     let fault = read(body).unwrap_err();
     assert!(fault.details.is_empty(), "{fault:?}");
     (fault.code.status(), fault.kind.into_owned(), fault.message)
 }
 
-/// Path, validator, wanted value and message of each finding.
-fn findings(body: &Value) -> Vec<Value> {
+/// Returns the path, validator, validator value and message of each violation.
+fn violations(body: &Value) -> Vec<Value> {
     let fault = read(body).unwrap_err();
     assert_eq!((fault.kind.as_ref(), fault.message.as_deref()), ("invalid_object", None), "{body}");
     let path = |element: &PathElement| match element {
@@ -45,8 +45,8 @@ fn findings(body: &Value) -> Vec<Value> {
         .iter()
         .map(|found| {
             let path: Vec<Value> = found.path.iter().map(path).collect();
-            let ValidatorValue::List(wanted) = &found.validator_value else { panic!("{found:?}") };
-            json!([path, found.validator, wanted, found.message])
+            let ValidatorValue::List(values) = &found.validator_value else { panic!("{found:?}") };
+            json!([path, found.validator, values, found.message])
         })
         .collect()
 }
@@ -74,7 +74,7 @@ fn recordset(kind: RecordType, records: &[&str]) -> Recordset {
 }
 
 #[test]
-fn records_keep_order_and_text_and_lose_repetitions() {
+fn records_are_deduplicated_in_order() {
     let read = read(&body("A", "www.example.org.", &json!(["192.0.2.2", "192.0.2.1", "192.0.2.2"]))).unwrap();
     assert_eq!(read.records, ["192.0.2.2", "192.0.2.1"]);
     assert_eq!((read.kind, read.ttl, read.description), (RecordType::A, None, None));
@@ -85,10 +85,10 @@ fn records_keep_order_and_text_and_lose_repetitions() {
 }
 
 #[test]
-fn all_bad_records_are_told_by_the_clients_index() {
+fn invalid_records_are_reported_by_index() {
     let records = json!(["192.0.2.1", "x", null, "192.0.2.300", "192.0.2.2"]);
     assert_eq!(
-        findings(&body("A", "www.example.org.", &records)),
+        violations(&body("A", "www.example.org.", &records)),
         [
             json!([["records", 1], "format", ["A"], "'x' is not a 'A' Record"]),
             json!([["records", 2], "format", ["A"], "'None' is not a 'A' Record"]),
@@ -114,31 +114,31 @@ fn all_bad_records_are_told_by_the_clients_index() {
         ("A", "a.example.org.", ""),
         ("A", "a.example.org.", " 192.0.2.1"),
     ] {
-        let found = findings(&body(kind, name, &json!([data])));
+        let found = violations(&body(kind, name, &json!([data])));
         let message = format!("'{data}' is not a '{kind}' Record");
         assert_eq!(found, [json!([["records", 0], "format", [kind], message])], "{kind} {data}");
     }
     for odd in [json!([[]]), json!([{}])] {
-        assert_eq!(findings(&body("A", "a.example.org.", &odd)).len(), 1);
+        assert_eq!(violations(&body("A", "a.example.org.", &odd)).len(), 1);
     }
 }
 
 #[test]
-fn records_are_a_list() {
+fn records_must_be_a_list() {
     for (records, shown) in
         [(json!("192.0.2.1"), "192.0.2.1"), (json!(5), "5"), (Value::Null, "None"), (json!({}), "{}")]
     {
         let message = format!("'{shown}' is not a valid list of records");
         assert_eq!(
-            findings(&body("A", "a.example.org.", &records)),
+            violations(&body("A", "a.example.org.", &records)),
             [json!([["records"], "type", ["list"], message])]
         );
     }
 }
 
 #[test]
-fn the_type_is_one_of_the_enabled_ones() {
-    let found = |kind: Value| findings(&json!({"name": "a.example.org.", "type": kind, "records": []}));
+fn type_must_be_supported() {
+    let found = |kind: Value| violations(&json!({"name": "a.example.org.", "type": kind, "records": []}));
     for (kind, message) in [
         (json!("a"), "'a' is not a valid record type"),
         (json!("DNAME"), "'DNAME' is not a valid record type"),
@@ -149,11 +149,11 @@ fn the_type_is_one_of_the_enabled_ones() {
     }
     let missing = json!([["recordset", "type"], "value", [null], "'None' is not a valid record type"]);
     assert_eq!(found(Value::Null), std::slice::from_ref(&missing));
-    assert_eq!(findings(&json!({"name": "a.example.org.", "records": []})), [missing]);
+    assert_eq!(violations(&json!({"name": "a.example.org.", "records": []})), [missing]);
 }
 
 #[test]
-fn names_have_their_rules() {
+fn invalid_names_are_rejected() {
     for (name, detail) in [
         ("www.example.org", "Host name www.example.org does not end with a dot"),
         ("a.*.example.org.", "Host name a.*.example.org. is invalid"),
@@ -176,14 +176,14 @@ fn names_have_their_rules() {
 }
 
 #[test]
-fn the_soa_is_not_the_clients() {
+fn soa_cannot_be_created() {
     let data = "ns.example.org. a.example.org. 1 2 3 4 5";
     let (status, kind, _) = refused(&body("SOA", "example.org.", &json!([data])));
     assert_eq!((status, kind.as_str()), (400, "bad_request"));
 }
 
 #[test]
-fn fields_have_their_limits() {
+fn invalid_field_values_are_rejected() {
     let with = |member: &str, value: Value| {
         let mut body = body("A", "a.example.org.", &json!(["192.0.2.1"]));
         body[member] = value;
@@ -209,7 +209,7 @@ fn fields_have_their_limits() {
 }
 
 #[test]
-fn a_change_takes_part_of_the_members() {
+fn update_accepts_partial_body() {
     let current = recordset(RecordType::A, &["192.0.2.1"]);
     let read = |body: Value| changes(&object(&body), &current);
     assert_eq!(read(json!({})).unwrap(), RecordsetChanges::default());

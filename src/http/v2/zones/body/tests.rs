@@ -1,4 +1,4 @@
-//! Every rule for the body of a zone.
+//! Tests of zone body validation.
 
 use serde_json::{Value, json};
 
@@ -20,7 +20,7 @@ fn fault(error: ApiError) -> Fault {
     }
 }
 
-/// A valid body with `changes` made to it.
+/// Returns a valid body with `changes` applied.
 fn body(changes: &Value) -> Value {
     let mut body = json!({"name": "example.org.", "email": "a@example.org"});
     for (name, value) in changes.as_object().unwrap() {
@@ -48,8 +48,8 @@ fn secondary(changes: &Value) -> Value {
     body
 }
 
-/// Path, validator, wanted value and message of the only finding.
-fn finding(body: &Value) -> Value {
+/// Returns the path, validator, validator value and message of the single violation.
+fn only_violation(body: &Value) -> Value {
     let fault = fault(new_zone(&object(body)).unwrap_err());
     assert_eq!((fault.kind.as_ref(), fault.message.as_deref()), ("invalid_object", None));
     let [found] = fault.details.as_slice() else { panic!("{fault:?}") };
@@ -61,11 +61,11 @@ fn finding(body: &Value) -> Value {
             PathElement::Index(index) => json!(index),
         })
         .collect();
-    let wanted = match &found.validator_value {
+    let expected_value = match &found.validator_value {
         ValidatorValue::Text(text) => json!(text),
         ValidatorValue::List(list) => json!(list),
     };
-    json!([path, found.validator, wanted, found.message])
+    json!([path, found.validator, expected_value, found.message])
 }
 
 fn zone(kind: ZoneKind) -> Zone {
@@ -97,14 +97,14 @@ fn zone(kind: ZoneKind) -> Zone {
 }
 
 #[test]
-fn a_primary_zone_needs_name_and_email_only() {
+fn primary_zone_requires_only_name_and_email() {
     let zone = new_zone(&object(&body(&json!({})))).unwrap();
     assert_eq!((zone.name.as_str(), zone.kind), ("example.org.", ZoneKind::Primary));
     assert_eq!((zone.email.as_deref(), zone.ttl, zone.description), (Some("a@example.org"), None, None));
 }
 
 #[test]
-fn scalars_become_what_the_field_holds() {
+fn scalars_are_coerced() {
     let given = json!({
         "ttl": "300", "description": 5, "attributes": {"a": true, "b": 1}, "type": "PRIMARY",
         "masters": [], "pool_id": "794CCC2C-D751-44FE-B57F-8894C9F5C842",
@@ -124,7 +124,7 @@ fn scalars_become_what_the_field_holds() {
 }
 
 #[test]
-fn a_bad_field_is_told_in_known_words() {
+fn invalid_fields_use_designate_messages() {
     let long = |n| "x".repeat(n);
     for (changes, detail) in [
         (json!({"name": format!("{}.", "a.".repeat(127) + "ab")}), "Value too long for name"),
@@ -177,7 +177,7 @@ fn a_bad_field_is_told_in_known_words() {
 }
 
 #[test]
-fn unknown_and_read_only_members_are_named() {
+fn error_lists_unknown_and_read_only_fields() {
     for (changes, keys) in [
         (json!({"colour": "red"}), "['colour']"),
         (json!({"links": {}}), "['links']"),
@@ -193,31 +193,31 @@ fn unknown_and_read_only_members_are_named() {
 }
 
 #[test]
-fn the_type_decides_about_email_ttl_and_masters() {
-    // Clients send null for none.
+fn create_checks_fields_against_zone_type() {
+    // Clients send null for no email.
     assert_eq!(new_zone(&object(&secondary(&json!({"email": null})))).unwrap().kind, ZoneKind::Secondary);
-    assert_eq!(finding(&body(&json!({"email": null})))[3], "'email' is a required property");
+    assert_eq!(only_violation(&body(&json!({"email": null})))[3], "'email' is a required property");
     assert_eq!(
-        finding(&json!({"name": "example.org."})),
+        only_violation(&json!({"name": "example.org."})),
         json!([["type", "email"], "required", "email", "'email' is a required property"])
     );
     assert_eq!(
-        finding(&json!({"email": "a@example.org"})),
+        only_violation(&json!({"email": "a@example.org"})),
         json!([["records", 0, "name"], "required", ["name"], "'name' is a required property"])
     );
     assert_eq!(
-        finding(&body(&json!({"masters": ["192.0.2.1"]}))),
+        only_violation(&body(&json!({"masters": ["192.0.2.1"]}))),
         json!([["type"], "maxItems", ["masters"], "'masters' has more items than allowed"])
     );
     for masters in [json!({"name": "example.org.", "type": "SECONDARY"}), secondary(&json!({"masters": []}))]
     {
         assert_eq!(
-            finding(&masters),
+            only_violation(&masters),
             json!([["type", "masters"], "required", ["masters"], "'masters' is a required property"])
         );
     }
     for (member, value) in [("email", json!("a@example.org")), ("ttl", json!(300))] {
-        let found = finding(&secondary(&json!({member: value})));
+        let found = only_violation(&secondary(&json!({member: value})));
         assert_eq!(
             [&found[0], &found[1], &found[2]],
             [&json!(["type"]), &json!("not_allowed"), &json!(member)]
@@ -227,14 +227,14 @@ fn the_type_decides_about_email_ttl_and_masters() {
 }
 
 #[test]
-fn a_master_is_given_once() {
+fn duplicate_master_is_rejected() {
     let body = secondary(&json!({"masters": ["192.0.2.1", "192.0.2.2:54", "192.0.2.1:53"]}));
     let fault = fault(new_zone(&object(&body)).unwrap_err());
     assert_eq!((fault.code.status(), fault.kind.as_ref()), (409, "duplicate_zone_attribute"));
 }
 
 #[test]
-fn a_change_may_echo_what_is_there() {
+fn update_accepts_unchanged_fields() {
     let zone = zone(ZoneKind::Primary);
     let mut echo = serde_json::to_value(ZoneView::of(&zone, "")).unwrap();
     echo.as_object_mut().unwrap().remove("links");
@@ -247,7 +247,7 @@ fn a_change_may_echo_what_is_there() {
 }
 
 #[test]
-fn a_change_may_not_touch_what_is_not_the_clients() {
+fn update_rejects_changed_read_only_fields() {
     let zone = zone(ZoneKind::Primary);
     for body in [
         json!({"name": "example.com."}),
@@ -266,7 +266,7 @@ fn a_change_may_not_touch_what_is_not_the_clients() {
 }
 
 #[test]
-fn the_type_decides_about_changes_too() {
+fn update_checks_fields_against_zone_type() {
     let (primary, secondary) = (zone(ZoneKind::Primary), zone(ZoneKind::Secondary));
     assert!(changes(&object(&json!({"masters": ["192.0.2.1"]})), &primary).is_err());
     assert!(changes(&object(&json!({"masters": []})), &primary).is_ok());
