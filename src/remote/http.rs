@@ -1,7 +1,8 @@
-//! A client of HTTP/1.1, plain or over TLS.
+//! An HTTP/1.1 client with optional TLS (rustls with the ring provider).
 //!
-//! Invariants: a request takes no longer than its time-out, from connecting to the last byte of the answer; redirections
-//! are not followed; certificates are always checked, against the system's authorities or the file's; ring is the provider.
+//! Invariants:
+//! - One timeout covers the whole request, from connecting to the last byte. Redirects are not followed.
+//! - Certificates are always verified, against the CA file if there is one and the system roots otherwise.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -19,26 +20,23 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::{ClientConfig, RootCertStore};
 
-/// Longest answer, in bytes.
-const MAX_ANSWER: usize = 4 * 1024 * 1024;
-/// How long a connection without a request is kept.
-const IDLE: Duration = Duration::from_secs(20);
-/// How many of them are kept per server.
-const KEPT: usize = 8;
+const MAX_RESPONSE_BYTES: usize = 4 * 1024 * 1024;
+const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(20);
+const MAX_IDLE_PER_HOST: usize = 8;
 
-/// A client; cheap to clone. Connections live on the runtime of whoever sends.
+/// An HTTP client. Cheap to clone. Connections run on the runtime of the task that opens them.
 #[derive(Debug, Clone)]
 pub struct HttpClient {
     client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
     timeout: Duration,
 }
 
-/// A token of a caller, for services that know it; it is never printed.
+/// A caller's token, forwarded to other OpenStack services. Redacted in `Debug` output.
 #[derive(Debug, Clone)]
 pub struct Token(HeaderValue);
 
 impl Token {
-    /// The token, if it can be sent.
+    /// Returns `None` if `text` is not a valid header value.
     #[must_use]
     pub fn new(text: &str) -> Option<Self> {
         let mut value = HeaderValue::from_str(text).ok()?;
@@ -46,72 +44,59 @@ impl Token {
         Some(Self(value))
     }
 
-    /// The header that carries it.
+    /// Returns the `X-Auth-Token` header.
     #[must_use]
     pub fn header(&self) -> (HeaderName, HeaderValue) {
         (HeaderName::from_static("x-auth-token"), self.0.clone())
     }
 }
 
-/// What is sent.
+/// An HTTP request.
 #[derive(Debug, Default)]
 pub struct Ask {
-    /// The method.
     pub method: Method,
-    /// Where to: scheme, host, path, query.
+    /// The absolute URL.
     pub url: String,
-    /// Headers; mark secrets as sensitive.
+    /// Values that contain secrets must be marked as sensitive.
     pub headers: Vec<(HeaderName, HeaderValue)>,
-    /// The body, if there is one; JSON unless a header says otherwise.
+    /// Sent as JSON unless `headers` sets a content type.
     pub body: Option<Bytes>,
 }
 
-/// What came back.
+/// An HTTP response.
 #[derive(Debug)]
 pub struct Answer {
-    /// The status.
     pub status: StatusCode,
-    /// The headers.
     pub headers: HeaderMap,
-    /// The body.
     pub body: Bytes,
 }
 
-/// Why nothing came back.
+/// A request failed without a complete response.
 #[derive(Debug, thiserror::Error)]
 pub enum HttpError {
-    /// It took too long.
-    #[error("no answer within {} ms", limit.as_millis())]
-    Timeout {
-        /// How long it might have taken.
-        limit: Duration,
-    },
-    /// The connection failed.
+    #[error("request timed out after {} ms", limit.as_millis())]
+    Timeout { limit: Duration },
+    /// Connecting, sending or receiving failed.
     #[error("{reason}")]
-    Failed {
-        /// How.
-        reason: String,
-    },
-    /// The address is none.
-    #[error("not an address of the form http://host:port/path")]
+    Failed { reason: String },
+    /// The URL is invalid.
+    #[error("invalid URL; expected http://host:port/path")]
     Address,
 }
 
-/// Certificates that cannot be used.
+/// CA certificates could not be loaded.
 #[derive(Debug, thiserror::Error)]
-#[error("the certificates of {file} cannot be used: {reason}")]
+#[error("failed to load CA certificates from {file}: {reason}")]
 pub struct TrustError {
-    /// Which file.
     pub file: String,
-    /// Why not.
     pub reason: String,
 }
 
 impl HttpClient {
-    /// A client whose requests take `timeout` at most. It trusts the authorities of the file, or those of the system.
+    /// Creates a client that trusts the CA file `authorities`, or the system roots if it is `None`.
     ///
     /// # Errors
-    /// If the file cannot be used.
+    /// If the CA file cannot be loaded.
     pub fn new(authorities: Option<&Path>, timeout: Duration) -> Result<Self, TrustError> {
         let mut plain = HttpConnector::new();
         plain.enforce_http(false);
@@ -121,16 +106,16 @@ impl HttpClient {
         let connector = tls.https_or_http().enable_http1().wrap_connector(plain);
         let client = Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
-            .pool_idle_timeout(IDLE)
-            .pool_max_idle_per_host(KEPT)
+            .pool_idle_timeout(POOL_IDLE_TIMEOUT)
+            .pool_max_idle_per_host(MAX_IDLE_PER_HOST)
             .build(connector);
         Ok(Self { client, timeout })
     }
 
-    /// Sends one request. To be called inside a tokio runtime.
+    /// Sends one request. Must be called inside a tokio runtime.
     ///
     /// # Errors
-    /// If there is no complete answer in time.
+    /// If no complete response arrives within the timeout.
     pub async fn send(&self, ask: Ask) -> Result<Answer, HttpError> {
         let Ask { method, url, headers, body } = ask;
         let url: Uri = url.parse().map_err(|_| HttpError::Address)?;
@@ -145,7 +130,8 @@ impl HttpClient {
         }
         let exchange = async {
             let (head, body) = self.client.request(request).await.map_err(|e| failed(&e))?.into_parts();
-            let body = Limited::new(body, MAX_ANSWER).collect().await.map_err(|e| failed(&*e))?.to_bytes();
+            let body =
+                Limited::new(body, MAX_RESPONSE_BYTES).collect().await.map_err(|e| failed(&*e))?.to_bytes();
             Ok(Answer { status: head.status, headers: head.headers, body })
         };
         let limit = self.timeout;
@@ -153,13 +139,13 @@ impl HttpClient {
     }
 }
 
-/// The text as one step of a path or one value in a query (RFC 3986, section 2).
+/// Percent-encodes a path segment or query value (RFC 3986, section 2).
 #[must_use]
 pub fn encoded(text: &str) -> String {
     crate::domain::url::encode(text).to_string()
 }
 
-/// The error with its causes, which alone say what happened.
+/// Includes the source chain, because hyper's top-level errors omit the cause.
 fn failed(error: &dyn std::error::Error) -> HttpError {
     let mut reason = error.to_string();
     let mut cause = error.source();
@@ -171,11 +157,12 @@ fn failed(error: &dyn std::error::Error) -> HttpError {
 }
 
 fn tls(authorities: Option<&Path>) -> Result<ClientConfig, TrustError> {
-    let file = authorities.map_or_else(|| String::from("the system"), |path| path.display().to_string());
+    let file =
+        authorities.map_or_else(|| String::from("the system store"), |path| path.display().to_string());
     let unusable = |reason: String| TrustError { file: file.clone(), reason };
     let mut roots = RootCertStore::empty();
     match authorities {
-        // A plain address needs none, so none is no mistake: an encrypted one will then be refused.
+        // An empty system store is not an error: plain HTTP still works, and HTTPS fails at connection time.
         None => drop(roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs)),
         Some(path) => {
             for certificate in CertificateDer::pem_file_iter(path).map_err(|e| unusable(e.to_string()))? {
@@ -183,7 +170,7 @@ fn tls(authorities: Option<&Path>) -> Result<ClientConfig, TrustError> {
                 roots.add(certificate).map_err(|e| unusable(e.to_string()))?;
             }
             if roots.is_empty() {
-                return Err(unusable(String::from("there is no certificate in it")));
+                return Err(unusable(String::from("no certificates found")));
             }
         }
     }
@@ -198,7 +185,7 @@ mod tests {
     use super::encoded;
 
     #[test]
-    fn a_text_in_an_address_ends_nowhere_early() {
+    fn url_delimiters_are_percent_encoded() {
         assert_eq!(encoded("a-b_c.d~e"), "a-b_c.d~e");
         assert_eq!(encoded("p&all=1#/ü "), "p%26all%3D1%23%2F%C3%BC%20");
     }

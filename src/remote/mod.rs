@@ -1,7 +1,6 @@
-//! Services of others that we are a client of, over HTTP.
+//! HTTP clients for external services: Keystone, Neutron and policy servers.
 //!
-//! Invariants: every answer is bounded in length and time; what goes wrong says neither what was sent nor what came back,
-//! since both may hold secrets.
+//! Responses are limited in size and time. Errors never include request or response bodies, which may contain secrets.
 
 pub mod http;
 pub mod keystone;

@@ -1,8 +1,10 @@
-//! Neutron v2.0: which floating IPs a project has.
+//! Neutron v2.0 client that lists a project's floating IPs.
 //!
-//! Asked with the caller's own token, so that it decides what the caller may see, and with the project, since administrators
-//! see more. Invariants: a list is complete or an error; a region that does not answer fails the question, soon; the token
-//! goes to the addresses of the configuration or of the token's own catalogue and nowhere else.
+//! Requests use the caller's token, so Neutron enforces visibility. They also filter by project, since admins see all.
+//!
+//! Invariants:
+//! - A list is complete or an error. One unresponsive region fails the whole call within the timeout.
+//! - The token is sent only to configured endpoints or to those in its own catalogue.
 
 use std::sync::{Arc, OnceLock};
 
@@ -17,77 +19,61 @@ use crate::domain::auth::credentials::Catalogue;
 use crate::domain::ids::{FloatingIpId, ProjectId};
 use crate::domain::zone::floating_ip::{Address, FloatingIp};
 
-/// What the service is called in catalogues.
-const SERVICE: &str = "network";
-/// Regions asked at once.
-const AT_ONCE: usize = 5;
-/// Floating IPs asked for at once, and how many times.
-const PAGE: usize = 500;
-const MOST_PAGES: usize = 1000;
-/// The pause before a question that nobody took is asked again.
-const PAUSE: std::time::Duration = std::time::Duration::from_millis(100);
+/// Neutron's service type in the catalogue.
+const SERVICE_TYPE: &str = "network";
+const MAX_CONCURRENT_REGIONS: usize = 5;
+const PAGE_SIZE: usize = 500;
+const MAX_PAGES: usize = 1000;
+const RETRY_DELAY: std::time::Duration = std::time::Duration::from_millis(100);
 
-/// Nobody knows which floating IPs there are.
+/// Floating IPs could not be fetched.
 #[derive(Debug, thiserror::Error)]
 pub enum NeutronError {
-    /// There is no network service for this caller.
-    #[error("there is no network service")]
+    /// Neither the configuration nor the caller's catalogue has a network endpoint.
+    #[error("no network service endpoint found")]
     NoEndpoint,
-    /// There is one, but none in that region.
-    #[error("there is no network service in that region")]
+    /// The requested region has no network endpoint.
+    #[error("no network service endpoint in the requested region")]
     NoRegion,
-    /// It does not answer.
-    #[error("the network service of {region} does not answer: {cause}")]
-    Silent {
-        /// The region.
-        region: String,
-        /// How.
-        cause: HttpError,
-    },
-    /// It answers something else than it should.
-    #[error("the network service of {region} answers {status}")]
-    Unexpected {
-        /// The region.
-        region: String,
-        /// The status.
-        status: u16,
-    },
-    /// An answer is not understood.
-    #[error("the answer of the network service of {region} is not understood")]
-    Unreadable {
-        /// The region.
-        region: String,
-    },
-    /// There are no authorities to know it by.
-    #[error("the network service cannot be known by its certificate")]
+    /// Neutron is unreachable or timed out.
+    #[error("network service in {region} is unreachable: {cause}")]
+    Silent { region: String, cause: HttpError },
+    /// Neutron returned an unexpected status.
+    #[error("network service in {region} returned status {status}")]
+    Unexpected { region: String, status: u16 },
+    /// The response could not be parsed.
+    #[error("failed to parse network service response from {region}")]
+    Unreadable { region: String },
+    /// The HTTP client's TLS configuration could not be built.
+    #[error("failed to set up TLS for the network service")]
     NoClient,
-    /// There are too many questions under way.
-    #[error("too many questions to the network service are under way")]
+    /// The limit on concurrent requests was reached.
+    #[error("too many network service requests in flight")]
     Busy,
 }
 
-/// Who asks.
+/// The caller on whose behalf Neutron is queried.
 #[derive(Debug, Clone)]
 pub struct Asker {
-    /// His token, if he has one that the network service would know.
+    /// The caller's Keystone token, if any.
     pub token: Option<Token>,
-    /// Where he finds the service.
+    /// The service catalogue from the token.
     pub catalogue: Arc<Catalogue>,
-    /// The project whose floating IPs are asked for.
+    /// The project whose floating IPs are listed.
     pub project: ProjectId,
 }
 
-/// A client of the network services of all regions; cheap to clone.
+/// A Neutron client for all regions. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Neutron {
-    /// Made with the first question, unless a file has to be looked at before.
+    /// Created on first use, or at start-up if a CA file has to be validated.
     http: Arc<OnceLock<Option<HttpClient>>>,
     config: Arc<NeutronConfig>,
     runtime: Handle,
-    under_way: Arc<Semaphore>,
+    permits: Arc<Semaphore>,
 }
 
-/// One region's service.
+/// The Neutron endpoint of one region.
 #[derive(Debug, Clone)]
 struct Region {
     name: String,
@@ -115,57 +101,57 @@ struct Link {
 }
 
 impl Neutron {
-    /// A client as configured, whose connections live on `runtime`. The service need not be there yet.
+    /// Creates a client without contacting Neutron. Connections run on `runtime`.
     ///
     /// # Errors
-    /// If the file of authorities cannot be used.
+    /// If the CA file cannot be loaded.
     pub fn new(config: NeutronConfig, runtime: Handle) -> Result<Self, TrustError> {
         let http = match &config.ca_file {
             Some(file) => OnceLock::from(Some(HttpClient::new(Some(file), config.timeout)?)),
             None => OnceLock::new(),
         };
-        let under_way = Arc::new(Semaphore::new(config.max_requests));
-        Ok(Self { http: Arc::new(http), config: Arc::new(config), runtime, under_way })
+        let permits = Arc::new(Semaphore::new(config.max_requests));
+        Ok(Self { http: Arc::new(http), config: Arc::new(config), runtime, permits })
     }
 
-    /// The floating IPs of the asker's project, and the regions that were asked.
+    /// Returns the project's floating IPs and the names of the regions queried.
     ///
     /// # Errors
-    /// If one region does not tell.
-    pub async fn floating_ips(&self, asker: Asker) -> Result<(Vec<FloatingIp>, Vec<String>), NeutronError> {
-        let regions = self.regions(&asker.catalogue)?;
+    /// If any region fails.
+    pub async fn floating_ips(&self, caller: Asker) -> Result<(Vec<FloatingIp>, Vec<String>), NeutronError> {
+        let regions = self.regions(&caller.catalogue)?;
         let names = regions.iter().map(|region| region.name.clone()).collect();
         let lists: Vec<Vec<FloatingIp>> = futures::stream::iter(regions)
-            .map(|region| self.asked(region, asker.clone(), None))
-            .buffered(AT_ONCE)
+            .map(|region| self.spawn_list(region, caller.clone(), None))
+            .buffered(MAX_CONCURRENT_REGIONS)
             .try_collect()
             .await?;
         Ok((lists.into_iter().flatten().collect(), names))
     }
 
-    /// The floating IP of the asker's project with this id; `None` if the region certainly has none.
+    /// Returns one of the project's floating IPs, or `None` if the region confirms that it does not exist.
     ///
     /// # Errors
-    /// If the region does not tell, or the asker's token knows of no such region.
+    /// If the request fails, or the region has no known endpoint.
     pub async fn floating_ip(
         &self,
-        asker: Asker,
+        caller: Asker,
         region: &str,
         id: FloatingIpId,
     ) -> Result<Option<FloatingIp>, NeutronError> {
-        let Some(region) = self.regions(&asker.catalogue)?.into_iter().find(|known| known.name == region)
+        let Some(region) = self.regions(&caller.catalogue)?.into_iter().find(|known| known.name == region)
         else {
             return Err(NeutronError::NoRegion);
         };
-        let found = self.asked(region, asker, Some(id)).await?;
+        let found = self.spawn_list(region, caller, Some(id)).await?;
         Ok(found.into_iter().find(|ip| ip.id == id))
     }
 
-    /// Where the service is; each region once.
+    /// Returns one endpoint per region, from the configuration or, if that has none, from the catalogue.
     fn regions(&self, catalogue: &Catalogue) -> Result<Vec<Region>, NeutronError> {
         let configured = self.config.endpoints.iter().map(|at| (&at.region, &at.url));
         let listed =
-            catalogue.find(SERVICE, self.config.endpoint_type.word()).map(|at| (&at.region, &at.url));
+            catalogue.find(SERVICE_TYPE, self.config.endpoint_type.word()).map(|at| (&at.region, &at.url));
         let mut regions: Vec<Region> = Vec::new();
         for (name, url) in configured.chain(listed.filter(|_| self.config.endpoints.is_empty())) {
             if regions.iter().all(|known| known.name != *name) {
@@ -176,29 +162,29 @@ impl Neutron {
         if regions.is_empty() { Err(NeutronError::NoEndpoint) } else { Ok(regions) }
     }
 
-    /// Asks a region on the client's own runtime, whoever goes away meanwhile.
-    async fn asked(
+    /// Queries a region in a task on the client's runtime. The task continues if the caller is cancelled.
+    async fn spawn_list(
         &self,
         region: Region,
-        asker: Asker,
+        caller: Asker,
         only: Option<FloatingIpId>,
     ) -> Result<Vec<FloatingIp>, NeutronError> {
-        let Ok(permit) = Arc::clone(&self.under_way).try_acquire_owned() else {
+        let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned() else {
             return Err(NeutronError::Busy);
         };
         let (client, name) = (self.clone(), region.name.clone());
-        let asking = self.runtime.spawn(async move {
-            let answer = client.ask(&region, &asker, only).await;
+        let task = self.runtime.spawn(async move {
+            let response = client.list_region(&region, &caller, only).await;
             drop(permit);
-            answer
+            response
         });
-        asking.await.unwrap_or(Err(NeutronError::Unreadable { region: name }))
+        task.await.unwrap_or(Err(NeutronError::Unreadable { region: name }))
     }
 
-    async fn ask(
+    async fn list_region(
         &self,
         region: &Region,
-        asker: &Asker,
+        caller: &Asker,
         only: Option<FloatingIpId>,
     ) -> Result<Vec<FloatingIp>, NeutronError> {
         let unreadable = || NeutronError::Unreadable { region: region.name.clone() };
@@ -206,13 +192,13 @@ impl Neutron {
         let all = async {
             let mut found: Vec<FloatingIp> = Vec::new();
             let mut marker: Option<String> = None;
-            for _ in 0..MOST_PAGES {
-                let answer = self.page(region, asker, only, marker.as_deref()).await?;
-                let page: Listed = serde_json::from_slice(&answer.body).map_err(|_| unreadable())?;
+            for _ in 0..MAX_PAGES {
+                let response = self.page(region, caller, only, marker.as_deref()).await?;
+                let page: Listed = serde_json::from_slice(&response.body).map_err(|_| unreadable())?;
                 marker = page.floatingips.last().map(|item| item.id.clone());
                 let has_more = page.links.iter().any(|link| link.rel == "next");
                 for item in page.floatingips {
-                    found.extend(read(item, region, &asker.project).ok_or_else(unreadable)?);
+                    found.extend(read(item, region, &caller.project).ok_or_else(unreadable)?);
                 }
                 if !has_more || marker.is_none() {
                     return Ok(found);
@@ -220,24 +206,24 @@ impl Neutron {
             }
             Err(unreadable())
         };
-        let silent =
+        let timed_out =
             || NeutronError::Silent { region: region.name.clone(), cause: HttpError::Timeout { limit } };
-        tokio::time::timeout(limit, all).await.unwrap_or_else(|_| Err(silent()))
+        tokio::time::timeout(limit, all).await.unwrap_or_else(|_| Err(timed_out()))
     }
 
-    /// Some of the floating IPs, asked for again while nobody takes the question.
+    /// Fetches one page, retrying on connection failures and on 502, 503 and 504.
     async fn page(
         &self,
         region: &Region,
-        asker: &Asker,
+        caller: &Asker,
         only: Option<FloatingIpId>,
         marker: Option<&str>,
     ) -> Result<Answer, NeutronError> {
         let mut url = format!(
             "{}/v2.0/floatingips?project_id={}&fields=id&fields=floating_ip_address&fields=project_id\
-             &sort_key=id&sort_dir=asc&limit={PAGE}",
+             &sort_key=id&sort_dir=asc&limit={PAGE_SIZE}",
             region.url,
-            encoded(asker.project.as_str())
+            encoded(caller.project.as_str())
         );
         if let Some(id) = only {
             url.push_str(&format!("&id={id}"));
@@ -249,29 +235,29 @@ impl Neutron {
         let Some(http) = self.http.get_or_init(client) else { return Err(NeutronError::NoClient) };
         let mut tries = 0;
         loop {
-            let headers = asker.token.iter().map(Token::header).collect();
-            let answered = http.send(Ask { url: url.clone(), headers, ..Ask::default() }).await;
-            let may_pass = match &answered {
-                Ok(answer) => matches!(answer.status.as_u16(), 502..=504),
+            let headers = caller.token.iter().map(Token::header).collect();
+            let result = http.send(Ask { url: url.clone(), headers, ..Ask::default() }).await;
+            let is_transient = match &result {
+                Ok(response) => matches!(response.status.as_u16(), 502..=504),
                 Err(HttpError::Failed { .. }) => true,
                 Err(HttpError::Timeout { .. } | HttpError::Address) => false,
             };
-            if may_pass && tries < self.config.retries {
+            if is_transient && tries < self.config.retries {
                 tries += 1;
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(RETRY_DELAY).await;
                 continue;
             }
-            let answer =
-                answered.map_err(|cause| NeutronError::Silent { region: region.name.clone(), cause })?;
-            return match answer.status.as_u16() {
-                200 => Ok(answer),
+            let response =
+                result.map_err(|cause| NeutronError::Silent { region: region.name.clone(), cause })?;
+            return match response.status.as_u16() {
+                200 => Ok(response),
                 status => Err(NeutronError::Unexpected { region: region.name.clone(), status }),
             };
         }
     }
 }
 
-/// The floating IP; none if it is of another project, `None` if it cannot be understood.
+/// Returns `None` for a malformed item and `Some(None)` for one owned by another project.
 fn read(item: Item, region: &Region, project: &ProjectId) -> Option<Option<FloatingIp>> {
     let mut owners = item.project_id.into_iter().chain(item.tenant_id);
     if owners.any(|owner| owner != project.as_str()) {
@@ -291,7 +277,7 @@ mod tests {
     use crate::config::RegionUrl;
 
     #[test]
-    fn a_floating_ip_of_somebody_else_is_left_out_and_nonsense_is_an_error() {
+    fn foreign_ip_is_skipped_and_malformed_ip_is_an_error() {
         let region = Region { name: "R".into(), url: String::new() };
         let project = ProjectId::new("p");
         let item = |id: &str, address: &str, owner: Option<&str>| Item {
@@ -308,14 +294,14 @@ mod tests {
         assert!(read(item(id, "203.0.113", Some("p")), &region, &project).is_none());
     }
 
-    /// It is another thing than that the region has no such floating IP: its record would go.
+    /// An unknown region must not be reported as "not found", which would delete the PTR record.
     #[tokio::test]
-    async fn a_region_that_the_token_does_not_know_is_not_asked() {
+    async fn unknown_region_is_an_error() {
         let endpoints = vec![RegionUrl { region: "R1".into(), url: "http://127.0.0.1:1".into() }];
         let config = NeutronConfig { endpoints, ..crate::config::Config::default().neutron };
         let neutron = Neutron::new(config, Handle::current()).unwrap();
-        let asker = Asker { token: None, catalogue: Arc::default(), project: ProjectId::new("p") };
-        let outcome = neutron.floating_ip(asker, "R9", FloatingIpId::random()).await;
+        let caller = Asker { token: None, catalogue: Arc::default(), project: ProjectId::new("p") };
+        let outcome = neutron.floating_ip(caller, "R9", FloatingIpId::random()).await;
         assert!(matches!(outcome, Err(NeutronError::NoRegion)), "{outcome:?}");
     }
 }

@@ -1,8 +1,9 @@
-//! The policy in force, and the servers that its rules ask (`http:` and `https:` checks).
+//! Policy enforcement, including remote `http:` and `https:` checks.
 //!
-//! Invariants: only the word `True` lets anybody do anything; a server that says nothing has not said no, so whoever needs its
-//! answer is told that there is none; an answer counts for `REMEMBERED`; questions under way, answers kept and time are bounded;
-//! a server that is silent is let alone for `REST`, so that those who need it hold nobody else up.
+//! Invariants:
+//! - Only the response `True` grants access. A server failure is an error, not a denial.
+//! - Results are cached for `CACHE_TTL`. Cache size, requests in flight and request time are bounded.
+//! - An unreachable server is skipped for `FAILURE_BACKOFF`, so that its checks do not hold up others.
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
@@ -21,82 +22,67 @@ use crate::config::{PolicyConfig, QuestionForm};
 use crate::domain::auth::identity::Identity;
 use crate::domain::auth::policy::{Decision, PolicyInForce, Question, Rule, Target};
 
-/// How long an answer counts: longer than everything that is done under it.
-const REMEMBERED: Duration = Duration::from_secs(10);
-/// How long a server that was silent is not asked again.
-const REST: Duration = Duration::from_secs(1);
-/// Answers kept at once.
-const MOST_ANSWERS: usize = 10_000;
-/// Questions under way at once.
-const AT_ONCE: usize = 64;
-/// Questions that one decision may take.
-const MOST_QUESTIONS: usize = 16;
+/// Must exceed the duration of any operation that relies on a cached result.
+const CACHE_TTL: Duration = Duration::from_secs(10);
+/// How long requests to an unreachable server fail fast.
+const FAILURE_BACKOFF: Duration = Duration::from_secs(1);
+const CACHE_CAPACITY: usize = 10_000;
+const MAX_IN_FLIGHT: usize = 64;
+/// Maximum number of remote checks for one decision.
+const MAX_CHECKS: usize = 16;
 
-/// Decides by the policy in force; cheap to clone.
+/// The policy enforcer. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Referee {
     policy: PolicyInForce,
-    servers: Option<Arc<Servers>>,
+    remote: Option<Arc<RemoteChecks>>,
 }
 
 #[derive(Debug)]
-struct Servers {
-    /// Made with the first question, unless a file has to be looked at before.
+struct RemoteChecks {
+    /// Created on first use, or at start-up if a CA file has to be validated.
     client: OnceLock<Option<HttpClient>>,
     timeout: Duration,
     form: QuestionForm,
     runtime: Handle,
-    turns: Semaphore,
-    answers: Mutex<HashMap<Question, (bool, Instant)>>,
-    /// The server that was silent last, and until when it is let alone.
-    silent: Mutex<Option<(String, Instant)>>,
+    permits: Semaphore,
+    cache: Mutex<HashMap<Question, (bool, Instant)>>,
+    /// The origin of the last unreachable server and the end of its backoff.
+    backoff: Mutex<Option<(String, Instant)>>,
 }
 
-/// A server that a rule asks does not say.
+/// A remote policy check failed.
 #[derive(Debug, thiserror::Error)]
 pub enum NoAnswer {
-    /// It cannot be asked.
-    #[error("the policy server at {url} does not answer: {cause}")]
-    Silent {
-        /// Where it should be.
-        url: String,
-        /// How it fails.
-        cause: HttpError,
-    },
-    /// It was asked in vain a moment ago.
-    #[error("the policy server at {url} did not answer a moment ago")]
-    Resting {
-        /// Where it should be.
-        url: String,
-    },
-    /// It answers, but with an error.
-    #[error("the policy server at {url} answers {status}")]
-    Failing {
-        /// Where it is.
-        url: String,
-        /// The status.
-        status: u16,
-    },
-    /// There is nobody here who asks, or no end of questions.
-    #[error("a policy rule needs more answers than can be had")]
+    /// The server is unreachable or timed out.
+    #[error("policy server at {url} is unreachable: {cause}")]
+    Silent { url: String, cause: HttpError },
+    /// The server failed recently and is in backoff.
+    #[error("policy server at {url} failed recently; backing off")]
+    Resting { url: String },
+    /// The server returned an error status.
+    #[error("policy server at {url} returned status {status}")]
+    Failing { url: String, status: u16 },
+    /// Remote checks are not available, or the rule needs too many of them.
+    #[error("failed to complete the remote checks of a policy rule")]
     Open,
 }
 
 impl From<PolicyInForce> for Referee {
-    /// One who asks nobody.
+    /// Creates an enforcer that cannot run remote checks.
     fn from(policy: PolicyInForce) -> Self {
-        Self { policy, servers: None }
+        Self { policy, remote: None }
     }
 }
 
 impl Referee {
-    /// One whose questions run on `runtime`.
+    /// Creates an enforcer whose remote checks run on `runtime`.
     ///
     /// # Errors
-    /// If the file of authorities cannot be used.
+    /// If the CA file cannot be loaded.
     pub fn new(policy: PolicyInForce, config: &PolicyConfig, runtime: Handle) -> Result<Self, TrustError> {
         let timeout = config.remote_timeout;
-        let servers = Servers {
+        let remote = RemoteChecks {
             client: match &config.remote_ca_file {
                 Some(file) => OnceLock::from(Some(HttpClient::new(Some(file), timeout)?)),
                 None => OnceLock::new(),
@@ -104,43 +90,43 @@ impl Referee {
             timeout,
             form: config.remote_content_type,
             runtime,
-            turns: Semaphore::new(AT_ONCE),
-            answers: Mutex::default(),
-            silent: Mutex::default(),
+            permits: Semaphore::new(MAX_IN_FLIGHT),
+            cache: Mutex::default(),
+            backoff: Mutex::default(),
         };
-        Ok(Self { policy, servers: Some(Arc::new(servers)) })
+        Ok(Self { policy, remote: Some(Arc::new(remote)) })
     }
 
-    /// True if there are rules that ask others.
+    /// Whether any rule uses a remote check.
     #[must_use]
     pub fn asks_others(&self) -> bool {
         self.policy.load().asks_others()
     }
 
-    /// What `rule` says, as far as it is known.
+    /// Evaluates `rule` using only cached remote results.
     ///
     /// # Errors
-    /// What is to be [asked](Self::ask) before.
+    /// Returns the remote check to pass to [`Self::ask`] before trying again.
     pub fn judge(
         &self,
         rule: Rule,
         caller: &Identity,
         target: &Target<'_>,
     ) -> Result<Decision, Box<Question>> {
-        self.policy.load().judge(rule, caller, target, &|question| self.servers.as_ref()?.recall(question))
+        self.policy.load().judge(rule, caller, target, &|question| self.remote.as_ref()?.cached(question))
     }
 
-    /// What `rule` says, whoever has to be asked.
+    /// Evaluates `rule`, running remote checks as needed.
     ///
     /// # Errors
-    /// If one of them does not say.
+    /// If a remote check fails.
     pub async fn decide(
         &self,
         rule: Rule,
         caller: &Identity,
         target: &Target<'_>,
     ) -> Result<Decision, NoAnswer> {
-        for _ in 0..MOST_QUESTIONS {
+        for _ in 0..MAX_CHECKS {
             match self.judge(rule, caller, target) {
                 Ok(decision) => return Ok(decision),
                 Err(question) => self.ask(*question).await?,
@@ -149,39 +135,39 @@ impl Referee {
         Err(NoAnswer::Open)
     }
 
-    /// Has a question answered, for whoever decides next.
+    /// Runs a remote check and caches its result for later evaluations.
     ///
     /// # Errors
-    /// If the server does not say.
+    /// If the server is unreachable or returns an error status.
     pub async fn ask(&self, question: Question) -> Result<(), NoAnswer> {
-        let servers = self.servers.clone().ok_or(NoAnswer::Open)?;
-        let runtime = servers.runtime.clone();
-        runtime.spawn(async move { servers.ask(question).await }).await.unwrap_or(Err(NoAnswer::Open))
+        let remote = self.remote.clone().ok_or(NoAnswer::Open)?;
+        let runtime = remote.runtime.clone();
+        runtime.spawn(async move { remote.ask(question).await }).await.unwrap_or(Err(NoAnswer::Open))
     }
 }
 
-impl Servers {
-    fn recall(&self, question: &Question) -> Option<bool> {
-        let answers = self.answers.lock();
-        answers.get(question).filter(|(_, until)| Instant::now() < *until).map(|(answer, _)| *answer)
+impl RemoteChecks {
+    fn cached(&self, question: &Question) -> Option<bool> {
+        let cache = self.cache.lock();
+        cache.get(question).filter(|(_, until)| Instant::now() < *until).map(|(answer, _)| *answer)
     }
 
     async fn ask(&self, question: Question) -> Result<(), NoAnswer> {
-        let _turn = self.turns.acquire().await.map_err(|_| NoAnswer::Open)?;
-        // Somebody else may have asked meanwhile.
-        if self.recall(&question).is_some() {
+        let _permit = self.permits.acquire().await.map_err(|_| NoAnswer::Open)?;
+        // Another task may have cached the result while this one waited for a permit.
+        if self.cached(&question).is_some() {
             return Ok(());
         }
         let url = question.url.clone();
         if self
-            .silent
+            .backoff
             .lock()
             .as_ref()
-            .is_some_and(|(who, until)| *who == origin(&url) && Instant::now() < *until)
+            .is_some_and(|(server, until)| *server == origin(&url) && Instant::now() < *until)
         {
             return Err(NoAnswer::Resting { url });
         }
-        let (kind, body) = written(&question, self.form);
+        let (kind, body) = encode_check(&question, self.form);
         let headers = vec![(CONTENT_TYPE, HeaderValue::from_static(kind))];
         let ask = Ask { method: Method::POST, url: url.clone(), headers, body: Some(body) };
         let client = self.client.get_or_init(|| HttpClient::new(None, self.timeout).ok());
@@ -189,33 +175,33 @@ impl Servers {
             Ok(answer) if answer.status.is_success() => answer.body,
             Ok(answer) => return Err(NoAnswer::Failing { url, status: answer.status.as_u16() }),
             Err(cause) => {
-                *self.silent.lock() = Some((origin(&url).to_owned(), Instant::now() + REST));
+                *self.backoff.lock() = Some((origin(&url).to_owned(), Instant::now() + FAILURE_BACKOFF));
                 return Err(NoAnswer::Silent { url, cause });
             }
         };
-        let is_yes = answer.trim_ascii().strip_prefix(b"\"").unwrap_or(answer.trim_ascii());
-        let is_yes = is_yes.strip_suffix(b"\"").unwrap_or(is_yes) == b"True";
-        let (now, mut answers) = (Instant::now(), self.answers.lock());
-        if answers.len() >= MOST_ANSWERS {
-            answers.retain(|_, (_, until)| now < *until);
+        let allowed = answer.trim_ascii().strip_prefix(b"\"").unwrap_or(answer.trim_ascii());
+        let allowed = allowed.strip_suffix(b"\"").unwrap_or(allowed) == b"True";
+        let (now, mut cache) = (Instant::now(), self.cache.lock());
+        if cache.len() >= CACHE_CAPACITY {
+            cache.retain(|_, (_, until)| now < *until);
         }
-        if answers.len() >= MOST_ANSWERS {
-            answers.clear();
+        if cache.len() >= CACHE_CAPACITY {
+            cache.clear();
         }
-        answers.insert(question, (is_yes, now + REMEMBERED));
+        cache.insert(question, (allowed, now + CACHE_TTL));
         Ok(())
     }
 }
 
-/// Scheme, host and port of a URL.
+/// Returns the scheme, host and port of a URL.
 fn origin(url: &str) -> &str {
     let host = url.find("://").map_or(0, |at| at + 3);
     let end = url.get(host..).and_then(|rest| rest.find('/'));
     end.and_then(|end| url.get(..host + end)).unwrap_or(url)
 }
 
-/// The question as servers of such rules read it.
-fn written(question: &Question, form: QuestionForm) -> (&'static str, Bytes) {
+/// Encodes a check in oslo.policy's request format. Returns the content type and body.
+fn encode_check(question: &Question, form: QuestionForm) -> (&'static str, Bytes) {
     let rule = serde_json::to_string(&question.rule).unwrap_or_default();
     let parts =
         [("rule", rule), ("target", question.target.clone()), ("credentials", question.credentials.clone())];

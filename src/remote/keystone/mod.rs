@@ -1,8 +1,10 @@
-//! Keystone v3: which tokens are good.
+//! Keystone v3 client for token validation.
 //!
-//! We ask with a token of our own service user, which is got with its password and got again before it ends or when it is
-//! refused. Invariants: only an answer 200 that is fully understood makes a token good, only 404 and 400 make it bad;
-//! everything else is "nobody knows". Tokens and passwords are sent to Keystone alone and are in no error and no log line.
+//! Requests use the service user's token, obtained by password and renewed before it expires or when it is rejected.
+//!
+//! Invariants:
+//! - Only a fully parsed 200 makes a token valid, and only 400 or 404 makes it invalid. Anything else is an error.
+//! - Tokens and passwords are sent only to Keystone and never appear in errors or logs.
 
 mod token;
 
@@ -22,190 +24,187 @@ use crate::domain::ids::ProjectId;
 use crate::domain::time::Timestamp;
 
 const AUTH_TOKEN: HeaderName = HeaderName::from_static("x-auth-token");
-/// Says that we know what access rules are: Keystone calls tokens with some no good for others.
+/// Declares support for access rules. Without it, Keystone rejects tokens that have any.
 const ACCESS_RULES: HeaderName = HeaderName::from_static("openstack-identity-access-rules");
 const SUBJECT_TOKEN: HeaderName = HeaderName::from_static("x-subject-token");
-/// Our token is renewed this long before it ends.
-const MARGIN: Duration = Duration::from_secs(60);
-/// The pause after a login of ours failed: a wrong password does not lock the account at once, and of many who wait for a
-/// Keystone that hangs only one waits for long.
-const PAUSE: Duration = Duration::from_secs(2);
+/// The service token is renewed this long before it expires.
+const RENEWAL_MARGIN: Duration = Duration::from_secs(60);
+/// Delay after a failed login. It keeps a wrong password from locking the account quickly, and lets queued requests
+/// fail fast when Keystone hangs.
+const LOGIN_BACKOFF: Duration = Duration::from_secs(2);
 
-/// Nobody knows whether a token is good.
+/// A Keystone request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum KeystoneError {
-    /// Keystone does not answer.
-    #[error("keystone does not answer: {0}")]
+    /// Keystone is unreachable or timed out.
+    #[error("keystone is unreachable: {0}")]
     Silent(#[from] HttpError),
-    /// Keystone answers something else than it should.
-    #[error("keystone answers {status} to {asked}")]
+    /// Keystone returned an unexpected status.
+    #[error("keystone returned status {status} for {asked}")]
     Unexpected {
-        /// The status.
         status: u16,
-        /// The question.
+        /// The operation that failed.
         asked: &'static str,
     },
-    /// Keystone does not take our own user.
-    #[error("keystone does not take the service user ({status})")]
-    Stranger {
-        /// The status.
-        status: u16,
-    },
-    /// Our login failed a moment ago, and is not tried again yet.
-    #[error("the login of the service user failed just now")]
+    /// Keystone rejected the service user.
+    #[error("keystone rejected the service user (status {status})")]
+    Stranger { status: u16 },
+    /// The service login failed recently and is backing off.
+    #[error("keystone service login failed recently; backing off")]
     Paused,
-    /// An answer is not understood.
-    #[error("keystone's answer to {asked} is not understood")]
+    /// The response could not be parsed.
+    #[error("failed to parse keystone response for {asked}")]
     Unreadable {
-        /// The question.
+        /// The operation that failed.
         asked: &'static str,
     },
 }
 
-/// A client of one Keystone.
+/// A Keystone client.
 #[derive(Debug)]
 pub struct Keystone {
     http: HttpClient,
     clock: Clock,
     config: KeystoneConfig,
     base: String,
-    own: Mutex<Own>,
+    session: Mutex<Session>,
 }
 
-/// Our own token.
+/// The cached service token and the time of the last failed login.
 #[derive(Debug, Default)]
-struct Own {
-    token: Option<OwnToken>,
+struct Session {
+    token: Option<ServiceToken>,
     failed: Option<Instant>,
 }
 
 #[derive(Clone)]
-struct OwnToken {
+struct ServiceToken {
     header: HeaderValue,
-    ends: Timestamp,
+    expires_at: Timestamp,
 }
 
-impl std::fmt::Debug for OwnToken {
+impl std::fmt::Debug for ServiceToken {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("OwnToken").field("ends", &self.ends).finish_non_exhaustive()
+        f.debug_struct("ServiceToken").field("expires_at", &self.expires_at).finish_non_exhaustive()
     }
 }
 
 impl Keystone {
-    /// A client as configured. Keystone need not be there yet.
+    /// Creates a client without contacting Keystone.
     ///
     /// # Errors
-    /// If the file of authorities cannot be used.
+    /// If the CA file cannot be loaded.
     pub fn new(config: KeystoneConfig, clock: Clock) -> Result<Self, TrustError> {
         let http = HttpClient::new(config.ca_file.as_deref(), config.timeout)?;
         let base = config.base();
-        Ok(Self { http, clock, config, base, own: Mutex::default() })
+        Ok(Self { http, clock, config, base, session: Mutex::default() })
     }
 
-    /// What Keystone says of a token; `None` if it is not good. One that has ended is described only if `even_expired`,
-    /// and as long as Keystone itself allows that.
+    /// Validates a token and returns `None` if it is invalid. With `allow_expired`, an expired token is accepted for as
+    /// long as Keystone permits.
     ///
     /// # Errors
-    /// If nobody knows.
-    pub async fn validate(&self, token: &str, even_expired: bool) -> Result<Option<Verified>, KeystoneError> {
-        const ASKED: &str = "the question about a token";
+    /// If the token's validity cannot be determined.
+    pub async fn validate(
+        &self,
+        token: &str,
+        allow_expired: bool,
+    ) -> Result<Option<Verified>, KeystoneError> {
+        const OPERATION: &str = "token validation";
         let Ok(mut subject) = HeaderValue::from_str(token) else { return Ok(None) };
         subject.set_sensitive(true);
-        let query = if even_expired { "?allow_expired=1" } else { "" };
+        let query = if allow_expired { "?allow_expired=1" } else { "" };
         let path = format!("/auth/tokens{query}");
-        let answer = self
-            .ask_as_ourselves(
-                &path,
-                &[(SUBJECT_TOKEN, subject), (ACCESS_RULES, HeaderValue::from_static("1"))],
-            )
+        let response = self
+            .get_as_service(&path, &[(SUBJECT_TOKEN, subject), (ACCESS_RULES, HeaderValue::from_static("1"))])
             .await?;
-        match answer.status {
-            StatusCode::OK => match token::parse(&answer.body) {
+        match response.status {
+            StatusCode::OK => match token::parse(&response.body) {
                 Some(verified) => Ok(Some(verified)),
-                None => Err(KeystoneError::Unreadable { asked: ASKED }),
+                None => Err(KeystoneError::Unreadable { asked: OPERATION }),
             },
             StatusCode::NOT_FOUND | StatusCode::BAD_REQUEST => Ok(None),
-            status => Err(KeystoneError::Unexpected { status: status.as_u16(), asked: ASKED }),
+            status => Err(KeystoneError::Unexpected { status: status.as_u16(), asked: OPERATION }),
         }
     }
 
-    /// What was revoked at or after a time.
+    /// Returns the revocation events at or after `since`.
     ///
     /// # Errors
-    /// If nobody knows.
+    /// If the request fails or the response is invalid.
     pub async fn revoked_since(&self, since: Timestamp) -> Result<Vec<Revocation>, KeystoneError> {
-        const ASKED: &str = "the question what was revoked";
+        const OPERATION: &str = "revocation events";
         let since = jiff::Timestamp::from_second(since.seconds()).unwrap_or_default();
         let path = format!("/OS-REVOKE/events?since={}", since.strftime("%Y-%m-%dT%H:%M:%S.000000Z"));
-        let answer = self.ask_as_ourselves(&path, &[]).await?;
-        match answer.status {
+        let response = self.get_as_service(&path, &[]).await?;
+        match response.status {
             StatusCode::OK => {
-                token::revocations(&answer.body).ok_or(KeystoneError::Unreadable { asked: ASKED })
+                token::revocations(&response.body).ok_or(KeystoneError::Unreadable { asked: OPERATION })
             }
-            status => Err(KeystoneError::Unexpected { status: status.as_u16(), asked: ASKED }),
+            status => Err(KeystoneError::Unexpected { status: status.as_u16(), asked: OPERATION }),
         }
     }
 
-    /// Whether there is such a project, as far as the holder of this token is told: what he may not see may be there.
+    /// Looks up a project with the caller's token. Returns false only on 404, since an inaccessible project may exist.
     ///
     /// # Errors
-    /// If Keystone does not answer.
+    /// If Keystone is unreachable.
     pub async fn may_have_project(&self, token: &Token, project: &ProjectId) -> Result<bool, KeystoneError> {
         let url = format!("{}/projects/{}", self.base, encoded(project.as_str()));
-        let answer = self.http.send(Ask { url, headers: vec![token.header()], ..Ask::default() }).await?;
-        Ok(answer.status != StatusCode::NOT_FOUND)
+        let response = self.http.send(Ask { url, headers: vec![token.header()], ..Ask::default() }).await?;
+        Ok(response.status != StatusCode::NOT_FOUND)
     }
 
-    /// Asks with our own token; with a new one, once, if that is refused.
-    async fn ask_as_ourselves(
+    /// Sends a GET with the service token. On 401, logs in again and retries once.
+    async fn get_as_service(
         &self,
         path: &str,
         headers: &[(HeaderName, HeaderValue)],
     ) -> Result<Answer, KeystoneError> {
         let mut refused = None;
         loop {
-            let own = self.own_token(refused.as_ref()).await?;
+            let auth_token = self.service_token(refused.as_ref()).await?;
             let mut all = headers.to_vec();
-            all.push((AUTH_TOKEN, own.clone()));
+            all.push((AUTH_TOKEN, auth_token.clone()));
             let url = format!("{}{path}", self.base);
-            let answer = self.http.send(Ask { url, headers: all, ..Ask::default() }).await?;
-            match (answer.status, &refused) {
-                (StatusCode::UNAUTHORIZED, None) => refused = Some(own),
+            let response = self.http.send(Ask { url, headers: all, ..Ask::default() }).await?;
+            match (response.status, &refused) {
+                (StatusCode::UNAUTHORIZED, None) => refused = Some(auth_token),
                 (status @ (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN), _) => {
                     return Err(KeystoneError::Stranger { status: status.as_u16() });
                 }
-                _ => return Ok(answer),
+                _ => return Ok(response),
             }
         }
     }
 
-    /// A token of our own that is not the one refused; whoever needs a new one first gets it for all.
-    async fn own_token(&self, refused: Option<&HeaderValue>) -> Result<HeaderValue, KeystoneError> {
-        let mut own = self.own.lock().await;
-        if let Some(OwnToken { header, ends }) = &own.token {
-            let lasts = *ends > self.clock.now().plus(MARGIN);
-            if lasts && refused != Some(header) {
+    /// Returns a service token other than `refused`, logging in if needed. Concurrent callers share one login.
+    async fn service_token(&self, refused: Option<&HeaderValue>) -> Result<HeaderValue, KeystoneError> {
+        let mut session = self.session.lock().await;
+        if let Some(ServiceToken { header, expires_at }) = &session.token {
+            let is_fresh = *expires_at > self.clock.now().plus(RENEWAL_MARGIN);
+            if is_fresh && refused != Some(header) {
                 return Ok(header.clone());
             }
         }
-        own.token = None;
-        if own.failed.is_some_and(|at| at.elapsed() < PAUSE) {
+        session.token = None;
+        if session.failed.is_some_and(|at| at.elapsed() < LOGIN_BACKOFF) {
             return Err(KeystoneError::Paused);
         }
         match self.log_in().await {
             Ok(token) => {
-                *own = Own { token: Some(token.clone()), failed: None };
+                *session = Session { token: Some(token.clone()), failed: None };
                 Ok(token.header)
             }
             Err(error) => {
-                own.failed = Some(Instant::now());
+                session.failed = Some(Instant::now());
                 Err(error)
             }
         }
     }
 
-    async fn log_in(&self) -> Result<OwnToken, KeystoneError> {
-        const ASKED: &str = "our login";
+    async fn log_in(&self) -> Result<ServiceToken, KeystoneError> {
+        const OPERATION: &str = "service login";
         let config = &self.config;
         let domain = |name: &str| json!({ "name": name });
         let user = json!({
@@ -218,18 +217,19 @@ impl Keystone {
         }});
         let url = format!("{}/auth/tokens", self.base);
         let body = Some(body.to_string().into());
-        let answer = self.http.send(Ask { method: Method::POST, url, headers: Vec::new(), body }).await?;
-        match answer.status {
+        let response = self.http.send(Ask { method: Method::POST, url, headers: Vec::new(), body }).await?;
+        match response.status {
             StatusCode::CREATED => {
-                let unreadable = || KeystoneError::Unreadable { asked: ASKED };
-                let mut header = answer.headers.get(SUBJECT_TOKEN).cloned().ok_or_else(unreadable)?;
+                let unreadable = || KeystoneError::Unreadable { asked: OPERATION };
+                let mut header = response.headers.get(SUBJECT_TOKEN).cloned().ok_or_else(unreadable)?;
                 header.set_sensitive(true);
-                let ends =
-                    token::parse(&answer.body).and_then(|own| own.expires_at).ok_or_else(unreadable)?;
-                Ok(OwnToken { header, ends })
+                let expires_at = token::parse(&response.body)
+                    .and_then(|parsed| parsed.expires_at)
+                    .ok_or_else(unreadable)?;
+                Ok(ServiceToken { header, expires_at })
             }
             status if status.is_client_error() => Err(KeystoneError::Stranger { status: status.as_u16() }),
-            status => Err(KeystoneError::Unexpected { status: status.as_u16(), asked: ASKED }),
+            status => Err(KeystoneError::Unexpected { status: status.as_u16(), asked: OPERATION }),
         }
     }
 }

@@ -1,7 +1,7 @@
-//! The body that Keystone describes a token with.
+//! Parses Keystone's token and revocation event bodies.
 //!
-//! Invariants: a token that is not fully understood is no token; every field that decides about rights is required or has
-//! one meaning when it is absent.
+//! A token that does not parse completely is rejected. Each field that affects authorization is either required or has
+//! an unambiguous default.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -74,7 +74,7 @@ struct ServiceEndpoint {
     region: Option<String>,
 }
 
-/// Reads the description of a token; `None` if it is none.
+/// Returns `None` if the body is not a valid token description.
 pub(super) fn parse(body: &[u8]) -> Option<Verified> {
     let Envelope { token } = serde_json::from_slice(body).ok()?;
     let scope = match (&token.system, &token.domain, &token.project) {
@@ -103,8 +103,8 @@ pub(super) fn parse(body: &[u8]) -> Option<Verified> {
             scope,
             ..Identity::default()
         },
-        expires_at: Some(moment(&token.expires_at)?),
-        issued_at: moment(&token.issued_at)?,
+        expires_at: Some(parse_time(&token.expires_at)?),
+        issued_at: parse_time(&token.issued_at)?,
         audit_ids: token.audit_ids,
         catalogue: Arc::new(Catalogue { endpoints: endpoints.collect() }),
         access_rules: token.application_credential.and_then(|credential| credential.access_rules).map(
@@ -134,7 +134,7 @@ struct Event {
     issued_before: Option<String>,
 }
 
-/// Reads a list of revocations; `None` if it is none.
+/// Returns `None` if the body is not a valid event list.
 pub(super) fn revocations(body: &[u8]) -> Option<Vec<Revocation>> {
     let Events { events } = serde_json::from_slice(body).ok()?;
     let read = |event: Event| Revocation {
@@ -142,13 +142,13 @@ pub(super) fn revocations(body: &[u8]) -> Option<Vec<Revocation>> {
         audit_chain_id: event.audit_chain_id,
         user: event.user_id,
         project: event.project_id,
-        // Keystone cuts this to the second and other times not.
-        issued_before: event.issued_before.as_deref().and_then(moment).map(end_of_second),
+        // Keystone truncates this time to the second, but not the times it is compared with.
+        issued_before: event.issued_before.as_deref().and_then(parse_time).map(end_of_second),
     };
     Some(events.into_iter().map(read).collect())
 }
 
-fn moment(text: &str) -> Option<Timestamp> {
+fn parse_time(text: &str) -> Option<Timestamp> {
     let parsed: jiff::Timestamp = text.parse().ok()?;
     Some(Timestamp::from_micros(parsed.as_microsecond()))
 }
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn access_rules_are_read_or_the_token_is_none() {
+    fn access_rules_must_be_well_formed() {
         let with = |rules: Value| {
             token(|t| {
                 t["application_credential"] = json!({"id": "a", "restricted": true, "access_rules": rules});
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn scopes_are_told_apart() {
+    fn parses_token_scopes() {
         let project = token(|_| ()).unwrap();
         assert_eq!(project.identity.project, Some(ProjectId::new("p1")));
         assert_eq!(project.identity.roles, ["member", "reader"]);
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_understood_is_no_token() {
+    fn malformed_token_is_rejected() {
         assert_eq!(parse(b"{}"), None);
         assert_eq!(parse(b"<html>"), None);
         assert_eq!(token(|t| t["expires_at"] = json!("soon")), None);
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn revocations_are_read() {
+    fn parses_revocations() {
         let body = json!({"links": {}, "events": [
             {"audit_id": "a", "issued_before": "2026-01-01T00:00:00.000000Z", "revoked_at": "x"},
             {"user_id": "u", "project_id": "p", "issued_before": "2026-01-01T00:00:00.000000Z"}]});
