@@ -1,4 +1,4 @@
-//! A client of a world's API: what most tests say, in one line each, and any request besides.
+//! An API client for tests, with helpers for common zone and recordset operations.
 
 use actix_web::http::Method;
 use bytes::Bytes;
@@ -9,48 +9,48 @@ use serde_json::{Value, json};
 use super::{Failure, conformance};
 use crate::http::{LocalApi, Reply};
 
-/// Sends requests as one caller; cheap to clone.
+/// Sends requests as one caller. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct ApiClient {
     api: LocalApi,
     headers: Vec<(String, String)>,
 }
 
-/// A zone as the API shows it; fields not named here are in [`Self::rest`].
+/// A zone as returned by the API.
 #[derive(Debug, Clone, Deserialize)]
 pub struct ZoneView {
-    /// Its id.
+    /// The id.
     pub id: String,
-    /// Its name.
+    /// The zone name.
     pub name: String,
     /// ACTIVE, PENDING or ERROR.
     pub status: String,
     /// CREATE, UPDATE, DELETE or NONE.
     pub action: String,
-    /// What DNS shows.
+    /// The SOA serial served in DNS.
     pub serial: u32,
-    /// Everything else.
+    /// All other fields.
     #[serde(flatten)]
     pub rest: serde_json::Map<String, Value>,
 }
 
-/// A recordset as the API shows it; fields not named here are in [`Self::rest`].
+/// A recordset as returned by the API.
 #[derive(Debug, Clone, Deserialize)]
 pub struct RecordsetView {
-    /// Its id.
+    /// The id.
     pub id: String,
-    /// Its owner name.
+    /// The owner name.
     pub name: String,
-    /// Its type.
+    /// The record type.
     #[serde(rename = "type")]
     pub kind: String,
-    /// Its records.
+    /// The record data.
     pub records: Vec<String>,
     /// ACTIVE, PENDING or ERROR.
     pub status: String,
     /// CREATE, UPDATE, DELETE or NONE.
     pub action: String,
-    /// Everything else.
+    /// All other fields.
     #[serde(flatten)]
     pub rest: serde_json::Map<String, Value>,
 }
@@ -60,35 +60,35 @@ impl ApiClient {
         Self { api, headers: Vec::new() }
     }
 
-    /// The same with one more header on every request, such as `X-Auth-Project-ID` or `X-Roles`.
+    /// Adds a header to every request, such as `X-Auth-Project-ID` or `X-Roles`.
     #[must_use]
     pub fn with(mut self, name: &str, value: &str) -> Self {
         self.headers.push((name.to_owned(), value.to_owned()));
         self
     }
 
-    /// The same as a member of a project.
+    /// Acts as a member of `project`.
     #[must_use]
     pub fn member_of(self, project: &str) -> Self {
         self.caller(project, "member,reader")
     }
 
-    /// The same as a caller of this project with these roles, separated by commas; either may be empty.
+    /// Acts as a caller with this project and these comma-separated roles. Either may be empty.
     #[must_use]
     pub fn caller(self, project: &str, roles: &str) -> Self {
         self.with("X-Auth-Project-ID", project).with("X-Roles", roles)
     }
 
-    /// What the API says that it is: the document at `/openapi.json`, without servers.
+    /// Returns the OpenAPI document served at `/openapi.json`, without `servers`.
     #[must_use]
     pub fn document(&self) -> &Value {
         self.api.document()
     }
 
-    /// Any request at all: these headers after the client's own and no others, these octets as its body.
+    /// Sends a raw body with only the client's headers, followed by `headers`.
     ///
     /// # Errors
-    /// If there is no answer at all, or not as the document says.
+    /// If there is no response, or it does not conform to the OpenAPI document.
     pub async fn raw(
         &self,
         method: Method,
@@ -96,27 +96,27 @@ impl ApiClient {
         headers: &[(&str, &str)],
         body: impl Into<Bytes>,
     ) -> Result<Reply, Failure> {
-        let own = self.headers.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        let headers: Vec<(&str, &str)> = own.chain(headers.iter().copied()).collect();
+        let defaults = self.headers.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let headers: Vec<(&str, &str)> = defaults.chain(headers.iter().copied()).collect();
         let sent = self.api.send(method.clone(), target, &headers, body).await;
         let reply = sent.map_err(|error| Failure::from(error.to_string()))?;
         conformance::check(self.api.document(), method.as_str(), target, &reply)?;
         Ok(reply)
     }
 
-    /// Any request with a JSON body, or none.
+    /// Sends a request with an optional JSON body.
     ///
     /// # Errors
-    /// If there is no answer at all.
+    /// As for [`Self::raw`].
     pub async fn send(&self, method: Method, target: &str, body: Option<&Value>) -> Result<Reply, Failure> {
         let body = body.map_or_else(Bytes::new, |body| Bytes::from(body.to_string()));
         self.raw(method, target, &[("Content-Type", "application/json")], body).await
     }
 
-    /// As [`Self::send`], the answer as status and JSON (null if it has no body).
+    /// Like [`Self::send`], but returns the status and the parsed body (null if empty).
     ///
     /// # Errors
-    /// If there is no answer, or its body is no JSON.
+    /// If the request fails or the body is not JSON.
     pub async fn json(
         &self,
         method: Method,
@@ -131,24 +131,24 @@ impl ApiClient {
     /// Creates a primary zone.
     ///
     /// # Errors
-    /// If it is refused.
+    /// If the API returns an error.
     pub async fn create_zone(&self, name: &str) -> Result<ZoneView, Failure> {
         let body = json!({ "name": name, "email": "admin@example.org" });
         self.expect(Method::POST, "/v2/zones", Some(&body)).await
     }
 
-    /// One zone.
+    /// Fetches a zone.
     ///
     /// # Errors
-    /// If it is not there.
+    /// If the zone does not exist.
     pub async fn zone(&self, id: &str) -> Result<ZoneView, Failure> {
         self.expect(Method::GET, &format!("/v2/zones/{id}"), None).await
     }
 
-    /// Changes a zone.
+    /// Updates a zone.
     ///
     /// # Errors
-    /// If it is refused.
+    /// If the API returns an error.
     pub async fn update_zone(&self, id: &str, changes: &Value) -> Result<ZoneView, Failure> {
         self.expect(Method::PATCH, &format!("/v2/zones/{id}"), Some(changes)).await
     }
@@ -156,7 +156,7 @@ impl ApiClient {
     /// Deletes a zone.
     ///
     /// # Errors
-    /// If it is refused.
+    /// If the API returns an error.
     pub async fn delete_zone(&self, id: &str) -> Result<ZoneView, Failure> {
         self.expect(Method::DELETE, &format!("/v2/zones/{id}"), None).await
     }
@@ -164,7 +164,7 @@ impl ApiClient {
     /// Creates a recordset.
     ///
     /// # Errors
-    /// If it is refused.
+    /// If the API returns an error.
     pub async fn create_recordset(
         &self,
         zone: &str,
@@ -176,18 +176,18 @@ impl ApiClient {
         self.expect(Method::POST, &format!("/v2/zones/{zone}/recordsets"), Some(&body)).await
     }
 
-    /// One recordset.
+    /// Fetches a recordset.
     ///
     /// # Errors
-    /// If it is not there.
+    /// If the recordset does not exist.
     pub async fn recordset(&self, zone: &str, id: &str) -> Result<RecordsetView, Failure> {
         self.expect(Method::GET, &format!("/v2/zones/{zone}/recordsets/{id}"), None).await
     }
 
-    /// Changes a recordset.
+    /// Updates a recordset.
     ///
     /// # Errors
-    /// If it is refused.
+    /// If the API returns an error.
     pub async fn update_recordset(
         &self,
         zone: &str,
@@ -200,7 +200,7 @@ impl ApiClient {
     /// Deletes a recordset.
     ///
     /// # Errors
-    /// If it is refused.
+    /// If the API returns an error.
     pub async fn delete_recordset(&self, zone: &str, id: &str) -> Result<RecordsetView, Failure> {
         self.expect(Method::DELETE, &format!("/v2/zones/{zone}/recordsets/{id}"), None).await
     }

@@ -1,7 +1,6 @@
-//! Whether what the API answers is what its document says: path, method, status, media type, and the schema of the body.
+//! Validates API responses against the OpenAPI document: path, method, status, media type and body schema.
 //!
-//! Invariants: nothing in a schema is passed over (a keyword that is not known here is a failure), and no member of an answer
-//! is: objects that list their properties have no others, though the document leaves room for more.
+//! This is stricter than JSON Schema: unknown keywords are errors, and so are object members that are not declared.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -13,32 +12,28 @@ use uuid::Uuid;
 
 use crate::http::Reply;
 
-/// What is wrong, in words.
-type Wrong = String;
+type Mismatch = String;
 
-/// Keywords that say something to people only, or of values that cannot be wrong.
+/// Annotation keywords, which impose no constraint.
 const UNCHECKED: [&str; 7] =
     ["description", "title", "examples", "default", "deprecated", "readOnly", "writeOnly"];
 
-/// Compares an answer with the document.
-///
-/// # Errors
-/// What does not conform.
-pub(super) fn check(document: &Value, method: &str, target: &str, reply: &Reply) -> Result<(), Wrong> {
+/// Validates a response against the document and describes the first mismatch.
+pub(super) fn check(document: &Value, method: &str, target: &str, reply: &Reply) -> Result<(), Mismatch> {
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     let status = reply.status.as_u16();
     let Some(operations) = find(document, path) else {
         return if status >= 400 || method == "OPTIONS" {
             Ok(())
         } else {
-            Err(format!("{path} is not declared and answers {status}"))
+            Err(format!("{path} is not declared but returned {status}"))
         };
     };
     let Some(operation) = operations.get(&method.to_ascii_lowercase()) else {
         return if status >= 400 || method == "OPTIONS" {
             Ok(())
         } else {
-            Err(format!("{method} {path} is not declared and answers {status}"))
+            Err(format!("{method} {path} is not declared but returned {status}"))
         };
     };
     if status == 405 && query.contains("_method=") {
@@ -50,7 +45,7 @@ pub(super) fn check(document: &Value, method: &str, target: &str, reply: &Reply)
         .ok_or_else(|| format!("{method} {path} does not declare {status}"))?;
     let declared = resolve(document, declared)?;
     if method == "HEAD" {
-        // A body there would be is left to the server's connection to cut off.
+        // The connection layer strips HEAD bodies, and in-process calls bypass it.
         return Ok(());
     }
     let content = declared.get("content").and_then(Value::as_object);
@@ -68,42 +63,43 @@ pub(super) fn check(document: &Value, method: &str, target: &str, reply: &Reply)
         return Ok(());
     }
     let body: Value = serde_json::from_slice(&reply.body).map_err(|error| error.to_string())?;
-    conforms(document, schema, &body).map_err(|wrong| format!("{method} {path}: {status}: {wrong} in {body}"))
+    conforms(document, schema, &body)
+        .map_err(|mismatch| format!("{method} {path}: {status}: {mismatch} in {body}"))
 }
 
-/// The operations of the path that a request's path is one of; words count before parameters.
+/// Returns the operations of the matching path template. Literal segments take precedence over parameters.
 fn find<'d>(document: &'d Value, path: &str) -> Option<&'d Map<String, Value>> {
     let path = match path.trim_end_matches('/') {
         "" => "/",
         stripped => stripped,
     };
-    let words: Vec<&str> = path.split('/').collect();
+    let segments: Vec<&str> = path.split('/').collect();
     let fits = |template: &&String| {
         let steps: Vec<&str> = template.split('/').collect();
-        steps.len() == words.len()
-            && steps.iter().zip(&words).all(|(step, word)| step == word || step.starts_with('{'))
+        steps.len() == segments.len()
+            && steps.iter().zip(&segments).all(|(step, segment)| step == segment || step.starts_with('{'))
     };
     let paths = document.get("paths")?.as_object()?;
     let best = paths.keys().filter(fits).min_by_key(|template| template.matches('{').count())?;
     paths.get(best)?.as_object()
 }
 
-fn resolve<'d>(document: &'d Value, schema: &'d Value) -> Result<&'d Value, Wrong> {
+fn resolve<'d>(document: &'d Value, schema: &'d Value) -> Result<&'d Value, Mismatch> {
     match schema.get("$ref").and_then(Value::as_str) {
         None => Ok(schema),
         Some(reference) => {
             let pointer = reference.strip_prefix('#').ok_or_else(|| format!("{reference} is not local"))?;
-            document.pointer(pointer).ok_or_else(|| format!("{reference} leads nowhere"))
+            document.pointer(pointer).ok_or_else(|| format!("unresolved reference {reference}"))
         }
     }
 }
 
 thread_local! {
-    /// Patterns are few, and making them takes longer than using them.
+    /// Cached because there are few patterns and compiling them dominates matching.
     static PATTERNS: RefCell<HashMap<String, Regex>> = RefCell::default();
 }
 
-fn matches(pattern: &str, text: &str) -> Result<bool, Wrong> {
+fn matches(pattern: &str, text: &str) -> Result<bool, Mismatch> {
     PATTERNS.with_borrow_mut(|patterns| {
         let known = match patterns.entry(pattern.to_owned()) {
             Entry::Occupied(known) => known.into_mut(),
@@ -113,11 +109,11 @@ fn matches(pattern: &str, text: &str) -> Result<bool, Wrong> {
     })
 }
 
-/// Compares a value with a schema of the document.
+/// Validates a value against a schema, resolving references in `document`.
 ///
 /// # Errors
-/// What does not conform.
-pub fn conforms(document: &Value, schema: &Value, value: &Value) -> Result<(), Wrong> {
+/// Describes the first mismatch.
+pub fn conforms(document: &Value, schema: &Value, value: &Value) -> Result<(), Mismatch> {
     let schema = match schema {
         Value::Bool(true) => return Ok(()),
         schema => resolve(document, schema)?,
@@ -126,18 +122,18 @@ pub fn conforms(document: &Value, schema: &Value, value: &Value) -> Result<(), W
     let sub = |schema: &Value, value: &Value| conforms(document, schema, value);
     let list = |keyword: &Value| keyword.as_array().cloned().unwrap_or_default();
     for (name, keyword) in keywords {
-        let fine = match name.as_str() {
+        let valid = match name.as_str() {
             "type" => match keyword {
-                Value::Array(kinds) => kinds.iter().any(|kind| is(value, kind)),
-                kind => is(value, kind),
+                Value::Array(kinds) => kinds.iter().any(|kind| has_type(value, kind)),
+                kind => has_type(value, kind),
             },
             "enum" => list(keyword).contains(value),
             "const" => keyword == value,
             "anyOf" | "oneOf" => {
                 let tried: Vec<_> = list(keyword).iter().map(|choice| sub(choice, value)).collect();
                 if tried.iter().all(Result::is_err) {
-                    let wrong: Vec<Wrong> = tried.into_iter().filter_map(Result::err).collect();
-                    return Err(wrong.join(", nor "));
+                    let mismatch: Vec<Mismatch> = tried.into_iter().filter_map(Result::err).collect();
+                    return Err(mismatch.join(", nor "));
                 }
                 true
             }
@@ -160,16 +156,16 @@ pub fn conforms(document: &Value, schema: &Value, value: &Value) -> Result<(), W
                     .all(|name| name.as_str().is_some_and(|name| object.contains_key(name))),
             },
             "minimum" => {
-                value.as_f64().is_none_or(|number| keyword.as_f64().is_some_and(|least| number >= least))
+                value.as_f64().is_none_or(|number| keyword.as_f64().is_some_and(|min| number >= min))
             }
             "maximum" => {
-                value.as_f64().is_none_or(|number| keyword.as_f64().is_some_and(|most| number <= most))
+                value.as_f64().is_none_or(|number| keyword.as_f64().is_some_and(|max| number <= max))
             }
             "minLength" => {
-                length(value).is_none_or(|length| keyword.as_u64().is_some_and(|least| length >= least))
+                length(value).is_none_or(|length| keyword.as_u64().is_some_and(|min| length >= min))
             }
             "maxLength" => {
-                length(value).is_none_or(|length| keyword.as_u64().is_some_and(|most| length <= most))
+                length(value).is_none_or(|length| keyword.as_u64().is_some_and(|max| length <= max))
             }
             "minItems" | "maxItems" => match (value.as_array(), keyword.as_u64()) {
                 (Some(items), Some(bound)) if name == "minItems" => items.len() as u64 >= bound,
@@ -185,16 +181,16 @@ pub fn conforms(document: &Value, schema: &Value, value: &Value) -> Result<(), W
                 _ => true,
             },
             name if UNCHECKED.contains(&name) => true,
-            name => return Err(format!("the keyword {name} is not known here")),
+            name => return Err(format!("unsupported schema keyword {name}")),
         };
-        if !fine {
-            return Err(format!("{value} is against {name} {keyword}"));
+        if !valid {
+            return Err(format!("{value} violates {name} {keyword}"));
         }
     }
     Ok(())
 }
 
-fn members(document: &Value, schema: &Map<String, Value>, value: &Value) -> Result<(), Wrong> {
+fn members(document: &Value, schema: &Map<String, Value>, value: &Value) -> Result<(), Mismatch> {
     let Some(object) = value.as_object() else { return Ok(()) };
     let own = schema.get("properties").and_then(Value::as_object);
     for (name, value) in object {
@@ -202,14 +198,14 @@ fn members(document: &Value, schema: &Map<String, Value>, value: &Value) -> Resu
         match declared {
             None | Some(Value::Bool(false)) => return Err(format!("the member {name} is not declared")),
             Some(declared) => {
-                conforms(document, declared, value).map_err(|wrong| format!("{name}: {wrong}"))?;
+                conforms(document, declared, value).map_err(|mismatch| format!("{name}: {mismatch}"))?;
             }
         }
     }
     Ok(())
 }
 
-fn is(value: &Value, kind: &Value) -> bool {
+fn has_type(value: &Value, kind: &Value) -> bool {
     match kind.as_str() {
         Some("null") => value.is_null(),
         Some("boolean") => value.is_boolean(),
@@ -237,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn every_keyword_can_say_no() {
+    fn every_keyword_rejects_invalid_values() {
         for (schema, good, bad) in [
             (json!({"type": ["string", "null"]}), json!(null), json!(1)),
             (json!({"type": "integer", "minimum": 1, "maximum": 3}), json!(3), json!(4)),

@@ -1,6 +1,6 @@
-//! A world whose changes wait: the worker is a fake, and the test says what became of each.
+//! Held worlds: a fake worker leaves changes pending until the test reports their outcome.
 //!
-//! Invariants: what the test says goes to the real central by the message that a worker would send.
+//! Reports reach the real central through the same message that a worker would send.
 
 use std::time::Duration;
 
@@ -14,10 +14,9 @@ use crate::store::StoreError;
 use crate::store::repo::zones;
 use crate::transport::{Cx, Fake, Faked, Fault, Transport};
 
-/// How long a message that the test itself sends may take.
-const CALL: Duration = Duration::from_secs(60);
+const CALL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A worker that takes what it is told and does nothing.
+/// Mounts a fake worker that acknowledges messages and does nothing.
 pub(super) async fn worker(transport: &dyn Transport) -> Result<Faked, Fault> {
     let recovers = |_: RecoverShards| Ok(Recovered { zones: 0 });
     let refreshes = |_: RefreshZone| Ok(());
@@ -25,18 +24,18 @@ pub(super) async fn worker(transport: &dyn Transport) -> Result<Faked, Fault> {
 }
 
 impl World {
-    /// The worker of a world that is held ([`Spec::held`](super::Spec::held)): it takes nudges, counts them, and does nothing.
+    /// Returns the fake worker of a [`Spec::held`](super::Spec::held) world, which counts the messages it receives.
     ///
     /// # Errors
-    /// If the world has a worker of flesh and blood, or none.
+    /// If the world is not held.
     pub fn held_worker(&self) -> Result<&Faked, Failure> {
-        self.worker.as_ref().ok_or_else(|| "only a world that is held has a worker that does nothing".into())
+        self.worker.as_ref().ok_or_else(|| "held_worker requires a world started with Spec::held".into())
     }
 
-    /// Says, as a worker would, what became of a zone's newest change, and what each name server said last.
+    /// Reports the outcome of a zone's latest change and each name server's last response, as a worker would.
     ///
     /// # Errors
-    /// If there is no such zone, or central does not take the report.
+    /// If the zone does not exist or central rejects the report.
     pub async fn report(
         &self,
         zone: &str,
@@ -46,8 +45,8 @@ impl World {
         let zone_id: ZoneId = zone.parse()?;
         let read = self.store().read(|tx| Box::pin(async move { zones::get_any(tx, zone_id).await }));
         let found = read.await.map_err(|error: StoreError| error)?;
-        let generation = found.ok_or("there is no such zone")?.progress.generation;
+        let generation = found.ok_or("zone not found")?.progress.generation;
         let report = ReportZone { zone_id, generation, outcome, answers };
-        Ok(self.service().call(&Cx::system(CALL), report).await?)
+        Ok(self.service().call(&Cx::system(CALL_TIMEOUT), report).await?)
     }
 }

@@ -1,6 +1,6 @@
-//! Masters of secondary zones, faked: they show serials and give zones, or fail in the ways of [`Manner`].
+//! Fake masters for secondary zones. They answer SOA queries and transfers, or fail as set by [`Manner`].
 //!
-//! Invariants: what a master gives goes the way of records that came over a connection, in their order.
+//! Transferred records go through the same assembly code, in the same order, as records from a real connection.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,11 +24,11 @@ use crate::domain::dns::rdata::{RData, Soa};
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::dns::zonefile::{self, ZoneFile};
 
-/// All masters, found by where they are asked.
+/// All fake masters, by address.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Masters(Arc<Mutex<BTreeMap<HostPort, FakeMaster>>>);
 
-/// One master; clones are the same one.
+/// A fake master. Clones share the same state.
 #[derive(Debug, Clone, Default)]
 pub struct FakeMaster(Arc<Mutex<State>>);
 
@@ -36,41 +36,41 @@ pub struct FakeMaster(Arc<Mutex<State>>);
 struct State {
     manner: Manner,
     zones: BTreeMap<Name, ZoneFile>,
-    asked: usize,
+    queries: usize,
     transfers: usize,
 }
 
 impl FakeMaster {
-    /// Serves this from now on: a zone file whose first record is the SOA record.
+    /// Serves the zone file `text`, whose first record must be the SOA. Replaces any earlier version.
     ///
     /// # Errors
-    /// If it is none.
+    /// If the zone file is invalid or has no SOA record.
     pub fn serve(&self, origin: &str, text: &str) -> Result<(), Failure> {
         let file = zonefile::parse(text, Some(&Name::parse(origin)?))?;
-        file.soa().ok_or("there is no SOA record")?;
+        file.soa().ok_or("zone file has no SOA record")?;
         self.0.lock().zones.insert(file.origin.clone(), file);
         Ok(())
     }
 
-    /// Behaves so from now on.
+    /// Sets how the master responds.
     pub fn behave(&self, manner: Manner) {
         self.0.lock().manner = manner;
     }
 
-    /// How often it was asked for a serial.
+    /// Returns the number of SOA queries received.
     #[must_use]
     pub fn asked(&self) -> usize {
-        self.0.lock().asked
+        self.0.lock().queries
     }
 
-    /// How often it gave a zone.
+    /// Returns the number of transfers served.
     #[must_use]
     pub fn transfers(&self) -> usize {
         self.0.lock().transfers
     }
 
-    /// Its word on a question; the error is a code, or silence.
-    fn look<T>(
+    /// Looks up a zone. The error is the response code, or `None` for a timeout.
+    fn lookup<T>(
         &self,
         zone: &Name,
         take: impl FnOnce(&mut State, ZoneFile) -> T,
@@ -88,35 +88,34 @@ impl FakeMaster {
 }
 
 impl Masters {
-    /// The master at that place; there is one from the first time on that it is named here.
-    pub(super) fn at(&self, place: &HostPort) -> FakeMaster {
-        self.0.lock().entry(place.clone()).or_default().clone()
+    /// Returns the master at `address`, creating it on first use.
+    pub(super) fn at(&self, address: &HostPort) -> FakeMaster {
+        self.0.lock().entry(address.clone()).or_default().clone()
     }
 
-    fn find(&self, place: &HostPort) -> Option<FakeMaster> {
-        self.0.lock().get(place).cloned()
+    fn find(&self, address: &HostPort) -> Option<FakeMaster> {
+        self.0.lock().get(address).cloned()
     }
 
-    /// True if there is one.
-    pub(super) fn is_at(&self, place: &HostPort) -> bool {
-        self.0.lock().contains_key(place)
+    pub(super) fn is_at(&self, address: &HostPort) -> bool {
+        self.0.lock().contains_key(address)
     }
 }
 
 #[async_trait]
 impl Exchange for Masters {
     async fn exchange(&self, server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
-        let asked = ask.message.queries.first().and_then(|query| Name::parse(&query.name().to_ascii()).ok());
-        let looked = match (self.find(server), asked) {
+        let qname = ask.message.queries.first().and_then(|query| Name::parse(&query.name().to_ascii()).ok());
+        let result = match (self.find(server), qname) {
             (Some(master), Some(zone)) => {
-                master.0.lock().asked += 1;
-                master.look(&zone, |_, file| file)
+                master.0.lock().queries += 1;
+                master.lookup(&zone, |_, file| file)
             }
             _ => Err(None),
         };
         let mut answer = Message::response(ask.message.metadata.id, OpCode::Query);
         answer.queries.clone_from(&ask.message.queries);
-        match looked {
+        match result {
             Ok(file) => {
                 answer.metadata.authoritative = true;
                 answer.add_answers(file.soa().and_then(|(soa, ttl)| soa_record(&file.origin, soa, ttl)));
@@ -154,13 +153,13 @@ impl Transfers for Masters {
         limits: &TransferLimits,
         _signed_by: Option<&SignedBy>,
     ) -> Result<Arrived, TransferError> {
-        let looked = self.find(master).map_or(Err(None), |master| {
-            master.look(zone, |state, file| {
+        let result = self.find(master).map_or(Err(None), |master| {
+            master.lookup(zone, |state, file| {
                 state.transfers += 1;
                 file
             })
         });
-        let file = match looked {
+        let file = match result {
             Ok(file) => file,
             Err(Some(code)) => return Err(TransferError::Refused { code }),
             Err(None) => {

@@ -1,4 +1,4 @@
-//! A whole deployment in one process, on a paused clock, with fakes at its edges: for tests of ours and of yours.
+//! Test harness: a whole deployment in one process, with a paused clock and fake name servers.
 //!
 //! ```
 //! use std::time::Duration;
@@ -17,17 +17,17 @@
 //! });
 //! ```
 //!
-//! Real are the services, the transport (through the wire codec), the database (SQLite) and all time-outs; exchanged are
-//! sockets, name servers and the clock. Hours pass in milliseconds: time moves only while everything waits.
+//! The services, the transport (with the wire codec), the database (SQLite) and all timeouts are real. Sockets, name
+//! servers and the clock are simulated. Time advances only when all tasks are idle, so hours pass in milliseconds.
 //!
-//! A test that says what messages travel over runs on a real broker as it does in process. In a world that is held changes
-//! stay PENDING until the test says what became of them, and time stands still on every wire:
+//! A test that takes a [`Wire`] runs unchanged in process or against a real broker. In a [`Spec::held`] world, changes
+//! stay PENDING until the test reports their outcome, and the wall clock is paused on every transport:
 //!
 //! ```
 //! use ordain::domain::zone::status::Outcome;
 //! use ordain::testing::{Failure, Spec, Wire, World};
 //!
-//! fn a_zone_is_pending_until_it_is_propagated(wire: &Wire) -> Result<(), Failure> {
+//! fn zone_is_pending_until_propagated(wire: &Wire) -> Result<(), Failure> {
 //!     wire.run(async {
 //!         let world = World::start(Spec::held().over(wire)).await?;
 //!         let zone = world.api().create_zone("example.org.").await?;
@@ -40,12 +40,12 @@
 //!
 //! let broker = std::env::var("BROKER").ok(); // such as amqp://guest:guest@127.0.0.1:5672/%2f
 //! for wire in [Some("typed"), Some("codec"), broker.as_deref()].into_iter().flatten() {
-//!     a_zone_is_pending_until_it_is_propagated(&wire.parse()?)?;
+//!     zone_is_pending_until_propagated(&wire.parse()?)?;
 //! }
 //! # Ok::<(), Failure>(())
 //! ```
 //!
-//! Invariants: nothing is shared between two worlds; what a world does depends on nothing outside the process.
+//! Worlds share no state with each other and, apart from an optional broker, depend on nothing outside the process.
 
 pub mod chaos;
 mod client;
@@ -66,14 +66,14 @@ pub use self::world::World;
 pub use crate::dns::fake_server::{FakeServer, Manner};
 pub use crate::http::Reply;
 
-/// What a test in a world may fail with.
+/// The error type of tests that use a [`World`].
 pub type Failure = Box<dyn std::error::Error>;
 
-/// Runs a test on a paused clock, on this thread alone.
+/// Runs a test on the current thread with a paused clock.
 ///
 /// # Panics
-/// If the test fails, with its failure.
-#[expect(clippy::panic, reason = "how a test fails")]
+/// If the test returns an error.
+#[expect(clippy::panic, reason = "a panic fails the test")]
 pub fn run(test: impl Future<Output = Result<(), Failure>>) {
     if let Err(failure) = crate::transport::run_paused(test) {
         panic!("{failure}");

@@ -1,6 +1,6 @@
-//! The network of a world: fake name servers, fake masters, and the deployment's own name server, asked without sockets.
+//! The socketless DNS network of a test world: fake name servers, fake masters and the deployment's mdns.
 //!
-//! Invariants: fake servers transfer zones from the deployment's own name server by real AXFR messages.
+//! Fake name servers transfer zones from mdns with real AXFR messages.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -19,42 +19,42 @@ use crate::dns::tsig::SignedBy;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 
-/// Where the deployment's own name server is found in a world.
-pub(super) const OWN: &str = "mdns.world";
+/// Host name of the deployment's mdns.
+pub(super) const MDNS_HOST: &str = "mdns.world";
 
-/// The deployment's own name server, once there is one; cheap to clone.
+/// A handle to the deployment's mdns responder, empty while none is running. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub(super) struct OwnServer(Arc<ArcSwapOption<Responder>>);
+pub(super) struct MdnsHandle(Arc<ArcSwapOption<Responder>>);
 
-/// Everything that can be asked over DNS.
+/// Routes DNS queries and transfers by server address.
 #[derive(Debug, Clone)]
 pub(super) struct WorldNet {
-    pub(super) own: OwnServer,
+    pub(super) own: MdnsHandle,
     pub(super) fakes: FakeNet,
     pub(super) masters: Masters,
 }
 
-impl OwnServer {
-    /// Puts the running server in its place, or takes it away.
+impl MdnsHandle {
+    /// Sets or clears the running responder.
     pub(super) fn put(&self, responder: Option<Arc<Responder>>) {
         self.0.store(responder);
     }
 
-    /// The messages that answer `message`, as over this carrier.
+    /// Sends `message` from localhost and returns the responses.
     pub(super) async fn ask(&self, message: &Message, carrier: Carrier) -> Vec<Message> {
         let peer = Peer { address: SocketAddr::from((Ipv4Addr::LOCALHOST, 5300)), carrier };
-        self.ask_from(message, peer).await
+        self.query_from(message, peer).await
     }
 
-    /// The same, asked by anybody.
-    pub(super) async fn ask_from(&self, message: &Message, peer: Peer) -> Vec<Message> {
+    /// Sends `message` from `peer` and returns the responses.
+    pub(super) async fn query_from(&self, message: &Message, peer: Peer) -> Vec<Message> {
         let (Some(responder), Ok(octets)) = (self.0.load_full(), message.to_vec()) else { return Vec::new() };
         let answers = responder.exchange(&octets, &peer).await;
         answers.iter().filter_map(|octets| Message::from_vec(octets).ok()).collect()
     }
 }
 
-/// A question as a client would put it.
+/// Builds a class IN query.
 pub(super) fn question(name: &Name, kind: RecordType) -> Option<Message> {
     let name = WireName::from_ascii(name.as_str()).ok()?;
     let mut query = Query::query(name, kind);
@@ -66,12 +66,12 @@ pub(super) fn question(name: &Name, kind: RecordType) -> Option<Message> {
 }
 
 #[async_trait]
-impl TransferSource for OwnServer {
+impl TransferSource for MdnsHandle {
     async fn transfer(&self, zone: &Name) -> Option<Vec<Record>> {
         let messages = self.ask(&question(zone, RecordType::AXFR)?, Carrier::Tcp).await;
         let mut records: Vec<Record> = messages.into_iter().flat_map(|message| message.answers).collect();
         let is_soa = |record: &Record| record.record_type() == RecordType::SOA;
-        // First and last are the same SOA, or the transfer is not complete (RFC 5936, section 2.2).
+        // A complete transfer starts and ends with the SOA (RFC 5936, section 2.2).
         if records.len() < 2 || !records.first().is_some_and(is_soa) || !records.last().is_some_and(is_soa) {
             return None;
         }
@@ -86,7 +86,7 @@ impl Exchange for WorldNet {
         if self.masters.is_at(server) {
             return self.masters.exchange(server, ask).await;
         }
-        if server.host != OWN {
+        if server.host != MDNS_HOST {
             return self.fakes.exchange(server, ask).await;
         }
         let carrier = if ask.tcp { Carrier::Tcp } else { Carrier::Udp };

@@ -1,4 +1,4 @@
-//! What a world is to be like.
+//! Builder for the configuration of a test world.
 
 use std::time::Duration;
 
@@ -7,13 +7,13 @@ use crate::config::{Config, DatabaseUrl, TransportKind};
 use crate::deployment::ServiceKind;
 use crate::domain::time::Timestamp;
 
-/// 2026-01-01T00:00:00Z, when worlds begin unless told otherwise.
-const BEGINNING: Timestamp = Timestamp::from_micros(1_767_225_600_000_000);
+/// 2026-01-01T00:00:00Z.
+const DEFAULT_START_TIME: Timestamp = Timestamp::from_micros(1_767_225_600_000_000);
 
-/// What a busy machine is given in real time.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Broker timeouts, generous enough for a busy machine.
+const BROKER_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A description of a world.
+/// The configuration of a [`super::World`].
 #[derive(Debug, Clone)]
 pub struct Spec {
     pub(super) config: Config,
@@ -25,7 +25,7 @@ pub struct Spec {
 }
 
 impl Spec {
-    /// Every service; the pool is the deployment's own name server.
+    /// Runs all services, with the deployment's mdns as the pool's only name server.
     #[must_use]
     pub fn all_in_one() -> Self {
         let mut config = Config::default();
@@ -41,35 +41,34 @@ impl Spec {
             nameservers: 0,
             ns_records: Vec::new(),
             held: false,
-            beginning: BEGINNING,
+            beginning: DEFAULT_START_TIME,
         }
     }
 
-    /// The pool is so many name servers of other makes, faked; all of them have to have a change.
+    /// Uses `count` fake third-party name servers as the pool. A change must reach all of them.
     #[must_use]
     pub fn nameservers(mut self, count: usize) -> Self {
         self.nameservers = count;
         self
     }
 
-    /// Only the API and central run, and time stands still until it is advanced, on every wire. A change stays PENDING: the
-    /// worker is a fake that takes its nudges and counts them ([`super::World::held_worker`]), and the test itself says
-    /// what became of a change ([`super::World::report`]).
+    /// Runs only the API and central, with a wall clock that is paused on every transport until advanced. The worker is
+    /// a fake ([`super::World::held_worker`]), so changes stay PENDING until the test calls [`super::World::report`].
     #[must_use]
     pub fn held() -> Self {
         Self { held: true, ..Self::all_in_one().services(&[ServiceKind::Central, ServiceKind::Api]) }
     }
 
-    /// The names in the NS records of zones, the most preferred first; otherwise `ns1.world.test.` and so on, one for each
-    /// name server.
+    /// Sets the pool's NS host names, in priority order. The default is one per name server: `ns1.world.test.` and so
+    /// on.
     #[must_use]
     pub fn ns_records(mut self, names: &[&str]) -> Self {
         self.ns_records = names.iter().map(|name| (*name).to_owned()).collect();
         self
     }
 
-    /// What messages between services travel over; the wire codec unless told otherwise. Over a broker time is real and passes
-    /// on a busy machine, too, so the time-outs of the way there become a minute.
+    /// Selects the transport (default: [`Wire::Codec`]). A broker runs in real time, so its timeouts are raised to one
+    /// minute to tolerate a busy machine.
     #[must_use]
     pub fn over(mut self, wire: &Wire) -> Self {
         self.config.transport.kind = match wire {
@@ -77,9 +76,9 @@ impl Spec {
             Wire::Codec => TransportKind::InProcessCodec,
             Wire::Amqp(url) => {
                 let transport = &mut self.config.transport;
-                transport.queue_timeout = PATIENCE;
-                transport.amqp.heartbeat = PATIENCE;
-                transport.amqp.connect_timeout = PATIENCE;
+                transport.queue_timeout = BROKER_TIMEOUT;
+                transport.amqp.heartbeat = BROKER_TIMEOUT;
+                transport.amqp.connect_timeout = BROKER_TIMEOUT;
                 transport.amqp.urls = vec![url.clone()];
                 TransportKind::Amqp
             }
@@ -87,27 +86,27 @@ impl Spec {
         self
     }
 
-    /// Messages travel as typed values instead of through the wire codec.
+    /// Passes messages as typed values, bypassing the wire codec.
     #[must_use]
     pub fn typed(self) -> Self {
         self.over(&Wire::Typed)
     }
 
-    /// Only these services.
+    /// Runs only these services.
     #[must_use]
     pub fn services(mut self, services: &[ServiceKind]) -> Self {
         self.services = services.to_vec();
         self
     }
 
-    /// Changes the configuration.
+    /// Modifies the configuration.
     #[must_use]
     pub fn configured(mut self, change: impl FnOnce(&mut Config)) -> Self {
         change(&mut self.config);
         self
     }
 
-    /// The moment at which wall time begins.
+    /// Sets the initial wall-clock time.
     #[must_use]
     pub const fn beginning(mut self, at: Timestamp) -> Self {
         self.beginning = at;

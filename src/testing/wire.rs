@@ -1,7 +1,7 @@
-//! What the messages of a world travel over, and the kind of time that goes with it.
+//! Selects the transport of a test world and the matching clock.
 //!
-//! Invariants: in process time is paused, whatever happens is decided by the world alone; a broker is outside of it and has its
-//! own idea of time, so there time is real.
+//! In-process transports use a paused clock and are deterministic. A broker is an external process, so it needs real
+//! time.
 
 use std::str::FromStr;
 use std::thread;
@@ -13,19 +13,19 @@ use super::Failure;
 use crate::config::BrokerUrl;
 use crate::transport::{run_paused, run_threaded};
 
-/// A way for messages between services; to be used with [`super::Spec::over`].
+/// A transport between services, for [`super::Spec::over`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Wire {
     /// In process, as typed values.
     Typed,
-    /// In process, through the very frames that a broker would carry.
+    /// In process, encoded as the same frames that a broker would carry.
     #[default]
     Codec,
-    /// A broker; every world has exchanges and queues of its own there, which go with it or soon after.
+    /// An AMQP broker. Each world has its own exchanges and queues, deleted when it ends or shortly after.
     Amqp(BrokerUrl),
 }
 
-/// Not the URL of a broker.
+/// The string is not a valid broker URL.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected a URL such as amqp://user:password@host:5672/%2f")]
 pub struct NotABroker;
@@ -33,7 +33,7 @@ pub struct NotABroker;
 impl FromStr for Wire {
     type Err = NotABroker;
 
-    /// Reads `typed`, `codec` or the URL of a broker.
+    /// Parses `typed`, `codec` or a broker URL.
     fn from_str(text: &str) -> Result<Self, NotABroker> {
         match text {
             "typed" => Ok(Self::Typed),
@@ -44,22 +44,22 @@ impl FromStr for Wire {
 }
 
 impl Wire {
-    /// Runs `test` in an actix system of its own: on a paused clock and this thread alone, or, for a broker, in real time.
+    /// Runs `test` in a new actix system: single-threaded with a paused clock, or in real time for a broker.
     ///
     /// # Panics
-    /// If the operating system refuses a runtime.
+    /// If the runtime cannot be created.
     pub fn run<F: Future>(&self, test: F) -> F::Output {
         if self.is_in_process() { run_paused(test) } else { run_threaded(test) }
     }
 
-    /// True if nothing outside the process takes part.
+    /// Whether the transport needs no broker.
     #[must_use]
     pub const fn is_in_process(&self) -> bool {
         matches!(self, Self::Typed | Self::Codec)
     }
 }
 
-/// Refuses a broker while time is paused: nothing would ever come back from it in time.
+/// Fails if the clock is paused, because every broker request would then time out.
 pub(super) fn check_time() -> Result<(), Failure> {
     let before = Instant::now();
     thread::sleep(Duration::from_millis(2));

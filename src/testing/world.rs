@@ -1,4 +1,4 @@
-//! A deployment with its surroundings.
+//! A running test deployment and its simulated environment.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::client::ApiClient;
 use super::masters::{FakeMaster, Masters};
-use super::net::{OWN, OwnServer, WorldNet, question};
+use super::net::{MDNS_HOST, MdnsHandle, WorldNet, question};
 use super::{Failure, Spec, held, wire};
 use crate::actors::central::pools::apply::{self, Options};
 use crate::actors::worker::backends::Backends;
@@ -28,16 +28,16 @@ use crate::http::LocalApi;
 use crate::store::Store;
 use crate::transport::{Faked, Service, ServiceRef, TransportExt as _};
 
-/// How long a test waits for something to become so, in the world's time.
-const PATIENCE: Duration = Duration::from_secs(3600);
-/// The same in real time.
-const REAL_PATIENCE: Duration = Duration::from_secs(300);
-/// How long it waits between two looks: from the first to the longest, a fifth more each time.
-const GLANCES: (Duration, Duration) = (Duration::from_millis(1), Duration::from_secs(5));
-/// The longest in real time.
-const REAL_GLANCE: Duration = Duration::from_millis(50);
+/// Timeout of [`World::until`] in simulated time.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(3600);
+/// Timeout of [`World::until`] in real time.
+const REAL_WAIT_TIMEOUT: Duration = Duration::from_secs(300);
+/// Initial and maximum poll interval. The interval grows by 20% per poll.
+const POLL_INTERVALS: (Duration, Duration) = (Duration::from_millis(1), Duration::from_secs(5));
+/// Maximum poll interval in real time.
+const REAL_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// A running deployment and everything around it.
+/// A running deployment with fake name servers and an in-process API client.
 #[derive(Debug)]
 pub struct World {
     spec: Spec,
@@ -49,7 +49,7 @@ pub struct World {
     pub(super) worker: Option<Faked>,
 }
 
-/// The wall clock of a world, and who moves it: tokio's clock, or the world by hand.
+/// The wall clock. It follows tokio's clock, or is advanced manually through `hand`.
 #[derive(Debug, Clone, Copy)]
 struct Time {
     clock: Clock,
@@ -57,10 +57,10 @@ struct Time {
 }
 
 impl World {
-    /// Starts one. To be called inside [`super::run`], [`super::Wire::run`] or another actix system.
+    /// Starts a world. Must be called inside [`super::run`], [`super::Wire::run`] or another actix system.
     ///
     /// # Errors
-    /// If it cannot start, or is to use a broker while time is paused.
+    /// If start-up fails, or a broker is used while the clock is paused.
     pub async fn start(mut spec: Spec) -> Result<Self, Failure> {
         let in_real_time = spec.config.transport.kind == TransportKind::Amqp;
         if in_real_time {
@@ -68,7 +68,7 @@ impl World {
             spec.config.transport.amqp.exchange_prefix = format!("world-{}", uuid::Uuid::new_v4().simple());
         }
         let store = Store::open("sqlite::memory:").await?;
-        // An API alone would never open it, and the world writes its pool there.
+        // An API-only deployment does not migrate the database, but the pool is written to it below.
         store.migrate().await?;
         let time = if in_real_time && spec.held {
             let (clock, hand) = Clock::by_hand(spec.beginning);
@@ -76,16 +76,15 @@ impl World {
         } else {
             Time { clock: Clock::following_tokio(spec.beginning), hand: None }
         };
-        let own = OwnServer::default();
+        let own = MdnsHandle::default();
         let fakes = FakeNet::new(Arc::new(own.clone()));
         Self::begin(spec, time, WorldNet { own, fakes, masters: Masters::default() }, store).await
     }
 
-    /// Ends everything that runs, as a crash would, and starts it again on the same database, with the name servers as
-    /// they are.
+    /// Simulates a crash and restart. The database and the name servers keep their state.
     ///
     /// # Errors
-    /// If it cannot start.
+    /// If the restart fails.
     pub async fn crash(self) -> Result<Self, Failure> {
         let Self { spec, time, net, store, deployment, worker, .. } = self;
         net.own.put(None);
@@ -107,7 +106,7 @@ impl World {
         let deployment = Deployment::start(spec.config.clone(), &spec.services, edges).await?;
         net.own.put(deployment.responder());
         apply::apply(&store, clock, &[pool(&spec)?], Options::default()).await?;
-        let api = deployment.api().ok_or("a world without an API has nobody to talk to")?;
+        let api = deployment.api().ok_or("a world requires the API service")?;
         let api = ApiClient::new(LocalApi::start(api).await);
         let worker = if spec.held { Some(held::worker(&*deployment.transport()).await?) } else { None };
         let world = Self { spec, time, net, store, deployment, api, worker };
@@ -117,7 +116,7 @@ impl World {
         Ok(world)
     }
 
-    /// True once a question to the API comes back with central's answer.
+    /// Whether an API request reaches central and succeeds.
     async fn is_answering(&self) -> Result<bool, Failure> {
         let limits = self.api.raw(actix_web::http::Method::GET, "/v2/limits", &[], "").await?;
         Ok(limits.status.is_success())
@@ -127,7 +126,7 @@ impl World {
         self.spec.config.transport.kind == TransportKind::Amqp
     }
 
-    /// The API, as an admin of the project `noauth-project`.
+    /// Returns an API client that acts as an admin of the project `noauth-project`.
     #[must_use]
     pub const fn api(&self) -> &ApiClient {
         &self.api
@@ -144,44 +143,43 @@ impl World {
         &self.store
     }
 
-    /// The world's wall time.
+    /// The world's wall clock.
     #[must_use]
     pub const fn clock(&self) -> Clock {
         self.time.clock
     }
 
-    /// A reference to one of the services, to say to it what services say to each other.
+    /// Returns a reference for sending RPCs directly to a service.
     #[must_use]
     pub fn service<S: Service>(&self) -> ServiceRef<S> {
         self.deployment.transport().service_ref()
     }
 
-    /// One of the fake name servers, from 1.
+    /// Returns a fake name server. Numbers start at 1.
     #[must_use]
     pub fn nameserver(&self, number: usize) -> FakeServer {
         self.net.fakes.server(&nameserver_at(number))
     }
 
-    /// A fake master at `host` or `host:port`, as the API takes it.
+    /// Returns the fake master at `host` or `host:port`, creating it on first use.
     ///
     /// # Errors
-    /// If that is no place.
-    pub fn master(&self, place: &str) -> Result<FakeMaster, Failure> {
-        Ok(self.net.masters.at(&HostPort::parse_master(place)?))
+    /// If the address is invalid.
+    pub fn master(&self, master_address: &str) -> Result<FakeMaster, Failure> {
+        Ok(self.net.masters.at(&HostPort::parse_master(master_address)?))
     }
 
-    /// Says to the deployment's own name server, from `from`, that a zone has changed, perhaps with the serial that it has
-    /// now; what it answers.
+    /// Sends a NOTIFY from `from` to the deployment's mdns, optionally with a serial, and returns the response code.
     ///
     /// # Errors
-    /// If the name is none or there is no answer.
+    /// If the zone name is invalid or there is no response.
     pub async fn notify(
         &self,
         zone: &str,
         from: IpAddr,
         serial: Option<u32>,
     ) -> Result<ResponseCode, Failure> {
-        let mut message = question(&Name::parse(zone)?, RecordType::SOA).ok_or("not a name")?;
+        let mut message = question(&Name::parse(zone)?, RecordType::SOA).ok_or("invalid name")?;
         message.metadata.op_code = OpCode::Notify;
         message.metadata.authoritative = true;
         if let Some(serial) = serial {
@@ -190,43 +188,39 @@ impl World {
             message.add_answer(Record::from_rdata(name, 0, RData::SOA(soa)));
         }
         let peer = Peer { address: (from, 53).into(), carrier: Carrier::Udp };
-        let answer = self.net.own.ask_from(&message, peer).await.into_iter().next().ok_or("no answer")?;
+        let answer = self.net.own.query_from(&message, peer).await.into_iter().next().ok_or("no answer")?;
         Ok(answer.metadata.response_code)
     }
 
-    /// Lets time pass; everything that is due meanwhile happens. In a world that is held over a broker it is wall time alone
-    /// that passes.
+    /// Advances time and runs all timers that become due. In a held world over a broker, only the wall clock advances.
     ///
     /// # Panics
-    /// In a world over a broker that is not held: there time is real and nobody can hurry it. Wait for what time should bring
-    /// about, with [`Self::until`].
-    #[expect(clippy::panic, reason = "how a test fails")]
+    /// In a world over a broker that is not held, since it runs in real time. Use [`Self::until`] instead.
+    #[expect(clippy::panic, reason = "a panic fails the test")]
     pub async fn advance(&self, time: Duration) {
         match self.time.hand {
             Some(hand) => hand.advance(time),
             None if self.is_in_real_time() => {
-                panic!(
-                    "time is real over a broker, and does not pass any faster: wait for a condition instead"
-                )
+                panic!("cannot advance real time over a broker; wait for a condition instead")
             }
             None => tokio::time::sleep(time).await,
         }
     }
 
-    /// Asks the deployment's own name server over UDP.
+    /// Queries the deployment's mdns as a UDP client.
     ///
     /// # Errors
-    /// If the name is none or there is no answer.
+    /// If the name is invalid or there is no response.
     pub async fn dig(&self, name: &str, kind: RecordType) -> Result<Message, Failure> {
-        let question = question(&Name::parse(name)?, kind).ok_or("not a name")?;
+        let question = question(&Name::parse(name)?, kind).ok_or("invalid name")?;
         let answers = self.net.own.ask(&question, Carrier::Udp).await;
         answers.into_iter().next().ok_or_else(|| "no answer".into())
     }
 
-    /// The data of what the own name server answers, as text, in order; empty if it has none.
+    /// Queries the deployment's mdns and returns the sorted record data. Empty unless the response code is NOERROR.
     ///
     /// # Errors
-    /// If there is no answer.
+    /// If there is no response.
     pub async fn resolve(&self, name: &str, kind: RecordType) -> Result<Vec<String>, Failure> {
         let answer = self.dig(name, kind).await?;
         if answer.metadata.response_code != ResponseCode::NoError {
@@ -237,10 +231,10 @@ impl World {
         Ok(data)
     }
 
-    /// Waits until the API shows the zone in this status.
+    /// Waits until the API shows the zone with `status`.
     ///
     /// # Errors
-    /// If it does not within an hour (over a broker: five real minutes); the failure tells what it shows instead.
+    /// On timeout (see [`Self::until`]). The error includes the last status seen.
     pub async fn zone_becomes(&self, id: &str, status: &str) -> Result<(), Failure> {
         let mut shown = String::new();
         self.until(&format!("zone {id} to be {status}"), async || {
@@ -251,10 +245,10 @@ impl World {
         .map_err(|failure| format!("{failure}; it is {shown}").into())
     }
 
-    /// Waits until the zone is gone.
+    /// Waits until the API returns 404 for the zone.
     ///
     /// # Errors
-    /// If it is still there after an hour (over a broker: five real minutes).
+    /// On timeout (see [`Self::until`]).
     pub async fn zone_vanishes(&self, id: &str) -> Result<(), Failure> {
         let target = format!("/v2/zones/{id}");
         self.until(&format!("zone {id} to be gone"), async || {
@@ -264,30 +258,33 @@ impl World {
         .await
     }
 
-    /// Waits until `check` says so.
+    /// Polls `check` until it returns true.
     ///
     /// # Errors
-    /// If it fails, or says no for an hour (over a broker: five real minutes).
+    /// If `check` fails, or after one simulated hour (five real minutes over a broker).
     pub async fn until(
         &self,
         what: &str,
         mut check: impl AsyncFnMut() -> Result<bool, Failure>,
     ) -> Result<(), Failure> {
-        let (mut glance, longest) = GLANCES;
-        let (patience, longest) =
-            if self.is_in_real_time() { (REAL_PATIENCE, REAL_GLANCE) } else { (PATIENCE, longest) };
-        let end = Instant::now() + patience;
+        let (mut interval, max_interval) = POLL_INTERVALS;
+        let (timeout, max_interval) = if self.is_in_real_time() {
+            (REAL_WAIT_TIMEOUT, REAL_POLL_INTERVAL)
+        } else {
+            (WAIT_TIMEOUT, max_interval)
+        };
+        let end = Instant::now() + timeout;
         while !check().await? {
             if Instant::now() >= end {
-                return Err(format!("waited in vain for {what}").into());
+                return Err(format!("timed out waiting for {what}").into());
             }
-            tokio::time::sleep(glance).await;
-            glance = glance.mul_f64(1.2).min(longest);
+            tokio::time::sleep(interval).await;
+            interval = interval.mul_f64(1.2).min(max_interval);
         }
         Ok(())
     }
 
-    /// Drains and ends the deployment.
+    /// Shuts the deployment down gracefully.
     pub async fn drain(self) {
         self.deployment.drain().await;
         if let Some(worker) = self.worker {
@@ -300,10 +297,10 @@ pub(super) fn nameserver_at(number: usize) -> HostPort {
     HostPort::new(format!("ns{number}.world"), HostPort::DNS)
 }
 
-/// The pool of a world.
+/// Builds the default pool for `spec`.
 pub(super) fn pool(spec: &Spec) -> Result<PoolSpec, Failure> {
     let servers: Vec<HostPort> = match spec.nameservers {
-        0 => vec![HostPort::new(OWN, HostPort::DNS)],
+        0 => vec![HostPort::new(MDNS_HOST, HostPort::DNS)],
         count => (1..=count).map(nameserver_at).collect(),
     };
     let target = |at: &HostPort| {
@@ -312,7 +309,7 @@ pub(super) fn pool(spec: &Spec) -> Result<PoolSpec, Failure> {
         TargetSpec {
             driver: driver.to_owned(),
             description: None,
-            masters: vec![HostPort::new(OWN, HostPort::DNS)],
+            masters: vec![HostPort::new(MDNS_HOST, HostPort::DNS)],
             options: at.into_iter().map(|(key, value)| (key.to_owned(), value)).collect(),
             tsigkey_id: None,
         }

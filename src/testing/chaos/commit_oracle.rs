@@ -1,6 +1,6 @@
-//! What the database holds, commit by commit: the place where nobody can pretend.
+//! Checks safety properties against the database at every commit.
 //!
-//! Invariants: every commit that may have changed a zone is compared with the one before it, in the order of commits.
+//! Each commit that may have changed a zone is compared with the previous state, in commit order.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::mutants::Mutant;
-use super::trace::{Beat, Trace};
+use super::trace::{Event, Trace};
 use crate::clock::Clock;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{InstanceId, ZoneId};
@@ -16,7 +16,7 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
 use crate::store::{StoreError, Tx, Value};
 
-/// Who writes: a process, by the instances of its services.
+/// A process that writes to the database, identified by its service instances.
 #[derive(Debug)]
 pub(super) struct Writer {
     pub(super) name: String,
@@ -24,9 +24,9 @@ pub(super) struct Writer {
     pub(super) clock: Clock,
 }
 
-/// A zone's row with its claim.
+/// A zone row and its claim.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct Seen {
+pub(super) struct ZoneRow {
     pub(super) name: String,
     pub(super) serial: u32,
     pub(super) status: String,
@@ -37,34 +37,33 @@ pub(super) struct Seen {
     claim: Option<(InstanceId, i64)>,
 }
 
-/// Everything that is known of the database.
 #[derive(Debug)]
-pub(super) struct Truth {
+pub(super) struct CommitOracle {
     trace: Arc<Trace>,
     pub(super) mutant: Option<Mutant>,
-    known: Mutex<Known>,
+    known: Mutex<State>,
 }
 
 #[derive(Debug, Default)]
-struct Known {
-    zones: BTreeMap<ZoneId, Seen>,
+struct State {
+    zones: BTreeMap<ZoneId, ZoneRow>,
     tokens: BTreeMap<String, i64>,
 }
 
-impl Truth {
+impl CommitOracle {
     pub(super) fn new(trace: &Arc<Trace>, mutant: Option<Mutant>) -> Self {
         Self { trace: Arc::clone(trace), mutant, known: Mutex::default() }
     }
 
-    /// All zones, as a transaction leaves them.
-    pub(super) async fn look(tx: &mut dyn Tx) -> Result<BTreeMap<ZoneId, Seen>, StoreError> {
+    /// Reads all zones as `tx` is about to commit them.
+    pub(super) async fn read_zones(tx: &mut dyn Tx) -> Result<BTreeMap<ZoneId, ZoneRow>, StoreError> {
         let sql = "SELECT z.id, z.name, z.serial, z.status, z.generation, z.published_generation, \
                    z.propagated_generation, z.deleted, c.worker, c.expires_at \
                    FROM zones z LEFT JOIN zone_claims c ON c.zone_id = z.id ORDER BY z.id";
         let mut zones = BTreeMap::new();
         for mut row in tx.rows(sql, Vec::new()).await? {
             let id = row.id("id")?;
-            let seen = Seen {
+            let seen = ZoneRow {
                 name: row.text("name")?,
                 serial: row.number("serial")?,
                 status: row.text("status")?,
@@ -79,40 +78,45 @@ impl Truth {
         Ok(zones)
     }
 
-    /// The tokens that are kept for what a transaction claimed, as it leaves them.
-    pub(super) async fn kept(
+    /// Reads the stored fencing token of each resource in `claims`.
+    pub(super) async fn stored_tokens(
         tx: &mut dyn Tx,
         claims: &[(String, i64)],
     ) -> Result<Vec<Option<i64>>, StoreError> {
-        let mut kept = Vec::new();
+        let mut stored_tokens = Vec::new();
         for (resource, _) in claims {
             let sql = "SELECT token FROM fences WHERE resource = $1";
             let row = tx.row(sql, vec![Value::Text(resource.clone())]).await?;
-            kept.push(row.map(|mut row| row.int("token")).transpose()?);
+            stored_tokens.push(row.map(|mut row| row.int("token")).transpose()?);
         }
-        Ok(kept)
+        Ok(stored_tokens)
     }
 
-    /// Takes in a commit: the zones that it left, what it claimed, and which tokens are kept for that.
+    /// Checks a commit: the resulting zones, the fencing tokens it presented (`claims`) and the tokens stored for them.
     pub(super) fn committed(
         &self,
         writer: &Writer,
-        seen: Option<BTreeMap<ZoneId, Seen>>,
+        seen: Option<BTreeMap<ZoneId, ZoneRow>>,
         claims: &[(String, i64)],
-        kept: &[Option<i64>],
+        stored_tokens: &[Option<i64>],
     ) {
         let mut known = self.known.lock();
-        self.trace.beat(Beat::Commit, (&writer.name, &seen, claims));
-        for ((resource, token), kept) in claims.iter().zip(kept) {
-            if *kept != Some(*token) {
+        self.trace.record_event(Event::Commit, (&writer.name, &seen, claims));
+        for ((resource, token), stored_tokens) in claims.iter().zip(stored_tokens) {
+            if *stored_tokens != Some(*token) {
                 let name = &writer.name;
-                self.trace
-                    .wrong("W3", format_args!("{name} wrote under {resource} {token}, kept is {kept:?}"));
+                self.trace.violation(
+                    "W3",
+                    format_args!("{name} wrote {resource} with token {token}, stored: {stored_tokens:?}"),
+                );
             }
             let newest = known.tokens.entry(resource.clone()).or_insert(*token);
             if *token < *newest {
                 let (name, newest) = (&writer.name, *newest);
-                self.trace.wrong("W2", format_args!("{name} wrote under {resource} {token} after {newest}"));
+                self.trace.violation(
+                    "W2",
+                    format_args!("{name} wrote {resource} with token {token} after {newest}"),
+                );
             }
             *newest = (*newest).max(*token);
         }
@@ -124,42 +128,45 @@ impl Truth {
                 None => self.trace.note(format_args!("{}: {} {id} is new", writer.name, now.name)),
             }
             if now.status == "ACTIVE" && !now.is_gone && now.propagated != now.generation {
-                self.trace.wrong("Z1", format_args!("{} is ACTIVE with newer changes: {now:?}", now.name));
+                self.trace
+                    .violation("Z1", format_args!("{} is ACTIVE with newer changes: {now:?}", now.name));
             }
         }
         known.zones = seen;
     }
 
-    fn compare(&self, writer: &Writer, before: &Seen, now: &Seen) {
+    fn compare(&self, writer: &Writer, before: &ZoneRow, now: &ZoneRow) {
         let (name, trace) = (&now.name, &self.trace);
         let by = &writer.name;
         if !Serial::new(now.serial).is_at_least(Serial::new(before.serial)) {
-            trace
-                .wrong("S1", format_args!("{by}: {name} goes back from {} to {}", before.serial, now.serial));
+            trace.violation(
+                "S1",
+                format_args!("{by}: serial of {name} decreased from {} to {}", before.serial, now.serial),
+            );
         }
         if now.generation < before.generation || now.published < before.published {
-            trace.wrong("S2", format_args!("{by}: {name} forgets changes: {before:?} {now:?}"));
+            trace.violation("S2", format_args!("{by}: {name} lost changes: {before:?} {now:?}"));
         }
         if now.published > before.published {
             if now.serial == before.serial {
-                trace.wrong("S3", format_args!("{by}: {} of {name} stands for two versions", now.serial));
+                trace.violation("S3", format_args!("{by}: serial {} of {name} was reused", now.serial));
             }
             let time = writer.clock.now();
             let holds = now.claim.is_some_and(|(worker, until)| {
                 writer.instances.lock().contains(&worker) && Timestamp::from_micros(until) > time
             });
             if !holds {
-                trace.wrong("W1", format_args!("{by} publishes {name}, which {:?} has claimed", now.claim));
+                trace.violation("W1", format_args!("{by} published {name}, claimed by {:?}", now.claim));
             }
         }
-        let Seen { serial, status, generation, published, propagated, .. } = now;
+        let ZoneRow { serial, status, generation, published, propagated, .. } = now;
         let gone = if now.is_gone { " gone" } else { "" };
         trace.note(format_args!(
             "{by}: {name} {status}{gone} serial {serial} generation {propagated}/{published}/{generation}"
         ));
     }
 
-    /// The newest generation of a zone.
+    /// Returns the latest committed generation of a zone.
     pub(super) fn newest(&self, zone: ZoneId) -> Option<Generation> {
         self.known.lock().zones.get(&zone).map(|seen| Generation::new(seen.generation))
     }

@@ -1,9 +1,11 @@
-//! One process's way to the database that all share.
+//! One process's fault-injecting driver for the shared database.
 //!
-//! A statement runs to its end before anybody else goes on, so the order in which things happen is that of the seed and not
-//! of the machine's threads. Transactions begin late, are refused, or lose the answer to their COMMIT.
+//! Statements run synchronously, so the seed alone determines their order. Injected faults delay or refuse transactions
+//! and lose COMMIT responses.
 //!
-//! Invariants: a dead process commits nothing and hears nothing; what is committed is shown to [`Truth`] in its order.
+//! Invariants:
+//! - A killed process commits nothing and receives no results.
+//! - Commits are reported to [`CommitOracle`] in order.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -16,58 +18,56 @@ use parking_lot::Mutex;
 use tokio::task::unconstrained;
 use tokio::time::sleep;
 
-use super::commit_oracle::{Truth, Writer};
-use super::liveness::Life;
+use super::commit_oracle::{CommitOracle, Writer};
+use super::liveness::Liveness;
 use super::mutants::Mutant;
-use super::schedule_rng::Dice;
+use super::schedule_rng::ScheduleRng;
 use crate::store::driver::SqliteDriver;
 use crate::store::{Dialect, Driver, Mode, Row, StoreError, Tx, Value, Vault};
 
-/// How bad it is; chances are in percent.
+/// Database fault rates. Probabilities are in percent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Sea {
-    /// That a transaction begins late.
+pub(super) struct DbFaults {
+    /// Probability that a transaction is delayed.
     pub(super) slow: u32,
-    /// By how much at most.
+    /// Maximum delay.
     pub(super) longest: Duration,
-    /// That none can be begun.
+    /// Probability that BEGIN fails.
     pub(super) refuses: u32,
-    /// That nobody hears whether a commit was done.
+    /// Probability that the COMMIT response is lost.
     pub(super) unsettled: u32,
 }
 
-impl Sea {
-    /// An ordinary day: a few milliseconds now and then.
+impl DbFaults {
+    /// Normal operation: occasional delays of a few milliseconds.
     pub(super) const CALM: Self =
         Self { slow: 30, longest: Duration::from_millis(4), refuses: 0, unsettled: 0 };
 }
 
-/// The way of one process to the database.
 pub(super) struct Database {
     inner: Arc<SqliteDriver>,
-    life: Life,
+    life: Liveness,
     writer: Arc<Writer>,
-    truth: Arc<Truth>,
-    sea: Arc<Mutex<Sea>>,
-    dice: Arc<Mutex<Dice>>,
+    oracle: Arc<CommitOracle>,
+    db_faults: Arc<Mutex<DbFaults>>,
+    rng: Arc<Mutex<ScheduleRng>>,
     mutant: Option<Mutant>,
 }
 
-/// A transaction on it.
-struct Watched {
-    /// `None` once its process is dead.
+struct ObservedTx {
+    /// `None` once the process has been killed.
     inner: Option<Box<dyn Tx>>,
     mode: Mode,
     vault: Vault,
-    life: Life,
+    life: Liveness,
     writer: Arc<Writer>,
-    truth: Arc<Truth>,
+    oracle: Arc<CommitOracle>,
     mutant: Option<Mutant>,
-    /// The tokens that it showed.
+    /// The fencing tokens that the transaction presented.
     claims: Vec<(String, i64)>,
     wrote: bool,
-    /// Whether the answer to its COMMIT is lost, and whether that was done.
-    fate: Option<bool>,
+    /// `Some` if the COMMIT response will be lost. The value is whether the commit takes effect.
+    lost_commit: Option<bool>,
     pause: Duration,
 }
 
@@ -77,42 +77,42 @@ impl fmt::Debug for Database {
     }
 }
 
-/// Runs what waits for nothing but the database itself.
-pub(super) fn at_once<T>(work: impl Future<Output = T>) -> T {
+/// Runs a database-only future to completion without yielding to other tasks.
+pub(super) fn run_sync<T>(work: impl Future<Output = T>) -> T {
     block_on(unconstrained(work))
 }
 
 impl Database {
     pub(super) fn new(
         inner: &Arc<SqliteDriver>,
-        life: &Life,
+        life: &Liveness,
         writer: &Arc<Writer>,
-        truth: &Arc<Truth>,
-        sea: &Arc<Mutex<Sea>>,
-        dice: Dice,
+        oracle: &Arc<CommitOracle>,
+        db_faults: &Arc<Mutex<DbFaults>>,
+        rng: ScheduleRng,
     ) -> Self {
         Self {
             inner: Arc::clone(inner),
             life: life.clone(),
             writer: Arc::clone(writer),
-            truth: Arc::clone(truth),
-            sea: Arc::clone(sea),
-            dice: Arc::new(Mutex::new(dice)),
-            mutant: truth.mutant,
+            oracle: Arc::clone(oracle),
+            db_faults: Arc::clone(db_faults),
+            rng: Arc::new(Mutex::new(rng)),
+            mutant: oracle.mutant,
         }
     }
 
-    /// Whether a commit that nobody hears of is done; `None` for one that is answered.
-    fn fate(&self, sea: Sea) -> Option<bool> {
-        let mut dice = self.dice.lock();
-        let (lost, done) = (dice.percent(sea.unsettled), dice.percent(50));
+    /// Decides whether to lose the COMMIT response (`Some`), and if so whether the commit takes effect.
+    fn lost_commit(&self, db_faults: DbFaults) -> Option<bool> {
+        let mut rng = self.rng.lock();
+        let (lost, done) = (rng.percent(db_faults.unsettled), rng.percent(50));
         lost.then_some(done)
     }
 
     fn pause(&self) -> Duration {
-        let (sea, mut dice) = (*self.sea.lock(), self.dice.lock());
-        let part = dice.part();
-        if dice.percent(sea.slow) { sea.longest.mul_f64(part) } else { Duration::ZERO }
+        let (db_faults, mut rng) = (*self.db_faults.lock(), self.rng.lock());
+        let fraction = rng.fraction();
+        if rng.percent(db_faults.slow) { db_faults.longest.mul_f64(fraction) } else { Duration::ZERO }
     }
 }
 
@@ -123,23 +123,23 @@ impl Driver for Database {
             if !pause.is_zero() {
                 sleep(pause).await;
             }
-            let sea = *self.sea.lock();
-            if self.dice.lock().percent(sea.refuses) {
-                return Err(StoreError::Unavailable { reason: "the sea is rough".to_owned() });
+            let db_faults = *self.db_faults.lock();
+            if self.rng.lock().percent(db_faults.refuses) {
+                return Err(StoreError::Unavailable { reason: "injected fault".to_owned() });
             }
-            let inner = self.life.does(self.inner.begin(mode)).await?;
-            let fate = self.fate(sea);
-            Ok(Box::new(Watched {
+            let inner = self.life.while_alive(self.inner.begin(mode)).await?;
+            let lost_commit = self.lost_commit(db_faults);
+            Ok(Box::new(ObservedTx {
                 inner: Some(inner),
                 mode,
                 vault: Vault::default(),
                 life: self.life.clone(),
                 writer: Arc::clone(&self.writer),
-                truth: Arc::clone(&self.truth),
+                oracle: Arc::clone(&self.oracle),
                 mutant: self.mutant,
                 claims: Vec::new(),
                 wrote: false,
-                fate,
+                lost_commit,
                 pause: self.pause(),
             }) as Box<dyn Tx>)
         })
@@ -150,26 +150,26 @@ impl Driver for Database {
     }
 
     fn migrate(&self, token: Option<u64>) -> BoxFuture<'_, Result<(), StoreError>> {
-        Box::pin(self.life.does(self.inner.migrate(token)))
+        Box::pin(self.life.while_alive(self.inner.migrate(token)))
     }
 
     fn schema_version(&self) -> BoxFuture<'_, Result<Option<u32>, StoreError>> {
-        Box::pin(async move { self.life.does(async { at_once(self.inner.schema_version()) }).await })
+        Box::pin(async move { self.life.while_alive(async { run_sync(self.inner.schema_version()) }).await })
     }
 }
 
-impl Watched {
+impl ObservedTx {
     async fn alive(&mut self) -> Result<&mut Box<dyn Tx>, StoreError> {
-        if self.life.is_over() {
-            // Others need the connection.
+        if self.life.is_dead() {
+            // Release the connection for other processes.
             self.inner = None;
         }
-        self.life.goes_on().await;
+        self.life.hang_if_dead().await;
         self.inner.as_mut().ok_or_else(|| StoreError::Unavailable { reason: "the process is dead".into() })
     }
 
-    /// What a mutant answers instead of the database.
-    fn forged(&self, sql: &str) -> bool {
+    /// Whether the active mutant fakes this statement's result instead of running it.
+    fn is_faked(&self, sql: &str) -> bool {
         match self.mutant {
             Some(Mutant::NoFence) => sql.starts_with("INSERT INTO fences (resource, token) VALUES ($1, $2)"),
             Some(Mutant::NoClaim) => {
@@ -182,7 +182,7 @@ impl Watched {
     }
 }
 
-impl Tx for Watched {
+impl Tx for ObservedTx {
     fn dialect(&self) -> Dialect {
         Dialect::Sqlite
     }
@@ -201,10 +201,10 @@ impl Tx for Watched {
         args: Vec<Value>,
     ) -> BoxFuture<'_, Result<Vec<Row>, StoreError>> {
         Box::pin(async move {
-            if self.forged(&sql) {
+            if self.is_faked(&sql) {
                 return Ok(Vec::new());
             }
-            at_once(self.alive().await?.query(sql, args))
+            run_sync(self.alive().await?.query(sql, args))
         })
     }
 
@@ -220,7 +220,7 @@ impl Tx for Watched {
             {
                 self.claims.push((resource.clone(), *token));
             }
-            if self.forged(&sql) {
+            if self.is_faked(&sql) {
                 return Ok(1);
             }
             if self.mutant == Some(Mutant::ClockSerial)
@@ -229,7 +229,7 @@ impl Tx for Watched {
             {
                 *serial = Value::Int(*now / 1_000_000);
             }
-            at_once(self.alive().await?.execute(sql, args))
+            run_sync(self.alive().await?.execute(sql, args))
         })
     }
 
@@ -252,7 +252,7 @@ impl Tx for Watched {
         columns: &'static [&'static str],
         rows: Vec<Vec<Value>>,
     ) -> BoxFuture<'_, Result<(), StoreError>> {
-        Box::pin(async move { at_once(self.alive().await?.insert_all(table, columns, rows)) })
+        Box::pin(async move { run_sync(self.alive().await?.insert_all(table, columns, rows)) })
     }
 
     fn doomed(&self) -> Option<&StoreError> {
@@ -270,27 +270,30 @@ impl Tx for Watched {
             self.alive().await?;
             let Some(mut inner) = self.inner.take() else { return Ok(()) };
             if self.mode == Mode::Read {
-                return at_once(inner.commit());
+                return run_sync(inner.commit());
             }
-            let unsettled = || StoreError::Unsettled { reason: "the connection broke".to_owned() };
-            if self.fate == Some(false) {
+            let unsettled = || StoreError::Unsettled { reason: "connection lost".to_owned() };
+            if self.lost_commit == Some(false) {
                 drop(inner);
                 return Err(unsettled());
             }
             let seen = if self.wrote && inner.doomed().is_none() {
-                Some(at_once(Truth::look(&mut *inner))?)
+                Some(run_sync(CommitOracle::read_zones(&mut *inner))?)
             } else {
                 None
             };
-            let kept =
-                if seen.is_some() { at_once(Truth::kept(&mut *inner, &self.claims))? } else { Vec::new() };
-            at_once(inner.commit())?;
-            self.truth.committed(&self.writer, seen, &self.claims, &kept);
+            let stored_tokens = if seen.is_some() {
+                run_sync(CommitOracle::stored_tokens(&mut *inner, &self.claims))?
+            } else {
+                Vec::new()
+            };
+            run_sync(inner.commit())?;
+            self.oracle.committed(&self.writer, seen, &self.claims, &stored_tokens);
             if !self.pause.is_zero() {
                 sleep(self.pause).await;
             }
-            self.life.goes_on().await;
-            if self.fate == Some(true) { Err(unsettled()) } else { Ok(()) }
+            self.life.hang_if_dead().await;
+            if self.lost_commit == Some(true) { Err(unsettled()) } else { Ok(()) }
         })
     }
 

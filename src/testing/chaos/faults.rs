@@ -1,7 +1,9 @@
-//! What is broken, and for how long.
+//! Injects random faults of random duration.
 //!
-//! Invariants: nothing happens that a region does not have to bear; whatever is broken by itself is mended by itself, except for
-//! what [`Region::heal`] mends at the end; a fault that followed upon another lasts as long as it was to.
+//! Invariants:
+//! - Only faults that a deployment must tolerate are injected.
+//! - Each fault is reverted by its injector, or at the end by [`Region::heal`].
+//! - Reverting a fault does not cut short a later, overlapping one.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -10,63 +12,64 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::database::Sea;
+use super::database::DbFaults;
 use super::region::{Region, SERVERS};
-use super::schedule_rng::Dice;
+use super::schedule_rng::ScheduleRng;
 use crate::dns::fake_server::Manner;
 use crate::transport::ChaosPlan;
 
-/// Whoever breaks things.
-pub(super) struct Gremlin {
+pub(super) struct FaultInjector {
     pub(super) region: Rc<Region>,
-    pub(super) dice: Dice,
-    /// Zones that a server was made to forget.
-    pub(super) forgotten: Rc<RefCell<Vec<String>>>,
+    pub(super) rng: ScheduleRng,
+    /// Zones that a fault removed from a name server.
+    pub(super) lost_zones: Rc<RefCell<Vec<String>>>,
 }
 
-impl Gremlin {
-    /// Breaks one thing and, after a while, mends it.
-    pub(super) async fn strike(mut self) {
-        let places = self.region.places.len();
-        let at = self.dice.below(places);
-        let lasts = self.dice.millis(200..=12_000);
-        let name = self.region.places[at].name.clone();
-        match self.dice.below(100) {
-            0..22 => self.kill(&[at], lasts).await,
-            22..28 => self.kill(&(0..places).collect::<Vec<_>>(), lasts).await,
+impl FaultInjector {
+    /// Injects one fault and reverts it after a random time.
+    pub(super) async fn inject(mut self) {
+        let nodes = self.region.nodes.len();
+        let at = self.rng.below(nodes);
+        let duration = self.rng.millis(200..=12_000);
+        let name = self.region.nodes[at].name.clone();
+        match self.rng.below(100) {
+            0..22 => self.kill(&[at], duration).await,
+            22..28 => self.kill(&(0..nodes).collect::<Vec<_>>(), duration).await,
             28..34 => {
-                self.fault(format_args!("{name} is told to stop"));
+                self.fault(format_args!("{name} shuts down gracefully"));
                 self.region.drain(at).await;
-                sleep(lasts / 4).await;
+                sleep(duration / 4).await;
                 self.region.start(at);
             }
-            34..50 => self.weather(lasts).await,
+            34..50 => self.network_fault(duration).await,
             50..58 => {
                 let cut = ChaosPlan { lose: 1.0, break_off: 1.0, ..ChaosPlan::CALM };
-                self.fault(format_args!("nothing gets out of {name} for {lasts:?}"));
-                self.region.turn(at, cut);
-                sleep(lasts).await;
-                self.region.calm(at, cut);
+                self.fault(format_args!("all messages from {name} are dropped for {duration:?}"));
+                self.region.set_plan(at, cut);
+                sleep(duration).await;
+                self.region.clear_plan(at, cut);
             }
             58..66 => {
-                self.fault(format_args!("{name} cannot be found for {lasts:?}"));
-                let deaf = self.region.instances(at);
-                self.region.ether.deafen(&deaf);
-                sleep(lasts).await;
-                self.region.ether.hear(&deaf);
+                self.fault(format_args!("{name} is unreachable for {duration:?}"));
+                let unreachable_ids = self.region.instances(at);
+                self.region.network.isolate(&unreachable_ids);
+                sleep(duration).await;
+                self.region.network.reconnect(&unreachable_ids);
             }
             66..74 => {
-                // What it sends meanwhile arrives after others have taken over.
-                let late = ChaosPlan { delay: 0.7, longest_delay: lasts, ..ChaosPlan::CALM };
-                self.fault(format_args!("{name} does not reach the coordinator for {lasts:?} and is late"));
-                self.region.turn(at, late);
-                self.region.places[at].cut.store(true, Ordering::Relaxed);
-                sleep(lasts).await;
-                self.region.places[at].cut.store(false, Ordering::Relaxed);
-                self.region.calm(at, late);
+                // Delay its messages, so that they arrive after another process has taken over.
+                let late = ChaosPlan { delay: 0.7, longest_delay: duration, ..ChaosPlan::CALM };
+                self.fault(format_args!(
+                    "{name} is delayed and cut off from the coordinator for {duration:?}"
+                ));
+                self.region.set_plan(at, late);
+                self.region.nodes[at].cut.store(true, Ordering::Relaxed);
+                sleep(duration).await;
+                self.region.nodes[at].cut.store(false, Ordering::Relaxed);
+                self.region.clear_plan(at, late);
             }
-            74..82 => self.sea(at, lasts).await,
-            _ => self.server(lasts).await,
+            74..82 => self.database_fault(at, duration).await,
+            _ => self.server_fault(duration).await,
         }
     }
 
@@ -74,79 +77,79 @@ impl Gremlin {
         self.region.trace.fault(line);
     }
 
-    async fn kill(&self, places: &[usize], lasts: Duration) {
-        for &at in places {
-            self.fault(format_args!("{} is killed for {:?}", self.region.places[at].name, lasts / 2));
+    async fn kill(&self, nodes: &[usize], duration: Duration) {
+        for &at in nodes {
+            self.fault(format_args!("{} is killed for {:?}", self.region.nodes[at].name, duration / 2));
             self.region.kill(at);
         }
-        sleep(lasts / 2).await;
-        for &at in places {
+        sleep(duration / 2).await;
+        for &at in nodes {
             self.region.start(at);
         }
     }
 
-    /// Messages of everybody fare badly.
-    async fn weather(&mut self, lasts: Duration) {
+    /// Drops, duplicates, delays and interrupts messages from all processes.
+    async fn network_fault(&mut self, duration: Duration) {
         let plan = ChaosPlan {
-            lose: self.dice.part() * 0.5,
-            duplicate: self.dice.part() * 0.5,
-            delay: self.dice.part() * 0.5,
-            longest_delay: self.dice.millis(20..=5000),
-            break_off: self.dice.part() * 0.2,
+            lose: self.rng.fraction() * 0.5,
+            duplicate: self.rng.fraction() * 0.5,
+            delay: self.rng.fraction() * 0.5,
+            longest_delay: self.rng.millis(20..=5000),
+            break_off: self.rng.fraction() * 0.2,
         };
-        self.fault(format_args!("for {lasts:?} {plan:?}"));
-        for at in 0..self.region.places.len() {
-            self.region.turn(at, plan);
+        self.fault(format_args!("for {duration:?} {plan:?}"));
+        for at in 0..self.region.nodes.len() {
+            self.region.set_plan(at, plan);
         }
-        sleep(lasts).await;
-        for at in 0..self.region.places.len() {
-            self.region.calm(at, plan);
+        sleep(duration).await;
+        for at in 0..self.region.nodes.len() {
+            self.region.clear_plan(at, plan);
         }
     }
 
-    /// The database is slow, refuses, or does not say whether it committed.
-    async fn sea(&mut self, at: usize, lasts: Duration) {
-        let sea = Sea {
-            slow: 30 + 10 * u32::from(self.dice.percent(50)),
-            longest: self.dice.millis(5..=4000),
-            refuses: if self.dice.percent(40) { 30 } else { 0 },
-            unsettled: if self.dice.percent(40) { 20 } else { 0 },
+    /// Makes one process's database connection slow, unavailable or lose COMMIT responses.
+    async fn database_fault(&mut self, at: usize, duration: Duration) {
+        let db_faults = DbFaults {
+            slow: 30 + 10 * u32::from(self.rng.percent(50)),
+            longest: self.rng.millis(5..=4000),
+            refuses: if self.rng.percent(40) { 30 } else { 0 },
+            unsettled: if self.rng.percent(40) { 20 } else { 0 },
         };
-        self.fault(format_args!("{} for {lasts:?}: {sea:?}", self.region.places[at].name));
-        *self.region.places[at].sea.lock() = sea;
-        sleep(lasts).await;
-        let mut now = self.region.places[at].sea.lock();
-        if *now == sea {
-            *now = Sea::CALM;
+        self.fault(format_args!("{} for {duration:?}: {db_faults:?}", self.region.nodes[at].name));
+        *self.region.nodes[at].db_faults.lock() = db_faults;
+        sleep(duration).await;
+        let mut now = self.region.nodes[at].db_faults.lock();
+        if *now == db_faults {
+            *now = DbFaults::CALM;
         }
     }
 
-    /// A name server is silent, refuses, fails, lags, or has lost a zone.
-    async fn server(&mut self, lasts: Duration) {
-        let number = 1 + self.dice.below(SERVERS);
+    /// Makes a name server time out, refuse, fail, lag or lose a zone.
+    async fn server_fault(&mut self, duration: Duration) {
+        let number = 1 + self.rng.below(SERVERS);
         let server = self.region.server(number);
-        let manner = match self.dice.below(5) {
+        let manner = match self.rng.below(5) {
             0 => Manner::Silent,
             1 => Manner::Refusing,
             2 => Manner::Failing,
             3 => {
-                self.fault(format_args!("name server {number} lags by {:?} for {lasts:?}", lasts / 4));
-                server.lag(lasts / 4);
-                sleep(lasts).await;
+                self.fault(format_args!("name server {number} lags by {:?} for {duration:?}", duration / 4));
+                server.lag(duration / 4);
+                sleep(duration).await;
                 return server.lag(Duration::ZERO);
             }
             _ => {
                 let zones = server.zones();
-                let Some(zone) = zones.keys().nth(self.dice.below(zones.len())) else { return };
+                let Some(zone) = zones.keys().nth(self.rng.below(zones.len())) else { return };
                 self.fault(format_args!("name server {number} loses {zone}"));
-                self.forgotten.borrow_mut().push(zone.to_string());
+                self.lost_zones.borrow_mut().push(zone.to_string());
                 server.remove_zone(zone);
                 return;
             }
         };
-        self.fault(format_args!("name server {number} is {manner:?} for {lasts:?}"));
+        self.fault(format_args!("name server {number} is {manner:?} for {duration:?}"));
         server.behave(manner);
-        sleep(lasts).await;
+        sleep(duration).await;
         server.behave(Manner::Normal);
     }
 }

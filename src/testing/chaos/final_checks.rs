@@ -1,6 +1,6 @@
-//! What has to be true once nothing is broken any more.
+//! Convergence and consistency checks that run after all faults are healed.
 //!
-//! Invariants: nobody helps: until everything has settled nothing is asked for but what is there.
+//! Only reads are sent until the zones first settle, so the deployment has to recover on its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -11,35 +11,32 @@ use hickory_proto::rr::Record;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::model::{Request, Standing, Verdict, Zone};
+use super::model::{Request, Verdict, Zone, ZoneState};
 use super::region::{Region, SERVERS};
 use super::servers::serial;
 use crate::domain::dns::name::Name;
 use crate::testing::{ApiClient, Failure};
 
-/// Within this time everything has to have settled.
-const SETTLES: Duration = Duration::from_secs(60);
-/// The pause between two looks.
-const GLANCE: Duration = Duration::from_millis(500);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Records by name and type.
+/// Record data by name and type.
 type Content = BTreeMap<(String, String), BTreeSet<String>>;
 
-/// Judges a region that was repaired.
-pub(super) struct Judge<'a> {
+pub(super) struct FinalChecks<'a> {
     pub(super) region: &'a Rc<Region>,
-    /// What each client knows.
+    /// Each client's expected zones and request log.
     pub(super) known: &'a [(Vec<Zone>, Vec<Request>)],
-    /// Zones that a server was made to forget: it is told of them again by their next change.
-    pub(super) forgotten: &'a [String],
+    /// Zones that a fault removed from a name server. They are restored by their next change.
+    pub(super) lost_zones: &'a [String],
 }
 
-impl Judge<'_> {
-    pub(super) async fn judge(&self) -> Result<(), Failure> {
-        let Some((api, _)) = self.region.api(0) else { return Err("there is no API".into()) };
+impl FinalChecks<'_> {
+    pub(super) async fn check_all(&self) -> Result<(), Failure> {
+        let Some((api, _)) = self.region.api(0) else { return Err("no API is running".into()) };
         self.settled(&api).await?;
         for zone in list(&api, "/v2/zones?limit=1000", "zones").await? {
-            if self.forgotten.iter().any(|name| zone["name"] == name.as_str()) {
+            if self.lost_zones.iter().any(|name| zone["name"] == name.as_str()) {
                 let target = format!("/v2/zones/{}", text(&zone, "id"));
                 api.json(Method::PATCH, &target, Some(&json!({ "ttl": 4000 }))).await?;
             }
@@ -50,30 +47,32 @@ impl Judge<'_> {
         self.history(&api, &zones).await
     }
 
-    /// The zones, once all of them are ACTIVE.
+    /// Waits until all zones are ACTIVE and returns them.
     async fn settled(&self, api: &ApiClient) -> Result<Vec<Value>, Failure> {
-        let end = Instant::now() + SETTLES;
+        let end = Instant::now() + SETTLE_TIMEOUT;
         loop {
             let zones = list(api, "/v2/zones?limit=1000", "zones").await?;
-            let open: Vec<String> = zones
+            let unsettled: Vec<String> = zones
                 .iter()
                 .filter(|zone| zone["status"] != "ACTIVE")
                 .map(|zone| {
                     format!("{} {}/{}", text(zone, "name"), text(zone, "action"), text(zone, "status"))
                 })
                 .collect();
-            if open.is_empty() {
+            if unsettled.is_empty() {
                 return Ok(zones);
             }
             if Instant::now() >= end {
-                self.region.trace.wrong("L1", format_args!("not settled within {SETTLES:?}: {open:?}"));
+                self.region
+                    .trace
+                    .violation("L1", format_args!("not settled within {SETTLE_TIMEOUT:?}: {unsettled:?}"));
                 return Ok(zones);
             }
-            sleep(GLANCE).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Each server has what the API shows, record by record, and nothing else.
+    /// Checks that each name server has exactly the records that the API shows.
     async fn servers(&self, api: &ApiClient, zones: &[Value]) -> Result<(), Failure> {
         let trace = &self.region.trace;
         let mut shown = BTreeMap::new();
@@ -88,53 +87,55 @@ impl Judge<'_> {
             shown.insert(Name::parse(&text(zone, "name"))?, (zone["serial"].as_u64(), content));
         }
         for server in 1..=SERVERS {
-            let mut held = self.region.server(server).zones();
+            let mut served = self.region.server(server).zones();
             for (name, (number, content)) in &shown {
-                let records = held.remove(name).unwrap_or_default();
+                let records = served.remove(name).unwrap_or_default();
                 if serial(&records).map(u64::from) != *number || by_set(&records) != *content {
                     let (has, records) = (serial(&records), by_set(&records));
-                    trace.wrong(
+                    trace.violation(
                         "E1",
                         format_args!("server {server} has {has:?} {records:?} of {name}, the API {number:?} {content:?}"),
                     );
                 }
             }
-            if zones.iter().all(|zone| zone["status"] == "ACTIVE") && !held.is_empty() {
-                trace.wrong(
+            if zones.iter().all(|zone| zone["status"] == "ACTIVE") && !served.is_empty() {
+                trace.violation(
                     "E2",
-                    format_args!("server {server} still has {:?}", held.keys().collect::<Vec<_>>()),
+                    format_args!("server {server} still has {:?}", served.keys().collect::<Vec<_>>()),
                 );
             }
         }
         Ok(())
     }
 
-    /// What was acknowledged is there, and what was not is there or not.
+    /// Checks that every acknowledged change is present. A change with an unknown outcome may be present or absent.
     async fn clients(&self, api: &ApiClient, zones: &[Value]) -> Result<(), Failure> {
         let trace = &self.region.trace;
         for zone in self.known.iter().flat_map(|(zones, _)| zones) {
             let found =
                 zones.iter().find(|found| zone.id.as_ref().is_some_and(|id| found["id"] == id.as_str()));
-            match (zone.standing, found) {
-                (Standing::There, None) => trace.wrong("E3", format_args!("{} is lost", zone.name)),
-                (Standing::Gone, Some(_)) => trace.wrong("E4", format_args!("{} is still there", zone.name)),
+            match (zone.existence, found) {
+                (ZoneState::Exists, None) => trace.violation("E3", format_args!("{} is lost", zone.name)),
+                (ZoneState::Deleted, Some(_)) => {
+                    trace.violation("E4", format_args!("{} is still there", zone.name))
+                }
                 _ => {}
             }
             let Some(found) = found else { continue };
             let target = format!("/v2/zones/{}/recordsets?type=A&limit=1000", text(found, "id"));
-            let there = list(api, &target, "recordsets").await?;
+            let present = list(api, &target, "recordsets").await?;
             for set in &zone.sets {
-                let now = there.iter().find(|found| found["name"] == set.name.as_str());
+                let now = present.iter().find(|found| found["name"] == set.name.as_str());
                 let now = now.and_then(|found| found["records"][0].as_str());
                 if !set.allows(now) {
-                    trace.wrong("E5", format_args!("{} has {now:?}, not {:?}", set.name, set.states));
+                    trace.violation("E5", format_args!("{} has {now:?}, not {:?}", set.name, set.states));
                 }
             }
         }
         Ok(())
     }
 
-    /// Each change that was acknowledged was done once, each that was refused never.
+    /// Checks that acknowledged changes were applied exactly once, and rejected ones never.
     async fn history(&self, api: &ApiClient, zones: &[Value]) -> Result<(), Failure> {
         let mut done: BTreeMap<(String, String), usize> = BTreeMap::new();
         for zone in zones {
@@ -145,17 +146,19 @@ impl Judge<'_> {
                 }
             }
         }
-        let is_there = |request: &&Request| zones.iter().any(|zone| zone["id"] == request.zone.as_str());
-        for request in self.known.iter().flat_map(|(_, requests)| requests).filter(is_there) {
+        let zone_exists = |request: &&Request| zones.iter().any(|zone| zone["id"] == request.zone.as_str());
+        for request in self.known.iter().flat_map(|(_, requests)| requests).filter(zone_exists) {
             let times = done.get(&(request.zone.clone(), request.id.clone())).copied().unwrap_or_default();
             let is_right = match request.verdict {
                 Verdict::Done => times == 1,
                 Verdict::Refused => times == 0,
-                Verdict::Unclear => times <= 1,
+                Verdict::Unknown => times <= 1,
             };
             if !is_right {
                 let Request { id, verdict, .. } = request;
-                self.region.trace.wrong("O2", format_args!("{id}, {verdict:?}, was done {times} times"));
+                self.region
+                    .trace
+                    .violation("O2", format_args!("{id}, {verdict:?}, was applied {times} times"));
             }
         }
         Ok(())
@@ -177,8 +180,8 @@ async fn list(api: &ApiClient, target: &str, collection: &str) -> Result<Vec<Val
 fn by_set(records: &[Record]) -> Content {
     let mut content = Content::new();
     for record in records {
-        let place = (record.name.to_ascii().to_ascii_lowercase(), record.record_type().to_string());
-        content.entry(place).or_default().insert(record.data.to_string());
+        let key = (record.name.to_ascii().to_ascii_lowercase(), record.record_type().to_string());
+        content.entry(key).or_default().insert(record.data.to_string());
     }
     content
 }

@@ -1,7 +1,8 @@
-//! One process's ends of what all share: the transport, and the coordinator's log.
+//! One process's connections to the shared transport and coordinator log.
 //!
-//! Invariants: nothing comes from a dead process and nothing reaches it; who is deaf is found by nobody who asks for that
-//! very instance, and goes on all the same.
+//! Invariants:
+//! - A killed process neither sends nor receives.
+//! - An unreachable instance keeps running. Only messages addressed to that specific instance fail.
 
 use std::fmt;
 use std::sync::Arc;
@@ -16,132 +17,132 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
-use super::commit_oracle::{Truth, Writer};
-use super::liveness::Life;
+use super::commit_oracle::{CommitOracle, Writer};
+use super::liveness::Liveness;
 use super::mutants::Mutant;
-use super::trace::{Beat, Trace};
+use super::trace::{Event, Trace};
 use crate::actors::central::api::status::ReportZone;
 use crate::domain::ids::InstanceId;
 use crate::transport::{
     Address, Endpoint, Fault, InProcess, Inbox, Message as _, Parcel, Payload, Serving, Transport,
 };
 
-/// How often a process that is cut off looks whether it still is.
-const LOOK: Duration = Duration::from_millis(200);
+/// How often a partitioned process checks whether the partition has healed.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// What all processes talk over.
+/// The transport shared by all processes.
 #[derive(Debug)]
-pub(super) struct Ether {
+pub(super) struct Network {
     inner: InProcess,
-    deaf: Mutex<Vec<InstanceId>>,
+    unreachable_ids: Mutex<Vec<InstanceId>>,
     trace: Arc<Trace>,
-    truth: Arc<Truth>,
+    oracle: Arc<CommitOracle>,
 }
 
-impl Ether {
-    pub(super) fn new(trace: &Arc<Trace>, truth: &Arc<Truth>) -> Self {
-        let (trace, truth) = (Arc::clone(trace), Arc::clone(truth));
-        Self { inner: InProcess::through_codec(), deaf: Mutex::default(), trace, truth }
+impl Network {
+    pub(super) fn new(trace: &Arc<Trace>, oracle: &Arc<CommitOracle>) -> Self {
+        let (trace, oracle) = (Arc::clone(trace), Arc::clone(oracle));
+        Self { inner: InProcess::through_codec(), unreachable_ids: Mutex::default(), trace, oracle }
     }
 
-    /// From now on these are not found, and all others are.
-    pub(super) fn deafen(&self, instances: &[InstanceId]) {
-        *self.deaf.lock() = instances.to_vec();
+    /// Replaces the set of unreachable instances.
+    pub(super) fn isolate(&self, instances: &[InstanceId]) {
+        *self.unreachable_ids.lock() = instances.to_vec();
     }
 
-    /// These are found again, unless it was others who were not.
-    pub(super) fn hear(&self, instances: &[InstanceId]) {
-        let mut deaf = self.deaf.lock();
-        if *deaf == instances {
-            deaf.clear();
+    /// Makes `instances` reachable again, unless a later fault has replaced the set.
+    pub(super) fn reconnect(&self, instances: &[InstanceId]) {
+        let mut unreachable_ids = self.unreachable_ids.lock();
+        if *unreachable_ids == instances {
+            unreachable_ids.clear();
         }
     }
 }
 
-/// One process's end of the transport.
 #[derive(Debug)]
-pub(super) struct Line {
-    pub(super) ether: Arc<Ether>,
-    pub(super) life: Life,
+pub(super) struct TransportLink {
+    pub(super) network: Arc<Network>,
+    pub(super) life: Liveness,
     pub(super) writer: Arc<Writer>,
 }
 
-impl Line {
-    /// The parcel as a mutant would send it.
+impl TransportLink {
+    /// Applies the `LateReport` mutant to an outgoing message.
     fn mutated(&self, parcel: Parcel) -> Parcel {
-        if self.ether.truth.mutant != Some(Mutant::LateReport) || parcel.method.as_str() != ReportZone::NAME {
+        if self.network.oracle.mutant != Some(Mutant::LateReport)
+            || parcel.method.as_str() != ReportZone::NAME
+        {
             return parcel;
         }
         let copy = parcel.duplicate().and_then(|copy| copy.body.into_message::<ReportZone>().ok());
         let Some((mut report, _)) = copy else { return parcel };
-        report.generation = self.ether.truth.newest(report.zone_id).unwrap_or(report.generation);
+        report.generation = self.network.oracle.newest(report.zone_id).unwrap_or(report.generation);
         Parcel::new(parcel.cx, parcel.want, report)
     }
 }
 
-impl Transport for Line {
+impl Transport for TransportLink {
     fn send(&self, to: Address, parcel: Parcel) -> BoxFuture<'_, Result<Payload, Fault>> {
         async move {
-            self.life.goes_on().await;
+            self.life.hang_if_dead().await;
             let sent = (&self.writer.name, to.service(), parcel.method.as_str().to_owned());
-            self.ether.trace.beat(Beat::Message, sent);
+            self.network.trace.record_event(Event::Message, sent);
             if let Address::One(service, instance) = to
-                && self.ether.deaf.lock().contains(&instance)
+                && self.network.unreachable_ids.lock().contains(&instance)
             {
                 return Err(Fault::unreachable(service));
             }
             let parcel = self.mutated(parcel);
-            self.life.does(self.ether.inner.send(to, parcel)).await
+            self.life.while_alive(self.network.inner.send(to, parcel)).await
         }
         .boxed()
     }
 
     fn serve(&self, at: Endpoint, inbox: Inbox) -> BoxFuture<'_, Result<Serving, Fault>> {
         self.writer.instances.lock().push(at.instance);
-        self.ether.inner.serve(at, inbox)
+        self.network.inner.serve(at, inbox)
     }
 }
 
-/// One process's end of the coordinator's log.
-pub(super) struct Gate {
+pub(super) struct CoordinatorLink {
     pub(super) inner: Arc<dyn Replica>,
-    pub(super) life: Life,
-    /// True while nothing gets through.
+    pub(super) life: Liveness,
+    /// True while the process is partitioned from the coordinator.
     pub(super) cut: Arc<AtomicBool>,
 }
 
-impl fmt::Debug for Gate {
+impl fmt::Debug for CoordinatorLink {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Gate").finish_non_exhaustive()
+        f.debug_struct("CoordinatorLink").finish_non_exhaustive()
     }
 }
 
-impl Gate {
-    async fn opens(&self) {
-        self.life.goes_on().await;
+impl CoordinatorLink {
+    async fn wait_connected(&self) {
+        self.life.hang_if_dead().await;
         while self.cut.load(Ordering::Relaxed) {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
-        self.life.goes_on().await;
+        self.life.hang_if_dead().await;
     }
 }
 
 #[async_trait]
-impl Replica for Gate {
+impl Replica for CoordinatorLink {
     async fn submit(&self, command: Command) -> Result<Applied, CoordError> {
-        self.opens().await;
+        self.wait_connected().await;
         let done = self.inner.submit(command).await;
-        self.opens().await;
+        self.wait_connected().await;
         done
     }
 
     async fn catch_up(&self) -> Result<(), CoordError> {
-        self.opens().await;
+        self.wait_connected().await;
         self.inner.catch_up().await
     }
 
     async fn inspect(&self, lock: &LockName) -> Result<LockStatus, CoordError> {
-        self.opens().await;
+        self.wait_connected().await;
         self.inner.inspect(lock).await
     }
 

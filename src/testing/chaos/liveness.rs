@@ -1,40 +1,38 @@
-//! Whether a process is alive.
-//!
-//! Invariants: what is left of a dead process neither does nor hears anything: it waits for ever, and goes with the simulation.
+//! Simulated process death. The remaining tasks of a killed process block forever and are dropped with the simulation.
 
 use tokio_util::sync::CancellationToken;
 
-/// The life of one process; clones are the same life.
+/// Whether one process is alive. Clones share the state.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Life(CancellationToken);
+pub(super) struct Liveness(CancellationToken);
 
-impl Life {
-    /// Ends it, as `kill -9` does.
-    pub(super) fn end(&self) {
+impl Liveness {
+    /// Kills the process, like `kill -9`.
+    pub(super) fn kill(&self) {
         self.0.cancel();
     }
 
-    pub(super) fn is_over(&self) -> bool {
+    pub(super) fn is_dead(&self) -> bool {
         self.0.is_cancelled()
     }
 
-    /// Resolves when it is over.
+    /// Resolves when the process is killed.
     pub(super) async fn ended(&self) {
         self.0.cancelled().await;
     }
 
-    /// Resolves at once for the living, and never for the dead.
-    pub(super) async fn goes_on(&self) {
-        if self.is_over() {
+    /// Returns immediately if the process is alive, and never otherwise.
+    pub(super) async fn hang_if_dead(&self) {
+        if self.is_dead() {
             std::future::pending::<()>().await;
         }
     }
 
-    /// What came of `work`, unless the process died over it.
-    pub(super) async fn does<T>(&self, work: impl Future<Output = T>) -> T {
-        self.goes_on().await;
+    /// Runs `work`, but never returns if the process is killed before or during it.
+    pub(super) async fn while_alive<T>(&self, work: impl Future<Output = T>) -> T {
+        self.hang_if_dead().await;
         let done = work.await;
-        self.goes_on().await;
+        self.hang_if_dead().await;
         done
     }
 }

@@ -1,20 +1,23 @@
-//! A whole region and all that may happen to it, played through from one seed.
+//! Deterministic fault-injection simulation of a whole deployment, driven by one seed.
 //!
-//! Several processes with one database, one transport and one coordinator run in one thread on a paused clock. While clients
-//! change zones, processes die or are told to stop, messages are lost, late, doubled and broken off, the database is slow or does
-//! not say what it did, name servers fail. Then all is repaired and has to settle. What must hold is checked with every
-//! commit, every transfer and every answer ([`Report::violations`]):
+//! Several processes share a database, a transport and a coordinator, on one thread with a paused clock. While clients
+//! change zones, processes are killed or stopped; messages are dropped, delayed, duplicated or interrupted; the
+//! database is slow or loses COMMIT responses; and name servers fail. Then all faults are healed and the system must
+//! converge. These properties are checked on every commit, transfer and response ([`Report::violations`]):
 //!
-//! | | |
+//! | Code | Property |
 //! |---|---|
-//! | S | serials never go back, and each stands for one version |
-//! | W | nobody publishes or recovers what another one has taken over |
-//! | Z | a zone is ACTIVE only while every server has its newest change |
-//! | O | what is acknowledged is done once, what is refused never |
-//! | L, E | once repaired, everything settles, and servers, API and clients agree record by record |
+//! | S | Serials never decrease, and each identifies one version of the zone. |
+//! | W | No process publishes or recovers a zone after another has taken it over. |
+//! | Z | A zone is ACTIVE only while every server has its latest change. |
+//! | O | Acknowledged changes are applied exactly once, rejected ones never. |
+//! | L, E | After healing, all zones settle, and servers, API and clients agree on every record. |
 //!
-//! Invariants: everything that is random follows from the seed ([`Report::hash`]).
-#![expect(clippy::indexing_slicing, reason = "places and JSON are what this module makes of them")]
+//! All randomness derives from the seed, so runs are reproducible ([`Report::hash`]).
+#![expect(
+    clippy::indexing_slicing,
+    reason = "node indices are generated here, and JSON indexing does not panic"
+)]
 
 mod clients;
 mod commit_oracle;
@@ -40,49 +43,48 @@ use futures::future::join_all;
 use tokio::time::sleep;
 
 use self::clients::Client;
-use self::faults::Gremlin;
-use self::final_checks::Judge;
+use self::faults::FaultInjector;
+use self::final_checks::FinalChecks;
 use self::model::Zone;
 pub use self::mutants::Mutant;
 use self::region::Region;
-use self::schedule_rng::Dice;
+use self::schedule_rng::ScheduleRng;
 use self::trace::Trace;
 use crate::domain::rng;
 use crate::testing::Failure;
 use crate::transport::run_paused;
 
-/// The zone that all clients change.
-const SHARED: &str = "shared.test.";
+const SHARED_ZONE: &str = "shared.test.";
 const CLIENTS: usize = 3;
-/// How many things each client does.
+/// Operations per client.
 const STEPS: usize = 18;
-/// When things begin to break, in milliseconds.
-const CHAOS: RangeInclusive<u64> = 0..=18_000;
+/// Range of fault start times, in milliseconds.
+const FAULT_START_MS: RangeInclusive<u64> = 0..=18_000;
 
-/// What came of one run.
+/// The result of one run.
 #[derive(Debug, Clone)]
 pub struct Report {
-    /// What it follows from.
+    /// The seed of the run.
     pub seed: u64,
-    /// Over everything that happened, messages and commits included.
+    /// Hash of all events, including messages and commits.
     pub hash: u64,
-    /// What happened and must not; each begins with the property that it goes against.
+    /// Property violations, each prefixed with the property's code.
     pub violations: Vec<String>,
-    /// What happened, in order.
+    /// The event log, in order.
     pub trace: Vec<String>,
-    /// What clients asked for.
+    /// Number of write requests sent by clients.
     pub changes: usize,
-    /// What was broken.
+    /// Number of faults injected.
     pub faults: usize,
-    /// Messages between services.
+    /// Number of messages between services.
     pub messages: usize,
-    /// Transactions that wrote.
+    /// Number of write transactions committed.
     pub commits: usize,
-    /// How long it took, by the simulated clock.
+    /// Simulated duration.
     pub elapsed: Duration,
 }
 
-/// Plays the run of a seed, as the product is or with a defect. To be called outside of any runtime.
+/// Runs one seed, optionally with an injected bug. Must be called outside any async runtime.
 #[must_use]
 pub fn play(seed: u64, mutant: Option<Mutant>) -> Report {
     rng::seeded::seed(Some(seed));
@@ -95,8 +97,8 @@ pub fn play(seed: u64, mutant: Option<Mutant>) -> Report {
 
 async fn run(seed: u64, mutant: Option<Mutant>) -> Report {
     let trace = Arc::new(Trace::begin());
-    if let Err(failure) = course(seed, mutant, &trace).await {
-        trace.wrong("A0", failure);
+    if let Err(failure) = simulate(seed, mutant, &trace).await {
+        trace.violation("A0", failure);
     }
     let elapsed = trace.elapsed();
     let (hash, content) = trace.finish();
@@ -113,42 +115,42 @@ async fn run(seed: u64, mutant: Option<Mutant>) -> Report {
     }
 }
 
-async fn course(seed: u64, mutant: Option<Mutant>, trace: &Arc<Trace>) -> Result<(), Failure> {
-    let mut dice = Dice::new(seed);
-    let region = Region::build(trace, mutant, &mut dice).await?;
+async fn simulate(seed: u64, mutant: Option<Mutant>, trace: &Arc<Trace>) -> Result<(), Failure> {
+    let mut rng = ScheduleRng::new(seed);
+    let region = Region::build(trace, mutant, &mut rng).await?;
     region.heal();
-    region.all_serve().await;
-    let (api, _) = region.api(0).ok_or("there is no API")?;
-    let shared = api.create_zone(SHARED).await?;
-    let shared = Zone::of(SHARED.to_owned(), shared.id);
-    let forgotten = Rc::new(RefCell::new(Vec::new()));
+    region.wait_all_serving().await;
+    let (api, _) = region.api(0).ok_or("no API is running")?;
+    let shared = api.create_zone(SHARED_ZONE).await?;
+    let shared = Zone::of(SHARED_ZONE.to_owned(), shared.id);
+    let lost_zones = Rc::new(RefCell::new(Vec::new()));
 
     let clients = (1..=CLIENTS).map(|number| {
-        let client = Client::new(&region, number, dice.fork(), &shared, &forgotten);
+        let client = Client::new(&region, number, rng.fork(), &shared, &lost_zones);
         actix_rt::spawn(client.run(STEPS))
     });
     let clients: Vec<_> = clients.collect();
-    let gremlins = (0..3 + dice.below(5)).map(|_| {
-        let (at, dice) = (dice.millis(CHAOS), dice.fork());
-        let gremlin = Gremlin { region: Rc::clone(&region), dice, forgotten: Rc::clone(&forgotten) };
+    let injectors = (0..3 + rng.below(5)).map(|_| {
+        let (at, rng) = (rng.millis(FAULT_START_MS), rng.fork());
+        let injector = FaultInjector { region: Rc::clone(&region), rng, lost_zones: Rc::clone(&lost_zones) };
         actix_rt::spawn(async move {
             sleep(at).await;
-            gremlin.strike().await;
+            injector.inject().await;
         })
     });
-    let gremlins: Vec<_> = gremlins.collect();
-    join_all(gremlins).await;
+    let injectors: Vec<_> = injectors.collect();
+    join_all(injectors).await;
     let mut known = Vec::new();
     for client in join_all(clients).await {
         let client = client?;
         known.push((client.zones, client.requests));
     }
 
-    trace.note("all is repaired");
+    trace.note("all faults healed");
     region.heal();
-    region.all_serve().await;
-    let forgotten = forgotten.borrow().clone();
-    let judged = Judge { region: &region, known: &known, forgotten: &forgotten }.judge().await;
+    region.wait_all_serving().await;
+    let lost_zones = lost_zones.borrow().clone();
+    let checked = FinalChecks { region: &region, known: &known, lost_zones: &lost_zones }.check_all().await;
     region.end();
-    judged
+    checked
 }

@@ -1,53 +1,51 @@
-//! What has to be there, by what one client was told.
+//! One client's model of the expected state, built from API responses.
 //!
-//! Invariants: one change at a time; what is in doubt is changed no more, and both of its outcomes count.
+//! Changes are made one at a time. After an unknown outcome, the item is not changed again and both results are
+//! accepted.
 
-/// Whether a zone is there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Standing {
-    There,
-    /// Its deletion was acknowledged.
-    Gone,
-    /// Nobody said clearly.
-    Unclear,
+pub(super) enum ZoneState {
+    Exists,
+    /// The deletion was acknowledged.
+    Deleted,
+    /// The outcome of the create or delete request is unknown.
+    Unknown,
 }
 
-/// A recordset of type A with one record.
+/// An A recordset with one record.
 #[derive(Debug, Clone)]
 pub(super) struct Set {
     pub(super) name: String,
     pub(super) id: Option<String>,
-    /// Its record: one state if all was acknowledged, two if it is in doubt.
+    /// Possible values of the record: one if all changes were acknowledged, two after an unknown outcome.
     pub(super) states: Vec<Option<String>>,
 }
 
-/// A zone.
 #[derive(Debug, Clone)]
 pub(super) struct Zone {
     pub(super) name: String,
     pub(super) id: Option<String>,
-    pub(super) standing: Standing,
+    pub(super) existence: ZoneState,
     pub(super) sets: Vec<Set>,
-    /// The last serial that the API showed.
+    /// The last serial returned by the API.
     pub(super) serial: Option<u32>,
 }
 
-/// A change of a recordset that was asked for.
+/// A recordset change request and its outcome.
 #[derive(Debug, Clone)]
 pub(super) struct Request {
-    /// The id that its answer carried.
+    /// The request id from the response.
     pub(super) id: String,
-    /// The zone's id.
+    /// The zone id.
     pub(super) zone: String,
     pub(super) verdict: Verdict,
 }
 
-/// What was said of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
     Done,
     Refused,
-    Unclear,
+    Unknown,
 }
 
 impl Set {
@@ -55,28 +53,28 @@ impl Set {
         Self { name, id: None, states: Vec::new() }
     }
 
-    /// True if nothing is in doubt.
-    pub(super) fn is_clear(&self) -> bool {
+    /// Whether the record's value is certain.
+    pub(super) fn is_certain(&self) -> bool {
         self.states.len() <= 1
     }
 
-    /// The record that it has, if nothing is in doubt.
+    /// Returns the record. Meaningful only if its value is certain.
     pub(super) fn record(&self) -> Option<&str> {
         self.states.first().and_then(|state| state.as_deref())
     }
 
-    /// True if this may be what it has.
+    /// Whether `record` is one of the possible values.
     pub(super) fn allows(&self, record: Option<&str>) -> bool {
         self.states.iter().any(|state| state.as_deref() == record)
             || (self.states.is_empty() && record.is_none())
     }
 
-    /// Notes what became of a change to `record`.
+    /// Updates the model with the outcome of a change to `record`.
     pub(super) fn settle(&mut self, verdict: Verdict, record: Option<String>) {
         match verdict {
             Verdict::Done => self.states = vec![record],
             Verdict::Refused => {}
-            Verdict::Unclear => {
+            Verdict::Unknown => {
                 if self.states.is_empty() {
                     self.states.push(None);
                 }
@@ -88,6 +86,6 @@ impl Set {
 
 impl Zone {
     pub(super) const fn of(name: String, id: String) -> Self {
-        Self { name, id: Some(id), standing: Standing::There, sets: Vec::new(), serial: None }
+        Self { name, id: Some(id), existence: ZoneState::Exists, sets: Vec::new(), serial: None }
     }
 }

@@ -1,32 +1,31 @@
-//! Defects put in on purpose, to see whether the oracle notices.
+//! Deliberate bugs that verify the simulation's checks can detect them.
 //!
-//! Invariants: they live at the edges of a deployment (configuration, database, transport, name servers); nothing in the
-//! product asks whether there is one.
+//! They are injected through configuration, database, transport or name servers. Production code is unaware of them.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// A defect.
+/// A deliberately injected bug.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mutant {
-    /// A report counts for the newest generation, whichever it is about.
+    /// A propagation report is credited to the latest generation instead of its own.
     LateReport,
-    /// The database does not look at the tokens of shards.
+    /// The database does not check shard fencing tokens.
     NoFence,
-    /// A worker publishes zones that another one has claimed.
+    /// A worker publishes zones claimed by another worker.
     NoClaim,
-    /// A serial is the time by the clock of whoever publishes.
+    /// The serial is taken from the publishing worker's clock.
     ClockSerial,
-    /// Nobody looks for zones whose nudge was lost.
+    /// The recovery task is disabled, so zones with a lost wake-up are never published.
     NoRecovery,
-    /// Central forgets what it did under which key.
+    /// Central does not record idempotency keys.
     NoInbox,
-    /// Transfers show the new serial with the records of before.
+    /// Transfers return the new serial with old records.
     StaleTransfer,
 }
 
 impl Mutant {
-    /// All of them.
+    /// All mutants.
     pub const ALL: [Self; 7] = [
         Self::LateReport,
         Self::NoFence,
@@ -58,7 +57,7 @@ impl FromStr for Mutant {
     fn from_str(name: &str) -> Result<Self, String> {
         let found = Self::ALL.into_iter().find(|mutant| mutant.to_string() == name);
         found.ok_or_else(|| {
-            format!("there is no mutant {name}; there are {}", Self::ALL.map(|m| m.to_string()).join(", "))
+            format!("unknown mutant {name}; expected one of {}", Self::ALL.map(|m| m.to_string()).join(", "))
         })
     }
 }

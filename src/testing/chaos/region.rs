@@ -1,6 +1,6 @@
-//! Several processes with one database, one transport, one coordinator and the same name servers.
+//! A simulated region: several processes that share a database, a transport, a coordinator and name servers.
 //!
-//! Invariants: each process is a deployment of the product as it is; it meets the others only at its edges.
+//! Each process is an unmodified deployment and interacts with the others only through its injected dependencies.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -13,13 +13,13 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::commit_oracle::{Truth, Writer};
-use super::database::{Database, Sea, at_once};
-use super::links::{Ether, Gate, Line};
-use super::liveness::Life;
+use super::commit_oracle::{CommitOracle, Writer};
+use super::database::{Database, DbFaults, run_sync};
+use super::links::{CoordinatorLink, Network, TransportLink};
+use super::liveness::Liveness;
 use super::mutants::Mutant;
-use super::schedule_rng::Dice;
-use super::servers::{Asking, Orders, Source};
+use super::schedule_rng::ScheduleRng;
+use super::servers::{CheckedSource, ProcessBackend, ProcessExchange};
 use super::trace::Trace;
 use crate::actors::central::pools::apply::{self, Options};
 use crate::actors::worker::backends::Backends;
@@ -33,41 +33,39 @@ use crate::store::driver::SqliteDriver;
 use crate::store::{Connections, Store};
 use crate::testing::client::ApiClient;
 use crate::testing::masters::Masters;
-use crate::testing::net::{OwnServer, WorldNet};
+use crate::testing::net::{MdnsHandle, WorldNet};
 use crate::testing::world::{nameserver_at, pool};
 use crate::testing::{Failure, Spec};
 use crate::transport::{Chaos, ChaosPlan};
 
-/// Name servers of the pool; all of them have to have a change.
+/// Number of name servers in the pool. A change must reach all of them.
 pub(super) const SERVERS: usize = 2;
-/// Clocks of processes differ by no more than this from the right time, in milliseconds.
-const SKEW: u64 = 1500;
-/// How long a process may take to serve while nothing is broken.
-const START: Duration = Duration::from_secs(60);
+/// Maximum clock skew of a process, in milliseconds.
+const MAX_SKEW_MS: u64 = 1500;
+/// Time allowed for a process to start when no fault is active.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// All there is.
 pub(super) struct Region {
     pub(super) trace: Arc<Trace>,
-    pub(super) truth: Arc<Truth>,
-    pub(super) places: Vec<Place>,
-    pub(super) ether: Arc<Ether>,
+    pub(super) oracle: Arc<CommitOracle>,
+    pub(super) nodes: Vec<Node>,
+    pub(super) network: Arc<Network>,
     net: WorldNet,
     driver: Arc<SqliteDriver>,
     log: Arc<dyn Replica>,
     _solo: Solo,
     config: Config,
-    dice: RefCell<Dice>,
+    rng: RefCell<ScheduleRng>,
 }
 
-/// Where a process runs, one after the other.
-pub(super) struct Place {
+/// A host that runs one process at a time. Its fault settings survive restarts.
+pub(super) struct Node {
     pub(super) name: String,
     services: Vec<ServiceKind>,
-    /// How the messages that leave here fare.
+    /// Faults applied to outgoing messages.
     plan: Cell<ChaosPlan>,
-    /// How it fares with the database.
-    pub(super) sea: Arc<Mutex<Sea>>,
-    /// Whether the coordinator can be reached.
+    pub(super) db_faults: Arc<Mutex<DbFaults>>,
+    /// True while the node is partitioned from the coordinator.
     pub(super) cut: Arc<AtomicBool>,
     skew: Duration,
     running: RefCell<Option<Process>>,
@@ -75,7 +73,7 @@ pub(super) struct Place {
 }
 
 struct Process {
-    life: Life,
+    life: Liveness,
     writer: Arc<Writer>,
     chaos: Arc<Chaos>,
     deployment: Option<Deployment>,
@@ -83,37 +81,37 @@ struct Process {
 }
 
 impl Region {
-    /// A region that is not started yet.
+    /// Builds a region without starting any process.
     pub(super) async fn build(
         trace: &Arc<Trace>,
         mutant: Option<Mutant>,
-        dice: &mut Dice,
+        rng: &mut ScheduleRng,
     ) -> Result<Rc<Self>, Failure> {
-        let truth = Arc::new(Truth::new(trace, mutant));
+        let oracle = Arc::new(CommitOracle::new(trace, mutant));
         let driver = Arc::new(SqliteDriver::in_memory(Connections::default()).await?);
         let spec = Spec::all_in_one().nameservers(SERVERS);
         let mut config = spec.config.clone();
-        hurry(&mut config);
+        shorten_timeouts(&mut config);
         if mutant == Some(Mutant::NoRecovery) {
             config.producer.enabled_tasks.retain(|task| *task != TaskName::Recovery);
         }
-        let own = OwnServer::default();
-        let fakes = FakeNet::new(Arc::new(Source::new(&own, trace, mutant)));
+        let own = MdnsHandle::default();
+        let fakes = FakeNet::new(Arc::new(CheckedSource::new(&own, trace, mutant)));
         let solo = Solo::ephemeral();
         let region = Self {
             trace: Arc::clone(trace),
-            ether: Arc::new(Ether::new(trace, &truth)),
-            truth,
-            places: places(dice),
+            network: Arc::new(Network::new(trace, &oracle)),
+            oracle,
+            nodes: nodes(rng),
             net: WorldNet { own, fakes, masters: Masters::default() },
             driver,
             log: solo.replica(),
             _solo: solo,
             config,
-            dice: RefCell::new(dice.fork()),
+            rng: RefCell::new(rng.fork()),
         };
         let store = Store::new(region.database(
-            &Life::default(),
+            &Liveness::default(),
             &region.writer("operator", Duration::ZERO),
             &Arc::default(),
         ));
@@ -123,38 +121,42 @@ impl Region {
     }
 
     fn clock(&self, skew: Duration) -> Clock {
-        const BEGINNING: Timestamp = Timestamp::from_micros(1_767_225_600_000_000);
-        Clock::following_tokio(BEGINNING.plus(self.trace.elapsed()).plus(skew))
+        const START_TIME: Timestamp = Timestamp::from_micros(1_767_225_600_000_000);
+        Clock::following_tokio(START_TIME.plus(self.trace.elapsed()).plus(skew))
     }
 
     fn writer(&self, name: &str, skew: Duration) -> Arc<Writer> {
         Arc::new(Writer { name: name.to_owned(), instances: Mutex::default(), clock: self.clock(skew) })
     }
 
-    fn database(&self, life: &Life, writer: &Arc<Writer>, sea: &Arc<Mutex<Sea>>) -> Database {
-        let dice = self.dice.borrow_mut().fork();
-        Database::new(&self.driver, life, writer, &self.truth, sea, dice)
+    fn database(&self, life: &Liveness, writer: &Arc<Writer>, db_faults: &Arc<Mutex<DbFaults>>) -> Database {
+        let rng = self.rng.borrow_mut().fork();
+        Database::new(&self.driver, life, writer, &self.oracle, db_faults, rng)
     }
 
-    /// Starts the process of a place, unless there is one, in the background.
+    /// Starts the node's process in the background, unless it is already running.
     pub(super) fn start(self: &Rc<Self>, at: usize) {
-        let Some(place) = self.places.get(at) else { return };
-        if place.running.borrow().is_some() {
+        let Some(node) = self.nodes.get(at) else { return };
+        if node.running.borrow().is_some() {
             return;
         }
-        let life = Life::default();
-        let writer = self.writer(&place.name, place.skew);
-        let line = Line { ether: Arc::clone(&self.ether), life: life.clone(), writer: Arc::clone(&writer) };
-        let chaos = Chaos::over(Arc::new(line), self.dice.borrow_mut().seed(), place.plan.get());
-        self.trace.note(format_args!("{} starts", place.name));
-        let edges = self.edges(place, &life, &writer, &chaos);
-        *place.running.borrow_mut() =
+        let life = Liveness::default();
+        let writer = self.writer(&node.name, node.skew);
+        let link = TransportLink {
+            network: Arc::clone(&self.network),
+            life: life.clone(),
+            writer: Arc::clone(&writer),
+        };
+        let chaos = Chaos::over(Arc::new(link), self.rng.borrow_mut().seed(), node.plan.get());
+        self.trace.note(format_args!("{} starts", node.name));
+        let edges = self.edges(node, &life, &writer, &chaos);
+        *node.running.borrow_mut() =
             Some(Process { life: life.clone(), writer, chaos, deployment: None, api: None });
         let region = Rc::clone(self);
         actix_rt::spawn(async move {
             let started = async {
                 let deployment =
-                    Deployment::start(region.config.clone(), &region.places[at].services, edges).await?;
+                    Deployment::start(region.config.clone(), &region.nodes[at].services, edges).await?;
                 let api = match deployment.api() {
                     Some(api) => Some(ApiClient::new(LocalApi::start(api).await)),
                     None => None,
@@ -165,144 +167,145 @@ impl Region {
                 biased;
                 () = life.ended() => {}
                 started = started => match started {
-                    Ok((deployment, api)) => region.serves(at, deployment, api),
-                    Err(error) => region.trace.wrong("L0", format_args!("{} does not start: {error}", region.places[at].name)),
+                    Ok((deployment, api)) => region.mark_serving(at, deployment, api),
+                    Err(error) => region.trace.violation("L0", format_args!("{} failed to start: {error}", region.nodes[at].name)),
                 },
             }
         });
     }
 
-    fn edges(&self, place: &Place, life: &Life, writer: &Arc<Writer>, chaos: &Arc<Chaos>) -> Edges {
-        let gate = Gate { inner: Arc::clone(&self.log), life: life.clone(), cut: Arc::clone(&place.cut) };
-        let asking = Asking { net: self.net.clone(), life: life.clone() };
-        let (fakes, orders) = (self.net.fakes.clone(), life.clone());
+    fn edges(&self, node: &Node, life: &Liveness, writer: &Arc<Writer>, chaos: &Arc<Chaos>) -> Edges {
+        let coordinator_link =
+            CoordinatorLink { inner: Arc::clone(&self.log), life: life.clone(), cut: Arc::clone(&node.cut) };
+        let exchange = ProcessExchange { net: self.net.clone(), life: life.clone() };
+        let (fakes, backend_life) = (self.net.fakes.clone(), life.clone());
         let fake = move |target: &crate::domain::pool::Target| {
             let server = fakes.server(&target.notify_at());
-            Ok(Arc::new(Orders { server, life: orders.clone() }) as _)
+            Ok(Arc::new(ProcessBackend { server, life: backend_life.clone() }) as _)
         };
         Edges {
             clock: writer.clock,
-            exchange: Arc::new(asking),
+            exchange: Arc::new(exchange),
             transfers: Arc::new(self.net.clone()),
             backends: Backends::standard(writer.clock).with("fake", fake),
-            coordinator: Some(Arc::new(Client::new(Arc::new(gate)))),
-            store: Some(Store::new(self.database(life, writer, &place.sea))),
+            coordinator: Some(Arc::new(Client::new(Arc::new(coordinator_link)))),
+            store: Some(Store::new(self.database(life, writer, &node.db_faults))),
             transport: Some(Arc::clone(chaos) as _),
         }
     }
 
-    fn serves(&self, at: usize, deployment: Deployment, api: Option<ApiClient>) {
-        let Some(place) = self.places.get(at) else { return };
-        if let Some(process) = place.running.borrow_mut().as_mut() {
+    fn mark_serving(&self, at: usize, deployment: Deployment, api: Option<ApiClient>) {
+        let Some(node) = self.nodes.get(at) else { return };
+        if let Some(process) = node.running.borrow_mut().as_mut() {
             process.deployment = Some(deployment);
             process.api = api;
         }
-        self.trace.note(format_args!("{} serves", place.name));
+        self.trace.note(format_args!("{} is serving", node.name));
         self.put_responder();
-        place.up.send_replace(true);
+        node.up.send_replace(true);
     }
 
-    /// Name servers transfer from whichever process has one of ours.
+    /// Points the name servers' transfers at any running mdns instance.
     fn put_responder(&self) {
-        let responders = self.places.iter().filter_map(|place| {
-            let running = place.running.borrow();
+        let responders = self.nodes.iter().filter_map(|node| {
+            let running = node.running.borrow();
             running.as_ref()?.deployment.as_ref()?.responder()
         });
         self.net.own.put(responders.last());
     }
 
-    /// Ends the process of a place as `kill -9` does.
+    /// Kills the node's process, like `kill -9`.
     pub(super) fn kill(&self, at: usize) {
-        let Some(place) = self.places.get(at) else { return };
-        let Some(process) = place.running.borrow_mut().take() else { return };
-        self.trace.note(format_args!("{} is dead", place.name));
-        process.life.end();
-        place.up.send_replace(false);
+        let Some(node) = self.nodes.get(at) else { return };
+        let Some(process) = node.running.borrow_mut().take() else { return };
+        self.trace.note(format_args!("{} is dead", node.name));
+        process.life.kill();
+        node.up.send_replace(false);
         drop(process);
         self.put_responder();
     }
 
-    /// Ends the process of a place as SIGTERM does.
+    /// Stops the node's process gracefully, like SIGTERM.
     pub(super) async fn drain(&self, at: usize) {
-        let Some(place) = self.places.get(at) else { return };
-        let deployment = place.running.borrow_mut().as_mut().and_then(|process| process.deployment.take());
+        let Some(node) = self.nodes.get(at) else { return };
+        let deployment = node.running.borrow_mut().as_mut().and_then(|process| process.deployment.take());
         let Some(deployment) = deployment else { return };
         deployment.drain().await;
         self.kill(at);
     }
 
-    /// Waits until every process serves.
-    pub(super) async fn all_serve(&self) {
-        for place in &self.places {
-            let mut up = place.up.subscribe();
-            if timeout(START, up.wait_for(|up| *up)).await.is_err() {
-                self.trace.wrong("L0", format_args!("{} does not serve in time", place.name));
+    /// Waits until every process is serving.
+    pub(super) async fn wait_all_serving(&self) {
+        for node in &self.nodes {
+            let mut up = node.up.subscribe();
+            if timeout(START_TIMEOUT, up.wait_for(|up| *up)).await.is_err() {
+                self.trace.violation("L0", format_args!("{} timed out starting", node.name));
             }
         }
     }
 
-    /// Lets the messages that leave a place fare so.
-    pub(super) fn turn(&self, at: usize, plan: ChaosPlan) {
-        let Some(place) = self.places.get(at) else { return };
-        place.plan.set(plan);
-        if let Some(process) = place.running.borrow().as_ref() {
+    /// Sets the faults for the node's outgoing messages.
+    pub(super) fn set_plan(&self, at: usize, plan: ChaosPlan) {
+        let Some(node) = self.nodes.get(at) else { return };
+        node.plan.set(plan);
+        if let Some(process) = node.running.borrow().as_ref() {
             process.chaos.turn(plan);
         }
     }
 
-    /// Ends that the messages of a place fare so, unless they fare otherwise by now.
-    pub(super) fn calm(&self, at: usize, plan: ChaosPlan) {
-        if self.places.get(at).is_some_and(|place| place.plan.get() == plan) {
-            self.turn(at, ChaosPlan::CALM);
+    /// Clears the node's message faults, unless a later plan has replaced `plan`.
+    pub(super) fn clear_plan(&self, at: usize, plan: ChaosPlan) {
+        if self.nodes.get(at).is_some_and(|node| node.plan.get() == plan) {
+            self.set_plan(at, ChaosPlan::CALM);
         }
     }
 
-    /// The instances that the process of a place has mounted.
+    /// Returns the service instances of the node's process.
     pub(super) fn instances(&self, at: usize) -> Vec<crate::domain::ids::InstanceId> {
-        let running = self.places.get(at).map(|place| place.running.borrow());
+        let running = self.nodes.get(at).map(|node| node.running.borrow());
         running.and_then(|r| r.as_ref().map(|p| p.writer.instances.lock().clone())).unwrap_or_default()
     }
 
-    /// An API, if one serves, with the life of its process.
-    pub(super) fn api(&self, turn: usize) -> Option<(ApiClient, Life)> {
-        let apis = self.places.iter().filter_map(|place| {
-            let running = place.running.borrow();
+    /// Returns one of the running APIs and the liveness of its process.
+    pub(super) fn api(&self, pick: usize) -> Option<(ApiClient, Liveness)> {
+        let apis = self.nodes.iter().filter_map(|node| {
+            let running = node.running.borrow();
             let process = running.as_ref()?;
             Some((process.api.clone()?, process.life.clone()))
         });
         let mut apis: Vec<_> = apis.collect();
-        if apis.is_empty() { None } else { Some(apis.swap_remove(turn % apis.len())) }
+        if apis.is_empty() { None } else { Some(apis.swap_remove(pick % apis.len())) }
     }
 
-    /// One of the name servers, from 1.
+    /// Returns a name server. Numbers start at 1.
     pub(super) fn server(&self, number: usize) -> FakeServer {
         self.net.fakes.server(&nameserver_at(number))
     }
 
-    /// Nothing is broken any more; what is dead starts again.
+    /// Clears all faults and restarts dead processes.
     pub(super) fn heal(self: &Rc<Self>) {
-        self.ether.deafen(&[]);
-        for at in 0..self.places.len() {
-            self.turn(at, ChaosPlan::CALM);
-            *self.places[at].sea.lock() = Sea::CALM;
-            self.places[at].cut.store(false, Ordering::Relaxed);
+        self.network.isolate(&[]);
+        for at in 0..self.nodes.len() {
+            self.set_plan(at, ChaosPlan::CALM);
+            *self.nodes[at].db_faults.lock() = DbFaults::CALM;
+            self.nodes[at].cut.store(false, Ordering::Relaxed);
             self.start(at);
         }
     }
 
-    /// Ends all of it without a word.
+    /// Kills all processes.
     pub(super) fn end(&self) {
-        for at in 0..self.places.len() {
+        for at in 0..self.nodes.len() {
             self.kill(at);
         }
-        at_once(async {});
+        run_sync(async {});
     }
 }
 
-/// One process for each service and some twice, or two that are whole.
-fn places(dice: &mut Dice) -> Vec<Place> {
+/// Picks a topology: one process per service with some duplicated, or two all-in-one processes.
+fn nodes(rng: &mut ScheduleRng) -> Vec<Node> {
     use ServiceKind::{Api, Central, Mdns, Producer, Worker};
-    let services: Vec<(&str, Vec<ServiceKind>)> = if dice.percent(50) {
+    let services: Vec<(&str, Vec<ServiceKind>)> = if rng.percent(50) {
         let one = |name, kind| (name, vec![kind]);
         vec![
             one("central1", Central),
@@ -317,21 +320,21 @@ fn places(dice: &mut Dice) -> Vec<Place> {
     } else {
         vec![("whole1", ServiceKind::ALL.to_vec()), ("whole2", ServiceKind::ALL.to_vec())]
     };
-    let place = |(name, services): (&str, Vec<ServiceKind>)| Place {
+    let node = |(name, services): (&str, Vec<ServiceKind>)| Node {
         name: name.to_owned(),
         services,
         plan: Cell::new(ChaosPlan::CALM),
-        sea: Arc::new(Mutex::new(Sea::CALM)),
+        db_faults: Arc::new(Mutex::new(DbFaults::CALM)),
         cut: Arc::default(),
-        skew: dice.millis(0..=SKEW),
+        skew: rng.millis(0..=MAX_SKEW_MS),
         running: RefCell::default(),
         up: watch::Sender::new(false),
     };
-    services.into_iter().map(place).collect()
+    services.into_iter().map(node).collect()
 }
 
-/// Shorter times, so that a run has more of what comes after them.
-fn hurry(config: &mut Config) {
+/// Shortens timeouts, so that a run exercises more expiries and retries.
+fn shorten_timeouts(config: &mut Config) {
     let seconds = Duration::from_secs;
     config.coordinator.lease_ttl = seconds(2);
     config.worker.propagation_timeout = seconds(8);

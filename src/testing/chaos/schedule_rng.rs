@@ -1,4 +1,4 @@
-//! Everything that a seed decides besides what the product draws itself.
+//! The seeded RNG for the simulation's own decisions, separate from the RNG that the services use.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -6,16 +6,15 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 
-/// A source of decisions.
 #[derive(Debug)]
-pub(super) struct Dice(StdRng);
+pub(super) struct ScheduleRng(StdRng);
 
-impl Dice {
+impl ScheduleRng {
     pub(super) fn new(seed: u64) -> Self {
         Self(StdRng::seed_from_u64(seed))
     }
 
-    /// Dice for somebody whose decisions do not depend on when others make theirs.
+    /// Derives an independent RNG, so that one task's draws do not depend on the timing of another's.
     pub(super) fn fork(&mut self) -> Self {
         Self::new(self.0.random())
     }
@@ -28,7 +27,7 @@ impl Dice {
         self.0.random_range(0..100) < chance
     }
 
-    /// A number below `end`, which is not zero.
+    /// Returns a number in `0..end`, or 0 if `end` is 0.
     pub(super) fn below(&mut self, end: usize) -> usize {
         self.0.random_range(0..end.max(1))
     }
@@ -37,7 +36,7 @@ impl Dice {
         Duration::from_millis(self.0.random_range(range))
     }
 
-    pub(super) fn part(&mut self) -> f64 {
+    pub(super) fn fraction(&mut self) -> f64 {
         self.0.random()
     }
 }

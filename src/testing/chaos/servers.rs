@@ -1,7 +1,8 @@
-//! The name servers, as a process reaches them, and what they are given.
+//! Simulated processes' access to the name servers, and checks on zone transfers.
 //!
-//! Invariants: a dead process tells and asks no server anything; a serial of a zone stands for one set of records, whoever
-//! transfers it.
+//! Invariants:
+//! - A killed process sends no commands or queries.
+//! - Every transfer of a given zone and serial has the same records.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +12,7 @@ use hickory_proto::op::Message;
 use hickory_proto::rr::{RData, Record};
 use parking_lot::Mutex;
 
-use super::liveness::Life;
+use super::liveness::Liveness;
 use super::mutants::Mutant;
 use super::trace::Trace;
 use crate::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
@@ -19,24 +20,24 @@ use crate::dns::client::{Ask, Exchange, ExchangeError};
 use crate::dns::fake_server::{FakeServer, TransferSource};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
-use crate::testing::net::{OwnServer, WorldNet};
+use crate::testing::net::{MdnsHandle, WorldNet};
 
-/// Versions of zones by name and serial.
+/// Zone contents by name and serial.
 type Versions = BTreeMap<(Name, u32), Vec<String>>;
 
-/// Where the name servers transfer zones from, watched.
+/// The name servers' transfer source. Checks every transfer against earlier ones.
 #[derive(Debug)]
-pub(super) struct Source {
-    own: OwnServer,
+pub(super) struct CheckedSource {
+    own: MdnsHandle,
     trace: Arc<Trace>,
     mutant: Option<Mutant>,
     versions: Mutex<Versions>,
-    /// What a mutant gives again and again.
+    /// The first transfer of each zone, replayed by the `StaleTransfer` mutant.
     first: Mutex<BTreeMap<Name, Vec<Record>>>,
 }
 
-impl Source {
-    pub(super) fn new(own: &OwnServer, trace: &Arc<Trace>, mutant: Option<Mutant>) -> Self {
+impl CheckedSource {
+    pub(super) fn new(own: &MdnsHandle, trace: &Arc<Trace>, mutant: Option<Mutant>) -> Self {
         let (versions, first) = (Mutex::default(), Mutex::default());
         Self { own: own.clone(), trace: Arc::clone(trace), mutant, versions, first }
     }
@@ -54,7 +55,7 @@ impl Source {
 }
 
 #[async_trait]
-impl TransferSource for Source {
+impl TransferSource for CheckedSource {
     async fn transfer(&self, zone: &Name) -> Option<Vec<Record>> {
         let records = self.own.transfer(zone).await?;
         let serial = serial(&records)?;
@@ -62,15 +63,18 @@ impl TransferSource for Source {
         let mut versions = self.versions.lock();
         let known = versions.entry((zone.clone(), serial)).or_insert_with(|| text.clone());
         if *known != text {
-            self.trace.wrong("S4", format_args!("{serial} of {zone} was {known:?} and is {text:?}"));
+            self.trace.violation(
+                "S4",
+                format_args!("serial {serial} of {zone} changed from {known:?} to {text:?}"),
+            );
         }
         drop(versions);
-        self.trace.note(format_args!("{zone} {serial} is transferred"));
+        self.trace.note(format_args!("transferred {zone} serial {serial}"));
         Some(self.mutated(zone, records))
     }
 }
 
-/// The serial in a zone's SOA record.
+/// Returns the SOA serial.
 pub(super) fn serial(records: &[Record]) -> Option<u32> {
     records.iter().find_map(|record| match &record.data {
         RData::SOA(soa) => Some(soa.serial),
@@ -78,7 +82,7 @@ pub(super) fn serial(records: &[Record]) -> Option<u32> {
     })
 }
 
-/// Records as text, in order.
+/// Formats records as sorted lines.
 pub(super) fn content(records: &[Record]) -> Vec<String> {
     let text = |record: &Record| {
         let name = record.name.to_ascii().to_ascii_lowercase();
@@ -89,34 +93,34 @@ pub(super) fn content(records: &[Record]) -> Vec<String> {
     all
 }
 
-/// One process's way to ask.
+/// One process's DNS client.
 #[derive(Debug)]
-pub(super) struct Asking {
+pub(super) struct ProcessExchange {
     pub(super) net: WorldNet,
-    pub(super) life: Life,
+    pub(super) life: Liveness,
 }
 
 #[async_trait]
-impl Exchange for Asking {
+impl Exchange for ProcessExchange {
     async fn exchange(&self, server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
-        self.life.does(self.net.exchange(server, ask)).await
+        self.life.while_alive(self.net.exchange(server, ask)).await
     }
 }
 
-/// One process's way to give orders to a server.
+/// One process's backend for a name server.
 #[derive(Debug)]
-pub(super) struct Orders {
+pub(super) struct ProcessBackend {
     pub(super) server: FakeServer,
-    pub(super) life: Life,
+    pub(super) life: Liveness,
 }
 
 #[async_trait]
-impl Backend for Orders {
+impl Backend for ProcessBackend {
     async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
-        self.life.does(self.server.ensure_zone(zone)).await
+        self.life.while_alive(self.server.ensure_zone(zone)).await
     }
 
     async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError> {
-        self.life.does(self.server.ensure_absent(zone, hard_delete)).await
+        self.life.while_alive(self.server.ensure_absent(zone, hard_delete)).await
     }
 }

@@ -1,6 +1,4 @@
-//! What happened, in order.
-//!
-//! Invariants: the hash covers every line, every message and every commit, so that two runs with one hash went the same way.
+//! The event log of one run. Its hash covers every line, message and commit, so equal hashes mean identical runs.
 
 use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher as _};
@@ -9,17 +7,15 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// Violations that are told of.
-const ENOUGH: usize = 10;
+/// Further violations are traced but not reported.
+const MAX_VIOLATIONS: usize = 10;
 
-/// The protocol of one run.
 #[derive(Debug)]
 pub(super) struct Trace {
     begun: Instant,
     content: Mutex<Content>,
 }
 
-/// What it holds.
 #[derive(Debug, Default)]
 pub(super) struct Content {
     hasher: DefaultHasher,
@@ -31,9 +27,9 @@ pub(super) struct Content {
     pub(super) faults: usize,
 }
 
-/// Something that happens so often that it has no line of its own.
+/// A frequent event that is hashed and counted but not logged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Beat {
+pub(super) enum Event {
     Message,
     Commit,
 }
@@ -47,7 +43,6 @@ impl Trace {
         self.begun.elapsed()
     }
 
-    /// Notes a line.
     pub(super) fn note(&self, line: impl fmt::Display) {
         let (at, line) = (self.elapsed(), line.to_string());
         let mut content = self.content.lock();
@@ -55,40 +50,40 @@ impl Trace {
         content.lines.push((at, line));
     }
 
-    /// Notes what a client asked for.
+    /// Logs a client's write request.
     pub(super) fn change(&self, line: impl fmt::Display) {
         self.content.lock().changes += 1;
         self.note(line);
     }
 
-    /// Notes what is being broken.
+    /// Logs an injected fault.
     pub(super) fn fault(&self, line: impl fmt::Display) {
         self.content.lock().faults += 1;
         self.note(format_args!("FAULT {line}"));
     }
 
-    /// Notes what must not be; `property` says what it goes against.
-    pub(super) fn wrong(&self, property: &str, what: impl fmt::Display) {
+    /// Logs a violation of the property with the code `property`.
+    pub(super) fn violation(&self, property: &str, what: impl fmt::Display) {
         let line = format!("{property}: {what}");
-        self.note(format_args!("WRONG {line}"));
+        self.note(format_args!("VIOLATION {line}"));
         let violations = &mut self.content.lock().violations;
-        if violations.len() < ENOUGH {
+        if violations.len() < MAX_VIOLATIONS {
             violations.push(line);
         }
     }
 
-    /// Counts something in the hash.
-    pub(super) fn beat(&self, beat: Beat, what: impl Hash) {
+    /// Adds an event to the hash and its counter.
+    pub(super) fn record_event(&self, record_event: Event, what: impl Hash) {
         let at = self.elapsed();
         let mut content = self.content.lock();
-        (at, beat, what).hash(&mut content.hasher);
-        match beat {
-            Beat::Message => content.messages += 1,
-            Beat::Commit => content.commits += 1,
+        (at, record_event, what).hash(&mut content.hasher);
+        match record_event {
+            Event::Message => content.messages += 1,
+            Event::Commit => content.commits += 1,
         }
     }
 
-    /// The hash over all of it, and what it holds.
+    /// Returns the final hash and takes the contents.
     pub(super) fn finish(&self) -> (u64, Content) {
         let content = std::mem::take(&mut *self.content.lock());
         (content.hasher.finish(), content)
