@@ -1,7 +1,7 @@
-//! `[transport.amqp]`: the brokers and what is set up on them.
+//! `[transport.amqp]`: broker addresses and AMQP queue settings.
 //!
-//! Invariants: at least one URL, each of them well-formed; a password is neither printed nor part of a refusal or of
-//! `Debug`; a client certificate comes with its key.
+//! Invariants: there is at least one URL; passwords never appear in printed configuration, errors or `Debug` output; a
+//! client certificate requires its key.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -14,25 +14,25 @@ use serde_json::Value;
 use super::parse::reader::Section;
 use super::parse::setting::Setting;
 
-/// Where a broker is, and who we are to it.
+/// A broker's address and credentials.
 #[derive(Clone, PartialEq, Eq)]
 pub struct BrokerUrl(AMQPUri);
 
 impl BrokerUrl {
-    /// Reads `amqp://USER:PASSWORD@HOST:PORT/VHOST` or `amqps://…`, percent-encoded where need be.
+    /// Parses a percent-encoded `amqp://USER:PASSWORD@HOST:PORT/VHOST` or `amqps://…` URL.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let uri = AMQPUri::from_str(text).ok()?;
         (!uri.authority.host.is_empty()).then_some(Self(uri))
     }
 
-    /// The parsed form, with the password.
+    /// The parsed URI, including the password.
     #[must_use]
     pub fn uri(&self) -> AMQPUri {
         self.0.clone()
     }
 
-    /// Host and port, to be told to anybody.
+    /// The broker's `host:port`, which is safe to log.
     #[must_use]
     pub fn place(&self) -> String {
         format!("{}:{}", self.0.authority.host, self.0.authority.port)
@@ -57,7 +57,7 @@ impl fmt::Debug for BrokerUrl {
 }
 
 impl Setting for BrokerUrl {
-    /// A refused URL is not repeated: it may hold a password.
+    /// The error omits the URL, which may contain a password.
     fn read(value: &Value) -> Result<Self, String> {
         value
             .as_str()
@@ -65,7 +65,7 @@ impl Setting for BrokerUrl {
             .ok_or_else(|| String::from("expected a URL such as \"amqp://user:password@host:5672/%2f\""))
     }
 
-    /// Without the password, unless it is the one that everybody knows.
+    /// Masks the password, except in the default URL, which uses the broker's default credentials.
     fn print(&self) -> String {
         if self == &Self::local() {
             String::from("\"amqp://127.0.0.1:5672/%2f\"")
@@ -76,7 +76,7 @@ impl Setting for BrokerUrl {
 }
 
 impl BrokerUrl {
-    /// The broker of this machine as it is installed.
+    /// A broker on localhost with the default credentials.
     fn local() -> Self {
         let mut uri = AMQPUri::default();
         uri.authority.host = String::from("127.0.0.1");
@@ -87,27 +87,28 @@ impl BrokerUrl {
 /// `[transport.amqp]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AmqpConfig {
-    /// The brokers of one cluster, tried in turn.
+    /// URLs of the brokers of one RabbitMQ cluster, tried in order.
     pub urls: Vec<BrokerUrl>,
-    /// What the names of exchanges and queues begin with.
+    /// Prefix of all exchange and queue names.
     pub exchange_prefix: String,
-    /// Replicated queues.
+    /// Declare service queues as quorum queues, which are replicated across brokers.
     pub quorum_queues: bool,
-    /// Messages that may wait in one queue; more are refused as overloaded.
+    /// Maximum messages waiting in one queue.
     pub queue_length: u32,
-    /// How long the queue of a service outlives its last instance that went without goodbye.
+    /// How long the broker retains a service's queue and its messages after the last instance disconnects without a
+    /// graceful shutdown.
     pub queue_grace: Duration,
-    /// Time between two signs of life on a connection.
+    /// AMQP heartbeat interval.
     pub heartbeat: Duration,
-    /// How long an attempt to connect may take.
+    /// Timeout for one connection attempt.
     pub connect_timeout: Duration,
-    /// Messages sent and not yet confirmed by the broker.
+    /// Maximum published messages awaiting confirmation by the broker.
     pub confirm_window: usize,
-    /// Certificates that a broker's is checked against besides the system's.
+    /// PEM file of CA certificates trusted for the broker, in addition to the system's.
     pub ca_file: Option<PathBuf>,
-    /// The certificate that is shown to the broker.
+    /// PEM client certificate presented to the broker.
     pub cert_file: Option<PathBuf>,
-    /// Its key.
+    /// PEM private key for `cert_file`.
     pub key_file: Option<PathBuf>,
 }
 
@@ -117,58 +118,66 @@ impl AmqpConfig {
             urls: s.get(
                 "urls",
                 vec![BrokerUrl::local()],
-                "The brokers of one cluster, tried in turn; amqps for TLS. Passwords are percent-encoded and never shown.",
+                "URLs of the brokers of one RabbitMQ cluster, tried in order. Use amqps:// for TLS. \
+                 Passwords must be percent-encoded and are redacted in output.",
             ),
             exchange_prefix: s.get(
                 "exchange_prefix",
                 String::from("ordain"),
-                "What the names of exchanges and queues begin with.",
+                "Prefix of all exchange and queue names. 1 to 64 letters, digits, dots, dashes and \
+                 underscores.",
             ),
-            quorum_queues: s.get("quorum_queues", false, "Queues of services are replicated between brokers."),
+            quorum_queues: s.get(
+                "quorum_queues",
+                false,
+                "Declare service queues as quorum queues, which are replicated across brokers.",
+            ),
             queue_length: s.within(
                 "queue_length",
                 10_000u32,
                 1..=10_000_000,
-                "Messages that may wait in one queue; more are refused as overloaded.",
+                "Maximum messages waiting in one queue. Further messages are rejected as overloaded.",
             ),
             queue_grace: s.get(
                 "queue_grace",
                 Duration::from_secs(15),
-                "How long messages wait for a service whose last instance went without goodbye.",
+                "How long the broker retains a service's queue and its messages after the last instance \
+                 disconnects without a graceful shutdown. 1s to 1h.",
             ),
             heartbeat: s.get(
                 "heartbeat",
                 Duration::from_secs(5),
-                "Time between two signs of life on a connection; it is lost after two without.",
+                "AMQP heartbeat interval. A connection is considered lost after two missed heartbeats. 1s \
+                 to 1h.",
             ),
             connect_timeout: s.get(
                 "connect_timeout",
                 Duration::from_secs(5),
-                "How long an attempt to connect may take.",
+                "Timeout for one connection attempt. 1s to 1h.",
             ),
             confirm_window: s.within(
                 "confirm_window",
                 1024usize,
                 1..=65_535,
-                "Messages sent and not yet confirmed by the broker.",
+                "Maximum published messages awaiting confirmation by the broker.",
             ),
             ca_file: s.optional(
                 "ca_file",
                 &PathBuf::from("/etc/ordain/broker-ca.pem"),
-                "Certificates that a broker's is checked against, besides the system's.",
+                "PEM file of CA certificates trusted for the broker, in addition to the system's.",
             ),
             cert_file: s.optional(
                 "cert_file",
                 &PathBuf::from("/etc/ordain/client.pem"),
-                "The certificate that is shown to the broker.",
+                "PEM client certificate presented to the broker. Requires key_file.",
             ),
             key_file: s.optional(
                 "key_file",
                 &PathBuf::from("/etc/ordain/client-key.pem"),
-                "The key of the certificate that is shown to the broker.",
+                "PEM private key for cert_file.",
             ),
         };
-        s.check("urls", !config.urls.is_empty(), || String::from("must name a broker"));
+        s.check("urls", !config.urls.is_empty(), || String::from("must list at least one broker"));
         let plain = config.exchange_prefix.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
         let length = config.exchange_prefix.len();
         s.check("exchange_prefix", plain && (1..=64).contains(&length), || {
@@ -183,7 +192,7 @@ impl AmqpConfig {
             String::from("must be from 1s to 1h")
         });
         s.check("key_file", config.cert_file.is_some() == config.key_file.is_some(), || {
-            String::from("cert_file and key_file go together")
+            String::from("cert_file and key_file must be set together")
         });
         config
     }
@@ -196,17 +205,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_password_is_never_shown() {
+    fn password_is_redacted() {
         let url = BrokerUrl::read(&json!("amqps://ordain:s3cr%2ft@mq.example:5671/zones")).unwrap();
         assert_eq!(url.uri().authority.userinfo.password, "s3cr/t");
         assert_eq!(url.print(), "\"amqps://ordain:***@mq.example:5671/zones\"");
         assert!(!format!("{url:?}").contains("s3cr"));
-        let refused = BrokerUrl::read(&json!("http://ordain:s3cret@mq.example")).unwrap_err();
-        assert!(!refused.contains("s3cret"));
+        let error = BrokerUrl::read(&json!("http://ordain:s3cret@mq.example")).unwrap_err();
+        assert!(!error.contains("s3cret"));
     }
 
     #[test]
-    fn the_local_broker_is_read_as_it_is_printed() {
+    fn default_url_round_trips() {
         let printed = BrokerUrl::local().print();
         assert_eq!(BrokerUrl::parse(printed.trim_matches('"')), Some(BrokerUrl::local()));
     }

@@ -1,6 +1,6 @@
-//! Settings of the REST API.
+//! `[api]`: REST API settings.
 //!
-//! Invariants: the default page size is never above the largest one; there is at least one address to listen on.
+//! Invariants: the default page size does not exceed the maximum; there is at least one listen address.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -10,13 +10,13 @@ use super::parse::reader::Section;
 use super::parse::setting::choices;
 
 choices! {
-    /// A part of `/admin`.
+    /// An extension of the `/admin` API.
     AdminExtension {
-        /// Numbers of zones, records and projects.
+        /// Zone, record and project counts.
         Reports = "reports",
-        /// Quotas of projects.
+        /// Project quotas.
         Quotas = "quotas",
-        /// Zones as files.
+        /// Zone files.
         Zones = "zones",
     } later {}
 }
@@ -24,86 +24,98 @@ choices! {
 /// `[api]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ApiConfig {
-    /// Addresses to listen on, TCP.
+    /// TCP addresses the API listens on, as IP:PORT.
     pub listen: Vec<SocketAddr>,
-    /// Start of every link when the host header is not used.
+    /// Base URL of links in responses when `enable_host_header` is false.
     pub api_base_uri: String,
-    /// Links take scheme and host from the request.
+    /// Build links in responses from the request's scheme and Host header instead of `api_base_uri`.
     pub enable_host_header: bool,
-    /// Links believe the `Forwarded` and `X-Forwarded-…` headers of `trusted_proxies`.
+    /// Use the Forwarded and X-Forwarded-* headers from `trusted_proxies` for links and logging.
     pub enable_proxy_headers_parsing: bool,
-    /// The proxies that are believed.
+    /// CIDR blocks of the proxies whose forwarding headers are trusted.
     pub trusted_proxies: Vec<Network>,
-    /// Time between telling load balancers that this API goes and closing its listeners.
+    /// Delay at shutdown before the listeners close.
     pub drain_delay: Duration,
-    /// Items of a page when the request names no limit.
+    /// Page size of list responses when the request sets no limit.
     pub default_limit_v2: u32,
-    /// Most items of a page.
+    /// Maximum page size of list responses, and the value of limit=max.
     pub max_limit_v2: u32,
-    /// Bytes a request body may have.
+    /// Maximum request body size in bytes, except for zone imports and change sets.
     pub max_request_body_size: usize,
-    /// Bytes of a zone file to be imported.
+    /// Maximum size of an imported zone file in bytes.
     pub max_import_size: usize,
-    /// Time for a client to send its whole request.
+    /// Timeout for receiving a request from a client, applied to the headers and to the body.
     pub client_request_timeout: Duration,
-    /// Time an idle connection is kept.
+    /// How long an idle HTTP connection stays open.
     pub keep_alive: Duration,
-    /// Connections open at once, per listening thread.
+    /// Maximum concurrent connections per HTTP worker thread.
     pub max_connections: usize,
-    /// Requests per second that a project may make here in the long run; 0: any number.
+    /// Sustained requests per second allowed per project in this process; 0 disables rate limiting.
     pub rate_limit: u32,
-    /// Requests that it may make at once.
+    /// Maximum burst of requests per project when `rate_limit` is set.
     pub rate_burst: u32,
-    /// Every request is logged.
+    /// Log every request with its caller and outcome.
     pub access_log: bool,
-    /// Everyone without the maintenance role is answered 503.
+    /// Respond 503 with Retry-After to all callers that lack `maintenance_mode_role`.
     pub maintenance_mode: bool,
-    /// The role that works on during maintenance.
+    /// Role that can still use the API in maintenance mode.
     pub maintenance_mode_role: String,
-    /// Quotas are set for projects only that the identity service knows.
+    /// Check with Keystone that a project exists before setting its quotas.
     pub quotas_verify_project_id: bool,
-    /// TSIG keys may have an empty secret.
+    /// Accept TSIG keys with an empty secret.
     pub allow_empty_secrets_for_tsig: bool,
-    /// Serves `/admin`.
+    /// Enable the /admin API, for admins only.
     pub enable_api_admin: bool,
-    /// What of `/admin` is served.
+    /// Enabled extensions of the /admin API: any of reports, quotas and zones.
     pub enabled_extensions_admin: Vec<AdminExtension>,
 }
 
 impl ApiConfig {
     pub(super) fn read(s: &mut Section<'_>) -> Self {
-        let listen =
-            s.get("listen", vec![SocketAddr::from(([0, 0, 0, 0], 9001))], "Addresses to listen on, TCP.");
+        let listen = s.get(
+            "listen",
+            vec![SocketAddr::from(([0, 0, 0, 0], 9001))],
+            "TCP addresses the API listens on, as IP:PORT.",
+        );
         s.check("listen", !listen.is_empty(), || String::from("needs at least one address"));
         let api_base_uri = s.get(
             "api_base_uri",
             String::from("http://127.0.0.1:9001/"),
-            "Start of every link when enable_host_header is false.",
+            "Base URL of links in responses when enable_host_header is false.",
         );
         let absolute = ["http://", "https://"].iter().any(|scheme| api_base_uri.starts_with(scheme));
         s.check("api_base_uri", absolute, || String::from("must begin with http:// or https://"));
-        let enable_host_header =
-            s.get("enable_host_header", true, "Links take scheme and host from the request.");
+        let enable_host_header = s.get(
+            "enable_host_header",
+            true,
+            "Build links in responses from the request's scheme and Host header instead of \
+                 api_base_uri.",
+        );
         let enable_proxy_headers_parsing = s.get(
             "enable_proxy_headers_parsing",
             false,
-            "Links and the log believe the Forwarded and X-Forwarded-* headers of trusted_proxies.",
+            "Use the Forwarded and X-Forwarded-* headers from trusted_proxies for links and logging.",
         );
         let trusted_proxies = s.get(
             "trusted_proxies",
             Network::loopback(),
-            "Address blocks of the proxies that are believed; headers that pass through anybody else are not.",
+            "CIDR blocks of the proxies whose forwarding headers are trusted. Headers that pass through \
+             any other address are ignored.",
         );
         let default_limit_v2 = s.within(
             "default_limit_v2",
             20u32,
             1..=u32::MAX,
-            "Items of a page when the request names no limit.",
+            "Page size of list responses when the request sets no limit. Must not exceed max_limit_v2.",
         );
-        let max_limit_v2 =
-            s.within("max_limit_v2", 1000u32, 1..=u32::MAX, "Most items of a page; limit=max means this.");
+        let max_limit_v2 = s.within(
+            "max_limit_v2",
+            1000u32,
+            1..=u32::MAX,
+            "Maximum page size of list responses, and the value of limit=max.",
+        );
         s.check("default_limit_v2", default_limit_v2 <= max_limit_v2, || {
-            format!("must not be above max_limit_v2 ({max_limit_v2}), is {default_limit_v2}")
+            format!("must not exceed max_limit_v2 ({max_limit_v2}), found {default_limit_v2}")
         });
         Self {
             listen,
@@ -114,7 +126,8 @@ impl ApiConfig {
             drain_delay: s.get(
                 "drain_delay",
                 Duration::from_secs(2),
-                "Time between telling load balancers (/healthcheck, Connection: close) that this API goes and closing its listeners.",
+                "Delay at shutdown before the listeners close. During it /healthcheck fails and responses \
+                 carry Connection: close, so that load balancers can remove this instance.",
             ),
             default_limit_v2,
             max_limit_v2,
@@ -122,62 +135,75 @@ impl ApiConfig {
                 "max_request_body_size",
                 114_688usize,
                 1..=usize::MAX,
-                "Bytes a request body may have, but for imports and change sets.",
+                "Maximum request body size in bytes, except for zone imports and change sets.",
             ),
             max_import_size: s.within(
                 "max_import_size",
                 134_217_728usize,
                 1..=1_000_000_000usize,
-                "Bytes a zone file to be imported may have, if that is more than max_request_body_size.",
+                "Maximum size of an imported zone file in bytes. Raised to max_request_body_size if that \
+                 is larger.",
             ),
             client_request_timeout: s.get(
                 "client_request_timeout",
                 Duration::from_secs(10),
-                "Time for a client to send its whole request.",
+                "Timeout for receiving a request from a client, applied to the headers and to the body.",
             ),
-            keep_alive: s.get("keep_alive", Duration::from_secs(75), "Time an idle connection is kept."),
+            keep_alive: s.get(
+                "keep_alive",
+                Duration::from_secs(75),
+                "How long an idle HTTP connection stays open.",
+            ),
             max_connections: s.within(
                 "max_connections",
                 10_000usize,
                 1..=usize::MAX,
-                "Connections open at once, per listening thread.",
+                "Maximum concurrent connections per HTTP worker thread.",
             ),
             rate_limit: s.get(
                 "rate_limit",
                 0u32,
-                "Requests per second that a project may make to this process in the long run; more are answered 429. 0: any number.",
+                "Sustained requests per second allowed per project in this process; 0 disables rate \
+                 limiting. Excess requests get 429.",
             ),
-            rate_burst: s.within("rate_burst", 100u32, 1..=u32::MAX, "Requests that a project may make at once."),
+            rate_burst: s.within(
+                "rate_burst",
+                100u32,
+                1..=u32::MAX,
+                "Maximum burst of requests per project when rate_limit is set.",
+            ),
             access_log: s.get(
                 "access_log",
                 true,
-                "Every request is logged, with its caller and outcome, by the target ordain::access at the level info.",
+                "Log every request with its caller and outcome. Uses the target ordain::access at level \
+                 info.",
             ),
             maintenance_mode: s.get(
                 "maintenance_mode",
                 false,
-                "Answers 503 with Retry-After to everyone without the maintenance role.",
+                "Respond 503 with Retry-After to all callers that lack maintenance_mode_role.",
             ),
             maintenance_mode_role: s.get(
                 "maintenance_mode_role",
                 String::from("admin"),
-                "The role that works on during maintenance.",
+                "Role that can still use the API in maintenance mode.",
             ),
             quotas_verify_project_id: s.get(
                 "quotas_verify_project_id",
                 false,
-                "Quotas are set for projects only that Keystone knows, asked with the caller's token.",
+                "Check with Keystone that a project exists before setting its quotas. Uses the caller's \
+                 token.",
             ),
             allow_empty_secrets_for_tsig: s.get(
                 "allow_empty_secrets_for_tsig",
                 true,
-                "TSIG keys may have an empty secret.",
+                "Accept TSIG keys with an empty secret.",
             ),
-            enable_api_admin: s.get("enable_api_admin", false, "Serves /admin to admins."),
+            enable_api_admin: s.get("enable_api_admin", false, "Enable the /admin API, for admins only."),
             enabled_extensions_admin: s.get(
                 "enabled_extensions_admin",
                 Vec::new(),
-                "What of /admin is served: reports, quotas, zones.",
+                "Enabled extensions of the /admin API: any of reports, quotas and zones.",
             ),
         }
     }

@@ -1,6 +1,6 @@
-//! Settings of how callers prove who they are.
+//! `[auth]`: API authentication settings.
 //!
-//! Invariants: with the strategy `keystone` everything that is needed to ask it is there; a password is never printed.
+//! Invariants: the `keystone` strategy requires service credentials; the password is never printed.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -12,13 +12,13 @@ use super::parse::reader::Section;
 use super::parse::setting::{Setting, choices, expected};
 
 choices! {
-    /// How callers prove who they are.
+    /// How API requests are authenticated.
     AuthStrategy {
-        /// They do not: headers name project, user and roles.
+        /// No authentication: project, user and roles are taken from request headers.
         None = "none",
-        /// By a token of OpenStack's identity service.
+        /// Keystone tokens.
         Keystone = "keystone",
-        /// By a token that `ordain token create` made.
+        /// Static tokens issued by `ordain token create`.
         Token = "token",
     } later {}
 }
@@ -26,17 +26,18 @@ choices! {
 /// `[auth]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AuthConfig {
-    /// How callers prove who they are.
+    /// Authentication strategy. none: trust the project, user and roles in request headers; keystone: validate Keystone
+    /// tokens; token: accept static tokens from `ordain token create`.
     pub strategy: AuthStrategy,
-    /// How long a good token counts as good before it is asked about again.
+    /// How long a valid token is cached before it is validated again.
     pub cache_ttl: Duration,
-    /// How long a bad token counts as bad.
+    /// How long an invalid token is cached before it is validated again.
     pub cache_negative_ttl: Duration,
-    /// Good tokens that are remembered, and as many bad ones.
+    /// Maximum cached tokens, counted separately for valid and invalid tokens.
     pub cache_capacity: usize,
-    /// How long a good token goes on to count while nobody can be asked about it; never past its own end.
+    /// How long after its last validation a cached token is accepted while token validation is unavailable.
     pub outage_grace: Duration,
-    /// Keystone.
+    /// Keystone client settings, used by the keystone strategy.
     pub keystone: KeystoneConfig,
 }
 
@@ -45,32 +46,39 @@ impl AuthConfig {
         let strategy = s.get(
             "strategy",
             AuthStrategy::None,
-            "none: headers name project, user and roles, and nobody checks them; keystone: tokens of OpenStack's identity service; token: those of `ordain token create`.",
+            "Authentication strategy. none: trust the project, user and roles in request headers; \
+             keystone: validate Keystone tokens; token: accept static tokens from `ordain token create`.",
         );
         let config = Self {
             strategy,
             cache_ttl: s.get(
                 "cache_ttl",
                 Duration::from_secs(60),
-                "How long a good token counts as good before it is asked about again; so long may a revoked one be of use.",
+                "How long a valid token is cached before it is validated again. A revoked token may be \
+                 accepted for this long. At most 1h.",
             ),
             cache_negative_ttl: s.get(
                 "cache_negative_ttl",
                 Duration::from_secs(5),
-                "How long a bad token counts as bad before it is asked about again.",
+                "How long an invalid token is cached before it is validated again. At most 5m.",
             ),
             cache_capacity: s.within(
                 "cache_capacity",
                 10_000usize,
                 1..=10_000_000,
-                "Good tokens that are remembered, and as many bad ones.",
+                "Maximum cached tokens, counted separately for valid and invalid tokens.",
             ),
             outage_grace: s.get(
                 "outage_grace",
                 Duration::from_secs(86_400),
-                "How long a good token goes on to count while nobody can be asked about it; never past its own end. Others are answered 503.",
+                "How long after its last validation a cached token is accepted while token validation is \
+                 unavailable. Expired tokens are never accepted, and requests with other tokens get 503.",
             ),
-            keystone: s.section("keystone", "The strategy \"keystone\".", |s| KeystoneConfig::read(s, strategy)),
+            keystone: s.section(
+                "keystone",
+                "Keystone client settings, used by the keystone strategy.",
+                |s| KeystoneConfig::read(s, strategy),
+            ),
         };
         let short = config.cache_ttl <= Duration::from_secs(3600);
         s.check("cache_ttl", short, || String::from("must be at most 1h"));
@@ -83,31 +91,31 @@ impl AuthConfig {
 /// `[auth.keystone]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeystoneConfig {
-    /// Where Keystone is.
+    /// Keystone URL, with or without the /v3 suffix.
     pub auth_url: String,
-    /// Where clients are told to get tokens.
+    /// Keystone URL sent to clients in the WWW-Authenticate header; defaults to `auth_url`.
     pub www_authenticate_uri: Option<String>,
-    /// Our user.
+    /// Service user that validates tokens.
     pub username: String,
-    /// Its password.
+    /// Password of the service user.
     pub password: Password,
-    /// Its domain.
+    /// Domain of the service user.
     pub user_domain_name: String,
-    /// The project that our user has its role in.
+    /// Project in which the service user has its role.
     pub project_name: String,
-    /// The project's domain.
+    /// Domain of `project_name`.
     pub project_domain_name: String,
-    /// The authorities that Keystone's certificate must be from; those of the system if not set.
+    /// PEM file of CA certificates trusted for Keystone, instead of the system's.
     pub ca_file: Option<PathBuf>,
-    /// How long one question may take.
+    /// Timeout for one request to Keystone.
     pub timeout: Duration,
-    /// Questions that are under way at once.
+    /// Maximum concurrent requests to Keystone.
     pub max_requests: usize,
-    /// Between two questions what was revoked; zero: none.
+    /// Interval between polls of Keystone for revocations; 0s disables polling.
     pub revocation_interval: Duration,
-    /// Roles of which the sender of a service token must have one.
+    /// Roles that make a token in X-Service-Token valid; any one is enough.
     pub service_token_roles: Vec<String>,
-    /// The kind of service that we are in catalogues and access rules.
+    /// Service type of this API in the catalog and in application credential access rules.
     pub service_type: String,
 }
 
@@ -117,39 +125,70 @@ impl KeystoneConfig {
             auth_url: s.get(
                 "auth_url",
                 String::from("http://127.0.0.1:5000/v3"),
-                "Where Keystone is, with or without /v3 at the end.",
+                "Keystone URL, with or without the /v3 suffix.",
             ),
             www_authenticate_uri: s.optional(
                 "www_authenticate_uri",
                 &String::from("https://keystone.example.org/v3"),
-                "Where clients without a good token are told to get one; as auth_url says, unless said otherwise.",
+                "Keystone URL sent to clients in the WWW-Authenticate header; defaults to auth_url.",
             ),
-            username: s.get("username", String::from("ordain"), "Our own user, who asks about the tokens of others: it needs the role service or admin."),
-            password: s.get("password", Password::default(), "Its password."),
-            user_domain_name: s.get("user_domain_name", String::from("Default"), "Its domain."),
-            project_name: s.get("project_name", String::from("service"), "The project that it has its role in."),
-            project_domain_name: s.get("project_domain_name", String::from("Default"), "That project's domain."),
+            username: s.get(
+                "username",
+                String::from("ordain"),
+                "Service user that validates tokens. Needs the service or admin role.",
+            ),
+            password: s.get(
+                "password",
+                Password::default(),
+                "Password of the service user. Required by the keystone strategy.",
+            ),
+            user_domain_name: s.get(
+                "user_domain_name",
+                String::from("Default"),
+                "Domain of the service user.",
+            ),
+            project_name: s.get(
+                "project_name",
+                String::from("service"),
+                "Project in which the service user has its role.",
+            ),
+            project_domain_name: s.get(
+                "project_domain_name",
+                String::from("Default"),
+                "Domain of project_name.",
+            ),
             ca_file: s.optional(
                 "ca_file",
                 &PathBuf::from("/etc/ordain/keystone-ca.pem"),
-                "The authorities that Keystone's certificate must be from; those of the system if not set.",
+                "PEM file of CA certificates trusted for Keystone, instead of the system's.",
             ),
-            timeout: s.get("timeout", Duration::from_secs(5), "How long one question to Keystone may take."),
-            max_requests: s.within("max_requests", 64usize, 1..=10_000, "Questions to Keystone that are under way at once."),
+            timeout: s.get(
+                "timeout",
+                Duration::from_secs(5),
+                "Timeout for one request to Keystone. Must not be zero.",
+            ),
+            max_requests: s.within(
+                "max_requests",
+                64usize,
+                1..=10_000,
+                "Maximum concurrent requests to Keystone.",
+            ),
             revocation_interval: s.get(
                 "revocation_interval",
                 Duration::from_secs(10),
-                "Between two questions what was revoked, so that a revoked token is of no use before its cache_ttl is over; 0s: never asked.",
+                "Interval between polls of Keystone for revocations; 0s disables polling. Polling rejects \
+                 a revoked token before its cache_ttl expires.",
             ),
             service_token_roles: s.get(
                 "service_token_roles",
                 vec![String::from("service")],
-                "Roles of which a service must have one whose token comes in X-Service-Token: it may pass on tokens that ended meanwhile.",
+                "Roles that make a token in X-Service-Token valid; any one is enough. With a valid service \
+                 token, an expired user token may be accepted.",
             ),
             service_type: s.get(
                 "service_type",
                 String::from("dns"),
-                "The kind of service that this is: tokens of application credentials with access rules are good for what the rules say of it.",
+                "Service type of this API in the catalog and in application credential access rules.",
             ),
         };
         let absolute = |url: &str| {
@@ -165,31 +204,31 @@ impl KeystoneConfig {
             String::from("must begin with http:// or https://")
         });
         s.check("timeout", !config.timeout.is_zero(), || String::from("must not be zero"));
-        let known = strategy != AuthStrategy::Keystone || !config.password.secret().is_empty();
-        s.check("password", known, || String::from("must be set"));
+        let has_password = strategy != AuthStrategy::Keystone || !config.password.secret().is_empty();
+        s.check("password", has_password, || String::from("must be set"));
         config
     }
 
-    /// The root of version 3, without a slash at its end.
+    /// The base URL of the Identity v3 API, without a trailing slash.
     #[must_use]
     pub fn base(&self) -> String {
         let url = self.auth_url.trim_end_matches('/');
         if url.ends_with("/v3") { url.to_owned() } else { format!("{url}/v3") }
     }
 
-    /// What clients without a good token are told.
+    /// The `WWW-Authenticate` header value for 401 responses.
     #[must_use]
     pub fn challenge(&self) -> String {
         format!("Keystone uri=\"{}\"", self.www_authenticate_uri.as_deref().unwrap_or(&self.auth_url))
     }
 }
 
-/// A password; it is never printed.
+/// A password that is redacted when printed.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Password(String);
 
 impl Password {
-    /// The password itself.
+    /// The password in plain text.
     #[must_use]
     pub fn secret(&self) -> &str {
         &self.0
@@ -228,7 +267,7 @@ mod tests {
     use super::super::Config;
 
     #[test]
-    fn keystone_needs_a_password_that_is_never_shown() {
+    fn keystone_password_is_required_and_redacted() {
         let mistakes = |keystone: serde_json::Value| {
             let tree = json!({"auth": {"strategy": "keystone", "keystone": keystone}});
             Config::from_tree(tree)
@@ -247,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn the_root_of_keystone_is_found_however_it_is_written() {
+    fn keystone_base_url_is_normalized() {
         for url in ["http://k:5000", "http://k:5000/", "http://k:5000/v3", "http://k:5000/v3/"] {
             let config = Config::from_tree(json!({"auth": {"keystone": {"auth_url": url}}})).unwrap();
             assert_eq!(config.auth.keystone.base(), "http://k:5000/v3");

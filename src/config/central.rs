@@ -1,6 +1,6 @@
-//! Settings of central: defaults of zones, limits of names, quotas.
+//! `[central]`: zone defaults, name limits and quotas.
 //!
-//! Invariants: the range of the SOA refresh is not empty; a quota below zero means unlimited.
+//! Invariants: the SOA refresh range is not empty; a negative quota means unlimited.
 
 use super::parse::reader::Section;
 use super::parse::setting::choices;
@@ -11,35 +11,35 @@ use crate::domain::pool::scheduler::Filter;
 use crate::domain::tenancy::quota::{QuotaRules, Quotas};
 
 choices! {
-    /// A step of choosing a zone's pool.
+    /// A scheduler filter: one step in selecting the pool of a new zone.
     SchedulerFilter {
-        /// Pools that have what the zone's attributes ask for.
+        /// Keeps the pools whose attributes match the zone's.
         Attribute = "attribute",
-        /// The pool that the zone's attribute `pool_id` names.
+        /// Selects the pool named by the zone's `pool_id` attribute.
         PoolIdAttribute = "pool_id_attribute",
-        /// The default pool.
+        /// Selects the default pool.
         DefaultPool = "default_pool",
-        /// The default pool if none is left.
+        /// Selects the default pool if no candidate remains.
         Fallback = "fallback",
-        /// Any one of those left.
+        /// Selects one candidate at random.
         Random = "random",
-        /// The default pool if it is one of several left.
+        /// Selects the default pool if it is one of several candidates.
         InDoubtDefaultPool = "in_doubt_default_pool",
     } later {}
 }
 
 choices! {
-    /// Where the limits of projects come from.
+    /// The source of project quotas.
     QuotaDriver {
-        /// From the database, where projects have some of their own.
+        /// Per-project overrides from the database, then the configured defaults.
         Storage = "storage",
-        /// From the configuration alone.
+        /// The configured defaults only.
         Noop = "noop",
     } later {}
 }
 
 impl SchedulerFilter {
-    /// The step itself.
+    /// The corresponding domain filter.
     #[must_use]
     pub const fn meant(self) -> Filter {
         match self {
@@ -56,50 +56,51 @@ impl SchedulerFilter {
 /// `[central]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CentralConfig {
-    /// E-mail of zones that name none.
+    /// Contact address of zones created without one, including reverse zones for floating IPs.
     pub managed_resource_email: String,
-    /// The project of zones that the service makes by itself.
+    /// Project that owns the reverse zones created for floating IP PTR records.
     pub managed_resource_tenant_id: ProjectId,
-    /// Smallest TTL a caller without the right to low ones may set, in seconds.
+    /// Minimum TTL in seconds for callers without the `use_low_ttl` permission; 0 means no minimum.
     pub min_ttl: u32,
-    /// TTL of a zone that names none, in seconds.
+    /// TTL in seconds of zones created without one.
     pub default_ttl: u32,
-    /// SOA fields of new zones.
+    /// SOA timers of new zones, in seconds.
     pub soa: SoaConfig,
-    /// Longest zone name, in characters with the last dot.
+    /// Maximum length of a zone name in characters, including the trailing dot.
     pub max_zone_name_len: usize,
-    /// Longest recordset name, in characters with the last dot.
+    /// Maximum length of a recordset name in characters, including the trailing dot.
     pub max_recordset_name_len: usize,
-    /// Most items of a change set.
+    /// Maximum items in a change set.
     pub max_changeset_items: usize,
-    /// Most recordsets that a rollback changes.
+    /// Maximum recordsets that one zone rollback may change.
     pub max_rollback_recordsets: usize,
-    /// Record types that may be created.
+    /// Record types that can be created.
     pub supported_record_type: Vec<RecordType>,
-    /// The pool of zones that are given no other.
+    /// ID of the default pool for new zones.
     pub default_pool_id: PoolId,
-    /// How the pool of a new zone is chosen, step by step.
+    /// Filters that select the pool of a new zone, applied in the order listed.
     pub scheduler_filters: Vec<SchedulerFilter>,
-    /// Most lines of all zones' journals; the oldest go first, whatever their age.
+    /// Maximum journal entries across all zones.
     pub journal_max_lines: u32,
-    /// Where quotas come from.
+    /// Source of project quotas. storage: per-project overrides of `[central.quotas]` are honored; noop:
+    /// `[central.quotas]` applies to all projects.
     pub quota_driver: QuotaDriver,
-    /// Quotas of projects that have none of their own.
+    /// Default quotas for projects without overrides; -1 means unlimited.
     pub quotas: Quotas,
 }
 
 /// `[central.soa]`, all in seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SoaConfig {
-    /// Smallest refresh; each zone gets a random one of the range.
+    /// Lower bound of the SOA REFRESH field in seconds.
     pub refresh_min: u32,
-    /// Largest refresh.
+    /// Upper bound of the SOA REFRESH field in seconds.
     pub refresh_max: u32,
-    /// Retry.
+    /// SOA RETRY field: seconds a secondary waits before retrying a failed refresh.
     pub retry: u32,
-    /// Expire.
+    /// SOA EXPIRE field: seconds a secondary serves the zone without a successful refresh.
     pub expire: u32,
-    /// Minimum: how long a negative answer may be cached.
+    /// SOA MINIMUM field: seconds a negative answer may be cached.
     pub minimum: u32,
 }
 
@@ -108,7 +109,7 @@ impl CentralConfig {
         let managed_resource_email = s.get(
             "managed_resource_email",
             String::from("hostmaster@example.com"),
-            "E-mail of zones that name none.",
+            "Contact address of zones created without one, including reverse zones for floating IPs.",
         );
         if let Err(problem) = check_email(&managed_resource_email) {
             s.check("managed_resource_email", false, || problem.to_string());
@@ -116,7 +117,7 @@ impl CentralConfig {
         let managed_resource_tenant_id = s.get(
             "managed_resource_tenant_id",
             String::from("00000000-0000-0000-0000-000000000000"),
-            "The project of zones that are made without being asked for: those of the PTR records of floating IPs.",
+            "Project that owns the reverse zones created for floating IP PTR records.",
         );
         s.check("managed_resource_tenant_id", !managed_resource_tenant_id.is_empty(), || {
             String::from("must not be empty")
@@ -124,9 +125,12 @@ impl CentralConfig {
         let scheduler_filters = s.get(
             "scheduler_filters",
             vec![SchedulerFilter::DefaultPool],
-            "How the pool of a new zone is chosen, in this order: attribute, pool_id_attribute, default_pool, fallback, random, in_doubt_default_pool.",
+            "Filters that select the pool of a new zone, applied in the order listed. Available: \
+             attribute, pool_id_attribute, default_pool, fallback, random, in_doubt_default_pool.",
         );
-        s.check("scheduler_filters", !scheduler_filters.is_empty(), || String::from("needs at least one"));
+        s.check("scheduler_filters", !scheduler_filters.is_empty(), || {
+            String::from("needs at least one filter")
+        });
         Self {
             managed_resource_email,
             managed_resource_tenant_id: ProjectId::new(managed_resource_tenant_id),
@@ -135,73 +139,77 @@ impl CentralConfig {
                 "journal_max_lines",
                 2_000_000u32,
                 1..=u32::MAX,
-                "Most changes that the journals of all zones keep; the oldest go first, whatever [producer.journal_trim] says of their age.",
+                "Maximum journal entries across all zones. The oldest entries beyond it are removed, even \
+                 if they are younger than producer.journal_trim.time_threshold.",
             ),
             quota_driver: s.get(
                 "quota_driver",
                 QuotaDriver::Storage,
-                "storage: projects may have quotas of their own; noop: those of [central.quotas] hold for all.",
+                "Source of project quotas. storage: per-project overrides of [central.quotas] are honored; \
+                 noop: [central.quotas] applies to all projects.",
             ),
             min_ttl: s.within(
                 "min_ttl",
                 0u32,
-                0..=MAX_31,
-                "Smallest TTL without the right to low ones, seconds.",
+                0..=MAX_SECONDS,
+                "Minimum TTL in seconds for callers without the use_low_ttl permission; 0 means no \
+                 minimum.",
             ),
             default_ttl: s.within(
                 "default_ttl",
                 3600u32,
-                1..=MAX_31,
-                "TTL of a zone that names none, seconds.",
+                1..=MAX_SECONDS,
+                "TTL in seconds of zones created without one.",
             ),
             max_zone_name_len: s.within(
                 "max_zone_name_len",
                 255usize,
                 1..=255,
-                "Longest zone name, with its last dot.",
+                "Maximum length of a zone name in characters, including the trailing dot.",
             ),
             max_recordset_name_len: s.within(
                 "max_recordset_name_len",
                 255usize,
                 1..=255,
-                "Longest recordset name, with its last dot.",
+                "Maximum length of a recordset name in characters, including the trailing dot.",
             ),
             max_changeset_items: s.within(
                 "max_changeset_items",
                 1000usize,
                 1..=10_000,
-                "Items of a change set; its body may have 1 KiB for each if that is more than max_request_body_size.",
+                "Maximum items in a change set. Its body limit is 1 KiB times this value, or \
+                 api.max_request_body_size if that is larger.",
             ),
             max_rollback_recordsets: s.within(
                 "max_rollback_recordsets",
                 20_000usize,
                 1..=50_000,
-                "Recordsets that one rollback may change.",
+                "Maximum recordsets that one zone rollback may change.",
             ),
             supported_record_type: s.get(
                 "supported_record_type",
                 RecordType::NAMED.to_vec(),
-                "Record types that may be created.",
+                "Record types that can be created.",
             ),
             default_pool_id: s.get(
                 "default_pool_id",
                 PoolId::DEFAULT,
-                "The pool of zones that are given no other.",
+                "ID of the default pool for new zones.",
             ),
-            soa: s.section("soa", "SOA fields of new zones, in seconds.", SoaConfig::read),
+            soa: s.section("soa", "SOA timers of new zones, in seconds.", SoaConfig::read),
             quotas: s.section(
                 "quotas",
-                "Quotas of projects that have none of their own; -1 means unlimited.",
+                "Default quotas for projects without overrides; -1 means unlimited.",
                 quotas,
             ),
         }
     }
 }
 
-const MAX_31: u32 = i32::MAX as u32;
+const MAX_SECONDS: u32 = i32::MAX as u32;
 
 impl CentralConfig {
-    /// Where the limits of projects come from.
+    /// The source of project quotas.
     #[must_use]
     pub const fn quota_rules(&self) -> QuotaRules {
         QuotaRules { defaults: self.quotas, per_project: matches!(self.quota_driver, QuotaDriver::Storage) }
@@ -210,21 +218,42 @@ impl CentralConfig {
 
 impl SoaConfig {
     fn read(s: &mut Section<'_>) -> Self {
-        let range = 1..=MAX_31;
+        let range = 1..=MAX_SECONDS;
         let soa = Self {
             refresh_min: s.within(
                 "refresh_min",
                 3500u32,
                 range.clone(),
-                "Each zone gets a random refresh from here",
+                "Lower bound of the SOA REFRESH field in seconds. Each zone gets a random value between \
+                 refresh_min and refresh_max.",
             ),
-            refresh_max: s.within("refresh_max", 3600u32, range.clone(), "up to here."),
-            retry: s.within("retry", 600u32, range.clone(), "Retry."),
-            expire: s.within("expire", 86_400u32, range.clone(), "Expire."),
-            minimum: s.within("minimum", 3600u32, range, "How long a negative answer may be cached."),
+            refresh_max: s.within(
+                "refresh_max",
+                3600u32,
+                range.clone(),
+                "Upper bound of the SOA REFRESH field in seconds.",
+            ),
+            retry: s.within(
+                "retry",
+                600u32,
+                range.clone(),
+                "SOA RETRY field: seconds a secondary waits before retrying a failed refresh.",
+            ),
+            expire: s.within(
+                "expire",
+                86_400u32,
+                range.clone(),
+                "SOA EXPIRE field: seconds a secondary serves the zone without a successful refresh.",
+            ),
+            minimum: s.within(
+                "minimum",
+                3600u32,
+                range,
+                "SOA MINIMUM field: seconds a negative answer may be cached.",
+            ),
         };
         s.check("refresh_min", soa.refresh_min <= soa.refresh_max, || {
-            format!("must not be above refresh_max ({}), is {}", soa.refresh_max, soa.refresh_min)
+            format!("must not exceed refresh_max ({}), found {}", soa.refresh_max, soa.refresh_min)
         });
         soa
     }
@@ -234,25 +263,35 @@ fn quotas(s: &mut Section<'_>) -> Quotas {
     let default = Quotas::default();
     let range = -1..=i64::from(i32::MAX);
     Quotas {
-        zones: s.within("zones", default.zones, range.clone(), "Zones of a project."),
+        zones: s.within(
+            "zones",
+            default.zones,
+            range.clone(),
+            "Maximum zones per project; -1 means unlimited.",
+        ),
         zone_recordsets: s.within(
             "zone_recordsets",
             default.zone_recordsets,
             range.clone(),
-            "Recordsets of a zone.",
+            "Maximum recordsets per zone; -1 means unlimited.",
         ),
-        zone_records: s.within("zone_records", default.zone_records, range.clone(), "Records of a zone."),
+        zone_records: s.within(
+            "zone_records",
+            default.zone_records,
+            range.clone(),
+            "Maximum records per zone; -1 means unlimited.",
+        ),
         recordset_records: s.within(
             "recordset_records",
             default.recordset_records,
             range.clone(),
-            "Records of a recordset.",
+            "Maximum records per recordset; -1 means unlimited.",
         ),
         api_export_size: s.within(
             "api_export_size",
             default.api_export_size,
             range,
-            "Recordsets of an exported zone.",
+            "Maximum recordsets in a zone export; -1 means unlimited.",
         ),
     }
 }

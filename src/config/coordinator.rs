@@ -1,7 +1,7 @@
-//! `[coordinator]`: who gives out leases, and the cluster of those who do.
+//! `[coordinator]`: leases, group membership and the Raft cluster.
 //!
-//! Invariants: a process of a cluster knows where to find it and has a secret or certificates to show; one that keeps a part
-//! of the log has a folder for it, and an address at which others find it. The secret is never printed.
+//! Invariants: a Raft configuration has peers and a secret or certificates; a node that stores the log has a state
+//! directory and a reachable address; the secret is never printed.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -14,15 +14,15 @@ use super::parse::reader::Section;
 use super::parse::setting::{Setting, choices};
 use crate::domain::dns::host_port::HostPort;
 
-/// Shortest secret, in bytes.
-const MIN_SECRET: usize = 16;
+/// Minimum length of the shared secret, in bytes.
+const MIN_SECRET_LEN: usize = 16;
 
 choices! {
-    /// Who gives out leases and group membership.
+    /// The backend that provides leases and group membership.
     CoordinatorKind {
-        /// This process alone.
+        /// A single process, without replication.
         Solo = "solo",
-        /// A cluster of processes that agree.
+        /// A Raft cluster.
         Raft = "raft",
     } later {}
 }
@@ -30,13 +30,13 @@ choices! {
 /// `[coordinator]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CoordinatorConfig {
-    /// The coordinator.
+    /// Backend for leases and group membership. solo: this process only; raft: a Raft cluster.
     pub kind: CoordinatorKind,
-    /// Folder that keeps the tokens given out, or the log of a cluster; unset, tokens end with the process.
+    /// Directory for the fencing token state (solo) or this node's Raft log (raft).
     pub state_path: Option<PathBuf>,
-    /// How long a lease holds without being renewed.
+    /// How long a lease stays valid without renewal.
     pub lease_ttl: Duration,
-    /// The cluster of `kind = "raft"`.
+    /// Raft cluster settings, used when the coordinator kind is raft.
     pub raft: RaftConfig,
 }
 
@@ -45,39 +45,43 @@ impl CoordinatorConfig {
         let kind = s.get(
             "kind",
             CoordinatorKind::Solo,
-            "Who gives out leases and group membership: this process alone (solo), or a cluster of processes (raft).",
+            "Backend for leases and group membership. solo: this process only; raft: a Raft cluster.",
         );
         let config = Self {
             kind,
             state_path: s.optional(
                 "state_path",
                 &PathBuf::from("/var/lib/ordain/coordinator"),
-                "Folder that keeps the tokens given out, or this process's part of the cluster; unset, tokens end with the process.",
+                "Directory for the fencing token state (solo) or this node's Raft log (raft). Required \
+                 with raft.listen. Without it, fencing tokens do not survive a restart.",
             ),
             lease_ttl: s.get(
                 "lease_ttl",
                 Duration::from_secs(9),
-                "How long a lease holds without being renewed: what a process that died held is served again after it.",
+                "How long a lease stays valid without renewal. The work of a crashed process fails over \
+                 after this time. At least 1s.",
             ),
-            raft: s.section("raft", "The cluster of the kind \"raft\".", |s| RaftConfig::read(s, kind)),
+            raft: s.section("raft", "Raft cluster settings, used when the coordinator kind is raft.", |s| {
+                RaftConfig::read(s, kind)
+            }),
         };
         s.check("lease_ttl", config.lease_ttl >= Duration::from_secs(1), || {
             String::from("must be at least 1s")
         });
-        let keeps = kind == CoordinatorKind::Raft && config.raft.listen.is_some();
-        s.check("state_path", !keeps || config.state_path.is_some(), || {
-            String::from("must be set where raft.listen is")
+        let stores_log = kind == CoordinatorKind::Raft && config.raft.listen.is_some();
+        s.check("state_path", !stores_log || config.state_path.is_some(), || {
+            String::from("must be set when raft.listen is set")
         });
         config
     }
 }
 
-/// A secret that all processes of a cluster know.
+/// The secret shared by all processes of a cluster.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SharedSecret(String);
 
 impl SharedSecret {
-    /// The secret itself.
+    /// The secret in plain text.
     #[must_use]
     pub fn secret(&self) -> &[u8] {
         self.0.as_bytes()
@@ -91,14 +95,14 @@ impl fmt::Debug for SharedSecret {
 }
 
 impl Setting for SharedSecret {
-    /// What is refused is not repeated.
+    /// The error omits the rejected value.
     fn read(value: &Value) -> Result<Self, String> {
         match value.as_str() {
-            Some(text) if text.len() >= MIN_SECRET && text.bytes().all(|byte| byte == b'*') => {
-                Err(String::from("these stars stand for a secret that is not shown"))
+            Some(text) if text.len() >= MIN_SECRET_LEN && text.bytes().all(|byte| byte == b'*') => {
+                Err(String::from("is the placeholder for a redacted secret; set the real secret"))
             }
-            Some(text) if text.len() >= MIN_SECRET => Ok(Self(text.to_owned())),
-            _ => Err(format!("expected a text of at least {MIN_SECRET} bytes")),
+            Some(text) if text.len() >= MIN_SECRET_LEN => Ok(Self(text.to_owned())),
+            _ => Err(format!("expected a string of at least {MIN_SECRET_LEN} bytes")),
         }
     }
 
@@ -110,27 +114,27 @@ impl Setting for SharedSecret {
 /// `[coordinator.raft]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RaftConfig {
-    /// What the cluster is called; processes of another name are refused.
+    /// Cluster name.
     pub cluster: String,
-    /// What this process is called; the host's name if absent.
+    /// Name of this process in the cluster; defaults to node.host.
     pub name: Option<String>,
-    /// Where it lets others in; absent in a process that keeps no part of the log.
+    /// Address on which this node accepts cluster connections.
     pub listen: Option<SocketAddr>,
-    /// Where others find it; `listen` if absent.
+    /// Address (host:port) at which peers reach this node; defaults to listen.
     pub advertise: Option<String>,
-    /// Where the processes are found that make the cluster.
+    /// Addresses (host:port) of the cluster's 1, 3 or 5 nodes, including this one if it listens.
     pub peers: Vec<String>,
-    /// Known to all processes of the cluster.
+    /// Shared secret that authenticates cluster connections, at least 16 random bytes.
     pub secret: Option<SharedSecret>,
-    /// The authority of the cluster.
+    /// PEM CA certificate that enables mutual TLS, instead of or in addition to secret.
     pub ca_file: Option<PathBuf>,
-    /// This process's certificate.
+    /// PEM certificate of this process, valid for the name that peers connect to.
     pub cert_file: Option<PathBuf>,
-    /// Its key.
+    /// PEM private key for `cert_file`.
     pub key_file: Option<PathBuf>,
-    /// Between two signs of life of the leader.
+    /// Interval between leader heartbeats.
     pub heartbeat: Duration,
-    /// Shortest time without a sign of the leader after which another is elected; the longest is twice that.
+    /// Minimum time without a leader heartbeat before an election starts; the actual time is up to twice this.
     pub election_timeout: Duration,
 }
 
@@ -140,57 +144,64 @@ impl RaftConfig {
             cluster: s.get(
                 "cluster",
                 String::from("ordain"),
-                "What the cluster is called; processes of another name are refused.",
+                "Cluster name. Connections from processes with a different cluster name are rejected.",
             ),
             name: s.optional(
                 "name",
                 &String::from("producer1"),
-                "What this process is called in the cluster: node.host, unless said otherwise.",
+                "Name of this process in the cluster; defaults to node.host.",
             ),
             listen: s.optional(
                 "listen",
                 &SocketAddr::from(([127, 0, 0, 1], 9005)),
-                "Where this process lets the others in. Without it the process keeps no part of the log and only asks the others.",
+                "Address on which this node accepts cluster connections. Without it the process is only a \
+                 client of the cluster and stores no log.",
             ),
             advertise: s.optional(
                 "advertise",
                 &String::from("producer1.example.org:9005"),
-                "Where the others find this process: as listen says, unless said otherwise.",
+                "Address (host:port) at which peers reach this node; defaults to listen. Required if \
+                 listen is a wildcard address.",
             ),
             peers: s.get(
                 "peers",
                 Vec::new(),
-                "Where the 1, 3 or 5 processes are found that make the cluster, this one included: host:port. The same everywhere.",
+                "Addresses (host:port) of the cluster's 1, 3 or 5 nodes, including this one if it listens. \
+                 Use the same list on every process.",
             ),
             secret: s.optional(
                 "secret",
                 &SharedSecret(String::new()),
-                "Known to all processes of the cluster, at least 16 random bytes. It is never sent.",
+                "Shared secret that authenticates cluster connections, at least 16 random bytes. It is \
+                 never transmitted. Required unless TLS is configured.",
             ),
             ca_file: s.optional(
                 "ca_file",
                 &PathBuf::from("/etc/ordain/cluster-ca.pem"),
-                "The authority that every process's certificate must be from: mutual TLS, instead of the secret or besides it.",
+                "PEM CA certificate that enables mutual TLS, instead of or in addition to secret. Requires \
+                 cert_file and key_file.",
             ),
             cert_file: s.optional(
                 "cert_file",
                 &PathBuf::from("/etc/ordain/cluster.pem"),
-                "This process's certificate, for the name that it is found by.",
+                "PEM certificate of this process, valid for the name that peers connect to.",
             ),
             key_file: s.optional(
                 "key_file",
                 &PathBuf::from("/etc/ordain/cluster-key.pem"),
-                "The key of this process's certificate.",
+                "PEM private key for cert_file.",
             ),
             heartbeat: s.get(
                 "heartbeat",
                 Duration::from_millis(150),
-                "Between two signs of life of the leader.",
+                "Interval between leader heartbeats. 20ms to 1m.",
             ),
             election_timeout: s.get(
                 "election_timeout",
                 Duration::from_millis(500),
-                "Time without a sign of the leader after which another is elected, up to twice that. A closed connection is noticed at once.",
+                "Minimum time without a leader heartbeat before an election starts; the actual time is up \
+                 to twice this. A closed connection is detected immediately. Must be at least twice \
+                 heartbeat.",
             ),
         };
         let name = |name: &str| !name.is_empty() && name.len() <= 255;
@@ -204,7 +215,7 @@ impl RaftConfig {
         }
         let tls = [&config.ca_file, &config.cert_file, &config.key_file].map(Option::is_some);
         s.check("key_file", tls == [true; 3] || tls == [false; 3], || {
-            String::from("ca_file, cert_file and key_file go together")
+            String::from("ca_file, cert_file and key_file must be set together")
         });
         let bounds = Duration::from_millis(20)..=Duration::from_secs(60);
         s.check("heartbeat", bounds.contains(&config.heartbeat), || String::from("must be from 20ms to 1m"));
@@ -212,21 +223,19 @@ impl RaftConfig {
             String::from("must be at least twice the heartbeat")
         });
         if kind == CoordinatorKind::Raft {
-            s.check("peers", !config.peers.is_empty(), || {
-                String::from("must name the processes of the cluster")
-            });
+            s.check("peers", !config.peers.is_empty(), || String::from("must list the nodes of the cluster"));
             s.check("secret", config.secret.is_some() || tls == [true; 3], || {
-                String::from("a cluster needs a secret, or certificates")
+                String::from("must be set unless TLS certificates are configured")
             });
-            let somewhere = config.listen.is_none_or(|listen| !listen.ip().is_unspecified());
-            s.check("advertise", somewhere || config.advertise.is_some(), || {
-                String::from("must be set where listen is every address of the machine")
+            let is_specific = config.listen.is_none_or(|listen| !listen.ip().is_unspecified());
+            s.check("advertise", is_specific || config.advertise.is_some(), || {
+                String::from("must be set when listen is a wildcard address")
             });
         }
         config
     }
 
-    /// Where others find this process; none if they do not.
+    /// The address at which peers reach this node, or `None` if it does not listen.
     #[must_use]
     pub fn address(&self) -> Option<String> {
         let listen = self.listen?;
@@ -246,13 +255,13 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_needs_peers_and_something_to_know_them_by() {
+    fn raft_requires_peers_and_credentials() {
         assert_eq!(mistakes(&json!({"kind": "raft"})), ["coordinator.raft.peers", "coordinator.raft.secret"]);
         let raft = json!({"peers": ["a:1", "[::1]:2"], "secret": "0123456789abcdef"});
         assert_eq!(mistakes(&json!({"kind": "raft", "raft": raft})), Vec::<String>::new());
-        let keeps = json!({"peers": ["a:1"], "secret": "0123456789abcdef", "listen": "0.0.0.0:1"});
+        let stores_log = json!({"peers": ["a:1"], "secret": "0123456789abcdef", "listen": "0.0.0.0:1"});
         assert_eq!(
-            mistakes(&json!({"kind": "raft", "raft": keeps})),
+            mistakes(&json!({"kind": "raft", "raft": stores_log})),
             ["coordinator.raft.advertise", "coordinator.state_path"]
         );
         let wrong = json!({"peers": ["a", "b:0"], "advertise": "x y:1", "ca_file": "/ca"});
@@ -263,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn the_secret_is_neither_shown_nor_repeated() {
+    fn secret_is_redacted() {
         let tree = json!({"coordinator": {"raft": {"secret": "0123456789abcdef"}}});
         assert!(!Config::show(tree.clone()).contains("0123"));
         assert!(!format!("{:?}", Config::from_tree(tree).unwrap()).contains("0123"));

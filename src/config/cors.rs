@@ -1,4 +1,4 @@
-//! `[cors]`: which web pages may use the API.
+//! `[cors]`: cross-origin access to the API.
 
 use std::time::Duration;
 
@@ -7,11 +7,11 @@ use super::parse::reader::Section;
 /// `[cors]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CorsConfig {
-    /// Origins whose pages may read answers; none if empty.
+    /// Origins allowed to call the API from a browser; empty disables CORS.
     pub allowed_origin: Vec<String>,
-    /// Pages may have the browser send what it knows of its user.
+    /// Allow credentials in cross-origin requests.
     pub allow_credentials: bool,
-    /// How long a browser may remember what it is told.
+    /// How long a browser may cache a preflight response.
     pub max_age: Duration,
 }
 
@@ -21,14 +21,20 @@ impl CorsConfig {
             allowed_origin: s.get(
                 "allowed_origin",
                 Vec::new(),
-                "Origins whose web pages may use the API, such as \"https://dashboard.example.org\"; \"*\" for all, which then go without credentials.",
+                "Origins allowed to call the API from a browser; empty disables CORS. Each is a scheme and \
+                 host such as \"https://dashboard.example.org\", or \"*\" for any origin without \
+                 credentials.",
             ),
             allow_credentials: s.get(
                 "allow_credentials",
                 true,
-                "Pages may have the browser send its user's credentials; never to all origins.",
+                "Allow credentials in cross-origin requests. Never applies to \"*\".",
             ),
-            max_age: s.get("max_age", Duration::from_secs(3600), "How long a browser may remember what it is told."),
+            max_age: s.get(
+                "max_age",
+                Duration::from_secs(3600),
+                "How long a browser may cache a preflight response.",
+            ),
         };
         let is_origin = |origin: &str| {
             let host = ["http://", "https://"].iter().find_map(|scheme| origin.strip_prefix(scheme));
@@ -38,7 +44,7 @@ impl CorsConfig {
         s.check(
             "allowed_origin",
             config.allowed_origin.iter().all(|origin| origin == "*" || is_origin(origin)),
-            || String::from("must be \"*\" or a scheme and a host, without a slash at the end"),
+            || String::from("must be \"*\" or a scheme and a host, without a trailing slash"),
         );
         config
     }

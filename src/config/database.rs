@@ -1,6 +1,6 @@
-//! Where the database is, and how patient its users are.
+//! `[database]`: database URL, connection pool sizes and timeouts.
 //!
-//! Invariants: a password in a URL is never printed, neither by a refusal, nor by `config show`, nor for debugging.
+//! Invariants: a password in the URL never appears in errors, `config show` or `Debug` output.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -11,29 +11,29 @@ use serde_json::Value;
 use super::parse::reader::Section;
 use super::parse::setting::{Setting, expected};
 
-/// Where the database is.
+/// The location of the database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DatabaseUrl {
-    /// `sqlite:PATH`: an SQLite file, made if absent.
+    /// `sqlite:PATH`: an SQLite file, created if missing.
     SqliteFile(PathBuf),
-    /// `sqlite::memory:`: an SQLite database that ends with the process.
+    /// `sqlite::memory:`: an in-memory SQLite database, lost when the process exits.
     SqliteMemory,
     /// `postgresql://USER:PASSWORD@HOST/DATABASE`: a PostgreSQL database, shared by the processes of a deployment.
     Postgres(PostgresUrl),
 }
 
-/// The URL of a PostgreSQL database; prints without its password.
+/// A PostgreSQL URL whose password is redacted when printed.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PostgresUrl(String);
 
 impl PostgresUrl {
-    /// A URL that starts with `postgresql://`.
+    /// Wraps a URL that starts with `postgresql://`.
     #[must_use]
     pub const fn new(url: String) -> Self {
         Self(url)
     }
 
-    /// The whole of it.
+    /// The full URL, including the password.
     #[must_use]
     pub fn secret(&self) -> &str {
         &self.0
@@ -44,22 +44,23 @@ impl fmt::Display for PostgresUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (scheme, mut rest) = self.0.split_once("://").unwrap_or(("postgresql", &self.0));
         write!(f, "{scheme}://")?;
-        // Whoever connects takes all before the first `@` for user and password, whatever is in it.
-        if let Some((caller, place)) = rest.split_once('@') {
-            let user = caller.split([':', '?', '/']).next().unwrap_or_default();
+        // The driver treats everything before the first `@` as user and password, whatever it contains.
+        if let Some((userinfo, location)) = rest.split_once('@') {
+            let user = userinfo.split([':', '?', '/']).next().unwrap_or_default();
             f.write_str(user)?;
-            rest = place;
-            if user != caller {
+            rest = location;
+            if user != userinfo {
                 f.write_str(":***")?;
-                // More of the password, if it has that character.
-                let authority = place.find(['/', '?']).unwrap_or(place.len());
-                let after = place.get(..authority).and_then(|authority| authority.rfind('@'));
-                rest = after.and_then(|at| place.get(at + 1..)).unwrap_or(place);
+                // The password may itself contain `@`: skip to the last one in the authority.
+                let authority = location.find(['/', '?']).unwrap_or(location.len());
+                let after = location.get(..authority).and_then(|authority| authority.rfind('@'));
+                rest = after.and_then(|at| location.get(at + 1..)).unwrap_or(location);
             }
             f.write_str("@")?;
         }
-        let (place, query) = rest.split_once('?').map_or((rest, None), |(place, query)| (place, Some(query)));
-        f.write_str(place)?;
+        let (location, query) =
+            rest.split_once('?').map_or((rest, None), |(location, query)| (location, Some(query)));
+        f.write_str(location)?;
         for (at, parameter) in query.iter().flat_map(|query| query.split('&')).enumerate() {
             f.write_str(if at == 0 { "?" } else { "&" })?;
             f.write_str(if parameter.starts_with("password=") { "password=***" } else { parameter })?;
@@ -75,7 +76,7 @@ impl fmt::Debug for PostgresUrl {
 }
 
 impl Setting for DatabaseUrl {
-    /// A refused URL is not repeated: it may hold a password.
+    /// The error omits the URL, which may contain a password.
     fn read(value: &Value) -> Result<Self, String> {
         let form = "a database such as \"sqlite:/var/lib/ordain/ordain.db\" or \"postgresql://ordain@db.example.org/ordain\"";
         let Some(url) = value.as_str() else { return Err(expected(form, value)) };
@@ -85,7 +86,9 @@ impl Setting for DatabaseUrl {
                 "" => Err(String::from("the path after \"sqlite:\" is missing")),
                 path => Ok(Self::SqliteFile(PathBuf::from(path))),
             },
-            Some(("postgresql" | "postgres", place)) if place.len() > 2 && place.starts_with("//") => {
+            Some(("postgresql" | "postgres", location))
+                if location.len() > 2 && location.starts_with("//") =>
+            {
                 Ok(Self::Postgres(PostgresUrl::new(url.to_owned())))
             }
             _ => Err(format!("expected {form}")),
@@ -104,23 +107,23 @@ impl Setting for DatabaseUrl {
 /// `[database]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DatabaseConfig {
-    /// The database.
+    /// Database URL.
     pub url: DatabaseUrl,
-    /// A service that starts brings the schema up to date; otherwise it waits until somebody does.
+    /// Apply schema migrations at startup.
     pub migrate: bool,
-    /// SQLite: connections for reading; writing has one of its own.
+    /// SQLite only: number of read connections, in addition to the single write connection.
     pub readers: usize,
-    /// PostgreSQL: connections of this process.
+    /// PostgreSQL only: maximum connections per process.
     pub pool_size: usize,
-    /// How long a transaction may wait for a connection.
+    /// Timeout for acquiring a connection for a transaction.
     pub acquire_timeout: Duration,
-    /// PostgreSQL: how long opening a connection may take.
+    /// PostgreSQL only: timeout for opening a connection.
     pub connect_timeout: Duration,
-    /// PostgreSQL: how long a statement may run.
+    /// PostgreSQL only: time after which the server cancels a statement.
     pub statement_timeout: Duration,
-    /// PostgreSQL: how long a statement may wait for a lock.
+    /// PostgreSQL only: how long a statement may wait for a lock.
     pub lock_timeout: Duration,
-    /// PostgreSQL: how long a transaction may stand still.
+    /// PostgreSQL only: time after which the server aborts an idle transaction.
     pub idle_in_transaction_timeout: Duration,
 }
 
@@ -130,56 +133,63 @@ impl DatabaseConfig {
             url: s.get(
                 "url",
                 DatabaseUrl::SqliteFile(PathBuf::from("/var/lib/ordain/ordain.db")),
-                "The database: sqlite:PATH, sqlite::memory: or postgresql://USER:PASSWORD@HOST:PORT/DATABASE, the last \
-                 with parameters as libpq has them, such as ?sslmode=verify-full&sslrootcert=FILE.",
+                "Database URL. One of sqlite:PATH, sqlite::memory: or \
+                 postgresql://USER:PASSWORD@HOST:PORT/DATABASE. PostgreSQL URLs accept libpq parameters \
+                 such as ?sslmode=verify-full&sslrootcert=FILE.",
             ),
             migrate: s.get(
                 "migrate",
                 true,
-                "A service that starts brings the schema up to date; if false it waits for `ordain db migrate`.",
+                "Apply schema migrations at startup. If false, a service waits until `ordain db migrate` \
+                 has been run.",
             ),
             readers: s.within(
                 "readers",
                 16usize,
                 1..=64,
-                "SQLite: connections for reading; writing has one of its own.",
+                "SQLite only: number of read connections, in addition to the single write connection.",
             ),
-            pool_size: s.within("pool_size", 20usize, 1..=1000, "PostgreSQL: connections of this process."),
+            pool_size: s.within(
+                "pool_size",
+                20usize,
+                1..=1000,
+                "PostgreSQL only: maximum connections per process.",
+            ),
             acquire_timeout: s.get(
                 "acquire_timeout",
                 Duration::from_secs(10),
-                "How long a transaction may wait for a connection.",
+                "Timeout for acquiring a connection for a transaction.",
             ),
             connect_timeout: bound(
                 s,
                 "connect_timeout",
                 Duration::from_secs(5),
-                "PostgreSQL: how long opening a connection may take.",
+                "PostgreSQL only: timeout for opening a connection. Must not be zero.",
             ),
             statement_timeout: bound(
                 s,
                 "statement_timeout",
                 Duration::from_secs(30),
-                "PostgreSQL: how long a statement may run before the database ends it.",
+                "PostgreSQL only: time after which the server cancels a statement. Must not be zero.",
             ),
             lock_timeout: bound(
                 s,
                 "lock_timeout",
                 Duration::from_secs(10),
-                "PostgreSQL: how long a statement may wait for a lock of another transaction.",
+                "PostgreSQL only: how long a statement may wait for a lock. Must not be zero.",
             ),
             idle_in_transaction_timeout: bound(
                 s,
                 "idle_in_transaction_timeout",
                 Duration::from_secs(10),
-                "PostgreSQL: how long a transaction may stand still before the database ends it: what a process that is cut \
-                 off has locked is free after it.",
+                "PostgreSQL only: time after which the server aborts an idle transaction. This releases \
+                 the locks of an unreachable process. Must not be zero.",
             ),
         }
     }
 }
 
-/// A time-out, which zero would switch off.
+/// Reads a timeout and rejects zero, which would disable it.
 fn bound(s: &mut Section<'_>, key: &'static str, default: Duration, about: &'static str) -> Duration {
     let bound = s.get(key, default, about);
     s.check(key, !bound.is_zero(), || String::from("must not be zero"));
@@ -193,7 +203,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn passwords_are_never_printed() {
+    fn password_is_redacted() {
         for (url, shown) in [
             ("postgresql://u:s3cret@h:5432/db", "postgresql://u:***@h:5432/db"),
             ("postgres://u:s3@cret@h/db?sslmode=disable", "postgres://u:***@h/db?sslmode=disable"),
@@ -210,15 +220,15 @@ mod tests {
             let read = DatabaseUrl::read(&json!(url)).unwrap();
             assert_eq!(read.print(), format!("\"{shown}\""));
             assert!(!format!("{read:?}").contains("cret"));
-            assert!(matches!(read, DatabaseUrl::Postgres(kept) if kept.secret() == url));
+            assert!(matches!(read, DatabaseUrl::Postgres(parsed) if parsed.secret() == url));
         }
     }
 
     #[test]
-    fn a_refused_url_is_not_repeated() {
+    fn error_omits_invalid_url() {
         for url in ["mysql://u:s3cret@h/db", "postgresql:u:s3cret@h", "postgresql://", "sqlite:"] {
-            let refused = DatabaseUrl::read(&json!(url)).unwrap_err();
-            assert!(!refused.contains("s3cret"), "{refused}");
+            let error = DatabaseUrl::read(&json!(url)).unwrap_err();
+            assert!(!error.contains("s3cret"), "{error}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Settings of `/healthcheck`.
+//! `[health]`: `/healthcheck` settings.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -8,11 +8,11 @@ use super::parse::reader::Section;
 /// `[health]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HealthConfig {
-    /// Addresses to answer `/healthcheck` on, besides the API's.
+    /// Additional TCP addresses that serve a detailed /healthcheck, for processes without an API.
     pub listen: Vec<SocketAddr>,
-    /// The API tells reasons in full, too.
+    /// Include failure details in the API's /healthcheck response.
     pub detailed: bool,
-    /// While this file is there, the process asks to be sent nothing.
+    /// While this file exists, /healthcheck responds 503 so that load balancers remove the process.
     pub disable_by_file: Option<PathBuf>,
 }
 
@@ -22,17 +22,20 @@ impl HealthConfig {
             listen: s.get(
                 "listen",
                 Vec::new(),
-                "Addresses to answer /healthcheck on in full, TCP, for processes without an API; none by default.",
+                "Additional TCP addresses that serve a detailed /healthcheck, for processes without an \
+                 API.",
             ),
             detailed: s.get(
                 "detailed",
                 false,
-                "The API's /healthcheck tells in full what is missing, such as addresses and names, to whoever asks.",
+                "Include failure details in the API's /healthcheck response. They may reveal addresses and \
+                 names to unauthenticated clients.",
             ),
             disable_by_file: s.optional(
                 "disable_by_file",
                 &PathBuf::from("/etc/ordain/healthcheck_disable"),
-                "While this file is there, /healthcheck answers 503 so that a load balancer sends nothing here.",
+                "While this file exists, /healthcheck responds 503 so that load balancers remove the \
+                 process.",
             ),
         }
     }

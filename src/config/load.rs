@@ -1,7 +1,7 @@
-//! Layers the configuration: machine's host name, then what a command presets, then the file, then the environment.
+//! Loads the configuration in layers of increasing precedence: host name, command presets, file, environment.
 //!
-//! Invariants: the environment is passed in, never read here, so that two deployments in one process may differ; an
-//! empty variable counts as set.
+//! Invariants: the environment is passed in, so two deployments in one process can differ; an empty variable counts as
+//! set.
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -9,46 +9,46 @@ use std::path::{Path, PathBuf};
 use ::config::{Config as Layers, Environment, File, FileFormat};
 use serde_json::Value;
 
-use crate::config::{Config, Mistake, listed};
+use crate::config::{Config, Mistake, format_errors};
 
-/// The configuration could not be used.
+/// A failure to load the configuration.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     /// The file cannot be read.
     #[error("cannot read {}", path.display())]
     Unreadable {
-        /// The file.
+        /// The file's path.
         path: PathBuf,
-        /// Why.
+        /// The I/O error.
         source: std::io::Error,
     },
-    /// The file is no TOML, or a variable's name is no key.
-    #[error("the configuration cannot be parsed: {message}")]
+    /// The file is not valid TOML, or an environment variable name is not a valid key.
+    #[error("failed to parse the configuration: {message}")]
     Syntax {
-        /// Where and why.
+        /// The parser's message, including the position.
         message: String,
     },
-    /// Keys or values are wrong; all of them are told.
-    #[error("the configuration has {} mistake(s):{}", mistakes.len(), listed(mistakes))]
+    /// One or more keys or values are invalid.
+    #[error("the configuration has {} error(s):{}", mistakes.len(), format_errors(mistakes))]
     Mistakes {
-        /// What is wrong, in the order of the sections.
+        /// All errors, in section order.
         mistakes: Vec<Mistake>,
     },
 }
 
-/// Where the configuration comes from.
+/// The sources of a configuration.
 #[derive(Debug, Clone, Default)]
 pub struct Sources {
-    /// The TOML file, if there is one.
+    /// The optional TOML file.
     pub file: Option<PathBuf>,
-    /// Keys with values that hold unless the file or the environment says otherwise.
+    /// Key-value defaults that the file and the environment override.
     pub presets: Vec<(&'static str, String)>,
-    /// Variables; only those whose name begins with `ORDAIN__` count.
+    /// Environment variables. Only those prefixed with `ORDAIN__` are used.
     pub environment: HashMap<String, String>,
 }
 
 impl Sources {
-    /// A file, if one is given, and the variables of this process.
+    /// Uses the given file and this process's environment.
     #[must_use]
     pub fn of_process(file: Option<&Path>) -> Self {
         let variables = std::env::vars_os();
@@ -56,8 +56,8 @@ impl Sources {
         Self { file: file.map(Path::to_owned), presets: Vec::new(), environment: environment.collect() }
     }
 
-    /// What `ordain dev` runs with: everything on loopback, data under one folder, room for many zones; the variables
-    /// of this process override it.
+    /// The presets of `ordain dev`: loopback listeners, all data under one directory and a raised zone quota.
+    /// Environment variables override them.
     #[must_use]
     pub fn dev(data_dir: &Path) -> Self {
         let inside = |name: &str| data_dir.join(name).to_string_lossy().into_owned();
@@ -71,7 +71,7 @@ impl Sources {
         Self { presets, ..Self::of_process(None) }
     }
 
-    /// Reads all layers and checks the result.
+    /// Merges all layers and validates the result.
     ///
     /// # Errors
     /// See [`ConfigError`].
@@ -79,10 +79,10 @@ impl Sources {
         Config::from_tree(self.tree()?).map_err(|mistakes| ConfigError::Mistakes { mistakes })
     }
 
-    /// The values in force as TOML, for `config show`.
+    /// Renders the effective configuration as TOML, for `config show`.
     ///
     /// # Errors
-    /// See [`ConfigError`]; a configuration with mistakes is not shown.
+    /// See [`ConfigError`]. An invalid configuration is not rendered.
     pub fn show(&self) -> Result<String, ConfigError> {
         self.load()?;
         Ok(Config::show(self.tree()?))
@@ -109,16 +109,16 @@ impl Sources {
     }
 }
 
-/// The parser quotes the line it stops at between bars, and that line may hold a password: it is left out.
-#[expect(clippy::needless_pass_by_value, reason = "the shape that map_err wants")]
+/// Converts a parser error, dropping the source excerpt, which may contain a password.
+#[expect(clippy::needless_pass_by_value, reason = "signature required by map_err")]
 fn syntax(error: ::config::ConfigError) -> ConfigError {
-    let told = error.to_string();
+    let message = error.to_string();
     let is_quoted = |line: &&str| {
         line.split_once('|')
             .is_some_and(|(number, _)| number.trim().parse::<u32>().is_ok() || number.trim().is_empty())
     };
-    let kept: Vec<&str> = told.lines().filter(|line| !is_quoted(line)).map(str::trim).collect();
-    ConfigError::Syntax { message: kept.join(", ") }
+    let other_lines: Vec<&str> = message.lines().filter(|line| !is_quoted(line)).map(str::trim).collect();
+    ConfigError::Syntax { message: other_lines.join(", ") }
 }
 
 fn host_name() -> Option<String> {
@@ -136,15 +136,15 @@ mod tests {
     use crate::config::DatabaseUrl;
 
     #[test]
-    fn a_line_that_cannot_be_parsed_is_not_repeated() {
+    fn syntax_error_omits_source_line() {
         for file in [
             "[database]\nurl = \"postgresql://u:hunter2@h/d\nx = 1\n",
             "[a]\nb = [\"amqp://u:hunter2@h\" c\n",
         ] {
             let (sources, _temp) = sources(file, &[]);
-            let told = sources.load().unwrap_err().to_string();
-            assert!(told.contains("line 2"), "{told}");
-            assert!(!told.contains("hunter2"), "{told}");
+            let message = sources.load().unwrap_err().to_string();
+            assert!(message.contains("line 2"), "{message}");
+            assert!(!message.contains("hunter2"), "{message}");
         }
     }
 
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn the_environment_overrides_the_file_and_the_file_the_defaults() {
+    fn environment_overrides_file_overrides_defaults() {
         let file =
             "[worker]\nbatch_window = \"2s\"\nthreshold_percentage = 50\n[central.quotas]\nzones = 7\n";
         let (sources, _file) = sources(
@@ -179,20 +179,20 @@ mod tests {
     }
 
     #[test]
-    fn one_error_tells_every_mistake_of_every_layer() {
+    fn reports_errors_from_all_layers() {
         let (sources, _file) = sources(
             "[api]\nlisten = 5\ncolour = 1\n",
             &[("ORDAIN__LOG__FORMAT", "xml"), ("ORDAIN__LGO__LEVEL", "x")],
         );
         let error = sources.load().unwrap_err().to_string();
-        for part in ["4 mistake(s)", "api.listen", "api.colour", "log.format", "lgo"] {
+        for part in ["4 error(s)", "api.listen", "api.colour", "log.format", "lgo"] {
             assert!(error.contains(part), "{error}");
         }
         assert!(sources.show().is_err());
     }
 
     #[test]
-    fn a_file_that_cannot_be_used_is_an_error_of_its_own() {
+    fn malformed_and_missing_files_have_distinct_errors() {
         let (broken, _file) = sources("[api\n", &[]);
         assert!(matches!(broken.load(), Err(ConfigError::Syntax { .. })));
         let absent = Sources { file: Some(PathBuf::from("/nonexistent/ordain.toml")), ..Sources::default() };
@@ -200,14 +200,14 @@ mod tests {
     }
 
     #[test]
-    fn without_sources_only_the_host_name_differs_from_the_defaults() {
+    fn empty_sources_set_only_host_name() {
         let config = Sources::default().load().unwrap();
         assert!(!config.node.host.is_empty());
         assert_eq!(Config { node: Config::default().node, ..config }, Config::default());
     }
 
     #[test]
-    fn dev_stays_on_loopback_unless_told_otherwise() {
+    fn dev_presets_use_loopback_and_can_be_overridden() {
         let mut sources = Sources { environment: HashMap::new(), ..Sources::dev(Path::new("data")) };
         let config = sources.load().unwrap();
         assert!(
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shown_values_are_those_in_force() {
+    fn show_prints_effective_values() {
         let (sources, _file) = sources("[worker]\nbatch_window = \"2s\"\n", &[]);
         assert!(sources.show().unwrap().contains("batch_window = \"2s\""));
     }

@@ -1,7 +1,7 @@
-//! The configuration of a deployment as plain, checked values.
+//! The validated configuration of a deployment.
 //!
-//! Invariants: a [`Config`] out of [`Config::from_tree`] is complete and consistent: whoever reads it checks nothing
-//! again; every key has a default, so an empty configuration is a valid one.
+//! Invariants: a [`Config`] returned by [`Config::from_tree`] is complete and consistent, so consumers do not validate
+//! it again. Every key has a default, so an empty configuration is valid.
 
 mod amqp;
 mod api;
@@ -58,46 +58,46 @@ pub use worker::{WorkerConfig, XfrConfig};
 
 use parse::reader::{Line, Section};
 
-/// Everything that can be configured.
+/// The complete configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
-    /// This process.
+    /// Process identity and shutdown.
     pub node: NodeConfig,
-    /// The REST API.
+    /// REST API.
     pub api: ApiConfig,
-    /// What is told of how this process is.
+    /// The /healthcheck endpoint.
     pub health: HealthConfig,
-    /// Web pages of other origins.
+    /// Cross-origin (CORS) access to the API.
     pub cors: CorsConfig,
-    /// How callers prove who they are.
+    /// API authentication.
     pub auth: AuthConfig,
-    /// Who may do what.
+    /// API authorization.
     pub policy: PolicyConfig,
-    /// Business rules.
+    /// Zone defaults, limits and quotas.
     pub central: CentralConfig,
-    /// The network service.
+    /// Neutron client, used for floating IP PTR records.
     pub neutron: NeutronConfig,
-    /// Pushing changes to name servers.
+    /// Publishing zone changes to name servers.
     pub worker: WorkerConfig,
     /// Periodic tasks.
     pub producer: ProducerConfig,
-    /// The built-in name server.
+    /// Built-in name server and hidden primary.
     pub mdns: MdnsConfig,
-    /// The database.
+    /// Database connection.
     pub database: DatabaseConfig,
-    /// Keys of what is secret in the database.
+    /// Encryption of secrets in the database.
     pub secrets: SecretsConfig,
-    /// Messages between services.
+    /// Messaging between services.
     pub transport: TransportConfig,
-    /// What others are told of.
+    /// Event notifications about zones and recordsets.
     pub notifications: NotificationsConfig,
     /// Leases and group membership.
     pub coordinator: CoordinatorConfig,
-    /// Time between two heartbeats of a service.
+    /// Interval between service heartbeats.
     pub heartbeat_interval: Duration,
-    /// Log lines.
+    /// Logging to standard error.
     pub log: LogConfig,
-    /// The pool file that `pool update` reads when it is given none.
+    /// The default pool file.
     pub pools_file: Option<PathBuf>,
 }
 
@@ -108,22 +108,22 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Reads and checks a tree of sections and keys.
+    /// Parses and validates a tree of sections and keys.
     ///
     /// # Errors
-    /// All mistakes at once.
+    /// Returns all validation errors.
     pub fn from_tree(tree: Value) -> Result<Self, Vec<Mistake>> {
         let (config, findings) = parse::reader::read_tree(tree, Self::read);
         if findings.mistakes.is_empty() { Ok(config) } else { Err(findings.mistakes) }
     }
 
-    /// A configuration file with every key, each commented out at its default and explained.
+    /// Renders a sample file with every key described and commented out at its default.
     #[must_use]
     pub fn sample() -> String {
         parse::print::sample(&lines(Value::Object(serde_json::Map::new())))
     }
 
-    /// The values in force for a tree, as TOML.
+    /// Renders the effective values of a tree as TOML.
     #[must_use]
     pub fn show(tree: Value) -> String {
         parse::print::show(&lines(tree))
@@ -131,50 +131,54 @@ impl Config {
 
     fn read(root: &mut Section<'_>) -> Self {
         Self {
-            node: root.section("node", "This process.", NodeConfig::read),
-            api: root.section("api", "The REST API.", ApiConfig::read),
-            cors: root.section("cors", "Which web pages of other origins may use the API.", CorsConfig::read),
-            health: root.section("health", "Whether this process is ready.", HealthConfig::read),
-            auth: root.section("auth", "How callers prove who they are.", AuthConfig::read),
-            policy: root.section("policy", "Who may do what.", PolicyConfig::read),
-            central: root.section("central", "Business rules.", CentralConfig::read),
+            node: root.section("node", "Process identity and shutdown.", NodeConfig::read),
+            api: root.section("api", "REST API.", ApiConfig::read),
+            cors: root.section("cors", "Cross-origin (CORS) access to the API.", CorsConfig::read),
+            health: root.section("health", "The /healthcheck endpoint.", HealthConfig::read),
+            auth: root.section("auth", "API authentication.", AuthConfig::read),
+            policy: root.section("policy", "API authorization.", PolicyConfig::read),
+            central: root.section("central", "Zone defaults, limits and quotas.", CentralConfig::read),
             neutron: root.section(
                 "neutron",
-                "The network service, whose floating IPs get PTR records.",
+                "Neutron client, used for floating IP PTR records.",
                 NeutronConfig::read,
             ),
-            worker: root.section("worker", "Pushing changes to name servers.", WorkerConfig::read),
+            worker: root.section("worker", "Publishing zone changes to name servers.", WorkerConfig::read),
             producer: root.section("producer", "Periodic tasks.", ProducerConfig::read),
-            mdns: root.section("mdns", "The built-in name server and hidden primary.", MdnsConfig::read),
-            database: root.section("database", "Where everything is kept.", DatabaseConfig::read),
-            secrets: root.section("secrets", "What is secret in the database.", SecretsConfig::read),
-            transport: root.section("transport", "Messages between services.", TransportConfig::read),
+            mdns: root.section("mdns", "Built-in name server and hidden primary.", MdnsConfig::read),
+            database: root.section("database", "Database connection.", DatabaseConfig::read),
+            secrets: root.section("secrets", "Encryption of secrets in the database.", SecretsConfig::read),
+            transport: root.section("transport", "Messaging between services.", TransportConfig::read),
             notifications: root.section(
                 "notifications",
-                "Telling others what happened to zones and recordsets.",
+                "Event notifications about zones and recordsets.",
                 NotificationsConfig::read,
             ),
             coordinator: root.section("coordinator", "Leases and group membership.", CoordinatorConfig::read),
-            heartbeat_interval: root.section("heartbeat", "Signs of life.", |s| {
-                let interval =
-                    s.get("interval", Duration::from_secs(10), "Time between two heartbeats of a service.");
+            heartbeat_interval: root.section("heartbeat", "Service heartbeats.", |s| {
+                let interval = s.get(
+                    "interval",
+                    Duration::from_secs(10),
+                    "Interval between the heartbeats that update a service's status. Must not be zero.",
+                );
                 s.check("interval", !interval.is_zero(), || String::from("must not be zero"));
                 interval
             }),
-            log: root.section("log", "Log lines, on standard error.", LogConfig::read),
-            pools_file: root.section("pools", "Pools of name servers.", |s| {
+            log: root.section("log", "Logging to standard error.", LogConfig::read),
+            pools_file: root.section("pools", "Name server pools.", |s| {
                 s.optional(
                     "file",
                     &PathBuf::from("/etc/ordain/pools.yaml"),
-                    "The pool file: applied when central starts and on SIGHUP, and read by `ordain pool update` when it is given none.",
+                    "Pool file, applied when central starts and on SIGHUP. Also the default file of \
+                     `ordain pool update`.",
                 )
             }),
         }
     }
 }
 
-/// Mistakes as they stand in an error: each on a line of its own.
-pub(crate) fn listed(mistakes: &[Mistake]) -> String {
+/// Formats validation errors, one per line.
+pub(crate) fn format_errors(mistakes: &[Mistake]) -> String {
     mistakes.iter().map(|mistake| format!("\n  {mistake}")).collect()
 }
 
@@ -189,12 +193,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_empty_configuration_is_valid_and_is_the_default() {
+    fn empty_config_equals_default() {
         assert_eq!(Config::from_tree(json!({})), Ok(Config::default()));
     }
 
     #[test]
-    fn all_mistakes_are_told_at_once() {
+    fn reports_all_errors() {
         let tree = json!({
             "api": {"listen": ["nowhere"], "default_limit_v2": 50, "max_limit_v2": 10, "colour": "red"},
             "central": {"soa": {"refresh_min": 10, "refresh_max": 5}, "supported_record_type": ["A", "B"]},
@@ -227,7 +231,7 @@ mod tests {
         assert!(mistakes.iter().all(|mistake| !mistake.problem.contains("password")));
     }
 
-    /// The sample with every key uncommented.
+    /// The sample file with every key uncommented.
     fn uncommented() -> Value {
         let sample = Config::sample();
         let lines: Vec<&str> = sample
@@ -242,11 +246,11 @@ mod tests {
     }
 
     #[test]
-    fn the_sample_is_valid_and_shows_the_defaults() {
+    fn sample_is_valid_and_matches_defaults() {
         let table: toml::Table = Config::sample().parse().unwrap();
         assert_eq!(Config::from_tree(serde_json::to_value(table).unwrap()), Ok(Config::default()));
 
-        // The stars for a secret are not to become one.
+        // The placeholder for a redacted secret must not be accepted as a secret.
         let mut whole = uncommented();
         let mistakes = Config::from_tree(whole.clone()).unwrap_err();
         assert_eq!(mistakes.iter().map(|one| &one.path).collect::<Vec<_>>(), ["coordinator.raft.secret"]);
@@ -294,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn the_sample_covers_every_key() {
+    fn sample_covers_every_key() {
         let keys = lines(json!({})).iter().filter(|line| matches!(line, Line::Key { .. })).count();
         fn leaves(value: &Value) -> usize {
             value.as_object().map_or(1, |table| table.values().map(leaves).sum())
@@ -303,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_shown_is_what_was_read() {
+    fn show_round_trips() {
         let tree = json!({"central": {"quotas": {"zones": -1}}, "policy": {"file": "/p"}});
         let shown: toml::Table = Config::show(tree.clone()).parse().unwrap();
         assert_eq!(Config::from_tree(serde_json::to_value(shown).unwrap()), Config::from_tree(tree));

@@ -1,6 +1,6 @@
-//! `[neutron]`: the network service, whose floating IPs get PTR records.
+//! `[neutron]`: the Neutron client that looks up floating IPs for PTR records.
 //!
-//! Invariants: an endpoint has a region and an address of HTTP; every wait is bounded.
+//! Invariants: every endpoint has a region and an HTTP(S) URL; the timeout is not zero.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,13 +11,13 @@ use super::parse::reader::Section;
 use super::parse::setting::{Setting, choices, expected};
 
 choices! {
-    /// Which of a service's addresses in the catalogue.
+    /// An endpoint interface in the service catalog.
     Interface {
-        /// For everybody.
+        /// The public endpoint.
         Public = "public",
-        /// For services.
+        /// The endpoint for other services.
         Internal = "internal",
-        /// For administrators.
+        /// The endpoint for administrators.
         Admin = "admin",
     } later {}
 }
@@ -25,17 +25,17 @@ choices! {
 /// `[neutron]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NeutronConfig {
-    /// Where the network service is, by region; if empty, where the caller's catalogue says.
+    /// Neutron endpoints, one REGION|URL per region.
     pub endpoints: Vec<RegionUrl>,
-    /// Which of the addresses in the catalogue.
+    /// Interface to select from the service catalog: public, internal or admin.
     pub endpoint_type: Interface,
-    /// How long one question may take, with all that is tried again.
+    /// Timeout for one Neutron request, including retries.
     pub timeout: Duration,
-    /// How often a question is asked again that certainly was not answered.
+    /// Maximum retries after a connection failure or a 502, 503 or 504 response.
     pub retries: u32,
-    /// Questions that are under way at once.
+    /// Maximum concurrent requests to Neutron.
     pub max_requests: usize,
-    /// The authorities that its certificate must be from; those of the system if not set.
+    /// PEM file of CA certificates trusted for Neutron, instead of the system's.
     pub ca_file: Option<PathBuf>,
 }
 
@@ -45,24 +45,36 @@ impl NeutronConfig {
             endpoints: s.get(
                 "endpoints",
                 Vec::new(),
-                "Where the network service is, as REGION|URL for each region; if there are none, where the catalogue in the caller's token says.",
+                "Neutron endpoints, one REGION|URL per region. If empty, the service catalog of the \
+                 caller's token is used.",
             ),
             endpoint_type: s.get(
                 "endpoint_type",
                 Interface::Public,
-                "Which addresses of the catalogue are used: public, internal or admin.",
+                "Interface to select from the service catalog: public, internal or admin.",
             ),
             timeout: s.get(
                 "timeout",
                 Duration::from_secs(5),
-                "How long one question may take, with all that is tried again.",
+                "Timeout for one Neutron request, including retries. Must not be zero.",
             ),
-            retries: s.within("retries", 2u32, 0..=10, "How often a question is asked again when nobody took it."),
-            max_requests: s.within("max_requests", 64usize, 1..=10_000, "Questions that are under way at once."),
+            retries: s.within(
+                "retries",
+                2u32,
+                0..=10,
+                "Maximum retries after a connection failure or a 502, 503 or 504 response. Timeouts are \
+                 not retried.",
+            ),
+            max_requests: s.within(
+                "max_requests",
+                64usize,
+                1..=10_000,
+                "Maximum concurrent requests to Neutron.",
+            ),
             ca_file: s.optional(
                 "ca_file",
                 &PathBuf::from("/etc/ordain/neutron-ca.pem"),
-                "The authorities that its certificate must be from; those of the system if not set.",
+                "PEM file of CA certificates trusted for Neutron, instead of the system's.",
             ),
         };
         s.check("timeout", !config.timeout.is_zero(), || String::from("must not be zero"));
@@ -71,18 +83,18 @@ impl NeutronConfig {
         regions.sort_unstable();
         regions.dedup();
         s.check("endpoints", regions.len() == config.endpoints.len(), || {
-            String::from("must name each region once")
+            String::from("must not list a region twice")
         });
         config
     }
 }
 
-/// The address of a service in a region.
+/// A service endpoint in one region.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RegionUrl {
-    /// The region.
+    /// The region name.
     pub region: String,
-    /// Where.
+    /// The endpoint URL.
     pub url: String,
 }
 
@@ -117,7 +129,7 @@ mod tests {
     use super::super::Config;
 
     #[test]
-    fn an_endpoint_has_a_region_and_an_address() {
+    fn endpoint_requires_region_and_url() {
         let endpoints = |list: serde_json::Value| {
             Config::from_tree(json!({"neutron": {"endpoints": list}})).map(|config| config.neutron.endpoints)
         };

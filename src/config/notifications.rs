@@ -1,6 +1,4 @@
-//! `[notifications]`: what others are told of, and how.
-//!
-//! Invariants: off unless a driver is named.
+//! `[notifications]`: event notification settings. Notifications are disabled by default.
 
 use std::time::Duration;
 
@@ -11,9 +9,9 @@ use super::parse::setting::choices;
 choices! {
     /// How notifications are sent.
     NotificationDriver {
-        /// Not at all.
+        /// Notifications are disabled.
         Noop = "noop",
-        /// Over AMQP, in the envelope of oslo.messaging 2.0.
+        /// Over AMQP, in the oslo.messaging 2.0 envelope.
         MessagingV2 = "messagingv2",
         /// Over AMQP, without an envelope.
         Messaging = "messaging",
@@ -23,11 +21,11 @@ choices! {
 }
 
 choices! {
-    /// What notifications say.
+    /// The payload format of notifications.
     PayloadFormat {
         /// The object after the change.
         Default = "default",
-        /// One notification per field that changed, with the old and the new value.
+        /// One notification per changed field, with the old and new value.
         Audit = "audit",
     } later {}
 }
@@ -35,32 +33,34 @@ choices! {
 /// `[notifications]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NotificationsConfig {
-    /// How they are sent.
+    /// Notification driver. messagingv2: AMQP with the oslo.messaging 2.0 envelope; messaging: AMQP without an
+    /// envelope; log: write to the log; noop: disabled.
     pub driver: NotificationDriver,
-    /// What they say.
+    /// Payload format. default: the object after the change; audit: one notification per changed field, with its old
+    /// and new value.
     pub payload: PayloadFormat,
-    /// The topic exchange they go to.
+    /// Topic exchange that notifications are published to.
     pub exchange: String,
-    /// Routing keys and queues, each followed by the priority.
+    /// Topics to publish to.
     pub topics: Vec<String>,
-    /// Exchange and queues outlive the broker.
+    /// Declare the exchange and queues as durable, so that they survive a broker restart.
     pub durable: bool,
-    /// Brokers; those of the transport if empty.
+    /// Broker URLs, tried in order.
     pub urls: Vec<BrokerUrl>,
-    /// Notifications that may wait.
+    /// Maximum unsent notifications in the outbox.
     pub outbox_length: u32,
-    /// How long a notification may wait.
+    /// Maximum age of an unsent notification.
     pub outbox_age: Duration,
-    /// Time between two looks into the outbox.
+    /// Interval between polls of the outbox.
     pub interval: Duration,
-    /// Notifications sent at once.
+    /// Maximum notifications sent per batch.
     pub batch_size: u32,
-    /// Requests to the API that fail are told of, too.
+    /// Emit a dns.api.fault notification with priority error for failed API requests.
     pub api_faults: bool,
 }
 
 impl NotificationsConfig {
-    /// True if somebody is to be notified.
+    /// Returns true if notifications are enabled.
     #[must_use]
     pub const fn is_on(&self) -> bool {
         !matches!(self.driver, NotificationDriver::Noop)
@@ -71,44 +71,65 @@ impl NotificationsConfig {
             driver: s.get(
                 "driver",
                 NotificationDriver::Noop,
-                "messagingv2: AMQP, envelope of oslo.messaging 2.0; messaging: without envelope; log: log lines; noop: off.",
+                "Notification driver. messagingv2: AMQP with the oslo.messaging 2.0 envelope; messaging: \
+                 AMQP without an envelope; log: write to the log; noop: disabled.",
             ),
             payload: s.get(
                 "payload",
                 PayloadFormat::Default,
-                "default: the object after the change; audit: each changed field with its old and new value.",
+                "Payload format. default: the object after the change; audit: one notification per changed \
+                 field, with its old and new value.",
             ),
-            exchange: s.get("exchange", String::from("designate"), "The topic exchange they go to."),
+            exchange: s.get(
+                "exchange",
+                String::from("designate"),
+                "Topic exchange that notifications are published to.",
+            ),
             topics: s.get(
                 "topics",
                 vec![String::from("notifications")],
-                "Routing keys and queues, each followed by a dot and the priority, such as notifications.info.",
+                "Topics to publish to. The routing key and queue name are TOPIC.PRIORITY, such as \
+                 notifications.info.",
             ),
-            durable: s.get("durable", false, "Exchange and queues outlive a restart of the broker."),
-            urls: s.get("urls", Vec::new(), "Brokers, tried in turn; those of transport.amqp if empty."),
+            durable: s.get(
+                "durable",
+                false,
+                "Declare the exchange and queues as durable, so that they survive a broker restart.",
+            ),
+            urls: s.get(
+                "urls",
+                Vec::new(),
+                "Broker URLs, tried in order. If empty, transport.amqp.urls is used.",
+            ),
             outbox_length: s.within(
                 "outbox_length",
                 100_000u32,
                 1..=100_000_000,
-                "Notifications that may wait; more are lost, and an error is logged.",
+                "Maximum unsent notifications in the outbox. Excess notifications are dropped and an error \
+                 is logged.",
             ),
             outbox_age: s.get(
                 "outbox_age",
                 Duration::from_secs(86_400),
-                "How long a notification may wait; older ones are lost, and an error is logged.",
+                "Maximum age of an unsent notification. Older ones are dropped and an error is logged. \
+                 Must not be zero.",
             ),
-            interval: s.get("interval", Duration::from_secs(1), "Time between two looks into the outbox."),
-            batch_size: s.within("batch_size", 200u32, 1..=10_000, "Notifications sent at once."),
+            interval: s.get(
+                "interval",
+                Duration::from_secs(1),
+                "Interval between polls of the outbox. Must not be zero.",
+            ),
+            batch_size: s.within("batch_size", 200u32, 1..=10_000, "Maximum notifications sent per batch."),
             api_faults: s.get(
                 "api_faults",
                 false,
-                "Requests to the API that fail are told of as dns.api.fault, with the priority error.",
+                "Emit a dns.api.fault notification with priority error for failed API requests.",
             ),
         };
-        let named = |name: &String| (1..=200).contains(&name.len());
-        s.check("exchange", named(&config.exchange), || String::from("must be 1 to 200 octets long"));
-        s.check("topics", !config.topics.is_empty() && config.topics.iter().all(named), || {
-            String::from("must be at least one, each 1 to 200 octets long")
+        let valid_name = |name: &String| (1..=200).contains(&name.len());
+        s.check("exchange", valid_name(&config.exchange), || String::from("must be 1 to 200 octets long"));
+        s.check("topics", !config.topics.is_empty() && config.topics.iter().all(valid_name), || {
+            String::from("needs at least one topic, each 1 to 200 octets long")
         });
         s.check("interval", !config.interval.is_zero(), || String::from("must not be zero"));
         s.check("outbox_age", !config.outbox_age.is_zero(), || String::from("must not be zero"));

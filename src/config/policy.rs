@@ -1,4 +1,4 @@
-//! Settings of who may do what.
+//! `[policy]`: authorization settings.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,24 +10,24 @@ use crate::domain::auth::policy::Defaults;
 /// `[policy]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PolicyConfig {
-    /// File whose rules replace the built-in ones of the same names.
+    /// YAML file of oslo.policy rules that override the built-in rules of the same name.
     pub file: Option<PathBuf>,
-    /// Folders of more such files.
+    /// Directories of additional policy files.
     pub dirs: Vec<PathBuf>,
-    /// How the built-in rules are read.
+    /// Options for the built-in rules.
     pub defaults: Defaults,
-    /// How servers are asked that rules name.
+    /// Encoding of requests for http: and https: policy checks.
     pub remote_content_type: QuestionForm,
-    /// How long one of them may take.
+    /// Timeout for an http: or https: policy check.
     pub remote_timeout: Duration,
-    /// Whose certificates they are known by; those of the system if unset.
+    /// PEM file of CA certificates trusted for https: policy checks, instead of the system's.
     pub remote_ca_file: Option<PathBuf>,
 }
 
 choices! {
-    /// How a question to a policy server is written.
+    /// The encoding of requests to a policy server.
     QuestionForm {
-        /// The fields of a form, each of them JSON.
+        /// Form fields, each holding JSON.
         Form = "application/x-www-form-urlencoded",
         /// One JSON object.
         Json = "application/json",
@@ -40,39 +40,42 @@ impl PolicyConfig {
             file: s.optional(
                 "file",
                 &PathBuf::from("/etc/ordain/policy.yaml"),
-                "File whose rules replace the built-in ones of the same names: YAML in the language of oslo.policy.",
+                "YAML file of oslo.policy rules that override the built-in rules of the same name.",
             ),
             dirs: s.get(
                 "dirs",
                 Vec::new(),
-                "Folders of more such files (*.yaml, *.yml, *.json), read after it and in the order of their names; the last rule of a name counts.",
+                "Directories of additional policy files. Their *.yaml, *.yml and *.json files are read \
+                 after file, in name order; the last definition of a rule wins.",
             ),
             defaults: Defaults {
                 enforce_scope: s.get(
                     "enforce_scope",
                     true,
-                    "Tokens for a domain or the whole cloud are refused where one for a project is wanted.",
+                    "Reject domain-scoped and system-scoped tokens for rules that require project scope.",
                 ),
                 tell_roles_apart: s.get(
                     "enforce_new_defaults",
                     true,
-                    "The built-in rules tell reader, member and admin apart; false: whoever owns a thing may do everything with it.",
+                    "Use built-in rules that distinguish the reader, member and admin roles. If false, any \
+                     user of the owning project has full access to a resource.",
                 ),
             },
             remote_content_type: s.get(
                 "remote_content_type",
                 QuestionForm::Form,
-                "How the servers of http: and https: checks are asked.",
+                "Encoding of requests for http: and https: policy checks. Either \
+                 application/x-www-form-urlencoded or application/json.",
             ),
             remote_timeout: s.get(
                 "remote_timeout",
                 Duration::from_secs(5),
-                "Time for such a server to answer; without an answer requests get 503.",
+                "Timeout for an http: or https: policy check. On timeout the API request gets 503.",
             ),
             remote_ca_file: s.optional(
                 "remote_ca_file",
                 &PathBuf::from("/etc/ordain/policy-ca.pem"),
-                "Authorities that their certificates must be from; unset, those of the system.",
+                "PEM file of CA certificates trusted for https: policy checks, instead of the system's.",
             ),
         }
     }

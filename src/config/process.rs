@@ -1,6 +1,6 @@
-//! Settings of the process itself: who it is, how its services talk, how it logs.
+//! `[node]`, `[transport]` and `[log]`: process-wide settings.
 //!
-//! Invariants: every queue is bounded in length and in time.
+//! Invariants: every message queue has a length limit and a timeout.
 
 use std::time::Duration;
 
@@ -12,9 +12,9 @@ use super::schema_ceiling::SchemaCeiling;
 /// `[node]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeConfig {
-    /// Name of this host in heartbeats and service statuses.
+    /// Host name reported in heartbeats and service statuses; defaults to the system's host name.
     pub host: String,
-    /// Time for running work to end after a request to stop.
+    /// How long in-flight work may continue after a shutdown request.
     pub graceful_shutdown_timeout: Duration,
 }
 
@@ -23,7 +23,7 @@ impl NodeConfig {
         let host = s.get(
             "host",
             String::from("localhost"),
-            "Name of this host in heartbeats and service statuses; unset, it is the machine's host name.",
+            "Host name reported in heartbeats and service statuses; defaults to the system's host name.",
         );
         s.check("host", !host.is_empty(), || String::from("must not be empty"));
         Self {
@@ -31,18 +31,18 @@ impl NodeConfig {
             graceful_shutdown_timeout: s.get(
                 "graceful_shutdown_timeout",
                 Duration::from_secs(30),
-                "Time for running work to end after a request to stop.",
+                "How long in-flight work may continue after a shutdown request.",
             ),
         }
     }
 }
 
 choices! {
-    /// What messages between services travel on.
+    /// The transport for messages between services.
     TransportKind {
-        /// Typed values within the process.
+        /// In-process delivery without serialization.
         InProcess = "in-process",
-        /// Within the process, but encoded and decoded as on a wire: finds unencodable messages.
+        /// In-process delivery through the wire codec, which detects messages that cannot be encoded.
         InProcessCodec = "in-process-codec",
         /// A RabbitMQ broker.
         Amqp = "amqp",
@@ -52,61 +52,71 @@ choices! {
 /// `[transport]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransportConfig {
-    /// The transport.
+    /// Transport between services. in-process: all services run in one process; in-process-codec: the same, but
+    /// messages are serialized, for testing; amqp: RabbitMQ.
     pub kind: TransportKind,
-    /// Services that share a process talk in process.
+    /// With the amqp transport, deliver messages between services of the same process directly instead of through the
+    /// broker.
     pub local: bool,
-    /// Deadline of a call that inherits none.
+    /// Timeout for a call between services that inherits no deadline.
     pub call_timeout: Duration,
-    /// Messages a service instance handles at once.
+    /// Maximum messages that one service instance handles concurrently.
     pub permits: usize,
-    /// Messages that may wait for a permit; more are refused as overloaded.
+    /// Maximum messages waiting for a permit.
     pub queue_capacity: usize,
-    /// How long a message may wait for a permit; then it is refused as overloaded.
+    /// How long a message may wait for a permit before it is rejected as overloaded.
     pub queue_timeout: Duration,
-    /// Messages that are sent in an older schema.
+    /// Highest schema version to send for individual messages during a rolling upgrade.
     pub schema_ceilings: Vec<SchemaCeiling>,
-    /// The broker of `kind = "amqp"`.
+    /// RabbitMQ settings, used by the amqp transport.
     pub amqp: AmqpConfig,
 }
 
 impl TransportConfig {
     pub(super) fn read(s: &mut Section<'_>) -> Self {
         let config = Self {
-            kind: s.get("kind", TransportKind::InProcess, "What messages between services travel on."),
+            kind: s.get(
+                "kind",
+                TransportKind::InProcess,
+                "Transport between services. in-process: all services run in one process; \
+                 in-process-codec: the same, but messages are serialized, for testing; amqp: RabbitMQ.",
+            ),
             local: s.get(
                 "local",
                 false,
-                "With the kind \"amqp\": services that share a process talk in process, and over the broker only to others.",
+                "With the amqp transport, deliver messages between services of the same process directly \
+                 instead of through the broker.",
             ),
             call_timeout: s.get(
                 "call_timeout",
                 Duration::from_secs(60),
-                "Deadline of a call that inherits none.",
+                "Timeout for a call between services that inherits no deadline. Must not be zero.",
             ),
             permits: s.within(
                 "permits",
                 64usize,
                 1..=100_000,
-                "Messages a service instance handles at once.",
+                "Maximum messages that one service instance handles concurrently.",
             ),
             queue_capacity: s.within(
                 "queue_capacity",
                 1024usize,
                 1..=1_000_000,
-                "Messages that may wait for their turn; more are refused as overloaded.",
+                "Maximum messages waiting for a permit. Further messages are rejected as overloaded.",
             ),
             queue_timeout: s.get(
                 "queue_timeout",
                 Duration::from_secs(10),
-                "How long a message may wait for its turn; then it is refused as overloaded.",
+                "How long a message may wait for a permit before it is rejected as overloaded.",
             ),
             schema_ceilings: s.get(
                 "schema_ceilings",
                 Vec::new(),
-                "During an upgrade, until no old process is left: the newest schema that messages are sent in, such as \"central.create_zone=1\".",
+                "Highest schema version to send for individual messages during a rolling upgrade. Each \
+                 entry is SERVICE.MESSAGE=VERSION, such as \"central.create_zone=1\". Remove the entries \
+                 once all processes are upgraded.",
             ),
-            amqp: s.section("amqp", "The broker of the kind \"amqp\".", AmqpConfig::read),
+            amqp: s.section("amqp", "RabbitMQ settings, used by the amqp transport.", AmqpConfig::read),
         };
         s.check("call_timeout", !config.call_timeout.is_zero(), || String::from("must not be zero"));
         config
@@ -114,11 +124,11 @@ impl TransportConfig {
 }
 
 choices! {
-    /// How log lines look.
+    /// The log output format.
     LogFormat {
         /// Pretty on a terminal, JSON otherwise.
         Auto = "auto",
-        /// For people.
+        /// Human-readable text.
         Pretty = "pretty",
         /// One JSON object per line.
         Json = "json",
@@ -128,24 +138,30 @@ choices! {
 /// `[log]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogConfig {
-    /// How lines look.
+    /// Log format. pretty: human-readable text; json: one object per line; auto: pretty on a terminal, otherwise json.
     pub format: LogFormat,
-    /// What is logged, as directives of `tracing`: a level, or levels per module.
+    /// Log filter: a level, or per-module levels such as "info,ordain::actors=debug".
     pub level: String,
 }
 
 impl LogConfig {
     pub(super) fn read(s: &mut Section<'_>) -> Self {
         let config = Self {
-            format: s.get("format", LogFormat::Auto, "How lines look; auto is pretty on a terminal, JSON otherwise."),
+            format: s.get(
+                "format",
+                LogFormat::Auto,
+                "Log format. pretty: human-readable text; json: one object per line; auto: pretty on a \
+                 terminal, otherwise json.",
+            ),
             level: s.get(
                 "level",
                 String::from("info"),
-                "What is logged: a level, or levels per module such as \"info,ordain::actors=debug\"; RUST_LOG overrides it.",
+                "Log filter: a level, or per-module levels such as \"info,ordain::actors=debug\". RUST_LOG \
+                 overrides it.",
             ),
         };
-        let unusable = crate::telemetry::check(&config.level).err();
-        s.check("level", unusable.is_none(), || unusable.map_or_else(String::new, |error| error.to_string()));
+        let invalid = crate::telemetry::check(&config.level).err();
+        s.check("level", invalid.is_none(), || invalid.map_or_else(String::new, |error| error.to_string()));
         config
     }
 }

@@ -1,6 +1,6 @@
-//! Settings of the producer's periodic tasks.
+//! `[producer]`: settings of the periodic tasks.
 //!
-//! Invariants: an interval is never zero; a batch has at least one item.
+//! Invariants: intervals and batch sizes are never zero.
 
 use std::time::Duration;
 
@@ -10,25 +10,25 @@ use super::parse::setting::choices;
 choices! {
     /// A periodic task of the producer.
     TaskName {
-        /// Nudges zones whose published or propagated generation lags.
+        /// Wakes workers for zones whose published or propagated generation is behind.
         Recovery = "recovery",
-        /// Removes rows of deleted zones for good.
+        /// Permanently removes deleted zones.
         ZonePurge = "zone_purge",
         /// Marks services without a heartbeat as DOWN.
         ServiceStatus = "service_status",
-        /// Removes statuses of services that are gone.
+        /// Removes the status rows of services that no longer send heartbeats.
         ServiceCleanup = "service_cleanup",
-        /// Forgets old lines of the zones' journals.
+        /// Removes old zone journal entries.
         JournalTrim = "journal_trim",
-        /// Forgets the outcomes of requests that nobody asks for any more.
+        /// Removes old request outcomes stored for idempotent retries.
         InboxTrim = "inbox_trim",
-        /// Notifies that zones exist.
+        /// Emits periodic zone existence notifications.
         PeriodicExists = "periodic_exists",
-        /// Takes up imports and exports again that nobody is at.
+        /// Resumes abandoned zone imports and exports.
         ZoneTasks = "zone_tasks",
-        /// Gives zones the NS set of their pool where somebody has left off.
+        /// Resumes interrupted updates of zone NS records after a pool change.
         PoolWork = "pool_work",
-        /// Has the masters of secondary zones asked when it is time.
+        /// Starts the refresh of secondary zones that are due.
         SecondaryRefresh = "secondary_refresh",
     } later {}
 }
@@ -36,159 +36,213 @@ choices! {
 /// `[producer]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProducerConfig {
-    /// The tasks that run.
+    /// Periodic tasks to run; all by default.
     pub enabled_tasks: Vec<TaskName>,
-    /// Of the task `recovery`.
+    /// Retries zones whose changes are not yet published or propagated, for example after a lost message.
     pub recovery: RecoveryConfig,
-    /// Of the task `zone_purge`; the threshold is the age of a deletion.
+    /// Permanently removes deleted zones from the database.
     pub zone_purge: TaskConfig,
-    /// Of the task `service_status`; the threshold is the age of the last heartbeat.
+    /// Marks services without a recent heartbeat as DOWN.
     pub service_status: TaskConfig,
-    /// Of the task `service_cleanup`; the threshold is the age of the last heartbeat.
+    /// Removes the status rows of services that no longer send heartbeats.
     pub service_cleanup: TaskConfig,
-    /// Of the task `journal_trim`; the threshold is the age of a line.
+    /// Removes old zone journal entries.
     pub journal_trim: TaskConfig,
-    /// Of the task `inbox_trim`; the threshold is the age of an outcome.
+    /// Removes the request outcomes that are stored to make retries idempotent.
     pub inbox_trim: TaskConfig,
-    /// Of the task `periodic_exists`.
+    /// Emits an existence notification for every zone once per interval, if notifications are enabled.
     pub periodic_exists: ExistsConfig,
-    /// Of the task `zone_tasks`.
+    /// Resumes zone imports and exports that a failed central instance left unfinished.
     pub zone_tasks: ZoneTasksConfig,
-    /// Of the task `pool_work`.
+    /// Resumes interrupted updates of zone NS records after a pool change.
     pub pool_work: PoolWorkConfig,
-    /// Of the task `secondary_refresh`.
+    /// Starts the refresh of SECONDARY zones when their SOA timers are due.
     pub secondary_refresh: RefreshConfig,
 }
 
 /// `[producer.pool_work]`
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PoolWorkConfig {
-    /// Time between two runs.
+    /// Interval between runs.
     pub interval: Duration,
 }
 
 /// `[producer.secondary_refresh]`
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RefreshConfig {
-    /// Time between two looks at what is due.
+    /// Interval between checks for zones that are due.
     pub interval: Duration,
-    /// Zones taken up by one look.
+    /// Maximum zones scheduled for refresh per run.
     pub batch_size: u32,
 }
 
 /// `[producer.zone_tasks]`
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ZoneTasksConfig {
-    /// Time between two runs.
+    /// Interval between runs.
     pub interval: Duration,
-    /// Imports and exports taken up at once.
+    /// Maximum imports and exports resumed per batch.
     pub batch_size: u32,
 }
 
 /// `[producer.periodic_exists]`
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ExistsConfig {
-    /// The period that each notification tells of.
+    /// The period covered by each notification.
     pub interval: Duration,
-    /// Zones told of in one transaction.
+    /// Maximum zones processed per transaction.
     pub batch_size: u32,
 }
 
 /// `[producer.recovery]`
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecoveryConfig {
-    /// Time between two runs.
+    /// Interval between runs.
     pub interval: Duration,
-    /// Zones nudged by one run.
+    /// Maximum zones retried per run.
     pub batch_size: u32,
-    /// A lagging zone is nudged once its last sign of progress is this old; doubles while it fails.
+    /// Time without progress after which a zone is retried.
     pub retry_first: Duration,
-    /// Longest time between two nudges of a failing zone.
+    /// Maximum backoff between retries of a failing zone.
     pub retry_max: Duration,
 }
 
-/// `[producer.zone_purge]` and the like.
+/// The settings shared by cleanup tasks such as `[producer.zone_purge]`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TaskConfig {
-    /// Time between two runs.
+    /// Interval between runs.
     pub interval: Duration,
-    /// Rows of one run.
+    /// Maximum rows per batch.
     pub batch_size: u32,
-    /// Age from which a row is concerned.
+    /// Minimum age of the rows that the task processes.
     pub time_threshold: Duration,
 }
 
 const DAY: Duration = Duration::from_secs(86_400);
 const HOUR: Duration = Duration::from_secs(3600);
+const UNUSED: &str = "Accepted but not used by this task.";
 
 impl ProducerConfig {
     pub(super) fn read(s: &mut Section<'_>) -> Self {
         Self {
-            enabled_tasks: s.get("enabled_tasks", TaskName::ALL.to_vec(), "The tasks that run."),
+            enabled_tasks: s.get(
+                "enabled_tasks",
+                TaskName::ALL.to_vec(),
+                "Periodic tasks to run; all by default.",
+            ),
             recovery: s.section(
                 "recovery",
-                "Nudges zones whose published or propagated generation lags, whatever message got lost.",
+                "Retries zones whose changes are not yet published or propagated, for example after a lost \
+                 message.",
                 RecoveryConfig::read,
             ),
-            zone_purge: s.section("zone_purge", "Removes rows of deleted zones for good.", |s| {
-                TaskConfig::read(s, HOUR, 100, DAY * 7)
-            }),
-            service_status: s.section("service_status", "Marks services without a heartbeat as DOWN.", |s| {
-                TaskConfig::read(s, HOUR, 100, HOUR / 2)
-            }),
-            journal_trim: s.section("journal_trim", "Forgets old lines of the zones' journals.", |s| {
-                TaskConfig::read(s, HOUR, 1000, DAY * 7)
+            zone_purge: s.section(
+                "zone_purge",
+                "Permanently removes deleted zones from the database.",
+                |s| {
+                    TaskConfig::read(
+                        s,
+                        HOUR,
+                        (100, "Maximum zones purged per batch."),
+                        (DAY * 7, "Time after its deletion at which a zone is purged."),
+                    )
+                },
+            ),
+            service_status: s.section(
+                "service_status",
+                "Marks services without a recent heartbeat as DOWN.",
+                |s| {
+                    TaskConfig::read(
+                        s,
+                        HOUR,
+                        (100, UNUSED),
+                        (HOUR / 2, "Time without a heartbeat after which a service is marked DOWN."),
+                    )
+                },
+            ),
+            journal_trim: s.section("journal_trim", "Removes old zone journal entries.", |s| {
+                TaskConfig::read(
+                    s,
+                    HOUR,
+                    (1000, "Maximum journal entries removed per batch."),
+                    (DAY * 7, "Age at which a journal entry is removed."),
+                )
             }),
             inbox_trim: s.section(
                 "inbox_trim",
-                "Forgets the outcomes of requests that nobody asks for any more.",
-                |s| TaskConfig::read(s, HOUR / 60, 2000, HOUR / 6),
+                "Removes the request outcomes that are stored to make retries idempotent.",
+                |s| {
+                    TaskConfig::read(
+                        s,
+                        HOUR / 60,
+                        (2000, "Maximum outcomes removed per batch."),
+                        (HOUR / 6, "Age at which a request outcome is removed."),
+                    )
+                },
             ),
             periodic_exists: s.section(
                 "periodic_exists",
-                "Notifies that zones exist; nothing unless notifications are on.",
+                "Emits an existence notification for every zone once per interval, if notifications are \
+                 enabled.",
                 |s| ExistsConfig {
                     interval: interval(s, HOUR),
                     batch_size: s.within(
                         "batch_size",
                         100u32,
                         1..=10_000,
-                        "Zones told of in one transaction.",
+                        "Maximum zones processed per transaction.",
                     ),
                 },
             ),
             zone_tasks: s.section(
                 "zone_tasks",
-                "Takes up imports and exports again whose central died.",
+                "Resumes zone imports and exports that a failed central instance left unfinished.",
                 |s| ZoneTasksConfig {
                     interval: interval(s, Duration::from_secs(10)),
-                    batch_size: s.within("batch_size", 10u32, 1..=1000, "Taken up by one call."),
+                    batch_size: s.within(
+                        "batch_size",
+                        10u32,
+                        1..=1000,
+                        "Maximum imports and exports resumed per batch.",
+                    ),
                 },
             ),
             pool_work: s.section(
                 "pool_work",
-                "Gives zones the NS set of their pool where whoever changed the pool has left off.",
+                "Resumes interrupted updates of zone NS records after a pool change.",
                 |s| PoolWorkConfig { interval: interval(s, Duration::from_secs(5)) },
             ),
             secondary_refresh: s.section(
                 "secondary_refresh",
-                "Has the masters of SECONDARY zones asked when their SOA timers say so.",
+                "Starts the refresh of SECONDARY zones when their SOA timers are due.",
                 |s| RefreshConfig {
                     interval: interval(s, Duration::from_secs(1)),
-                    batch_size: s.within("batch_size", 500u32, 1..=10_000, "Zones taken up by one look."),
+                    batch_size: s.within(
+                        "batch_size",
+                        500u32,
+                        1..=10_000,
+                        "Maximum zones scheduled for refresh per run.",
+                    ),
                 },
             ),
             service_cleanup: s.section(
                 "service_cleanup",
-                "Removes statuses of services that are gone.",
-                |s| TaskConfig::read(s, DAY * 2, 100, DAY * 7),
+                "Removes the status rows of services that no longer send heartbeats.",
+                |s| {
+                    TaskConfig::read(
+                        s,
+                        DAY * 2,
+                        (100, UNUSED),
+                        (DAY * 7, "Time without a heartbeat after which a status row is removed."),
+                    )
+                },
             ),
         }
     }
 }
 
 fn interval(s: &mut Section<'_>, default: Duration) -> Duration {
-    let interval = s.get("interval", default, "Time between two runs.");
+    let interval = s.get("interval", default, "Interval between runs of this task. Must not be zero.");
     s.check("interval", !interval.is_zero(), || String::from("must not be zero"));
     interval
 }
@@ -197,31 +251,38 @@ impl RecoveryConfig {
     fn read(s: &mut Section<'_>) -> Self {
         let recovery = Self {
             interval: interval(s, Duration::from_secs(1)),
-            batch_size: s.within("batch_size", 1000u32, 1..=100_000, "Zones nudged by one run."),
+            batch_size: s.within("batch_size", 1000u32, 1..=100_000, "Maximum zones retried per run."),
             retry_first: s.get(
                 "retry_first",
                 Duration::from_secs(5),
-                "A lagging zone is nudged once its last sign of progress is this old; doubles while it fails.",
+                "Time without progress after which a zone is retried. Doubles with each failed attempt, up \
+                 to retry_max.",
             ),
             retry_max: s.get(
                 "retry_max",
                 Duration::from_secs(120),
-                "Longest time between two nudges of a failing zone.",
+                "Maximum backoff between retries of a failing zone.",
             ),
         };
         s.check("retry_first", recovery.retry_first <= recovery.retry_max, || {
-            String::from("must not be above retry_max")
+            String::from("must not exceed retry_max")
         });
         recovery
     }
 }
 
 impl TaskConfig {
-    fn read(s: &mut Section<'_>, every: Duration, batch: u32, threshold: Duration) -> Self {
+    /// `batch` and `threshold` are each a default value and the key's description.
+    fn read(
+        s: &mut Section<'_>,
+        every: Duration,
+        batch: (u32, &'static str),
+        threshold: (Duration, &'static str),
+    ) -> Self {
         Self {
             interval: interval(s, every),
-            batch_size: s.within("batch_size", batch, 1..=100_000, "Rows of one run."),
-            time_threshold: s.get("time_threshold", threshold, "Age from which a row is concerned."),
+            batch_size: s.within("batch_size", batch.0, 1..=100_000, batch.1),
+            time_threshold: s.get("time_threshold", threshold.0, threshold.1),
         }
     }
 }

@@ -1,20 +1,20 @@
-//! `transport.schema_ceilings`: which messages are sent in an older schema while a fleet is being upgraded.
+//! `transport.schema_ceilings`: pins messages to an older schema version during a rolling upgrade.
 //!
-//! Invariants: a ceiling names a service and one of its messages; the first schema is 1. Whether there is such a message
-//! is not known here, and an older process need not know it.
+//! Invariants: schema versions start at 1. The message name is not checked against the known messages, because an older
+//! process may not know it.
 
 use serde_json::Value;
 
 use super::parse::setting::{Setting, expected};
 
-/// The newest schema that one message is sent in.
+/// The highest schema version in which a message is sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SchemaCeiling {
-    /// The service that it is sent to.
+    /// The receiving service.
     pub service: String,
-    /// The name of the message on the wire.
+    /// The message's wire name.
     pub message: String,
-    /// The newest schema.
+    /// The highest schema version to send.
     pub ceiling: u16,
 }
 
@@ -23,19 +23,18 @@ impl SchemaCeiling {
         let (name, ceiling) = text.split_once('=')?;
         let (service, message) = name.trim().split_once('.')?;
         let ceiling = ceiling.trim().parse().ok().filter(|ceiling| *ceiling > 0)?;
-        let word = |text: &str| {
+        let is_identifier = |text: &str| {
             !text.is_empty() && text.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_')
         };
-        let named = word(service) && word(message);
-        named.then(|| Self { service: service.to_owned(), message: message.to_owned(), ceiling })
+        let valid = is_identifier(service) && is_identifier(message);
+        valid.then(|| Self { service: service.to_owned(), message: message.to_owned(), ceiling })
     }
 }
 
 impl Setting for SchemaCeiling {
     fn read(value: &Value) -> Result<Self, String> {
         let ceiling = value.as_str().and_then(Self::parse);
-        ceiling
-            .ok_or_else(|| expected("service, message and schema such as \"central.create_zone=1\"", value))
+        ceiling.ok_or_else(|| expected("SERVICE.MESSAGE=VERSION such as \"central.create_zone=1\"", value))
     }
 
     fn print(&self) -> String {
@@ -50,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_ceiling_is_read_as_it_is_printed() {
+    fn ceiling_round_trips() {
         let ceiling = SchemaCeiling::read(&json!("central.create_zone = 2")).unwrap();
         assert_eq!(ceiling.print(), "\"central.create_zone=2\"");
         assert_eq!(SchemaCeiling::parse(ceiling.print().trim_matches('"')), Some(ceiling));

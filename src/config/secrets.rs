@@ -1,6 +1,6 @@
-//! `[secrets]`: the keys that secrets in the database are encrypted with.
+//! `[secrets]`: encryption keys for secrets stored in the database.
 //!
-//! Invariants: keys have names of their own and the right length; none is ever printed.
+//! Invariants: key names are unique; key material is never printed.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -12,13 +12,13 @@ use serde_json::Value;
 use super::parse::reader::Section;
 use super::parse::setting::Setting;
 
-/// Octets of a key.
+/// Key length in bytes.
 const KEY_LENGTH: usize = 32;
 
 /// `[secrets]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SecretsConfig {
-    /// The keys, the one that encrypts first.
+    /// Keys that encrypt TSIG secrets and driver passwords in the database; the first encrypts, all decrypt.
     pub keys: Vec<SecretKey>,
 }
 
@@ -27,7 +27,9 @@ impl SecretsConfig {
         let keys: Vec<SecretKey> = s.get(
             "keys",
             Vec::new(),
-            "Keys that TSIG secrets and passwords of drivers are encrypted with in the database, as NAME:BASE64 of 32 octets (openssl rand -base64 32). The first encrypts, all decrypt; the same for all processes. Without any they are kept plain.",
+            "Keys that encrypt TSIG secrets and driver passwords in the database; the first encrypts, all \
+             decrypt. Each is NAME:BASE64 with a 32-byte key (openssl rand -base64 32). Use the same keys \
+             on every process. If empty, secrets are stored unencrypted.",
         );
         let names: BTreeSet<&str> = keys.iter().map(|key| key.name.as_str()).collect();
         s.check("keys", names.len() == keys.len(), || String::from("two keys have the same name"));
@@ -35,12 +37,12 @@ impl SecretsConfig {
     }
 }
 
-/// A key with its name.
+/// A named encryption key.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SecretKey {
-    /// What sealed texts name it by.
+    /// The name that identifies the key in encrypted values.
     pub name: String,
-    /// Its octets.
+    /// The key material.
     pub octets: [u8; KEY_LENGTH],
 }
 
@@ -53,16 +55,19 @@ impl fmt::Debug for SecretKey {
 impl Setting for SecretKey {
     fn read(value: &Value) -> Result<Self, String> {
         let expected =
-            || String::from("expected NAME:BASE64, the name of letters, digits, - and _, the rest 32 octets");
+            || String::from("expected NAME:BASE64 with a name of letters, digits, - and _ and a 32-byte key");
         let text = value.as_str().ok_or_else(expected)?;
         let (name, data) = text.split_once(':').ok_or_else(expected)?;
-        let named =
+        let valid_name =
             !name.is_empty() && name.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'-' || c == b'_');
         let octets = BASE64.decode(data.trim()).ok().and_then(|data| data.try_into().ok());
-        octets.filter(|_| named).map(|octets| Self { name: name.to_owned(), octets }).ok_or_else(expected)
+        octets
+            .filter(|_| valid_name)
+            .map(|octets| Self { name: name.to_owned(), octets })
+            .ok_or_else(expected)
     }
 
-    /// Its name alone, which is not read back.
+    /// Prints only the name, so the output cannot be parsed back.
     fn print(&self) -> String {
         format!("\"{}\"", self.name)
     }
@@ -75,10 +80,10 @@ mod tests {
     use super::super::Config;
 
     #[test]
-    fn keys_have_names_and_are_never_shown() {
+    fn keys_are_validated_and_redacted() {
         let key = "c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2VjcmV0c2U=";
-        let of = |keys: serde_json::Value| Config::from_tree(json!({"secrets": {"keys": keys}}));
-        let config = of(json!([format!("new:{key}"), format!("old:{key}")])).unwrap();
+        let config_with = |keys: serde_json::Value| Config::from_tree(json!({"secrets": {"keys": keys}}));
+        let config = config_with(json!([format!("new:{key}"), format!("old:{key}")])).unwrap();
         assert_eq!(config.secrets.keys[0].name, "new");
         assert!(!format!("{config:?}").contains("115, 101"));
         assert!(!Config::show(json!({"secrets": {"keys": [format!("new:{key}")]}})).contains(key));
@@ -88,7 +93,7 @@ mod tests {
             json!([format!("a b:{key}")]),
             json!([format!("a:{key}"), format!("a:{key}")]),
         ] {
-            let mistakes = of(wrong).unwrap_err();
+            let mistakes = config_with(wrong).unwrap_err();
             assert_eq!(mistakes[0].path, "secrets.keys");
             assert!(!mistakes[0].problem.contains("c2Vj") && !mistakes[0].problem.contains("short"));
         }

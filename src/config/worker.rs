@@ -1,6 +1,6 @@
-//! Settings of the worker: batching, pushing to targets, polling name servers, transferring from masters.
+//! `[worker]`: batching, propagation and inbound zone transfer settings.
 //!
-//! Invariants: back-off never starts above its maximum; a single query is given up before the propagation is.
+//! Invariants: an initial backoff does not exceed its maximum; `poll_timeout` does not exceed `propagation_timeout`.
 
 use std::time::Duration;
 
@@ -9,53 +9,52 @@ use super::parse::reader::Section;
 /// `[worker]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WorkerConfig {
-    /// Share of targets and of name servers that must have a change before the zone is ACTIVE, in percent.
+    /// Percentage of a pool's targets and name servers that must have a change before the zone becomes ACTIVE.
     pub threshold_percentage: u8,
-    /// Changes of a zone within this time share a serial; the first change of a quiet zone does not wait.
+    /// Window in which changes to a zone are batched into one serial.
     pub batch_window: Duration,
-    /// While there is much to do, zones wait to be published; after this time that gets a greater share.
+    /// Target for the longest time a changed zone waits to be published under load.
     pub batch_window_max: Duration,
-    /// Zones of one pool being pushed and polled at once, without those that wait for a name server which is away.
+    /// Maximum zones per pool being pushed and polled concurrently.
     pub max_propagations: usize,
-    /// How long a change may take to arrive before the zone's status is ERROR.
+    /// How long a change may take to propagate before the zone's status becomes ERROR.
     pub propagation_timeout: Duration,
-    /// Time before the first poll after a NOTIFY.
+    /// Delay between a NOTIFY and the first SOA poll.
     pub poll_first_delay: Duration,
-    /// Longest time between two polls of a name server; the time grows up to here.
+    /// Maximum backoff between SOA polls of a name server.
     pub poll_backoff_max: Duration,
-    /// Time for a name server to answer a SOA query.
+    /// Timeout for one SOA query to a name server.
     pub poll_timeout: Duration,
-    /// Time for a name server to answer a NOTIFY, before it is sent again.
+    /// Time after which an unanswered NOTIFY is sent again.
     pub notify_timeout: Duration,
-    /// NOTIFY and SOA queries use TCP only.
+    /// Send NOTIFY messages and SOA queries over TCP only.
     pub all_tcp: bool,
-    /// Time for one command to a target, connecting included.
+    /// Timeout for one command to a pool target, including connecting.
     pub target_timeout: Duration,
-    /// Time before a failed command to a target is tried again; doubles.
+    /// Delay before a failed command to a pool target is retried.
     pub target_retry_first: Duration,
-    /// Longest time between two tries of a command.
+    /// Maximum backoff between retries of a command to a pool target.
     pub target_retry_max: Duration,
-    /// What comes from the masters of secondary zones.
+    /// Inbound transfers of SECONDARY zones from their masters.
     pub xfr: XfrConfig,
 }
 
 /// `[worker.xfr]`
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct XfrConfig {
-    /// Time for a master to take a connection, and for each of its messages.
+    /// Timeout for connecting to a master and for each message of a transfer.
     pub timeout: Duration,
-    /// Time for the whole transfer of a zone.
+    /// Timeout for a complete zone transfer.
     pub total_timeout: Duration,
-    /// Time for a master to tell its serial.
+    /// Timeout for an SOA query to a master.
     pub soa_timeout: Duration,
-    /// Most octets of a transfer.
+    /// Maximum size of a transfer in bytes, applied to both its wire and text form.
     pub max_size: usize,
-    /// Most records of a zone.
+    /// Maximum records in a transferred zone.
     pub max_records: usize,
-    /// Zones being looked after at once.
+    /// Maximum zones that one worker refreshes concurrently.
     pub max_running: usize,
-    /// Shortest time between two looks at a zone, whatever its SOA record says; also the first after a failure of a zone that
-    /// was never transferred.
+    /// Minimum interval between refreshes of a zone, regardless of its SOA timers.
     pub min_interval: Duration,
 }
 
@@ -68,62 +67,87 @@ impl WorkerConfig {
                 "threshold_percentage",
                 100u8,
                 0..=100,
-                "Share of targets and of name servers that must have a change before the zone is ACTIVE.",
+                "Percentage of a pool's targets and name servers that must have a change before the zone \
+                 becomes ACTIVE.",
             ),
             batch_window: s.get(
                 "batch_window",
                 millis(100),
-                "Changes of a zone within this time share a serial; the first change of a quiet zone does not wait.",
+                "Window in which changes to a zone are batched into one serial. The first change to an \
+                 idle zone is published immediately.",
             ),
             batch_window_max: s.get(
                 "batch_window_max",
                 seconds(10),
-                "While there is much to do, zones wait to be published; after this time that gets a greater share.",
+                "Target for the longest time a changed zone waits to be published under load. Must be at \
+                 least batch_window.",
             ),
             max_propagations: s.within(
                 "max_propagations",
                 1000usize,
                 1..=usize::MAX,
-                "Zones of one pool being pushed and polled at once.",
+                "Maximum zones per pool being pushed and polled concurrently. Zones waiting for an \
+                 unreachable name server are not counted.",
             ),
             propagation_timeout: s.get(
                 "propagation_timeout",
                 seconds(60),
-                "How long a change may take to arrive before the zone's status is ERROR.",
+                "How long a change may take to propagate before the zone's status becomes ERROR.",
             ),
-            poll_first_delay: s.get("poll_first_delay", millis(5), "Time before the first poll after a NOTIFY."),
+            poll_first_delay: s.get(
+                "poll_first_delay",
+                millis(5),
+                "Delay between a NOTIFY and the first SOA poll. Backs off up to poll_backoff_max.",
+            ),
             poll_backoff_max: s.get(
                 "poll_backoff_max",
                 seconds(5),
-                "Longest time between two polls of a name server; the time grows up to here.",
+                "Maximum backoff between SOA polls of a name server.",
             ),
-            poll_timeout: s.get("poll_timeout", seconds(2), "Time for a name server to answer a SOA query."),
-            notify_timeout: s.get("notify_timeout", seconds(2), "Time before an unanswered NOTIFY is sent again."),
-            all_tcp: s.get("all_tcp", false, "NOTIFY and SOA queries use TCP only."),
+            poll_timeout: s.get(
+                "poll_timeout",
+                seconds(2),
+                "Timeout for one SOA query to a name server. Must not exceed propagation_timeout.",
+            ),
+            notify_timeout: s.get(
+                "notify_timeout",
+                seconds(2),
+                "Time after which an unanswered NOTIFY is sent again.",
+            ),
+            all_tcp: s.get("all_tcp", false, "Send NOTIFY messages and SOA queries over TCP only."),
             target_timeout: s.get(
                 "target_timeout",
                 seconds(10),
-                "Time for one command to a target, connecting included.",
+                "Timeout for one command to a pool target, including connecting.",
             ),
             target_retry_first: s.get(
                 "target_retry_first",
                 millis(100),
-                "Time before a failed command to a target is tried again; doubles.",
+                "Delay before a failed command to a pool target is retried. Doubles with each attempt, up \
+                 to target_retry_max.",
             ),
-            target_retry_max: s.get("target_retry_max", seconds(15), "Longest time between two tries of a command."),
-            xfr: s.section("xfr", "Transfers of SECONDARY zones from their masters.", XfrConfig::read),
+            target_retry_max: s.get(
+                "target_retry_max",
+                seconds(15),
+                "Maximum backoff between retries of a command to a pool target.",
+            ),
+            xfr: s.section(
+                "xfr",
+                "Inbound transfers of SECONDARY zones from their masters.",
+                XfrConfig::read,
+            ),
         };
         s.check("batch_window_max", worker.batch_window <= worker.batch_window_max, || {
-            String::from("must not be below batch_window")
+            String::from("must be at least batch_window")
         });
         s.check("poll_first_delay", worker.poll_first_delay <= worker.poll_backoff_max, || {
-            String::from("must not be above poll_backoff_max")
+            String::from("must not exceed poll_backoff_max")
         });
         s.check("poll_timeout", worker.poll_timeout <= worker.propagation_timeout, || {
-            String::from("must not be above propagation_timeout")
+            String::from("must not exceed propagation_timeout")
         });
         s.check("target_retry_first", worker.target_retry_first <= worker.target_retry_max, || {
-            String::from("must not be above target_retry_max")
+            String::from("must not exceed target_retry_max")
         });
         worker
     }
@@ -136,32 +160,43 @@ impl XfrConfig {
             timeout: s.get(
                 "timeout",
                 seconds(10),
-                "Time for a master to take a connection, and for each of its messages.",
+                "Timeout for connecting to a master and for each message of a transfer.",
             ),
-            total_timeout: s.get("total_timeout", seconds(600), "Time for the whole transfer of a zone."),
-            soa_timeout: s.get("soa_timeout", seconds(3), "Time for a master to tell its serial."),
+            total_timeout: s.get(
+                "total_timeout",
+                seconds(600),
+                "Timeout for a complete zone transfer. Must be at least timeout.",
+            ),
+            soa_timeout: s.get("soa_timeout", seconds(3), "Timeout for an SOA query to a master."),
             max_size: s.within(
                 "max_size",
                 128usize << 20,
                 65_536..=usize::MAX,
-                "Most octets of a transfer, and of its text; a zone is in memory until it is written.",
+                "Maximum size of a transfer in bytes, applied to both its wire and text form. The zone is \
+                 held in memory until it is stored.",
             ),
-            max_records: s.within("max_records", 500_000usize, 1..=usize::MAX, "Most records of a zone."),
+            max_records: s.within(
+                "max_records",
+                500_000usize,
+                1..=usize::MAX,
+                "Maximum records in a transferred zone.",
+            ),
             max_running: s.within(
                 "max_running",
                 16usize,
                 1..=100_000,
-                "Zones of which the masters are asked at once.",
+                "Maximum zones that one worker refreshes concurrently.",
             ),
             min_interval: s.get(
                 "min_interval",
                 seconds(5),
-                "Shortest time between two looks at a zone, whatever its SOA record says.",
+                "Minimum interval between refreshes of a zone, regardless of its SOA timers. Also the \
+                 initial retry delay for a zone that has never been transferred. Must not be zero.",
             ),
         };
         s.check("min_interval", !xfr.min_interval.is_zero(), || String::from("must not be zero"));
         s.check("total_timeout", xfr.timeout <= xfr.total_timeout, || {
-            String::from("must not be below timeout")
+            String::from("must be at least timeout")
         });
         xfr
     }

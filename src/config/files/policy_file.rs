@@ -1,6 +1,6 @@
-//! A policy file: a YAML map from rules to texts in the language of `oslo.policy`.
+//! Parses a policy file: a YAML map from rule names to `oslo.policy` expressions.
 //!
-//! Invariants: whatever is wrong is told with its line; a rule stands in a file once.
+//! Invariants: every error has a line number; a rule may appear only once per file.
 
 use std::fmt;
 
@@ -8,31 +8,31 @@ use serde::Deserialize;
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_yaml_ng::Value;
 
-/// One rule of a file.
+/// A rule and its position in the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RuleLine {
-    /// The rule.
+    /// The rule name.
     pub name: String,
-    /// Its text.
+    /// The rule expression.
     pub text: String,
-    /// Where it stands, from 1.
+    /// The 1-based line number.
     pub line: usize,
 }
 
-/// A file that is none of rules and texts.
+/// An invalid policy file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {problem}")]
 pub struct PolicyFileError {
-    /// Where, from 1.
+    /// The 1-based line number.
     pub line: usize,
-    /// What is wrong.
+    /// The error message.
     pub problem: String,
 }
 
-/// Reads a file; an empty one has no rules.
+/// Parses a policy file. An empty file has no rules.
 ///
 /// # Errors
-/// The first thing that is wrong.
+/// Returns the first error in the file.
 pub fn parse(text: &str) -> Result<Vec<RuleLine>, PolicyFileError> {
     let parsed: Option<Pairs> = serde_yaml_ng::from_str(text).map_err(|error| PolicyFileError {
         line: error.location().map_or(1, |location| location.line()),
@@ -41,17 +41,17 @@ pub fn parse(text: &str) -> Result<Vec<RuleLine>, PolicyFileError> {
     let mut rules: Vec<RuleLine> = Vec::new();
     let mut from = 0;
     for (name, value) in parsed.map_or_else(Vec::new, |Pairs(pairs)| pairs) {
-        from = place(text, &name, from);
+        from = find_key_line(text, &name, from);
         let line = from + 1;
         let problem = match value {
-            _ if rules.iter().any(|rule| rule.name == name) => format!("the rule {name} is there twice"),
-            value => match text_of(&value) {
+            _ if rules.iter().any(|rule| rule.name == name) => format!("rule {name} is defined twice"),
+            value => match to_expression(&value) {
                 Some(text) => {
                     rules.push(RuleLine { name, text, line });
                     from += 1;
                     continue;
                 }
-                None => format!("the rule {name} must have a text, in quotes"),
+                None => format!("rule {name} must be a quoted string"),
             },
         };
         return Err(PolicyFileError { line, problem });
@@ -59,9 +59,9 @@ pub fn parse(text: &str) -> Result<Vec<RuleLine>, PolicyFileError> {
     Ok(rules)
 }
 
-/// The text of a rule, which may be in the older form, too: a list of alternatives, each a check or a list of checks that must all
-/// hold.
-fn text_of(value: &Value) -> Option<String> {
+/// Converts a YAML value to a rule expression. Also accepts the legacy list form: a list of alternatives, each a check
+/// or a list of checks that must all pass.
+fn to_expression(value: &Value) -> Option<String> {
     let all = |checks: &Vec<Value>| {
         let checks: Option<Vec<_>> = checks.iter().map(Value::as_str).collect();
         Some(format!("({})", checks.filter(|checks| !checks.is_empty())?.join(" and ")))
@@ -83,8 +83,8 @@ fn text_of(value: &Value) -> Option<String> {
     }
 }
 
-/// The place of a key, counted from 0, at or after a line; that line if it is written in some other way.
-fn place(text: &str, key: &str, from: usize) -> usize {
+/// Returns the 0-based line of `key`, searching from line `from`. Falls back to `from` if it is not found.
+fn find_key_line(text: &str, key: &str, from: usize) -> usize {
     let is_here = |line: &str| {
         let line = line.trim_start();
         let rest = ["\"", "'", ""]
@@ -96,7 +96,7 @@ fn place(text: &str, key: &str, from: usize) -> usize {
     found.map_or(from, |(at, _)| at)
 }
 
-/// The pairs of a map in their order, repeated keys included.
+/// The entries of a map in file order, including duplicate keys.
 struct Pairs(Vec<(String, Value)>);
 
 impl<'de> Deserialize<'de> for Pairs {
@@ -106,7 +106,7 @@ impl<'de> Deserialize<'de> for Pairs {
             type Value = Pairs;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a map from rules to their texts")
+                f.write_str("a map from rule names to expressions")
             }
 
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Pairs, A::Error> {
@@ -129,12 +129,12 @@ mod tests {
         parse(text).unwrap().into_iter().map(|rule| (rule.name, rule.text, rule.line)).collect()
     }
 
-    fn line_of_mistake(text: &str) -> usize {
+    fn error_line(text: &str) -> usize {
         parse(text).unwrap_err().line
     }
 
     #[test]
-    fn rules_are_read_with_their_lines() {
+    fn parses_rules_with_line_numbers() {
         let text = "# ours\n---\n\n\"get_zone\": \"role:reader\"\n\nhelper : '@'\n'owner': >\n  role:a\n  or role:b\nget_tld: ''\n";
         let at = |name: &str, text: &str, line| (name.to_owned(), text.to_owned(), line);
         assert_eq!(
@@ -154,12 +154,12 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_told_with_their_line() {
-        assert_eq!(line_of_mistake("a: '@'\nb: [\n"), 3);
-        assert_eq!(line_of_mistake("a: '@'\n\nb: !\n"), 3);
-        assert_eq!(line_of_mistake("a: '@'\nb:\n"), 2);
-        assert_eq!(line_of_mistake("a: '@'\nb: [['role:admin', 7]]\n"), 2);
-        assert_eq!(line_of_mistake("a: '@'\nc: '@'\na: '!'\n"), 3);
-        assert_eq!(line_of_mistake("- a\n"), 1);
+    fn errors_report_line_number() {
+        assert_eq!(error_line("a: '@'\nb: [\n"), 3);
+        assert_eq!(error_line("a: '@'\n\nb: !\n"), 3);
+        assert_eq!(error_line("a: '@'\nb:\n"), 2);
+        assert_eq!(error_line("a: '@'\nb: [['role:admin', 7]]\n"), 2);
+        assert_eq!(error_line("a: '@'\nc: '@'\na: '!'\n"), 3);
+        assert_eq!(error_line("- a\n"), 1);
     }
 }

@@ -1,8 +1,9 @@
-//! The pool file, `pools.yaml`: what an operator wants the pools of name servers to be.
+//! Parses `pools.yaml`, the desired state of the name server pools.
 //!
-//! Invariants: a part of a pool that the file does not mention is `None` and stays as it is in the database, a part
-//! that it mentions replaces all of it; within a file no pool, address or host name stands twice where it must not.
-//! Parsing tells all mistakes at once.
+//! Invariants:
+//! - An omitted part of a pool is `None` and stays unchanged in the database; a present part is replaced entirely.
+//! - Duplicate pools, addresses and host names are rejected.
+//! - Parsing reports all errors together.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -19,35 +20,35 @@ use crate::domain::ids::{PoolId, TargetId, TsigKeyId};
 use crate::domain::pool::Target;
 
 choices! {
-    /// The drivers that targets may name.
+    /// The backend driver of a pool target.
     Driver {
-        /// Our own mdns services: nothing to push.
+        /// Ordain's own mdns servers, which need no provisioning.
         Native = "native",
-        /// BIND 9 over its control channel.
+        /// BIND 9, provisioned through rndc.
         Bind9 = "bind9",
-        /// Nothing at all.
+        /// A no-op driver.
         Fake = "fake",
     } later { "pdns4" "nsd4" "designate" "infoblox" "akamai_v2" "dynect" "ns1" }
 }
 
-/// A pool as the file wants it.
+/// The desired state of a pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PoolSpec {
-    /// The pool's id; without it the name tells which pool is meant.
+    /// The pool id. If absent, the pool is matched by name.
     pub id: Option<PoolId>,
-    /// The name, unique.
+    /// The unique pool name.
     pub name: String,
-    /// Free text.
+    /// A free-form description.
     pub description: Option<String>,
-    /// Hints for the scheduler.
+    /// Attributes for the pool scheduler.
     pub attributes: Option<BTreeMap<String, String>>,
     /// The NS set of every primary zone.
     pub ns_records: Option<Vec<NsRecordSpec>>,
-    /// The servers whose SOA answers decide about propagation.
+    /// The servers polled for their SOA serial to confirm propagation.
     pub nameservers: Option<Vec<NameserverSpec>>,
     /// The servers that zones are pushed to.
     pub targets: Option<Vec<TargetSpec>>,
-    /// Extra receivers of NOTIFY.
+    /// Additional NOTIFY recipients.
     pub also_notifies: Option<Vec<HostPort>>,
     /// The catalog zone (RFC 9432) that lists the pool's zones.
     pub catalog_zone: Option<CatalogSpec>,
@@ -62,12 +63,12 @@ pub struct NsRecordSpec {
     pub priority: u16,
 }
 
-/// One server whose SOA answers count.
+/// A server polled for its SOA serial.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NameserverSpec {
-    /// Where it answers.
+    /// The server's address.
     pub at: HostPort,
-    /// The key that signs the question.
+    /// The TSIG key that signs SOA queries.
     pub tsigkey_id: Option<TsigKeyId>,
 }
 
@@ -76,18 +77,18 @@ pub struct NameserverSpec {
 pub struct TargetSpec {
     /// The driver's name, one of [`Driver`].
     pub driver: String,
-    /// Free text.
+    /// A free-form description.
     pub description: Option<String>,
-    /// Where the server transfers zones from.
+    /// The addresses the server transfers zones from.
     pub masters: Vec<HostPort>,
-    /// The driver's options, all as text.
+    /// Driver options, as strings.
     pub options: BTreeMap<String, String>,
-    /// The key that signs NOTIFY.
+    /// The TSIG key that signs NOTIFY messages.
     pub tsigkey_id: Option<TsigKeyId>,
 }
 
 impl TargetSpec {
-    /// A target that is new.
+    /// Creates a target with a new random id.
     #[must_use]
     pub fn to_target(&self) -> Target {
         Target {
@@ -104,37 +105,37 @@ impl TargetSpec {
 /// The catalog zone of a pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CatalogSpec {
-    /// Its name.
+    /// The zone name.
     pub fqdn: Name,
-    /// Its SOA refresh in seconds.
+    /// The SOA refresh interval, in seconds.
     pub refresh: Option<u32>,
-    /// Secret of the key that signs its transfers.
+    /// The secret of the TSIG key that signs transfers of the zone.
     pub tsig_key: Option<String>,
-    /// Algorithm of that key.
+    /// The algorithm of the TSIG key.
     pub tsig_algorithm: Option<String>,
 }
 
-/// A pool file that cannot be used.
+/// An invalid pool file.
 #[derive(Debug, thiserror::Error)]
 pub enum PoolFileError {
-    /// It is no YAML.
-    #[error("the pool file cannot be parsed: {message}")]
+    /// The file is not valid YAML.
+    #[error("failed to parse the pool file: {message}")]
     Syntax {
-        /// Where and why.
+        /// The parser's message, including the position.
         message: String,
     },
-    /// Keys or values are wrong; all of them are told.
-    #[error("the pool file has {} mistake(s):{}", mistakes.len(), crate::config::listed(mistakes))]
+    /// One or more keys or values are invalid.
+    #[error("the pool file has {} error(s):{}", mistakes.len(), crate::config::format_errors(mistakes))]
     Mistakes {
-        /// What is wrong, in the order of the file.
+        /// All errors, in file order.
         mistakes: Vec<Mistake>,
     },
 }
 
-/// Reads a pool file: a YAML list with one map per pool.
+/// Parses a pool file: a YAML list with one map per pool.
 ///
 /// # Errors
-/// If it is no YAML, or all mistakes at once.
+/// Returns the YAML syntax error, or all validation errors.
 pub fn parse(text: &str) -> Result<Vec<PoolSpec>, PoolFileError> {
     let tree: Value = serde_yaml_ng::from_str(text)
         .map_err(|error| PoolFileError::Syntax { message: error.to_string() })?;
@@ -142,11 +143,9 @@ pub fn parse(text: &str) -> Result<Vec<PoolSpec>, PoolFileError> {
     let mut ids = BTreeSet::new();
     let (pools, mistakes) = reader::read_list(tree, |s| {
         let pool = pool(s)?;
-        s.check("name", names.insert(pool.name.clone()), || {
-            format!("\"{}\" is another pool's name too", pool.name)
-        });
+        s.check("name", names.insert(pool.name.clone()), || format!("duplicate pool name \"{}\"", pool.name));
         if let Some(id) = pool.id {
-            s.check("id", ids.insert(id), || format!("{id} is another pool's id too"));
+            s.check("id", ids.insert(id), || format!("duplicate pool id {id}"));
         }
         Some(pool)
     });
@@ -158,27 +157,27 @@ fn pool(s: &mut Section<'_>) -> Option<PoolSpec> {
     let name = s.required::<String>("name");
     if let Some(name) = &name {
         s.check("name", !name.is_empty(), || String::from("must not be empty"));
-        at_most(s, "name", name, 50);
+        check_max_len(s, "name", name, 50);
     }
     let attributes = s.texts("attributes");
     for (key, value) in attributes.iter().flatten() {
-        at_most(s, "attributes", key, 50);
-        at_most(s, "attributes", value, 255);
+        check_max_len(s, "attributes", key, 50);
+        check_max_len(s, "attributes", value, 255);
     }
     let ns_records = s.items("ns_records", |s| {
         let hostname = s.required("hostname");
         let priority = s.within("priority", 1u16, 1..=10_000, "");
         Some(NsRecordSpec { hostname: hostname?, priority })
     });
-    once(s, "ns_records", ns_records.iter().flatten().map(|record| record.hostname.key()));
+    check_unique(s, "ns_records", ns_records.iter().flatten().map(|record| record.hostname.key()));
     let nameservers = s.items("nameservers", |s| {
         let at = host_port(s);
         let tsigkey_id = s.given("tsigkey_id");
         Some(NameserverSpec { at: at?, tsigkey_id })
     });
-    once(s, "nameservers", nameservers.iter().flatten().map(|nameserver| &nameserver.at));
+    check_unique(s, "nameservers", nameservers.iter().flatten().map(|nameserver| &nameserver.at));
     let also_notifies = s.items("also_notifies", host_port);
-    once(s, "also_notifies", also_notifies.iter().flatten());
+    check_unique(s, "also_notifies", also_notifies.iter().flatten());
     let description = description(s);
     let targets = s.items("targets", target);
     let catalog_zone = s.map("catalog_zone", catalog).flatten();
@@ -196,8 +195,8 @@ fn pool(s: &mut Section<'_>) -> Option<PoolSpec> {
     })
 }
 
-/// The options about the control channel of BIND 9; Designate has the path of its program, which is not needed.
-const RNDC: [&str; 9] = [
+/// The rndc options of a BIND 9 target. `rndc_bin_path` is accepted for Designate compatibility and ignored.
+const RNDC_OPTIONS: [&str; 9] = [
     "rndc_host",
     "rndc_port",
     "rndc_timeout",
@@ -212,12 +211,12 @@ const RNDC: [&str; 9] = [
 fn target(s: &mut Section<'_>) -> Option<TargetSpec> {
     let driver = s.required::<Driver>("type");
     let masters = s.items("masters", host_port).unwrap_or_default();
-    once(s, "masters", &masters);
+    check_unique(s, "masters", &masters);
     let options = s.texts("options").unwrap_or_default();
     for (name, value) in &options {
-        at_most(s, "options", value, 255);
+        check_max_len(s, "options", value, 255);
         s.check("options", !(opens_doors(name) && value == HIDDEN), || {
-            format!("{name} is not shown, {HIDDEN} stands for it: `ordain pool generate` writes it out")
+            format!("{name} is redacted ({HIDDEN}); `ordain pool generate` prints the real value")
         });
     }
     for (name, key) in [("port", "options.port"), ("rndc_port", "options.rndc_port")] {
@@ -227,8 +226,8 @@ fn target(s: &mut Section<'_>) -> Option<TargetSpec> {
         }
     }
     for name in options.keys().filter(|name| name.starts_with("rndc_")) {
-        s.check("options", RNDC.contains(&name.as_str()), || {
-            format!("unknown option \"{name}\"; known: {}", RNDC.join(", "))
+        s.check("options", RNDC_OPTIONS.contains(&name.as_str()), || {
+            format!("unknown option \"{name}\"; known: {}", RNDC_OPTIONS.join(", "))
         });
     }
     s.check("masters", driver != Some(Driver::Bind9) || !masters.is_empty(), || {
@@ -270,16 +269,18 @@ fn host_port(s: &mut Section<'_>) -> Option<HostPort> {
 fn description(s: &mut Section<'_>) -> Option<String> {
     let description = s.given::<String>("description");
     if let Some(text) = &description {
-        at_most(s, "description", text, 160);
+        check_max_len(s, "description", text, 160);
     }
     description
 }
 
-fn at_most(s: &mut Section<'_>, key: &str, text: &str, most: usize) {
-    s.check(key, text.chars().count() <= most, || format!("\"{text}\" has more than {most} characters"));
+fn check_max_len(s: &mut Section<'_>, key: &str, text: &str, max_len: usize) {
+    s.check(key, text.chars().count() <= max_len, || {
+        format!("\"{text}\" has more than {max_len} characters")
+    });
 }
 
-fn once<T: Ord + Display>(s: &mut Section<'_>, key: &str, items: impl IntoIterator<Item = T>) {
+fn check_unique<T: Ord + Display>(s: &mut Section<'_>, key: &str, items: impl IntoIterator<Item = T>) {
     let mut seen = BTreeSet::new();
     for item in items {
         s.check(key, !seen.contains(&item), || format!("{item} is listed twice"));
@@ -313,7 +314,7 @@ mod tests {
 ";
 
     #[test]
-    fn a_full_file_is_read() {
+    fn parses_complete_file() {
         let pools = parse(FULL).unwrap();
         let [pool] = pools.as_slice() else { panic!("{pools:?}") };
         assert_eq!(pool.id, Some(PoolId::DEFAULT));
@@ -330,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_absent_stays_none_and_what_is_empty_stays_empty() {
+    fn distinguishes_absent_from_empty() {
         let pools = parse("- name: p\n  targets: []\n  also_notifies:\n").unwrap();
         assert_eq!(pools[0].targets, Some(vec![]));
         assert_eq!((&pools[0].also_notifies, &pools[0].attributes, &pools[0].id), (&None, &None, &None));
@@ -338,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn all_mistakes_are_told_at_once() {
+    fn reports_all_errors() {
         let text = r"
 - name: p
   colour: red
@@ -369,7 +370,7 @@ mod tests {
             "[0].targets[3].type: is missing",
             "[1].id: expected a UUID, found 5",
             "[1].catalog_zone.catalog_zone_fqdn: is missing",
-            "[1].name: \"p\" is another pool's name too",
+            "[1].name: duplicate pool name \"p\"",
         ] {
             assert!(lines.iter().any(|found| found == line), "{line} is not among {lines:#?}");
         }
@@ -377,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_list_of_pools_is_refused() {
+    fn rejects_non_list_input() {
         assert!(matches!(parse("name: p"), Err(PoolFileError::Mistakes { .. })));
         assert!(matches!(parse(""), Err(PoolFileError::Mistakes { .. })));
         assert!(matches!(parse("- [a"), Err(PoolFileError::Syntax { .. })));

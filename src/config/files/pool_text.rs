@@ -1,7 +1,7 @@
-//! Writes pools as a pool file.
+//! Serializes pools in the pool file format.
 //!
-//! Invariants: what is written, [`super::pool_file::parse`] reads as a description of the same pools; every part is
-//! written, also if empty, so that reading the file elsewhere gives the same pools there.
+//! Invariants: [`super::pool_file::parse`] reads the output back as the same pools. Empty parts are written too, so
+//! applying the file to another deployment produces identical pools.
 
 use std::collections::BTreeMap;
 
@@ -11,16 +11,16 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::TsigKeyId;
 use crate::domain::pool::{Pool, Target};
 
-/// What stands for an option that is not shown.
+/// The placeholder for a redacted option value.
 pub const HIDDEN: &str = "***";
 
-/// Whether an option of a target is not for everybody's eyes.
+/// Returns true if a target option holds a secret and must be redacted.
 #[must_use]
 pub fn opens_doors(option: &str) -> bool {
     ["secret", "password", "token", "api_key"].iter().any(|word| option.contains(word))
 }
 
-/// A map that keeps its order and leaves out absent values.
+/// An ordered YAML map builder that skips absent values.
 #[derive(Default)]
 struct Map(Mapping);
 
@@ -56,7 +56,7 @@ impl Map {
     }
 }
 
-/// The pools as the text of a pool file.
+/// Renders pools as a pool file.
 #[must_use]
 pub fn print(pools: &[Pool]) -> String {
     let pools: Vec<Value> = pools.iter().map(|pool| Value::from(write(pool).0)).collect();
@@ -97,7 +97,7 @@ mod tests {
     use crate::domain::time::Timestamp;
 
     #[test]
-    fn what_is_written_is_read_as_the_same_pool() {
+    fn printed_pool_round_trips() {
         let key = TsigKeyId::random();
         let texts = BTreeMap::from([
             (String::from("true"), String::from("0755")),

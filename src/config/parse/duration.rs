@@ -1,12 +1,10 @@
-//! Durations as configuration writes them: a whole number and one unit, `ms`, `s`, `m`, `h` or `d`.
-//!
-//! Invariants: [`print`] uses the largest unit that loses nothing, down to milliseconds, which is the resolution.
+//! Duration syntax: an integer followed by one unit, `ms`, `s`, `m`, `h` or `d`.
 
 use std::time::Duration;
 
 const UNITS: [(&str, u64); 5] = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1000), ("ms", 1)];
 
-/// Reads `100ms`, `5s`, `2m`, `1h`, `7d`; anything else, and what does not fit, is `None`.
+/// Parses `100ms`, `5s`, `2m`, `1h` or `7d`. Returns `None` for other syntax and on overflow.
 pub(crate) fn parse(text: &str) -> Option<Duration> {
     let digits = text.find(|c: char| !c.is_ascii_digit())?;
     let (number, unit) = text.split_at(digits);
@@ -14,7 +12,7 @@ pub(crate) fn parse(text: &str) -> Option<Duration> {
     number.parse::<u64>().ok()?.checked_mul(*factor).map(Duration::from_millis)
 }
 
-/// Writes the duration so that [`parse`] reads it.
+/// Formats a duration in the largest unit that represents it exactly, at millisecond resolution.
 pub(crate) fn print(duration: Duration) -> String {
     let millis = u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let exact = UNITS.iter().find(|(_, factor)| millis != 0 && millis.is_multiple_of(*factor));
@@ -26,7 +24,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_unit_is_read_and_printed() {
+    fn all_units_round_trip() {
         for (text, millis) in
             [("100ms", 100), ("5s", 5000), ("2m", 120_000), ("1h", 3_600_000), ("7d", 604_800_000)]
         {
@@ -39,7 +37,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_else_is_refused() {
+    fn rejects_invalid_durations() {
         for text in [
             "",
             "5",

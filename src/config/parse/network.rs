@@ -1,6 +1,6 @@
-//! A block of addresses, `192.0.2.0/24` or `2001:db8::/32`, for allow lists.
+//! CIDR blocks such as `192.0.2.0/24` or `2001:db8::/32`, for allow lists.
 //!
-//! Invariants: a prefix is never longer than the address; bits behind the prefix play no part in a comparison.
+//! Invariants: the prefix is no longer than the address; host bits are ignored when matching.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::setting::{Setting, expected};
 
-/// An address block; a single address is a block with the full prefix.
+/// A CIDR block. A bare address is a block with a full-length prefix.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Network {
     address: IpAddr,
@@ -18,7 +18,7 @@ pub struct Network {
 }
 
 impl Network {
-    /// The blocks of this machine's own addresses.
+    /// The IPv4 and IPv6 loopback blocks.
     #[must_use]
     pub fn loopback() -> Vec<Self> {
         vec![
@@ -27,7 +27,7 @@ impl Network {
         ]
     }
 
-    /// True if the address lies in the block. An IPv4 address mapped into IPv6 counts as IPv4.
+    /// Returns true if the block contains the address. IPv4-mapped IPv6 addresses are treated as IPv4.
     #[must_use]
     pub fn contains(&self, address: IpAddr) -> bool {
         let prefix = u32::from(self.prefix);
@@ -45,9 +45,9 @@ impl Network {
     }
 }
 
-/// The text is no address block.
+/// The string is not a CIDR block.
 #[derive(Debug, thiserror::Error)]
-#[error("expected an address block such as \"192.0.2.0/24\"")]
+#[error("expected a CIDR block such as \"192.0.2.0/24\"")]
 pub struct NotANetwork;
 
 impl FromStr for Network {
@@ -74,7 +74,7 @@ impl fmt::Display for Network {
 impl Setting for Network {
     fn read(value: &Value) -> Result<Self, String> {
         let network = value.as_str().and_then(|text| text.parse().ok());
-        network.ok_or_else(|| expected("an address block such as \"192.0.2.0/24\"", value))
+        network.ok_or_else(|| expected("a CIDR block such as \"192.0.2.0/24\"", value))
     }
 
     fn print(&self) -> String {
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_holds_its_addresses_only() {
+    fn contains_matches_by_prefix() {
         assert!(contains("192.0.2.0/24", "192.0.2.255"));
         assert!(!contains("192.0.2.0/24", "192.0.3.0"));
         assert!(contains("0.0.0.0/0", "203.0.113.9"));
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_block_is_refused() {
+    fn rejects_invalid_blocks() {
         for text in ["", "192.0.2.0/33", "::/129", "192.0.2/24", "192.0.2.0/", "192.0.2.0/-1", "host/8"] {
             assert!(text.parse::<Network>().is_err(), "{text}");
         }

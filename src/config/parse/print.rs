@@ -1,16 +1,16 @@
-//! Writes the declared keys of a configuration as TOML: the sample file and the values in force.
+//! Renders the declared keys as TOML: the sample file and the effective configuration.
 //!
-//! Invariants: a key commented out begins its line with `#` and no space, an explanation with `# `; so whoever removes
-//! single `#` characters gets a valid file.
+//! Invariants: a commented-out key starts with `#` and no space, a description with `# `, so uncommenting keys yields a
+//! valid file.
 
 use super::reader::{Fallback, Line};
 
-/// Every key, commented out, at its default or, where there is none, with an example.
+/// Renders every key commented out, with its default or, if it has none, an example.
 pub(crate) fn sample(lines: &[Line]) -> String {
     let mut text = String::from(
-        "# Configuration of Ordain. Every key shows its default, or an example where it says so.\n\
-         # Each can be set in the environment too: ORDAIN__SECTION__KEY, sections in sections joined the same way,\n\
-         # lists separated by commas.\n",
+        "# Ordain configuration. Each key shows its default, or an example if it is unset by default.\n\
+         # Environment variables override keys: ORDAIN__SECTION__KEY or ORDAIN__SECTION__SUBSECTION__KEY,\n\
+         # with list items separated by commas. Durations are an integer and a unit: ms, s, m, h or d.\n",
     );
     for line in lines {
         match line {
@@ -26,7 +26,7 @@ pub(crate) fn sample(lines: &[Line]) -> String {
     text
 }
 
-/// The value of every key that has one.
+/// Renders every key that has a value.
 pub(crate) fn show(lines: &[Line]) -> String {
     let mut text = String::new();
     for line in lines {

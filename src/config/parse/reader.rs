@@ -1,11 +1,11 @@
-//! Reads a configuration tree key by key, remembers every mistake and every key it was asked for.
+//! Reads a configuration tree key by key, recording every error and every declared key.
 //!
-//! One declaration per key, `section.get("default_ttl", 3600, "…")`, yields the value, the check for unknown keys, the
-//! sample file and what `config show` prints, so none of them can miss a key. A derived deserializer would stop at its
-//! first mistake and know neither defaults nor meanings.
+//! One declaration per key, `section.get("default_ttl", 3600, "…")`, drives parsing, the unknown-key check, the sample
+//! file and `config show`, so they cannot diverge. A derived deserializer would stop at the first error and could not
+//! list defaults or descriptions.
 //!
-//! Invariants: reading never fails, it falls back to the default and notes a [`Mistake`]; a key that no declaration
-//! asked for is a mistake; an explicit null counts as absent.
+//! Invariants: reading never fails, it records a [`Mistake`] and falls back to the default; an undeclared key is an
+//! error; an explicit null counts as absent.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,12 +15,12 @@ use serde_json::{Map, Value};
 
 use super::setting::{Setting, expected};
 
-/// One thing wrong in a configuration.
+/// A configuration validation error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mistake {
-    /// Where: the key with its sections, `producer.zone_purge.interval`; for a pool file `[0].targets[1].type`.
+    /// The key's path, such as `producer.zone_purge.interval`, or `[0].targets[1].type` in a pool file.
     pub path: String,
-    /// What is wrong and what would be right.
+    /// The error message.
     pub problem: String,
 }
 
@@ -30,28 +30,28 @@ impl fmt::Display for Mistake {
     }
 }
 
-/// A line of the configuration as it was declared.
+/// A declared section or key.
 #[derive(Debug)]
 pub(crate) enum Line {
     Section { path: String, about: &'static str },
     Key { key: &'static str, about: &'static str, default: Fallback, value: Option<String> },
 }
 
-/// What holds when a key is absent, as TOML.
+/// The default of a key, or an example if it has none, as TOML.
 #[derive(Debug)]
 pub(crate) enum Fallback {
     Default(String),
     Nothing { example: String },
 }
 
-/// What reading has found so far.
+/// The errors and declarations collected while reading.
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
     pub(crate) mistakes: Vec<Mistake>,
     pub(crate) lines: Vec<Line>,
 }
 
-/// One section (a TOML table) being read.
+/// A section (TOML table) being read.
 #[derive(Debug)]
 pub(crate) struct Section<'f> {
     path: String,
@@ -60,7 +60,7 @@ pub(crate) struct Section<'f> {
     findings: &'f mut Findings,
 }
 
-/// Reads the whole tree: `read` declares all sections.
+/// Reads the whole tree. `read` declares the sections.
 pub(crate) fn read_tree<T>(tree: Value, read: impl FnOnce(&mut Section<'_>) -> T) -> (T, Findings) {
     let mut findings = Findings::default();
     let result = read_section(String::new(), tree, &mut findings, read);
@@ -79,7 +79,7 @@ fn read_section<T>(
     result
 }
 
-/// Reads a tree that is a list of sections; items that `read` gives up are left out.
+/// Reads a list of sections, skipping items for which `read` returns `None`.
 pub(crate) fn read_list<T>(
     tree: Value,
     read: impl FnMut(&mut Section<'_>) -> Option<T>,
@@ -123,12 +123,12 @@ impl<'f> Section<'f> {
     fn close(self) {
         for key in self.unread.keys() {
             let path = join(&self.path, key);
-            let problem = format!("unknown key; known here: {}", self.known.join(", "));
+            let problem = format!("unknown key; known keys: {}", self.known.join(", "));
             self.findings.mistakes.push(Mistake { path, problem });
         }
     }
 
-    /// Reads a section inside this one; `about` says what it governs.
+    /// Reads a subsection described by `about`.
     pub(crate) fn section<T>(
         &mut self,
         key: &'static str,
@@ -150,7 +150,7 @@ impl<'f> Section<'f> {
         value
     }
 
-    /// Reads a number that must lie in a range.
+    /// Reads a number and checks that it is in `range`.
     pub(crate) fn within<T>(
         &mut self,
         key: &'static str,
@@ -173,7 +173,7 @@ impl<'f> Section<'f> {
         value
     }
 
-    /// Reads a key that may stay unset; the example shows in the sample file.
+    /// Reads an optional key. The sample file shows `example`.
     pub(crate) fn optional<T: Setting>(
         &mut self,
         key: &'static str,
@@ -191,7 +191,7 @@ impl<'f> Section<'f> {
         given
     }
 
-    /// Reads a key that may stay unset and has no example.
+    /// Reads an optional key without listing it in the sample file.
     pub(crate) fn given<T: Setting>(&mut self, key: &'static str) -> Option<T> {
         match T::read(&self.take(key)?) {
             Ok(value) => Some(value),
@@ -202,14 +202,14 @@ impl<'f> Section<'f> {
         }
     }
 
-    /// Reads a key that must be there; `None` is noted as a mistake already.
+    /// Reads a required key. If it returns `None`, an error has been recorded.
     pub(crate) fn required<T: Setting>(&mut self, key: &'static str) -> Option<T> {
-        let there = self.unread.get(key).is_some_and(|value| !value.is_null());
-        self.check(key, there, || String::from("is missing"));
+        let present = self.unread.get(key).is_some_and(|value| !value.is_null());
+        self.check(key, present, || String::from("is missing"));
         self.given(key)
     }
 
-    /// Reads a list of sections, if it is there; items that `read` gives up are left out.
+    /// Reads an optional list of sections, skipping items for which `read` returns `None`.
     pub(crate) fn items<T>(
         &mut self,
         key: &'static str,
@@ -219,7 +219,7 @@ impl<'f> Section<'f> {
         Some(read_items(&join(&self.path, key), list, self.findings, read))
     }
 
-    /// Reads a section that may be absent altogether.
+    /// Reads an optional subsection.
     pub(crate) fn map<T>(
         &mut self,
         key: &'static str,
@@ -229,7 +229,7 @@ impl<'f> Section<'f> {
         Some(read_section(join(&self.path, key), value, self.findings, read))
     }
 
-    /// Reads a map of free keys to single values, as text, if it is there.
+    /// Reads an optional map of arbitrary keys to scalars, converting the values to strings.
     pub(crate) fn texts(&mut self, key: &'static str) -> Option<BTreeMap<String, String>> {
         let mut texts = BTreeMap::new();
         let Value::Object(map) = self.take(key)? else {
@@ -250,9 +250,9 @@ impl<'f> Section<'f> {
         Some(texts)
     }
 
-    /// Notes a mistake of a key unless the condition holds.
-    pub(crate) fn check(&mut self, key: &str, holds: bool, problem: impl FnOnce() -> String) {
-        if !holds {
+    /// Records an error for `key` unless `valid` is true.
+    pub(crate) fn check(&mut self, key: &str, valid: bool, problem: impl FnOnce() -> String) {
+        if !valid {
             self.findings.mistakes.push(Mistake { path: join(&self.path, key), problem: problem() });
         }
     }
@@ -283,13 +283,13 @@ mod tests {
     }
 
     #[test]
-    fn absent_keys_take_their_defaults() {
+    fn absent_keys_use_defaults() {
         assert_eq!(read(json!({})), ((5, None), vec![]));
         assert_eq!(read(json!({"a": {"n": 2, "flag": "false"}})), ((2, Some(false)), vec![]));
     }
 
     #[test]
-    fn every_mistake_is_noted_with_its_path() {
+    fn records_every_error_with_its_path() {
         let (value, mistakes) = read(json!({"a": {"n": "x", "m": 1, "flag": 3}, "b": {}}));
         assert_eq!(value, (5, None));
         assert_eq!(
@@ -297,8 +297,8 @@ mod tests {
             [
                 "a.n: expected a whole number from 0 to 4294967295, found \"x\"",
                 "a.flag: expected true or false, found 3",
-                "a.m: unknown key; known here: n, flag",
-                "b: unknown key; known here: a",
+                "a.m: unknown key; known keys: n, flag",
+                "b: unknown key; known keys: a",
             ]
         );
         assert_eq!(read(json!({"a": {"n": 10}})).1, ["a.n: must be from 1 to 9, not 10"]);

@@ -1,8 +1,9 @@
-//! How one value is read from a configuration tree and printed back as TOML.
+//! Parses single configuration values and prints them as TOML.
 //!
-//! Invariants: what [`Setting::print`] writes, [`Setting::read`] takes and gives the same value; text is taken for
-//! every type, because a value from the environment is always text; a refusal says what was expected and never more
-//! of what was found than one value.
+//! Invariants:
+//! - [`Setting::print`] and [`Setting::read`] round-trip, except for redacted secrets.
+//! - Every type accepts a string, because environment variables are strings.
+//! - An error states what was expected and quotes at most one value.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -16,19 +17,19 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{PoolId, TsigKeyId};
 
-/// A value that configuration can hold.
+/// A type that can be used as a configuration value.
 pub(crate) trait Setting: Sized {
-    /// Reads the value.
+    /// Parses the value.
     ///
     /// # Errors
-    /// What was expected and what was found, as words for the user.
+    /// Returns a user-facing message stating what was expected and what was found.
     fn read(value: &Value) -> Result<Self, String>;
 
-    /// The value as TOML.
+    /// Formats the value as TOML.
     fn print(&self) -> String;
 }
 
-/// The refusal of a value of the wrong kind.
+/// Builds the error message for a value of the wrong type.
 pub(crate) fn expected(what: &str, found: &Value) -> String {
     format!("expected {what}, found {found}")
 }
@@ -169,7 +170,7 @@ impl Setting for Name {
 }
 
 impl<T: Setting> Setting for Vec<T> {
-    /// A list, or text with the items separated by commas.
+    /// Accepts a list or a comma-separated string.
     fn read(value: &Value) -> Result<Self, String> {
         match value {
             Value::Array(items) => items.iter().map(T::read).collect(),
@@ -187,7 +188,7 @@ impl<T: Setting> Setting for Vec<T> {
     }
 }
 
-/// Declares an enum whose variants are words of the configuration.
+/// Declares an enum of configuration keywords. Keywords under `later` are rejected as not supported yet.
 macro_rules! choices {
     ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $word:literal,)+ } later { $($later:literal)* }) => {
         $(#[$doc])*
@@ -195,10 +196,10 @@ macro_rules! choices {
         pub enum $name { $($(#[$variant_doc])* $variant,)+ }
 
         impl $name {
-            /// Every choice.
+            /// All variants.
             pub const ALL: &'static [Self] = &[$(Self::$variant),+];
 
-            /// The word in the configuration.
+            /// The keyword used in the configuration.
             #[must_use]
             pub const fn word(self) -> &'static str {
                 match self { $(Self::$variant => $word,)+ }
@@ -236,7 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_printed_is_read_back() {
+    fn values_round_trip() {
         round_trip(&true);
         round_trip(&-1i64);
         round_trip(&String::from("a \"quoted\"\nline\\"));
@@ -250,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn text_from_the_environment_is_taken_for_every_type() {
+    fn every_type_accepts_strings() {
         assert!(bool::read(&json!("true")).unwrap());
         assert_eq!(u32::read(&json!("20")).unwrap(), 20);
         assert_eq!(Vec::<RecordType>::read(&json!("A, MX")).unwrap(), [RecordType::A, RecordType::Mx]);
@@ -258,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_kind_is_refused_with_what_was_expected() {
+    fn rejects_wrong_types() {
         assert_eq!(u8::read(&json!(256)).unwrap_err(), "expected a whole number from 0 to 255, found 256");
         assert!(u32::read(&json!(1.5)).is_err());
         assert!(i64::read(&json!(u64::MAX)).is_err());
