@@ -1,7 +1,7 @@
-//! Typed identifiers. No bare `Uuid` or `String` crosses a module edge.
+//! Typed identifiers, used instead of bare `Uuid` or `String` values between modules.
 //!
-//! Invariants: a UUID id prints lower-case and hyphenated; parsing takes every textual form of a UUID
-//! (simple, hyphenated, braced, `urn:`; any case).
+//! Invariants: UUIDs print in lowercase with hyphens and parse from any form (simple, hyphenated, braced or `urn:`, in
+//! any case).
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,8 +11,7 @@ use uuid::Uuid;
 
 use super::time::Timestamp;
 
-/// A random UUID of version 4. It comes from the generator of this thread: asking the system itself takes
-/// longer than all else that is done with most ids.
+/// Generates a version 4 UUID from the thread-local RNG, because a system call would dominate the cost of most ids.
 fn random() -> Uuid {
     uuid::Builder::from_random_bytes(super::rng::random()).into_uuid()
 }
@@ -24,13 +23,12 @@ macro_rules! uuid_ids {
         pub struct $name(Uuid);
 
         impl $name {
-            /// A new random id (UUID version 4, as Designate's are).
+            /// Generates a random version 4 UUID, as Designate does.
             #[must_use]
             pub fn random() -> Self {
                 Self(random())
             }
 
-            /// The UUID inside.
             #[must_use]
             pub const fn uuid(self) -> Uuid {
                 self.0
@@ -60,46 +58,41 @@ macro_rules! uuid_ids {
 }
 
 uuid_ids! {
-    /// A zone.
     ZoneId;
-    /// A recordset.
     RecordsetId;
     /// A pool of name servers.
     PoolId;
     /// A target of a pool: one server that zones are pushed to.
     TargetId;
-    /// A name server of a pool: one server whose SOA answers decide about propagation.
+    /// A name server of a pool, polled to confirm propagation.
     NameserverId;
     /// An NS record of a pool.
     NsRecordId;
-    /// An extra NOTIFY receiver of a pool.
+    /// An additional NOTIFY recipient of a pool.
     AlsoNotifyId;
-    /// A TSIG key.
     TsigKeyId;
-    /// A top-level domain of the list.
     TldId;
-    /// An entry of the blacklist.
     BlacklistId;
     /// A share of a zone with another project.
     ShareId;
-    /// An offer of a zone to another project.
+    /// A zone ownership transfer request.
     TransferRequestId;
-    /// The acceptance of such an offer.
+    /// An accepted zone ownership transfer.
     TransferAcceptId;
-    /// An import or an export of a zone.
+    /// A zone import or export.
     TaskId;
-    /// A token that an operator made.
+    /// A static API token.
     StaticTokenId;
-    /// A row of the service statuses.
+    /// A service status row.
     ServiceStatusId;
-    /// A floating IP of the network service.
+    /// A Neutron floating IP.
     FloatingIpId;
-    /// A running process's instance of a service.
+    /// One running instance of a service.
     InstanceId;
 }
 
-/// Random but for its first 48 bits, the last ones of this number. It looks like any other.
-fn beginning_with(start: u64) -> Uuid {
+/// Builds a version 4 UUID whose first 48 bits are the low 48 bits of `start`.
+fn with_prefix(start: u64) -> Uuid {
     let mut octets: [u8; 16] = super::rng::random();
     for (octet, given) in octets.iter_mut().zip(start.to_be_bytes().into_iter().skip(2)) {
         *octet = given;
@@ -108,14 +101,13 @@ fn beginning_with(start: u64) -> Uuid {
 }
 
 impl RecordsetId {
-    /// A new id that is greater than those made some milliseconds earlier, and random beyond that: what is made together lies
-    /// together in an index, however large that is.
+    /// Generates an id with a millisecond timestamp prefix, so that rows created together are adjacent in the index.
     #[must_use]
     pub fn made_at(now: Timestamp) -> Self {
-        Self(beginning_with(now.millis()))
+        Self(with_prefix(now.millis()))
     }
 
-    /// So many of them, least first: rows that get them one after the other are listed in the order in which they lie.
+    /// Generates `count` ids in ascending order, so that insertion order matches index order.
     #[must_use]
     pub fn ascending(now: Timestamp, count: usize) -> Vec<Self> {
         let mut ids: Vec<_> = (0..count).map(|_| Self::made_at(now)).collect();
@@ -125,32 +117,31 @@ impl RecordsetId {
 }
 
 impl ZoneId {
-    /// A new id. Zones made together lie in 64 places of an index, so that few of its pages change, however large it is. They may not
-    /// lie in one: the first 12 bits say which producer minds a zone. Six of those are random and six change every 65 seconds.
+    /// Generates a zone id. Ids created together cluster in 64 index ranges, so inserts touch few pages. A single range
+    /// would put them all in one shard (the first 12 bits), so six of those bits are random and six change every 65
+    /// seconds.
     #[must_use]
     pub fn made_at(now: Timestamp) -> Self {
         let millis = now.millis();
-        let (place, turn) = (super::rng::random::<u64>() >> 58, (millis >> 16) & 63);
-        Self(beginning_with((place << 42) | (turn << 36) | ((millis >> 6) & ((1 << 36) - 1))))
+        let (range, period) = (super::rng::random::<u64>() >> 58, (millis >> 16) & 63);
+        Self(with_prefix((range << 42) | (period << 36) | ((millis >> 6) & ((1 << 36) - 1))))
     }
 }
 
 impl PoolId {
-    /// The pool that zones go to unless a scheduler says otherwise; Designate's well-known id.
+    /// Designate's well-known id of the default pool.
     pub const DEFAULT: Self = Self(Uuid::from_u128(0x794c_cc2c_d751_44fe_b57f_8894_c9f5_c842));
 }
 
-/// A project (tenant): an opaque string given by the identity service.
+/// A project (tenant) id: an opaque string from the identity service.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ProjectId(String);
 
 impl ProjectId {
-    /// Wraps the text as it came.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
 
-    /// The text.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -163,18 +154,16 @@ impl fmt::Display for ProjectId {
     }
 }
 
-/// The id of one request, `req-<uuid>`: in every log line, error body and message of that request.
+/// A request id, `req-<uuid>`, included in all logs, error bodies and messages of the request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct RequestId(Uuid);
 
 impl RequestId {
-    /// A new random id.
     #[must_use]
     pub fn random() -> Self {
         Self(random())
     }
 
-    /// The UUID inside.
     #[must_use]
     pub const fn uuid(self) -> Uuid {
         self.0
@@ -194,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_parse_every_form_and_print_one() {
+    fn parses_all_forms_and_prints_canonically() {
         let id: ZoneId = "{A86DBA58-0043-4CC6-A1BB-69D5E86F3CA3}".parse().unwrap();
         assert_eq!(id.to_string(), "a86dba58-0043-4cc6-a1bb-69d5e86f3ca3");
         assert_eq!("a86dba5800434cc6a1bb69d5e86f3ca3".parse::<ZoneId>().unwrap(), id);
@@ -202,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_of_recordsets_follow_time_and_are_of_version_4() {
+    fn recordset_ids_are_time_ordered_v4() {
         let made = |millis: i64| RecordsetId::made_at(Timestamp::from_micros(millis * 1000));
         let ids = [0, 1, 1_766_000_000_000, 1_766_000_000_001].map(made);
         assert!(ids.is_sorted());
@@ -213,20 +202,20 @@ mod tests {
     }
 
     #[test]
-    fn zones_made_together_have_ids_in_few_places_spread_over_all_shards() {
+    fn zone_ids_cluster_but_cover_all_shards() {
         let at = |millis: i64| ZoneId::made_at(Timestamp::from_micros(millis * 1000)).uuid();
-        let places = |ids: &[Uuid], bits: u32| -> BTreeSet<u128> {
+        let prefixes = |ids: &[Uuid], bits: u32| -> BTreeSet<u128> {
             ids.iter().map(|id| id.as_u128() >> (128 - bits)).collect()
         };
-        let together: Vec<Uuid> = (0..4096).map(|_| at(1_766_000_000_000)).collect();
-        assert!(together.iter().all(|id| id.get_version_num() == 4));
-        assert_eq!((places(&together, 6).len(), places(&together, 48).len()), (64, 64));
+        let same_instant: Vec<Uuid> = (0..4096).map(|_| at(1_766_000_000_000)).collect();
+        assert!(same_instant.iter().all(|id| id.get_version_num() == 4));
+        assert_eq!((prefixes(&same_instant, 6).len(), prefixes(&same_instant, 48).len()), (64, 64));
         let over_hours: Vec<Uuid> = (0..65_536).map(|n| at(1_766_000_000_000 + n * 128)).collect();
-        assert!(places(&over_hours, 12).len() > 4000);
+        assert!(prefixes(&over_hours, 12).len() > 4000);
     }
 
     #[test]
-    fn the_default_pool_has_its_well_known_id() {
+    fn default_pool_id_matches_designate() {
         assert_eq!(PoolId::DEFAULT.to_string(), "794ccc2c-d751-44fe-b57f-8894c9f5c842");
     }
 }

@@ -1,6 +1,6 @@
-//! What Ordain decides, without doing it: names, record data, zones, serials, policy.
+//! Domain types and rules: names, record data, zones, serials and policy.
 //!
-//! Invariants: pure (no clock, no IO, no randomness beyond new ids); imports nothing above this floor.
+//! Invariants: no clock, no I/O and no randomness except for new ids; no imports from higher layers.
 
 pub mod auth;
 pub mod dns;

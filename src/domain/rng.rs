@@ -1,13 +1,13 @@
-//! Where randomness comes from: ids, pauses, turns among several.
+//! The random number source for ids, jitter and load balancing.
 //!
-//! Invariants: the generator of this thread, which the system seeds, unless a simulation gave the thread a seed. Keys and
-//! nonces of what is secret do not come from here.
+//! Invariants: it uses the OS-seeded thread-local RNG unless a simulation has seeded the thread. It is never used for
+//! keys or nonces.
 
 use rand::distr::{Distribution, StandardUniform};
 use rand::rngs::ThreadRng;
 use rand::{Rng as _, RngCore};
 
-/// A generator for one use on this thread.
+/// A short-lived handle to this thread's RNG.
 #[derive(Debug)]
 pub struct Chance(Source);
 
@@ -18,7 +18,7 @@ enum Source {
     Seeded,
 }
 
-/// The generator of this thread.
+/// Returns this thread's RNG.
 #[must_use]
 pub fn here() -> Chance {
     #[cfg(feature = "testing")]
@@ -28,7 +28,6 @@ pub fn here() -> Chance {
     Chance(Source::Thread(rand::rng()))
 }
 
-/// A random value of any type that has such.
 #[must_use]
 pub fn random<T>() -> T
 where
@@ -63,7 +62,7 @@ impl RngCore for Chance {
     }
 }
 
-/// The seed of a simulation, which runs on one thread.
+/// The deterministic RNG of a single-threaded simulation.
 #[cfg(feature = "testing")]
 pub(crate) mod seeded {
     use std::cell::RefCell;
@@ -83,7 +82,7 @@ pub(crate) mod seeded {
         SEEDED.with_borrow_mut(|rng| draw(rng.get_or_insert_with(|| StdRng::seed_from_u64(0))))
     }
 
-    /// Fixes everything that is drawn on this thread from now on; without a seed it is random again.
+    /// Seeds this thread's RNG. `None` restores the OS-seeded one.
     pub(crate) fn seed(seed: Option<u64>) {
         SEEDED.set(seed.map(StdRng::seed_from_u64));
     }
@@ -94,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_fixes_what_comes_and_nothing_else() {
+    fn seed_makes_output_deterministic_until_cleared() {
         let draw = || -> [u64; 2] { [random(), here().random_range(0..=u64::MAX)] };
         seeded::seed(Some(7));
         let first = draw();

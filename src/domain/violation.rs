@@ -1,36 +1,32 @@
-//! One thing wrong with a body that was sent, in the terms of the API.
-//!
-//! Invariants: paths use the names that clients see, never those of our own fields.
+//! Validation errors in API request bodies. Paths use the API's field names, not internal ones.
 
 use serde::{Deserialize, Serialize};
 
-/// One finding of a structured validation.
+/// One schema validation error.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Violation {
-    /// Where in the body.
+    /// The location in the request body.
     pub path: Vec<PathElement>,
-    /// What is wrong, for people.
+    /// A human-readable description.
     pub message: String,
     /// The rule that failed: `required`, `format`, `type`, `value`, `maxItems`, `not_allowed`.
     pub validator: String,
-    /// What the rule wanted.
+    /// The value that the rule expected.
     pub validator_value: ValidatorValue,
 }
 
-/// One step of the path to an offending element.
+/// One element of the path to the invalid value.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PathElement {
-    /// A member of an object.
+    /// An object key.
     Name(String),
-    /// An element of a list, counted from zero.
+    /// A zero-based list index.
     Index(u32),
 }
 
-/// What a rule wanted: one value, or a list that may hold nulls.
+/// The value that a rule expected: a string, or a list that may contain nulls.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ValidatorValue {
-    /// One value.
     Text(String),
-    /// Several values.
     List(Vec<Option<String>>),
 }

@@ -1,43 +1,41 @@
-//! What a token may be used for that was got with an application credential of restricted access.
+//! Access rules, which restrict the requests that an application credential token may make.
 //!
-//! A path is compared step by step: `*` and `{name}` stand for one step, or a part of one, that is not empty, `**` for anything.
-//! Invariants: everything else in a pattern stands for itself; comparing takes time in proportion to pattern times path.
+//! In a path pattern, `*` and `{name}` match one or more characters within a segment, `**` matches anything, and all
+//! other characters are literal. Matching takes O(pattern length × path length).
 
-/// One thing that may be asked.
+/// A permitted combination of service, method and path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AccessRule {
-    /// The kind of service: `dns`.
+    /// The service type, such as `dns`.
     pub service: String,
-    /// The method, in capitals.
+    /// The HTTP method, in upper case.
     pub method: String,
-    /// The path.
     pub path: PathPattern,
 }
 
 impl AccessRule {
-    /// True if it lets through a request to this kind of service.
+    /// Returns true if the rule permits the request.
     #[must_use]
     pub fn covers(&self, service: &str, method: &str, path: &str) -> bool {
         self.service == service && self.method == method && self.path.matches(path)
     }
 }
 
-/// A pattern of paths.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PathPattern(Vec<Part>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Part {
     Literal(char),
-    /// One character, but a slash.
-    InStep,
-    /// Any number of them.
-    RestOfStep,
+    /// One character other than a slash.
+    SegmentChar,
+    /// Zero or more characters other than a slash.
+    SegmentRest,
     Anything,
 }
 
 impl PathPattern {
-    /// Reads a pattern; every text is one.
+    /// Parses a pattern. Every string is valid.
     #[must_use]
     pub fn new(text: &str) -> Self {
         let (mut parts, mut rest) = (Vec::new(), text);
@@ -48,7 +46,7 @@ impl PathPattern {
                 parts.push(Part::Anything);
                 rest = after;
             } else if let Some(after) = after_name.or_else(|| rest.strip_prefix('*')) {
-                parts.extend([Part::InStep, Part::RestOfStep]);
+                parts.extend([Part::SegmentChar, Part::SegmentRest]);
                 rest = after;
             } else {
                 parts.push(Part::Literal(first));
@@ -58,39 +56,39 @@ impl PathPattern {
         Self(parts)
     }
 
-    /// True if the whole path is as the pattern says.
+    /// Returns true if the pattern matches the entire path.
     #[must_use]
     pub fn matches(&self, path: &str) -> bool {
-        // Whether as many parts as its index says may be done with.
+        // NFA state set: `done[i]` is true if the first `i` parts can match the input so far.
         let mut done = vec![false; self.0.len() + 1];
         if let Some(first) = done.first_mut() {
             *first = true;
         }
-        self.pass(&mut done);
+        self.skip_empty_parts(&mut done);
         for c in path.chars() {
             let mut next = vec![false; done.len()];
             for (at, part) in self.0.iter().enumerate().filter(|(at, _)| done.get(*at) == Some(&true)) {
                 let to = match part {
                     Part::Literal(literal) if *literal == c => at + 1,
-                    Part::InStep if c != '/' => at + 1,
-                    Part::RestOfStep if c != '/' => at,
+                    Part::SegmentChar if c != '/' => at + 1,
+                    Part::SegmentRest if c != '/' => at,
                     Part::Anything => at,
-                    Part::Literal(_) | Part::InStep | Part::RestOfStep => continue,
+                    Part::Literal(_) | Part::SegmentChar | Part::SegmentRest => continue,
                 };
                 if let Some(reached) = next.get_mut(to) {
                     *reached = true;
                 }
             }
-            self.pass(&mut next);
+            self.skip_empty_parts(&mut next);
             done = next;
         }
         done.last() == Some(&true)
     }
 
-    /// Parts that may stand for nothing are done with as soon as those before them are.
-    fn pass(&self, done: &mut [bool]) {
+    /// Advances the state set over parts that can match the empty string.
+    fn skip_empty_parts(&self, done: &mut [bool]) {
         for (at, part) in self.0.iter().enumerate() {
-            let may_be_empty = matches!(part, Part::RestOfStep | Part::Anything);
+            let may_be_empty = matches!(part, Part::SegmentRest | Part::Anything);
             if may_be_empty
                 && done.get(at) == Some(&true)
                 && let Some(next) = done.get_mut(at + 1)
@@ -106,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn patterns_stand_for_steps_or_for_anything() {
+    fn wildcards_match_segments_or_anything() {
         for (pattern, path, expected) in [
             ("/v2/zones", "/v2/zones", true),
             ("/v2/zones", "/v2/zones/", false),
@@ -134,14 +132,14 @@ mod tests {
     }
 
     #[test]
-    fn a_pattern_of_stars_takes_no_exponential_time() {
+    fn many_wildcards_match_in_polynomial_time() {
         let pattern = PathPattern::new(&"**a".repeat(75));
         assert!(!pattern.matches(&"a/".repeat(2000)));
         assert!(pattern.matches(&"ab/a".repeat(2000)));
     }
 
     #[test]
-    fn a_rule_is_for_one_service_and_one_method() {
+    fn rule_matches_service_and_method() {
         let (service, method) = (String::from("dns"), String::from("GET"));
         let rule = AccessRule { service, method, path: PathPattern::new("/v2/**") };
         assert!(rule.covers("dns", "GET", "/v2/zones"));

@@ -1,7 +1,7 @@
-//! What an identity service says of a token.
+//! Token validation results, service catalogs and revocation events.
 //!
-//! Invariants: the token itself is in none of these values, so none of them can give it away; a value was valid when it was
-//! made, and says until when it may be so.
+//! Invariants: none of these types contains the token itself, so they cannot leak it. A result was valid when it was
+//! created and carries the token's expiry.
 
 use std::sync::Arc;
 
@@ -9,26 +9,26 @@ use super::access_rule::AccessRule;
 use super::identity::Identity;
 use crate::domain::time::Timestamp;
 
-/// A token that is good, and what it is good for.
+/// A successfully validated token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Verified {
-    /// Who holds it; no flags yet.
+    /// The token's owner, without request flags.
     pub identity: Identity,
-    /// When it ends by itself; `None` if it does not.
+    /// `None` if the token does not expire.
     pub expires_at: Option<Timestamp>,
-    /// When it was made.
     pub issued_at: Timestamp,
-    /// Its audit ids: its own, then that of the first token it stems from.
+    /// The token's own audit id, followed by that of the first token in its chain.
     pub audit_ids: Vec<String>,
-    /// Where its holder finds other services.
+    /// The token's service catalog.
     pub catalogue: Arc<Catalogue>,
-    /// What it may be used for and nothing else; `None` if it is not restricted so.
+    /// The only requests the token may make, or `None` if it is unrestricted.
     pub access_rules: Option<Vec<AccessRule>>,
 }
 
 impl Verified {
-    /// True if it may be used for this request to this kind of service. With access rules, its holder's catalogue must have the
-    /// service, and the rules the request; but what another service passes on is no more what the holder asked for.
+    /// Returns true if the access rules permit the request. A restricted token needs the service in its catalog and a
+    /// matching rule. The rule check is skipped if another service forwarded the token (`passed_on`), because the
+    /// request is then not the user's own.
     #[must_use]
     pub fn covers(&self, service: &str, method: &str, path: &str, passed_on: bool) -> bool {
         self.access_rules.as_ref().is_none_or(|rules| {
@@ -37,35 +37,32 @@ impl Verified {
         })
     }
 
-    /// True if it has ended by itself.
+    /// Returns true if the token has expired.
     #[must_use]
     pub fn is_over(&self, now: Timestamp) -> bool {
         self.expires_at.is_some_and(|end| end <= now)
     }
 }
 
-/// The services that a token's holder may use.
+/// A Keystone service catalog.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Catalogue {
-    /// One entry per endpoint.
     pub endpoints: Vec<Endpoint>,
 }
 
-/// Where a service is found.
+/// A service endpoint in the catalog.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Endpoint {
-    /// The kind of service: `network`, `dns`.
+    /// The service type, such as `network` or `dns`.
     pub service: String,
-    /// For whom: `public`, `internal`, `admin`.
+    /// `public`, `internal` or `admin`.
     pub interface: String,
-    /// The region.
     pub region: String,
-    /// Where.
     pub url: String,
 }
 
 impl Catalogue {
-    /// Every region's address of a kind of service, for these clients.
+    /// Returns the endpoints with the given service type and interface in all regions.
     pub fn find<'a>(&'a self, service: &'a str, interface: &'a str) -> impl Iterator<Item = &'a Endpoint> {
         self.endpoints
             .iter()
@@ -73,23 +70,21 @@ impl Catalogue {
     }
 }
 
-/// Something that ends tokens before their time.
+/// A revocation event. It applies to tokens that match all of its set fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Revocation {
-    /// The one token with this id.
+    /// Matches the token with this audit id.
     pub audit_id: Option<String>,
-    /// All tokens that stem from the one with this id.
+    /// Matches all tokens derived from the one with this audit id.
     pub audit_chain_id: Option<String>,
-    /// Tokens of this user.
     pub user: Option<String>,
-    /// Tokens for this project.
     pub project: Option<String>,
-    /// Tokens that were made at or before this time.
+    /// Matches tokens issued at or before this time.
     pub issued_before: Option<Timestamp>,
 }
 
 impl Revocation {
-    /// True if it may have ended the token. What is unknown counts as a match, since a needless question costs little.
+    /// Returns true if the event may revoke the token. Unset fields match, since a needless revalidation is cheap.
     #[must_use]
     pub fn concerns(&self, token: &Verified) -> bool {
         let same =
@@ -108,7 +103,7 @@ mod tests {
     use crate::domain::ids::ProjectId;
 
     #[test]
-    fn a_revocation_concerns_what_it_names_and_nothing_newer() {
+    fn revocation_matches_set_fields_and_older_tokens() {
         let token = Verified {
             identity: Identity {
                 user: Some("u".into()),

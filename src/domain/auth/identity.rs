@@ -1,7 +1,7 @@
-//! Who is calling, as every layer below HTTP sees it.
+//! The caller's identity, as seen by all layers below HTTP.
 //!
-//! Invariants: an identity is complete when it is made (flags already checked against their policy rules);
-//! it travels unchanged through every nested call.
+//! Invariants: flags are checked against their policy rules before an identity is built; nested calls pass it on
+//! unchanged.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,54 +12,52 @@ use crate::domain::ids::ProjectId;
 pub struct Identity {
     /// User id, for logs.
     pub user: Option<String>,
-    /// The project the request acts for (after sudo); `None` for tokens without a project.
+    /// The effective project (after sudo), or `None` for a token without a project.
     pub project: Option<ProjectId>,
-    /// Role names as the identity service gave them.
+    /// Role names as returned by the identity service.
     pub roles: Vec<String>,
     /// The project before sudo, if sudo was used.
     pub original_project: Option<ProjectId>,
-    /// What the caller switched on by header or query, each allowed by its rule.
+    /// Options that the caller set by header or query parameter.
     pub flags: CallerFlags,
-    /// What the token is for besides a project. Travels in a frame of its own kind: most callers have projects.
+    /// The token's scope. Sent in a separate frame type, because most tokens are project-scoped.
     #[serde(skip)]
     pub scope: TokenScope,
-    /// Set for calls that a service makes on its own behalf: no ownership filter, every rule passes.
+    /// True for internal calls between services, which bypass ownership filters and policy rules.
     pub system: bool,
 }
 
-/// What a token gives roles on. A token for nothing at all counts as one for a project without an id.
+/// The scope of a token. An unscoped token is treated as project-scoped without a project id.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TokenScope {
-    /// A project, or nothing.
+    /// Project-scoped or unscoped.
     #[default]
     Project,
-    /// A domain of the identity service.
     Domain,
-    /// The whole cloud.
     System,
 }
 
-/// Switches of one request, each guarded by a policy rule of its own.
+/// Per-request options, each authorized by its own policy rule.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallerFlags {
-    /// No ownership filter (`X-Auth-All-Projects`).
+    /// Disables the ownership filter (`X-Auth-All-Projects`).
     pub all_projects: bool,
-    /// Managed records may be changed (`X-Designate-Edit-Managed-Records`).
+    /// Allows changes to managed records (`X-Designate-Edit-Managed-Records`).
     pub edit_managed_records: bool,
-    /// Zone files are removed on the name servers too (`X-Designate-Hard-Delete`).
+    /// Also removes zone files from the name servers (`X-Designate-Hard-Delete`).
     pub hard_delete: bool,
     /// Deleting a zone removes its shares first (`X-Designate-Delete-Shares`).
     pub delete_shares: bool,
 }
 
 impl Identity {
-    /// The identity of a service acting on its own.
+    /// The identity for internal calls between services.
     #[must_use]
     pub fn system() -> Self {
         Self { system: true, ..Self::default() }
     }
 
-    /// True if the caller has the role, compared without case.
+    /// Returns true if the caller has the role, ignoring case.
     #[must_use]
     pub fn has_role(&self, role: &str) -> bool {
         self.roles.iter().any(|r| r.eq_ignore_ascii_case(role))

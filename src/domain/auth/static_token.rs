@@ -1,7 +1,7 @@
-//! Tokens that operators make by hand, for those without an identity service.
+//! Static API tokens, for deployments without an identity service.
 //!
-//! Invariants: a token is 256 random bits, so its plain hash tells nothing about it and cannot be searched for; it is shown
-//! once, where it is made, and only its hash is kept and sent. Looking a hash up takes a time that tells nothing about tokens.
+//! Invariants: a token has 256 random bits, so an unsalted hash cannot be brute-forced and lookup timing reveals
+//! nothing useful. The token is displayed once, at creation; only its hash is stored and sent between services.
 
 use std::fmt;
 
@@ -13,40 +13,37 @@ use sha2::{Digest as _, Sha256};
 use crate::domain::ids::{ProjectId, StaticTokenId};
 use crate::domain::time::Timestamp;
 
-/// How tokens begin, so that they are recognised where they should not be.
+/// Makes leaked tokens easy to recognize.
 const PREFIX: &str = "ordain_";
 
-/// What is known of a token.
+/// The metadata of a static token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StaticToken {
-    /// Its id.
     pub id: StaticTokenId,
-    /// What the operator calls it.
+    /// The name chosen by the operator.
     pub name: String,
-    /// The user id of whoever holds it, for logs and rules.
+    /// The user id, for logs and policy rules.
     pub user: Option<String>,
-    /// The project that it acts for.
+    /// The project that the token is scoped to.
     pub project: Option<ProjectId>,
-    /// The roles that it gives.
     pub roles: Vec<String>,
-    /// When it was made.
     pub created_at: Timestamp,
-    /// When it ends by itself.
+    /// `None` if the token does not expire.
     pub expires_at: Option<Timestamp>,
 }
 
-/// A token as its holder knows it; it is never printed by accident.
+/// A plaintext token, redacted in `Debug` output.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SecretToken(String);
 
 impl SecretToken {
-    /// The token of these random octets.
+    /// Encodes random bytes as a token.
     #[must_use]
     pub fn of(random: [u8; 32]) -> Self {
         Self(format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(random)))
     }
 
-    /// The token itself, to be shown to its holder.
+    /// Returns the plaintext token.
     #[must_use]
     pub fn reveal(&self) -> &str {
         &self.0
@@ -59,19 +56,18 @@ impl fmt::Debug for SecretToken {
     }
 }
 
-/// What is kept of a token: SHA-256, in hexadecimal digits.
+/// The stored form of a token: its SHA-256 hash in hexadecimal.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct TokenHash(String);
 
 impl TokenHash {
-    /// The hash of what a client brings.
+    /// Hashes a token presented by a client.
     #[must_use]
     pub fn of(token: &str) -> Self {
         let hash = Sha256::new().chain_update("ordain static token 1\0").chain_update(token).finalize();
         Self(hash.iter().map(|byte| format!("{byte:02x}")).collect())
     }
 
-    /// Its digits.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -83,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_shows_only_when_asked_to() {
+    fn token_is_redacted_and_hashed() {
         let token = SecretToken::of([7; 32]);
         assert_eq!(token.reveal().len(), PREFIX.len() + 43);
         assert!(!format!("{token:?}").contains(token.reveal()));

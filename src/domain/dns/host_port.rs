@@ -1,6 +1,6 @@
-//! A host with a port, as pools and masters name servers.
+//! Host and port pairs for pool servers and zone masters.
 //!
-//! Invariants: prints so that it parses back; the standard port 53 is left out when printed as a master.
+//! Invariants: `Display` output parses back to the same value.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -11,7 +11,7 @@ use thiserror::Error;
 
 use super::hostname::is_fqdn;
 
-/// An address or host name, and a port.
+/// An IP address or host name with a port.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct HostPort {
     /// An IPv4 or IPv6 address without brackets, or a host name.
@@ -20,36 +20,28 @@ pub struct HostPort {
     pub port: u16,
 }
 
-/// Why a text is no `host[:port]`.
+/// An invalid `host[:port]` string.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum HostPortError {
-    /// The host is missing or holds characters no host has.
+    /// The host is missing or malformed.
     #[error("{text} has no valid host")]
-    Host {
-        /// The whole text.
-        text: String,
-    },
-    /// The port is not 1 to 65535.
+    Host { text: String },
     #[error("{text} has no valid port (1 to 65535)")]
-    Port {
-        /// The whole text.
-        text: String,
-    },
+    Port { text: String },
 }
 
 impl HostPort {
-    /// The port of DNS.
+    /// The default DNS port.
     pub const DNS: u16 = 53;
 
-    /// A host with a port.
     pub fn new(host: impl Into<String>, port: u16) -> Self {
         Self { host: host.into(), port }
     }
 
-    /// Reads `host`, `host:port`, `address`, `[v6]:port` or a bare IPv6 address (port 53).
+    /// Parses `host`, `host:port`, `[v6]:port` or a bare IP address. The port defaults to 53.
     ///
     /// # Errors
-    /// If the host or the port is not one.
+    /// Fails if the host or port is invalid.
     pub fn parse_master(text: &str) -> Result<Self, HostPortError> {
         let (host, port) = split(text).ok_or_else(|| HostPortError::Host { text: text.to_owned() })?;
         if host.parse::<IpAddr>().is_err() && !is_hostname(host) {
@@ -66,8 +58,8 @@ impl HostPort {
     }
 }
 
-/// Labels, with or without final dot; the last is no number, or it would be an address that is none (RFC 1123
-/// section 2.1).
+/// Checks for a host name with an optional trailing dot. The last label must not be numeric, which rejects malformed
+/// IPv4 addresses (RFC 1123 section 2.1).
 fn is_hostname(text: &str) -> bool {
     let relative = text.strip_suffix('.').unwrap_or(text);
     let is_number = |label: &str| label.bytes().all(|b| b.is_ascii_digit());
@@ -97,7 +89,7 @@ impl FromStr for HostPort {
     }
 }
 
-/// Prints `host:port`, without the port if it is 53; IPv6 addresses in brackets before a port.
+/// Prints `host:port` or `[v6]:port`, or only the host if the port is 53.
 impl fmt::Display for HostPort {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let v6 = self.host.contains(':');
@@ -114,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn masters_read_and_print() {
+    fn parses_and_prints_masters() {
         for (text, host, port, shown) in [
             ("192.0.2.1", "192.0.2.1", 53, "192.0.2.1"),
             ("192.0.2.1:53", "192.0.2.1", 53, "192.0.2.1"),

@@ -1,9 +1,10 @@
-//! What the API accepts as a zone name, a recordset name, an e-mail address, a TLD: narrower than DNS, and refused
-//! with the exact sentences that clients of Designate know.
+//! API validation of zone names, recordset names, email addresses and TLDs. The rules are stricter than those of DNS,
+//! and the error messages match Designate's.
 //!
-//! Invariants: a label is 1 to 63 of `A-Z a-z 0-9 _ -`, not starting or ending with `-`; no escapes, no U-labels;
-//! an accepted name always is a valid [`Name`]. Lengths count characters. Checks run in a fixed order: whole length,
-//! label length, final dot, pattern.
+//! Invariants:
+//! - A label is 1 to 63 of `A-Z a-z 0-9 _ -` and does not start or end with `-`. Escapes and U-labels are rejected.
+//! - An accepted name is a valid [`Name`]. Lengths are counted in characters.
+//! - Checks run in a fixed order: total length, label length, trailing dot, pattern.
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -11,83 +12,49 @@ use thiserror::Error;
 use super::idna::{IdnaError, to_ascii};
 use super::name::{MAX_LABEL, Name};
 
-/// Most characters of a name, an address or a host: longer ones fail before anything else is looked at.
+/// Maximum length of a name or email address, checked before anything else.
 pub const MAX_TEXT: usize = 255;
-/// Most characters of a name that the patterns match, final dot included.
-const MAX_PATTERN: usize = 254;
+/// Maximum length that the name patterns match, including the trailing dot.
+const MAX_PATTERN_LEN: usize = 254;
 
-/// Why a text is not the kind of name asked for. The message is the one the API shows.
+/// A name validation error. The messages are returned to API clients.
 #[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]
 pub enum HostnameError {
-    /// Over 255 characters.
+    /// The value exceeds 255 characters.
     #[error("Value too long for {field}")]
     TooLong {
-        /// The API's name of the field.
+        /// The API field name.
         field: String,
     },
-    /// A label over 63 characters.
+    /// A label exceeds 63 characters.
     #[error("Host {label} is too long")]
-    LabelTooLong {
-        /// The label.
-        label: String,
-    },
-    /// A domain without final dot.
+    LabelTooLong { label: String },
     #[error("Domain {text} does not end with a dot")]
-    DomainNotAbsolute {
-        /// The text as given.
-        text: String,
-    },
-    /// A domain that the pattern refuses.
+    DomainNotAbsolute { text: String },
     #[error("Domain {text} is invalid")]
-    DomainInvalid {
-        /// The text as given.
-        text: String,
-    },
-    /// A host name without final dot.
+    DomainInvalid { text: String },
     #[error("Host name {text} does not end with a dot")]
-    HostNotAbsolute {
-        /// The text as given.
-        text: String,
-    },
-    /// A host name that the pattern refuses.
+    HostNotAbsolute { text: String },
     #[error("Host name {text} is invalid")]
-    HostInvalid {
-        /// The text as given.
-        text: String,
-    },
-    /// Not exactly one `@`.
+    HostInvalid { text: String },
+    /// The address does not contain exactly one `@`.
     #[error("{text} is not an email")]
-    NotAnEmail {
-        /// The text as given.
-        text: String,
-    },
-    /// An address that cannot be written as a domain name.
+    NotAnEmail { text: String },
+    /// The address cannot be represented as a domain name.
     #[error("Email {text} is invalid")]
-    EmailInvalid {
-        /// The text as given.
-        text: String,
-    },
-    /// Not a TLD name.
+    EmailInvalid { text: String },
     #[error("{text} is not a TLD")]
-    NotATld {
-        /// The text as given.
-        text: String,
-    },
-    /// A name with a label that IDNA 2008 does not allow.
+    NotATld { text: String },
+    /// A label violates IDNA 2008.
     #[error("{text} has no IDNA form: {reason}")]
-    NoIdnaForm {
-        /// The text as given.
-        text: String,
-        /// Which rule a label breaks.
-        reason: IdnaError,
-    },
+    NoIdnaForm { text: String, reason: IdnaError },
 }
 
-/// Reads a domain name as zones, name servers and record data have it: no wildcard, not the root. `field` is named
-/// in the error if the text is over 255 characters.
+/// Parses the name of a zone, a name server or a record target. Wildcards and the root are rejected. `field` appears in
+/// the error if the text exceeds 255 characters.
 ///
 /// # Errors
-/// If the text is not such a name.
+/// Returns the first failed check.
 pub fn parse_domain(text: &str, field: &str) -> Result<Name, HostnameError> {
     check_lengths(text, field)?;
     if !text.ends_with('.') {
@@ -99,27 +66,27 @@ pub fn parse_domain(text: &str, field: &str) -> Result<Name, HostnameError> {
         .ok_or_else(|| HostnameError::DomainInvalid { text: text.into() })
 }
 
-/// Reads the owner name of a recordset: as [`parse_domain`], but the first of two or more labels may be `*`.
+/// Parses a recordset owner name: like [`parse_domain`], but allows a leading `*` label.
 ///
 /// # Errors
-/// If the text is not such a name.
+/// Returns the first failed check.
 pub fn parse_host(text: &str, field: &str) -> Result<Name, HostnameError> {
     check_lengths(text, field)?;
     if !text.ends_with('.') {
         return Err(HostnameError::HostNotAbsolute { text: text.into() });
     }
-    let fits = text.chars().count() <= MAX_PATTERN && is_fqdn(text.strip_prefix("*.").unwrap_or(text));
+    let fits = text.chars().count() <= MAX_PATTERN_LEN && is_fqdn(text.strip_prefix("*.").unwrap_or(text));
     Some(text)
         .filter(|_| fits)
         .and_then(|text| Name::parse(text).ok())
         .ok_or_else(|| HostnameError::HostInvalid { text: text.into() })
 }
 
-/// Checks the contact address of a zone: `local@domain`, such that the `@` can become a dot. The local part becomes
-/// one label (RFC 1035 section 8), so it has at most 63 characters, dots included.
+/// Validates a zone's contact address, which must convert to an SOA RNAME. The local part becomes one label (RFC 1035
+/// section 8), so it is limited to 63 characters including dots.
 ///
 /// # Errors
-/// If it is too long, has not exactly one `@` or does not make a domain name.
+/// Fails if the address is too long, does not contain exactly one `@` or does not form a domain name.
 pub fn check_email(text: &str) -> Result<(), HostnameError> {
     if text.chars().count() > MAX_TEXT {
         return Err(HostnameError::TooLong { field: "email".into() });
@@ -133,28 +100,28 @@ pub fn check_email(text: &str) -> Result<(), HostnameError> {
     }
 }
 
-/// Checks the name of a TLD: labels joined by dots, no final one.
+/// Validates a TLD name: dot-separated labels without a trailing dot.
 ///
 /// # Errors
-/// If it is too long or not of that form.
+/// Fails if the name is too long or malformed.
 pub fn check_tld(text: &str) -> Result<(), HostnameError> {
     if text.chars().count() > MAX_TEXT {
         return Err(HostnameError::TooLong { field: "name".into() });
     }
-    if text.chars().count() > MAX_PATTERN || !text.split('.').all(is_label) {
+    if text.chars().count() > MAX_PATTERN_LEN || !text.split('.').all(is_label) {
         return Err(HostnameError::NotATld { text: text.into() });
     }
     Ok(())
 }
 
-/// True for labels each followed by a dot, at most 254 characters in all.
+/// Returns true for valid labels with a trailing dot, at most 254 characters in total.
 #[must_use]
 pub fn is_fqdn(text: &str) -> bool {
-    text.chars().count() <= MAX_PATTERN
+    text.chars().count() <= MAX_PATTERN_LEN
         && text.strip_suffix('.').is_some_and(|labels| labels.split('.').all(is_label))
 }
 
-/// True for a label of the API's alphabet.
+/// Returns true if `text` is a valid label under the API's rules.
 #[must_use]
 pub fn is_label(text: &str) -> bool {
     (1..=MAX_LABEL).contains(&text.len())
@@ -163,11 +130,11 @@ pub fn is_label(text: &str) -> bool {
         && !text.ends_with('-')
 }
 
-/// The name with every U-label turned into its A-label (IDNA 2008), checked as [`parse_domain`] does. ASCII names come
-/// back in lower case. Only names of floating IPs are read this way; elsewhere U-labels are refused.
+/// Converts U-labels to A-labels (IDNA 2008), lowercases ASCII and validates the result like [`parse_domain`]. Used
+/// only for floating IP names; U-labels are rejected elsewhere.
 ///
 /// # Errors
-/// If a label has no A-label or the result is not a domain name.
+/// Fails if a label cannot be converted or the result is not a valid domain name.
 pub fn parse_international(text: &str, field: &str) -> Result<Name, HostnameError> {
     if text.chars().count() > MAX_TEXT {
         return Err(HostnameError::TooLong { field: field.into() });
@@ -199,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn domains_are_labels_each_followed_by_a_dot() {
+    fn domain_requires_valid_labels_and_trailing_dot() {
         for text in ["a.", "example.org.", "_x-y.xn--bcher-kva.example.", "1.2.3.4.", "A-b.C."] {
             assert_eq!(parse_domain(text, "name").unwrap().as_str(), text);
         }
@@ -216,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn checks_run_in_their_order() {
+    fn checks_run_in_fixed_order() {
         let label = "a".repeat(64);
         let message = |text: &str| parse_domain(text, "name").unwrap_err().to_string();
         assert_eq!(message(&format!("-.{label}")), format!("Host {label} is too long"));
@@ -244,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn emails_become_domain_names() {
+    fn email_must_form_a_domain_name() {
         for text in ["hostmaster@example.org", "a@localhost", "a.b@c.d", "a_b-c@d"] {
             assert_eq!(check_email(text), Ok(()), "{text}");
         }
@@ -252,7 +219,7 @@ mod tests {
             assert_eq!(check_email(text).unwrap_err().to_string(), format!("{text} is not an email"));
         }
         let long_part = format!("{}@b", "a".repeat(64));
-        // 32 labels of one letter: each is short, but they are one label of the SOA record.
+        // Each dot-separated part is short, but together they form one label of the SOA RNAME.
         let long_local = format!("{}a@b", "a.".repeat(32));
         for text in ["@b", "a@", "a+b@c", "a b@c", "a@b.", "a..b@c", "ä@b", &long_part, &long_local] {
             assert_eq!(check_email(text).unwrap_err().to_string(), format!("Email {text} is invalid"));

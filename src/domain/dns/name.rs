@@ -1,10 +1,9 @@
-//! Absolute domain names.
+//! Absolute domain names. They preserve case but compare, hash and sort case-insensitively (RFC 4343).
 //!
-//! A name keeps the letter case it was given, but compares, hashes and sorts without case (RFC 4343).
-//!
-//! Invariants: the text ends with a dot; labels are 1 to 63 octets, the whole name at most 255 on the wire (RFC 1035
-//! section 2.3.4); every octet has one spelling (letters never escaped, others escaped exactly where RFC 1035 section
-//! 5.1 gives the character a meaning), so two texts are equal without case if and only if the names are.
+//! Invariants:
+//! - The text ends with a dot. Labels are 1 to 63 octets and the wire form at most 255 (RFC 1035 section 2.3.4).
+//! - Escaping is canonical: letters are never escaped, and special characters (RFC 1035 section 5.1) always are. Two
+//!   names are therefore equal exactly if their texts are equal ignoring case.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -14,39 +13,31 @@ use std::str::FromStr;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use thiserror::Error;
 
-/// Most octets of one label.
+/// Maximum label length in octets.
 pub const MAX_LABEL: usize = 63;
-/// Most octets of a name on the wire, length octets included.
+/// Maximum length of a name in wire format, including length octets.
 pub const MAX_WIRE: usize = 255;
 
-/// Why a text or an octet string is not a domain name.
+/// An invalid domain name.
 #[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]
 pub enum NameError {
-    /// No text at all.
     #[error("name is empty")]
     Empty,
-    /// The final dot is missing.
     #[error("name does not end with a dot")]
     NotAbsolute,
-    /// Two dots in a row, or a dot at the start.
+    /// A leading dot or two consecutive dots.
     #[error("label is empty")]
     EmptyLabel,
-    /// A label over 63 octets.
     #[error("label is longer than 63 octets")]
     LabelTooLong,
-    /// More than 255 octets on the wire.
     #[error("name is longer than 255 octets")]
     TooLong,
-    /// A backslash that no character or no number up to 255 follows.
+    /// A backslash is not followed by a character or by a three-digit number up to 255.
     #[error("escape is malformed")]
     BadEscape,
-    /// White space, a control character or one outside ASCII, not escaped.
+    /// An unescaped whitespace, control or non-ASCII character.
     #[error("character {character:?} needs an escape")]
-    BadCharacter {
-        /// The offending character.
-        character: char,
-    },
-    /// Wire form that ends early or uses compression.
+    BadCharacter { character: char },
     #[error("wire form is truncated or compressed")]
     BadWire,
 }
@@ -62,10 +53,10 @@ impl Name {
         Self(".".into())
     }
 
-    /// Reads presentation form (RFC 1035 section 5.1): a final dot, `\.` and `\DDD` escapes.
+    /// Parses presentation format (RFC 1035 section 5.1) with a trailing dot and `\.` and `\DDD` escapes.
     ///
     /// # Errors
-    /// If the text breaks a rule of that form or a length limit.
+    /// Fails if the text is malformed or exceeds a length limit.
     pub fn parse(text: &str) -> Result<Self, NameError> {
         if text == "." {
             return Ok(Self::root());
@@ -106,10 +97,10 @@ impl Name {
         Ok(Self(out.into_boxed_str()))
     }
 
-    /// Reads one uncompressed name from the front of `octets`; returns it and the octets it took.
+    /// Parses an uncompressed name at the start of `octets`. Returns it and the number of octets consumed.
     ///
     /// # Errors
-    /// If the octets end early, hold a compression pointer or exceed 255.
+    /// Fails if the name is truncated, compressed or longer than 255 octets.
     pub fn from_wire(octets: &[u8]) -> Result<(Self, usize), NameError> {
         let mut out = String::new();
         let mut at = 0_usize;
@@ -138,26 +129,25 @@ impl Name {
         Ok((Self(out.into_boxed_str()), at))
     }
 
-    /// The text, case as given.
+    /// The name in its original case.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The text in lower case: equal for equal names, so fit for indexes.
+    /// The lowercase name, for use as an index key.
     #[must_use]
     pub fn key(&self) -> String {
         self.0.to_ascii_lowercase()
     }
 
-    /// The key with its characters in reverse order. The names below a zone are exactly those whose reversed key
-    /// starts with the zone's followed by a dot (no zone is the root; an escaped dot, `\.`, reverses to `.\`).
+    /// The key with its characters reversed, for prefix searches. A name is below a non-root zone exactly if its
+    /// reversed key starts with the zone's followed by a dot. An escaped dot, `\.`, reverses to `.\`.
     #[must_use]
     pub fn reversed_key(&self) -> String {
         self.0.chars().rev().map(|c| c.to_ascii_lowercase()).collect()
     }
 
-    /// True for `.`.
     #[must_use]
     pub fn is_root(&self) -> bool {
         &*self.0 == "."
@@ -168,13 +158,13 @@ impl Name {
         Labels { rest: if self.is_root() { "" } else { &self.0 } }
     }
 
-    /// How many labels the name has; 0 for the root.
+    /// The number of labels, 0 for the root.
     #[must_use]
     pub fn label_count(&self) -> usize {
         self.labels().count()
     }
 
-    /// True if the name is `zone` or lies below it.
+    /// Returns true if the name is `zone` or a subdomain of it.
     #[must_use]
     pub fn is_within(&self, zone: &Self) -> bool {
         if zone.is_root() {
@@ -189,7 +179,7 @@ impl Name {
         back.eq_ignore_ascii_case(zone) && ends_at_label(front)
     }
 
-    /// True if the name lies below `zone` and is not `zone` itself.
+    /// Returns true if the name is a strict subdomain of `zone`.
     #[must_use]
     pub fn is_below(&self, zone: &Self) -> bool {
         self.0.len() > zone.0.len() && self.is_within(zone)
@@ -203,7 +193,7 @@ impl Name {
         Some(if labels.rest.is_empty() { Self::root() } else { Self(labels.rest.into()) })
     }
 
-    /// The names above this one, nearest first, the root last.
+    /// Iterates from the parent up to the root.
     pub fn ancestors(&self) -> impl Iterator<Item = Self> {
         std::iter::successors(self.parent(), Self::parent)
     }
@@ -228,7 +218,7 @@ impl Name {
         out.push(0);
     }
 
-    /// The uncompressed wire form, case kept.
+    /// The uncompressed wire format, preserving case.
     #[must_use]
     pub fn to_wire(&self) -> Vec<u8> {
         let mut out = Vec::with_capacity(self.0.len() + 1);
@@ -286,7 +276,7 @@ fn ends_at_label(front: &[u8]) -> bool {
     }
 }
 
-/// The octet after a backslash: `\DDD` in decimal, or the character itself.
+/// Decodes the escape after a backslash: decimal `\DDD` or a literal character.
 fn read_escape(chars: &mut std::str::Chars<'_>) -> Result<u8, NameError> {
     let first = chars.next().ok_or(NameError::BadEscape)?;
     let Some(hundreds) = first.to_digit(10) else {
@@ -300,7 +290,7 @@ fn read_escape(chars: &mut std::str::Chars<'_>) -> Result<u8, NameError> {
     u8::try_from(hundreds * 100 + tens * 10 + ones).map_err(|_| NameError::BadEscape)
 }
 
-/// Writes one octet of a label in its only spelling.
+/// Appends a label octet with canonical escaping.
 fn push_octet(out: &mut String, octet: u8) {
     match octet {
         b'.' | b'\\' | b'"' | b';' | b'(' | b')' | b'@' | b'$' => {
@@ -362,7 +352,7 @@ impl Ord for Name {
     }
 }
 
-/// The lower-case octets of a label; nothing, which sorts first, where a name has no more labels.
+/// The lowercase octets of a label. A missing label yields none and so sorts first.
 fn lower(label: Option<&str>) -> impl Iterator<Item = u8> {
     label.unwrap_or_default().bytes().map(|b| b.to_ascii_lowercase())
 }

@@ -1,7 +1,7 @@
-//! DNS record types: the ones with typed data, and every other by its number.
+//! DNS record types: named variants for supported types, and numbers for all others.
 //!
-//! Invariants: a type with a name of its own is never an `Other`; the wire number is the identity, in messages too,
-//! so a new variant changes no message shape.
+//! Invariants: a named type is never represented as `Other`. Types are serialized by number, so adding a variant does
+//! not change any message schema.
 
 use std::fmt;
 use std::str::FromStr;
@@ -9,17 +9,15 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-/// A text that names no record type.
+/// A string that is not a record type.
 #[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]
 #[error("'{text}' is not a record type")]
 pub struct UnknownRecordType {
-    /// The text as given.
     pub text: String,
 }
 
 macro_rules! record_types {
     ($($variant:ident = $number:literal $text:literal;)+) => {
-        /// The type of a resource record.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
         #[serde(from = "u16", into = "u16")]
         pub enum RecordType {
@@ -29,10 +27,9 @@ macro_rules! record_types {
         }
 
         impl RecordType {
-            /// The types with a name, in alphabetical order.
+            /// The named types, in alphabetical order.
             pub const NAMED: &'static [Self] = &[$(Self::$variant),+];
 
-            /// The type of a number.
             #[must_use]
             pub const fn from_number(number: u16) -> Self {
                 match number {
@@ -41,7 +38,6 @@ macro_rules! record_types {
                 }
             }
 
-            /// The number on the wire.
             #[must_use]
             pub const fn number(self) -> u16 {
                 match self {
@@ -59,7 +55,7 @@ macro_rules! record_types {
                 }
             }
 
-            /// The type named by exactly this upper-case text, as the API wants it.
+            /// Looks up a type by its exact uppercase name, as the API requires.
             #[must_use]
             pub fn from_name(text: &str) -> Option<Self> {
                 match text {
@@ -91,8 +87,8 @@ record_types! {
     Txt = 16 "TXT";
 }
 
-/// Names of types that have no form of their own here, from IANA's list.
-const OTHERS: [&str; 44] = [
+/// Mnemonics of IANA-registered types that have no dedicated parser.
+const UNSUPPORTED_TYPES: [&str; 44] = [
     "AFSDB",
     "AMTRELAY",
     "APL",
@@ -139,10 +135,10 @@ const OTHERS: [&str; 44] = [
     "ZONEMD",
 ];
 
-/// True for the name of a type that DNS has but that has no form of its own here, in any case.
+/// Returns true if `text` names a registered type that has no dedicated parser, ignoring case.
 #[must_use]
 pub fn is_other_type(text: &str) -> bool {
-    OTHERS.iter().any(|name| name.eq_ignore_ascii_case(text))
+    UNSUPPORTED_TYPES.iter().any(|name| name.eq_ignore_ascii_case(text))
 }
 
 impl From<u16> for RecordType {
@@ -166,7 +162,7 @@ impl fmt::Display for RecordType {
     }
 }
 
-/// Takes names and `TYPE123` in any case, as zone files have them.
+/// Parses a mnemonic or `TYPE123` case-insensitively, as in zone files.
 impl FromStr for RecordType {
     type Err = UnknownRecordType;
 
@@ -197,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn the_api_wants_exact_names() {
+    fn from_name_requires_exact_match() {
         assert_eq!(RecordType::from_name("AAAA"), Some(RecordType::Aaaa));
         for text in ["aaaa", "TYPE1", " A", "", "ANY"] {
             assert_eq!(RecordType::from_name(text), None, "{text}");
@@ -215,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_carry_the_number() {
+    fn serializes_as_number() {
         assert_eq!(serde_json::to_string(&RecordType::Caa).unwrap(), "257");
         assert_eq!(serde_json::from_str::<RecordType>("65280").unwrap(), RecordType::Other(65280));
     }

@@ -1,30 +1,27 @@
-//! Zone serials and their arithmetic (RFC 1982).
+//! SOA serials and serial number arithmetic (RFC 1982).
 //!
-//! Invariants: serials have no total order, so there is no `Ord`; a next serial is always newer than the old one.
+//! Invariants: serials have no total order, so there is no `Ord`; the next serial is always newer than the current one.
 
 use std::cmp::Ordering;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// The serial of a zone version as the SOA record shows it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Serial(u32);
 
 impl Serial {
-    /// From its number.
     #[must_use]
     pub const fn new(number: u32) -> Self {
         Self(number)
     }
 
-    /// The number.
     #[must_use]
     pub const fn number(self) -> u32 {
         self.0
     }
 
-    /// Compares as RFC 1982 section 3.2 says; `None` for two serials exactly 2^31 apart, whose order is undefined.
+    /// Compares per RFC 1982 section 3.2. Returns `None` for serials exactly 2^31 apart, whose order is undefined.
     #[must_use]
     pub fn compare(self, other: Self) -> Option<Ordering> {
         match self.0.wrapping_sub(other.0) {
@@ -47,8 +44,7 @@ impl Serial {
         self == other || self.is_newer_than(other)
     }
 
-    /// The serial of the next version: the time in seconds since the epoch, or one more than this serial if the
-    /// time is not newer than that.
+    /// Returns the next serial: the current Unix time, or this serial plus one if the time is not newer than that.
     #[must_use]
     pub fn next(self, now_seconds: i64) -> Self {
         let now = Self::at(now_seconds);
@@ -56,7 +52,7 @@ impl Serial {
         if now.is_newer_than(successor) { now } else { successor }
     }
 
-    /// The serial of a first version: the time in seconds since the epoch, modulo 2^32.
+    /// Returns the initial serial of a zone: the Unix time modulo 2^32.
     #[must_use]
     pub fn at(now_seconds: i64) -> Self {
         Self(u32::try_from(now_seconds.rem_euclid(1 << 32)).unwrap_or_default())
@@ -88,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn the_next_serial_is_the_time_unless_that_goes_back() {
+    fn next_uses_time_or_increments() {
         assert_eq!(Serial::new(100).next(1_800_000_000), Serial::new(1_800_000_000));
         assert_eq!(Serial::new(1_800_000_000).next(1_800_000_000), Serial::new(1_800_000_001));
         assert_eq!(Serial::new(2_026_010_100).next(1_800_000_000), Serial::new(2_026_010_101));

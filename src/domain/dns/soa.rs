@@ -1,7 +1,7 @@
-//! The records that every primary zone has without being asked: SOA and NS at its apex.
+//! Builds the SOA and NS records that are managed at the apex of every primary zone.
 //!
-//! Invariants: MNAME is the pool's first name server by priority; RNAME is the zone's mail address with the dots of its
-//! local part escaped (RFC 1035, section 8); both sets have no TTL of their own.
+//! Invariants: MNAME is the pool's first name server by priority; RNAME is the zone's email address with dots in the
+//! local part escaped (RFC 1035, section 8); both recordsets use the zone's default TTL.
 
 use super::name::Name;
 use super::rdata::Soa;
@@ -9,8 +9,8 @@ use super::serial::Serial;
 use crate::domain::pool::Pool;
 use crate::domain::zone::SoaTimers;
 
-/// The text of a zone's SOA record. A mail address that is no name (none is stored, the API refuses it) shows as the
-/// root, which RFC 1035 readers take for «nobody».
+/// Formats a zone's SOA record. An invalid email address, which the API never stores, becomes the root name, meaning no
+/// contact.
 #[must_use]
 pub fn text(mname: &Name, email: &str, serial: Serial, timers: SoaTimers) -> String {
     let rname = Soa::rname_of(email).unwrap_or_else(|_| Name::root());
@@ -18,7 +18,7 @@ pub fn text(mname: &Name, email: &str, serial: Serial, timers: SoaTimers) -> Str
     format!("{mname} {rname} {serial} {refresh} {retry} {expire} {minimum}")
 }
 
-/// The records of a zone's NS set.
+/// Returns the apex NS records for a zone in `pool`.
 #[must_use]
 pub fn ns_records(pool: &Pool) -> Vec<String> {
     pool.ns_in_order().into_iter().map(|ns| ns.hostname.to_string()).collect()
@@ -29,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_text_has_all_seven_fields_and_escapes_the_local_part() {
+    fn soa_text_has_all_fields_and_escaped_rname() {
         let timers = SoaTimers { refresh: 3501, retry: 600, expire: 86400, minimum: 3600 };
         let mname = Name::parse("ns1.example.net.").unwrap();
         let text = text(&mname, "host.master@example.org", Serial::new(7), timers);

@@ -1,6 +1,4 @@
-//! A key that signs DNS messages (RFC 8945).
-//!
-//! Invariants: the secret is never part of what is logged.
+//! TSIG keys (RFC 8945). Secrets are redacted in `Debug` output.
 
 use std::fmt;
 
@@ -10,9 +8,8 @@ use uuid::Uuid;
 use crate::domain::ids::TsigKeyId;
 use crate::domain::time::Timestamp;
 
-/// How messages are signed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "each is the algorithm of that name")]
+#[expect(missing_docs, reason = "variants are named after their algorithms")]
 pub enum TsigAlgorithm {
     HmacMd5,
     HmacSha1,
@@ -23,7 +20,6 @@ pub enum TsigAlgorithm {
 }
 
 impl TsigAlgorithm {
-    /// All of them.
     pub const ALL: [Self; 6] = [
         Self::HmacMd5,
         Self::HmacSha1,
@@ -33,7 +29,7 @@ impl TsigAlgorithm {
         Self::HmacSha512,
     ];
 
-    /// The API's and the database's text.
+    /// The string used in the API and the database.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -46,14 +42,14 @@ impl TsigAlgorithm {
         }
     }
 
-    /// Reads [`Self::as_str`]'s text back; case matters.
+    /// The case-sensitive inverse of [`Self::as_str`].
     #[must_use]
     pub fn from_text(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|algorithm| algorithm.as_str() == text)
     }
 }
 
-/// What a key is for.
+/// The kind of resource that a key applies to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum TsigScope {
     /// All zones of a pool.
@@ -63,7 +59,7 @@ pub enum TsigScope {
 }
 
 impl TsigScope {
-    /// The API's and the database's text.
+    /// The string used in the API and the database.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -72,24 +68,23 @@ impl TsigScope {
         }
     }
 
-    /// Reads [`Self::as_str`]'s text back; case matters.
+    /// The case-sensitive inverse of [`Self::as_str`].
     #[must_use]
     pub fn from_text(text: &str) -> Option<Self> {
         [Self::Pool, Self::Zone].into_iter().find(|scope| scope.as_str() == text)
     }
 }
 
-/// The secret of a key, as the client gave it.
+/// A key's secret, as supplied by the client.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TsigSecret(String);
 
 impl TsigSecret {
-    /// Wraps the text.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
 
-    /// The text, for whoever signs or may see it.
+    /// Returns the plaintext secret.
     #[must_use]
     pub fn reveal(&self) -> &str {
         &self.0
@@ -102,41 +97,29 @@ impl fmt::Debug for TsigSecret {
     }
 }
 
-/// A key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TsigKey {
-    /// Its id.
     pub id: TsigKeyId,
-    /// Its name, which both sides know it by.
+    /// The key name, shared with the peer.
     pub name: String,
-    /// How it signs.
     pub algorithm: TsigAlgorithm,
-    /// What it signs with.
     pub secret: TsigSecret,
-    /// What it is for.
     pub scope: TsigScope,
-    /// The pool or zone it is for.
+    /// The id of the pool or zone, depending on `scope`.
     pub resource_id: Uuid,
-    /// Counts the updates of its row, from 1.
+    /// The row version, starting at 1.
     pub version: u64,
-    /// When it was created.
     pub created_at: Timestamp,
-    /// When it was last changed.
     pub updated_at: Option<Timestamp>,
 }
 
-/// What a client changes; `None` leaves a field as it is.
+/// A partial update. `None` leaves a field unchanged.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TsigKeyChanges {
-    /// New name.
     pub name: Option<String>,
-    /// New algorithm.
     pub algorithm: Option<TsigAlgorithm>,
-    /// New secret.
     pub secret: Option<TsigSecret>,
-    /// New scope.
     pub scope: Option<TsigScope>,
-    /// New pool or zone.
     pub resource_id: Option<Uuid>,
 }
 
@@ -145,13 +128,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_secret_does_not_print() {
+    fn secret_is_redacted() {
         let changes = TsigKeyChanges { secret: Some(TsigSecret::new("c2VjcmV0")), ..Default::default() };
         assert!(!format!("{changes:?}").contains("c2VjcmV0"), "{changes:?}");
     }
 
     #[test]
-    fn algorithms_are_spelt_one_way() {
+    fn names_are_case_sensitive() {
         assert_eq!(TsigAlgorithm::from_text("hmac-sha256"), Some(TsigAlgorithm::HmacSha256));
         assert_eq!(TsigAlgorithm::from_text("HMAC-SHA256"), None);
         assert_eq!(TsigScope::from_text("POOL"), Some(TsigScope::Pool));

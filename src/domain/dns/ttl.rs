@@ -1,6 +1,4 @@
-//! Times to live of records.
-//!
-//! Invariants: 0 to 2147483647 seconds (RFC 2181 section 8).
+//! Record TTLs, limited to 0 to 2147483647 seconds (RFC 2181 section 8).
 
 use std::fmt;
 use std::time::Duration;
@@ -8,13 +6,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-/// A number that is no TTL; the messages are those of the API.
+/// An out-of-range TTL. The messages are returned to API clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error, Serialize, Deserialize)]
 pub enum TtlError {
-    /// Below zero.
     #[error("Value must be >= 0 for field ttl")]
     Negative,
-    /// Above 2147483647.
     #[error("Value too high for ttl")]
     TooHigh,
 }
@@ -25,15 +21,14 @@ pub enum TtlError {
 pub struct Ttl(u32);
 
 impl Ttl {
-    /// The greatest TTL.
     pub const MAX: Self = Self(0x7fff_ffff);
-    /// Zero: not to be cached.
+    /// Disables caching.
     pub const ZERO: Self = Self(0);
 
-    /// Checks a number of seconds.
+    /// Validates a number of seconds.
     ///
     /// # Errors
-    /// If it is outside 0 to 2147483647.
+    /// Fails outside the range 0 to 2147483647.
     pub fn new(seconds: i64) -> Result<Self, TtlError> {
         if seconds < 0 {
             return Err(TtlError::Negative);
@@ -41,19 +36,17 @@ impl Ttl {
         u32::try_from(seconds).ok().map(Self).filter(|ttl| *ttl <= Self::MAX).ok_or(TtlError::TooHigh)
     }
 
-    /// A TTL received from the network: one with the top bit set counts as zero (RFC 2181 section 8).
+    /// Converts a received TTL. A value with the top bit set is treated as zero (RFC 2181 section 8).
     #[must_use]
     pub fn from_wire(seconds: u32) -> Self {
         Some(Self(seconds)).filter(|ttl| *ttl <= Self::MAX).unwrap_or(Self::ZERO)
     }
 
-    /// The number of seconds.
     #[must_use]
     pub const fn seconds(self) -> u32 {
         self.0
     }
 
-    /// As a duration.
     #[must_use]
     pub const fn duration(self) -> Duration {
         Duration::from_secs(self.0 as u64)
@@ -85,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_range_is_that_of_rfc2181() {
+    fn enforces_rfc2181_range() {
         assert_eq!(Ttl::new(0), Ok(Ttl::ZERO));
         assert_eq!(Ttl::new(2_147_483_647), Ok(Ttl::MAX));
         assert_eq!(Ttl::new(-1).unwrap_err().to_string(), "Value must be >= 0 for field ttl");

@@ -1,44 +1,44 @@
-//! Do enough name servers show a zone's serial?
+//! Decides whether enough name servers serve a zone's serial.
 //!
-//! Invariants: serials compare by RFC 1982; a server that failed to answer is neither for nor against; with no server
-//! at all nothing is ever reached.
+//! Invariants: serials compare per RFC 1982; a server that did not answer counts neither as updated nor as missing the
+//! zone; the threshold is never reached without servers.
 
 use serde::{Deserialize, Serialize};
 
 use crate::domain::dns::serial::Serial;
 
-/// What one name server said about a zone.
+/// The result of polling one name server for a zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Answer {
-    /// It is authoritative and shows this serial.
+    /// The server is authoritative and returned this serial.
     Serial(Serial),
-    /// It does not serve the zone.
+    /// The server does not serve the zone.
     NoZone,
-    /// It did not answer, or could not.
+    /// The query timed out or failed.
     Unknown,
 }
 
-/// What is waited for.
+/// The state that the servers are expected to reach.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Wanted {
     /// This serial or a later one.
     Serial(Serial),
-    /// The zone's absence.
+    /// The zone has been removed.
     Absence,
 }
 
-/// What the answers amount to.
+/// The combined result of a poll.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Consensus {
-    /// Enough servers comply.
+    /// Enough servers are in the expected state.
     Reached,
-    /// Too many servers do not have the zone for the threshold ever to be met without creating it.
+    /// So many servers lack the zone that it must be created again to reach the threshold.
     ZoneMissing,
-    /// Not yet.
+    /// The threshold has not been reached yet.
     Open,
 }
 
-/// Weighs `answers` (one per name server) against `threshold` percent, 0 to 100.
+/// Evaluates `answers`, one per name server, against `threshold`, a percentage from 0 to 100.
 #[must_use]
 pub fn weigh(wanted: Wanted, answers: &[Answer], threshold: u8) -> Consensus {
     let complies = |answer: &&Answer| match (wanted, answer) {
@@ -68,7 +68,7 @@ mod tests {
     const WANT: Wanted = Wanted::Serial(Serial::new(5));
 
     #[test]
-    fn all_must_comply_at_one_hundred_percent() {
+    fn full_threshold_requires_all_servers() {
         assert_eq!(weigh(WANT, &[NEW, NEW], 100), Consensus::Reached);
         assert_eq!(weigh(WANT, &[NEW, OLD], 100), Consensus::Open);
         assert_eq!(weigh(WANT, &[NEW, Answer::Unknown], 100), Consensus::Open);
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lower_threshold_forgives_some() {
+    fn lower_threshold_tolerates_stale_servers() {
         assert_eq!(weigh(WANT, &[NEW, OLD], 50), Consensus::Reached);
         assert_eq!(weigh(WANT, &[NEW, Answer::NoZone, OLD], 60), Consensus::Open);
         assert_eq!(weigh(WANT, &[NEW, Answer::NoZone, Answer::NoZone], 60), Consensus::ZoneMissing);
@@ -89,13 +89,13 @@ mod tests {
     }
 
     #[test]
-    fn absence_needs_the_servers_word() {
+    fn absence_requires_explicit_answers() {
         assert_eq!(weigh(Wanted::Absence, &[Answer::NoZone], 100), Consensus::Reached);
         assert_eq!(weigh(Wanted::Absence, &[Answer::NoZone, Answer::Unknown], 100), Consensus::Open);
     }
 
     #[test]
-    fn no_server_is_no_consensus() {
+    fn no_servers_never_reach_threshold() {
         assert_eq!(weigh(WANT, &[], 0), Consensus::Open);
     }
 }

@@ -1,6 +1,6 @@
-//! The shard of a zone: which slice of the periodic work it belongs to.
+//! Shards, which partition zones for periodic work.
 //!
-//! Invariants: a zone's shard never changes; shards number from 0 to 4095 and follow the order of zone ids.
+//! Invariants: a zone's shard never changes; shards are numbered 0 to 4095 in zone id order.
 
 use std::fmt;
 
@@ -9,11 +9,10 @@ use thiserror::Error;
 
 use crate::domain::ids::ZoneId;
 
-/// A number that is no shard.
+/// An out-of-range shard number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error("shard {number} is above 4095")]
 pub struct ShardError {
-    /// The number.
     pub number: u16,
 }
 
@@ -23,11 +22,8 @@ pub struct ShardError {
 pub struct Shard(u16);
 
 impl Shard {
-    /// How many shards there are.
     pub const COUNT: u16 = 4096;
-    /// The first shard.
     pub const FIRST: Self = Self(0);
-    /// The last shard.
     pub const LAST: Self = Self(Self::COUNT - 1);
 
     /// The shard of a zone: the first 12 bits of its id.
@@ -36,7 +32,6 @@ impl Shard {
         Self((zone.uuid().as_u128() >> 116) as u16)
     }
 
-    /// The number, 0 to 4095.
     #[must_use]
     pub const fn number(self) -> u16 {
         self.0
@@ -68,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_shard_is_the_first_12_bits_of_the_id() {
+    fn shard_is_first_12_bits_of_id() {
         let of = |id: &str| Shard::of(id.parse().unwrap()).number();
         assert_eq!(of("a86dba58-0043-4cc6-a1bb-69d5e86f3ca3"), 0xa86);
         assert_eq!(of("000fffff-ffff-4fff-bfff-ffffffffffff"), 0);

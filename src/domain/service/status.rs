@@ -1,7 +1,7 @@
-//! What is known of a running service.
+//! The status of running service instances.
 //!
-//! Invariants: one row per (service, host, instance); a service says itself that it stops, others find out that it is
-//! down by its silence.
+//! Invariants: there is one row per (service, host, instance). A service reports its own shutdown; missing heartbeats
+//! mark it as down.
 
 use std::collections::BTreeMap;
 
@@ -10,24 +10,23 @@ use serde::{Deserialize, Serialize};
 use crate::domain::ids::{InstanceId, ServiceStatusId};
 use crate::domain::time::Timestamp;
 
-/// The capability of an instance that holds a lease from the coordinator: without it, it is gone.
+/// The capability of an instance that holds a coordinator lease. It is considered gone once the lease is lost.
 pub const LEASE: &str = "lease";
 
-/// How a service fares.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Health {
-    /// Heard of lately.
+    /// A heartbeat was received recently.
     Up,
-    /// Silent for too long.
+    /// No heartbeat was received within the threshold.
     Down,
-    /// Running, but something it needs is not.
+    /// The service is running, but a dependency is unavailable.
     Warning,
-    /// It said goodbye.
+    /// The service shut down gracefully.
     Stopped,
 }
 
 impl Health {
-    /// The API's and the database's text.
+    /// The string used in the API and the database.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -38,34 +37,28 @@ impl Health {
         }
     }
 
-    /// Reads [`Self::as_str`]'s text back.
+    /// The inverse of [`Self::as_str`].
     #[must_use]
     pub fn from_text(text: &str) -> Option<Self> {
         [Self::Up, Self::Down, Self::Warning, Self::Stopped].into_iter().find(|h| h.as_str() == text)
     }
 }
 
-/// One running (or lately running) instance of a service.
+/// The status of a current or recent service instance.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServiceStatus {
-    /// The row's id.
     pub id: ServiceStatusId,
     /// `api`, `central`, `mdns`, `worker`, `producer` or `sink`.
     pub service_name: String,
-    /// The host it runs on.
     pub hostname: String,
-    /// The running instance; new at each start.
+    /// Changes on every start.
     pub instance: InstanceId,
-    /// How it fares.
     pub health: Health,
-    /// Numbers it tells of itself.
+    /// Metrics reported by the instance.
     pub stats: BTreeMap<String, String>,
-    /// What it can do.
     pub capabilities: BTreeMap<String, String>,
-    /// When it was last heard of, by the clock of the one who wrote the row.
+    /// The time of the last heartbeat, by the clock of the process that wrote the row.
     pub heartbeated_at: Timestamp,
-    /// When the row was made.
     pub created_at: Timestamp,
-    /// When the row last changed.
     pub updated_at: Option<Timestamp>,
 }

@@ -1,7 +1,7 @@
-//! One run of a periodic task, named so that it has its effect once however often it is asked for.
+//! Idempotency keys for runs of periodic tasks, so that a retried run takes effect once.
 //!
-//! Invariants: the name holds the task, the shards with their tokens, the epoch of their assignment and a number that no
-//! other run of the same holder has; it goes into the transaction of the effect.
+//! Invariants: a key covers the task, the shards and their tokens, the assignment epoch and a run number unique to the
+//! lease holder. It is recorded in the same transaction as the run's effect.
 
 use std::fmt::{self, Write as _};
 
@@ -10,12 +10,12 @@ use sha2::{Digest as _, Sha256};
 
 use super::shard_lease::ShardLease;
 
-/// The name of one run.
+/// The idempotency key of one task run.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Tick(String);
 
 impl Tick {
-    /// The run of this number of a task, on these shards.
+    /// Builds the key for run `number` of `task` on the leased shards.
     #[must_use]
     pub fn new(task: &str, leases: &[ShardLease], epoch: u64, number: u64) -> Self {
         let mut shards = Sha256::new();
@@ -33,7 +33,6 @@ impl Tick {
         Self(name)
     }
 
-    /// The name.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0

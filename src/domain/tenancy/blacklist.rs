@@ -1,10 +1,10 @@
-//! Names that nobody may create a zone with.
+//! Matches zone names against blacklist patterns. Patterns use Python's `re` syntax and are translated for the Rust
+//! engine.
 //!
-//! Patterns are written for Python's `re`. The engine here differs in a few spellings, which are rewritten.
-//!
-//! Invariants: matching takes time linear in the name, or a bounded number of steps where a pattern looks around or back;
-//! one that needs more counts as found. A pattern is looked for anywhere in the name, with its final dot, as it is written and
-//! in lower case: both are the same name. A pattern that this engine cannot read forbids every name: whoever wrote it meant to forbid something.
+//! Invariants:
+//! - Matching takes linear time. Lookarounds and backreferences have a step limit, and exceeding it counts as a match.
+//! - A pattern is searched anywhere in the name, including its trailing dot, both as written and in lower case.
+//! - A pattern that does not compile matches every name, so the blacklist fails closed.
 
 use std::iter::Peekable;
 use std::str::Chars;
@@ -13,12 +13,12 @@ use fancy_regex::{Regex, RegexBuilder};
 
 use crate::domain::dns::name::Name;
 
-/// The largest compiled pattern, in bytes.
+/// Maximum size of a compiled pattern, in bytes.
 const SIZE_LIMIT: usize = 1 << 20;
-/// Steps of looking around and back, a few milliseconds.
-const STEP_LIMIT: usize = 100_000;
+/// Maximum backtracking steps, which take a few milliseconds.
+const BACKTRACK_LIMIT: usize = 100_000;
 
-/// True if any pattern is found in `name`.
+/// Returns true if any pattern matches `name`.
 #[must_use]
 pub fn matches(patterns: &[String], name: &Name) -> bool {
     let (written, lower) = (name.as_str(), name.as_str().to_ascii_lowercase());
@@ -29,29 +29,28 @@ pub fn matches(patterns: &[String], name: &Name) -> bool {
     })
 }
 
-/// True for a pattern that can be read.
+/// Returns true if the pattern compiles.
 #[must_use]
 pub fn is_pattern(text: &str) -> bool {
     compile(text).is_some()
 }
 
 fn compile(pattern: &str) -> Option<Regex> {
-    RegexBuilder::new(&rewritten(pattern))
-        .backtrack_limit(STEP_LIMIT)
+    RegexBuilder::new(&translate(pattern))
+        .backtrack_limit(BACKTRACK_LIMIT)
         .delegate_size_limit(SIZE_LIMIT)
         .build()
         .ok()
 }
 
-/// The pattern in this engine's spelling: no sets within sets, no word boundaries that Python does not have, a missing
-/// least number is 0.
-fn rewritten(pattern: &str) -> String {
+/// Translates Python syntax: disables nested classes and escapes that Python lacks, and rewrites `{,n}` as `{0,n}`.
+fn translate(pattern: &str) -> String {
     let mut out = String::with_capacity(pattern.len() + 8);
     let mut rest = pattern.chars().peekable();
     while let Some(c) = rest.next() {
         match c {
-            '\\' => escape(&mut rest, &mut out),
-            '[' => set(&mut rest, &mut out),
+            '\\' => translate_escape(&mut rest, &mut out),
+            '[' => translate_class(&mut rest, &mut out),
             '{' if rest.peek() == Some(&',') => out.push_str("{0"),
             _ => out.push(c),
         }
@@ -59,8 +58,8 @@ fn rewritten(pattern: &str) -> String {
     out
 }
 
-/// What follows a backslash: a letter or digit means what it means in both, save the end of the text; all else is itself.
-fn escape(rest: &mut Peekable<Chars<'_>>, out: &mut String) {
+/// Translates an escape. Alphanumeric escapes are unchanged except `\Z`; all others are literals.
+fn translate_escape(rest: &mut Peekable<Chars<'_>>, out: &mut String) {
     match rest.next() {
         None => out.push('\\'),
         Some('Z') => out.push_str("\\z"),
@@ -69,8 +68,8 @@ fn escape(rest: &mut Peekable<Chars<'_>>, out: &mut String) {
     }
 }
 
-/// A set of characters, up to its bracket; what means more than itself here does not in Python.
-fn set(rest: &mut Peekable<Chars<'_>>, out: &mut String) {
+/// Translates a character class, escaping the operators that are literal in Python.
+fn translate_class(rest: &mut Peekable<Chars<'_>>, out: &mut String) {
     out.push('[');
     out.extend(rest.next_if_eq(&'^'));
     if rest.next_if_eq(&']').is_some() {
@@ -82,7 +81,7 @@ fn set(rest: &mut Peekable<Chars<'_>>, out: &mut String) {
                 out.push(']');
                 return;
             }
-            '\\' => escape(rest, out),
+            '\\' => translate_escape(rest, out),
             '[' | '&' | '~' => out.extend(['\\', c]),
             _ => out.push(c),
         }
@@ -98,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pattern_is_searched_anywhere_in_the_name() {
+    fn pattern_is_unanchored() {
         assert!(blocked("^www\\.", "www.example.org."));
         assert!(blocked("bank", "my-bank.example.org."));
         assert!(!blocked("^bank", "my-bank.example.org."));
@@ -107,14 +106,14 @@ mod tests {
     }
 
     #[test]
-    fn no_capital_letter_gets_a_name_past_a_pattern() {
+    fn uppercase_does_not_bypass_pattern() {
         assert!(blocked("^bank\\.", "Bank.example.org."));
         assert!(blocked("[A-Z]", "Bank.example.org.") && !blocked("[A-Z]", "bank.example.org."));
     }
 
-    /// Each pattern with a name that it is found in and one that it is not, as Python 3 says.
+    /// Each case has a name that matches and one that does not in Python 3.
     #[test]
-    fn patterns_are_those_of_python() {
+    fn matches_like_python() {
         for (pattern, found, not_found) in [
             (r"^(?!www\.).*\.org\.$", "a.example.org.", "www.example.org."),
             (r"(?<!my-)bank\.", "bank.example.", "my-bank.example."),
@@ -137,18 +136,18 @@ mod tests {
             assert!(!blocked(pattern, not_found), "{pattern} {not_found}");
             assert!(is_pattern(pattern), "{pattern}");
         }
-        assert!(!blocked(r"\<a", "a.b."), "Python's backslash makes a punctuation mark of it");
+        assert!(!blocked(r"\<a", "a.b."), "escaped punctuation is literal in Python");
     }
 
     #[test]
-    fn no_pattern_takes_exponential_time() {
+    fn backtracking_is_bounded() {
         let long = format!("{}.{}.{}.", "a".repeat(60), "a".repeat(60), "b".repeat(60));
         assert!(!blocked("^(a+)+$", &long));
-        assert!(blocked(r"^((a+)+\2)+(?=c)$", &long), "counts as found once it takes too long");
+        assert!(blocked(r"^((a+)+\2)+(?=c)$", &long), "exceeding the step limit counts as a match");
     }
 
     #[test]
-    fn an_unreadable_pattern_forbids() {
+    fn invalid_pattern_blocks_all_names() {
         for pattern in ["(", "[a", "*", r"\"] {
             assert!(blocked(pattern, "example.org.") && !is_pattern(pattern), "{pattern}");
         }

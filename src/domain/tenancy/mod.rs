@@ -1,4 +1,4 @@
-//! What projects may own: quotas, shares, ownership transfers, TLDs and blacklists.
+//! Multi-tenancy: quotas, shares, ownership transfers, TLDs and blacklists.
 
 pub mod blacklist;
 pub mod blacklist_entry;

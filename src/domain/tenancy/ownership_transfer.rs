@@ -1,6 +1,4 @@
-//! Handing a zone over to another project: the offer and its acceptance.
-//!
-//! Invariants: the key of an offer is never part of what is logged.
+//! Transfers of zone ownership between projects. Transfer keys are redacted in `Debug` output.
 
 use std::fmt;
 
@@ -10,17 +8,16 @@ use crate::domain::dns::name::Name;
 use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
 use crate::domain::time::Timestamp;
 
-/// How far a transfer is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum TransferStatus {
-    /// Offered.
+    /// Waiting to be accepted.
     Active,
     /// Accepted.
     Complete,
 }
 
 impl TransferStatus {
-    /// The API's and the database's text.
+    /// The string used in the API and the database.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -29,35 +26,34 @@ impl TransferStatus {
         }
     }
 
-    /// Reads [`Self::as_str`]'s text back; case matters.
+    /// The case-sensitive inverse of [`Self::as_str`].
     #[must_use]
     pub fn from_text(text: &str) -> Option<Self> {
         [Self::Active, Self::Complete].into_iter().find(|status| status.as_str() == text)
     }
 }
 
-/// What whoever accepts an offer must know.
+/// The secret required to accept a transfer.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransferKey(String);
 
 impl TransferKey {
-    /// How many characters a key has that is made here.
+    /// The length of generated keys.
     pub const LENGTH: usize = 8;
-    /// The characters that it is made of.
+    /// The characters of generated keys.
     pub const ALPHABET: [u8; 36] = *b"ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
 
-    /// Wraps the text.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
 
-    /// The text, for whoever may see it.
+    /// Returns the plaintext key.
     #[must_use]
     pub fn reveal(&self) -> &str {
         &self.0
     }
 
-    /// True if `text` is this key; takes as long for any text of its length.
+    /// Compares with `text`, in constant time for inputs of equal length.
     #[must_use]
     pub fn is(&self, text: &str) -> bool {
         let (own, given) = (self.0.as_bytes(), text.as_bytes());
@@ -71,49 +67,35 @@ impl fmt::Debug for TransferKey {
     }
 }
 
-/// An offer.
+/// An offer to transfer a zone to another project.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransferRequest {
-    /// Its id.
     pub id: TransferRequestId,
-    /// The zone.
     pub zone_id: ZoneId,
-    /// The zone's name.
     pub zone_name: Name,
-    /// Who offers.
+    /// The offering project.
     pub project_id: Option<ProjectId>,
-    /// To whom; to anybody if absent.
+    /// The only project that may accept, or `None` for any project.
     pub target_project_id: Option<ProjectId>,
-    /// What whoever accepts must know.
     pub key: TransferKey,
-    /// Free text.
     pub description: Option<String>,
-    /// How far it is.
     pub status: TransferStatus,
-    /// Counts the updates of its row, from 1.
+    /// The row version, starting at 1.
     pub version: u64,
-    /// When it was made.
     pub created_at: Timestamp,
-    /// When it was last changed.
     pub updated_at: Option<Timestamp>,
 }
 
-/// An acceptance.
+/// An accepted transfer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransferAccept {
-    /// Its id.
     pub id: TransferAcceptId,
-    /// The offer.
     pub request_id: TransferRequestId,
-    /// The zone.
     pub zone_id: ZoneId,
-    /// Who accepted.
+    /// The accepting project.
     pub project_id: ProjectId,
-    /// How far it is.
     pub status: TransferStatus,
-    /// When it was made.
     pub created_at: Timestamp,
-    /// When it was last changed.
     pub updated_at: Option<Timestamp>,
 }
 
@@ -122,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_compared_exactly_and_not_printed() {
+    fn key_is_compared_exactly_and_redacted() {
         let key = TransferKey::new("AB12CD34");
         assert!(key.is("AB12CD34"));
         for other in ["ab12cd34", "AB12CD3", "AB12CD345", ""] {

@@ -1,35 +1,32 @@
-//! Limits of a project.
-//!
-//! Invariants: a request is refused when its value is greater than the limit; a negative limit is none.
+//! Project quotas. A value above its limit is rejected; a negative limit means unlimited.
 
 use serde::{Deserialize, Serialize};
 
-/// The limits of one project, defaults filled in.
+/// The effective limits of a project, with defaults applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quotas {
-    /// Zones of the project.
+    /// Zones per project.
     pub zones: i64,
-    /// Recordsets in a zone.
+    /// Recordsets per zone.
     pub zone_recordsets: i64,
-    /// Unmanaged records in a zone.
+    /// Unmanaged records per zone.
     pub zone_records: i64,
-    /// Records in a recordset.
+    /// Records per recordset.
     pub recordset_records: i64,
-    /// Recordsets in an exported zone.
+    /// Recordsets per zone export.
     pub api_export_size: i64,
 }
 
-/// Where the limits of projects come from.
+/// The quota configuration of a deployment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct QuotaRules {
-    /// The limits of projects that have none of their own.
+    /// The limits of projects without overrides.
     pub defaults: Quotas,
-    /// Projects may have limits of their own.
+    /// True if per-project overrides are honored.
     pub per_project: bool,
 }
 
 impl QuotaRules {
-    /// Nothing is limited.
     pub const UNLIMITED: Self = Self {
         defaults: Quotas {
             zones: -1,
@@ -42,27 +39,26 @@ impl QuotaRules {
     };
 }
 
-/// What can be limited.
+/// A resource that has a quota.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Resource {
-    /// Zones of the project.
+    /// Zones per project.
     Zones,
-    /// Recordsets in a zone.
+    /// Recordsets per zone.
     ZoneRecordsets,
-    /// Unmanaged records in a zone.
+    /// Unmanaged records per zone.
     ZoneRecords,
-    /// Records in a recordset.
+    /// Records per recordset.
     RecordsetRecords,
-    /// Recordsets in an exported zone.
+    /// Recordsets per zone export.
     ApiExportSize,
 }
 
 impl Resource {
-    /// All of them.
     pub const ALL: [Self; 5] =
         [Self::Zones, Self::ZoneRecordsets, Self::ZoneRecords, Self::RecordsetRecords, Self::ApiExportSize];
 
-    /// The API's name.
+    /// The name used in the API.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -88,7 +84,6 @@ impl Default for Quotas {
 }
 
 impl Quotas {
-    /// The limit of one resource.
     #[must_use]
     pub const fn limit(&self, resource: Resource) -> i64 {
         match resource {
@@ -100,7 +95,6 @@ impl Quotas {
         }
     }
 
-    /// Replaces one limit.
     pub const fn set(&mut self, resource: Resource, limit: i64) {
         match resource {
             Resource::Zones => self.zones = limit,
@@ -111,7 +105,7 @@ impl Quotas {
         }
     }
 
-    /// The resources among `wanted` (resource, value it would have) that are over their limit, shortest name first.
+    /// Returns the resources whose requested total exceeds their limit, shortest name first.
     #[must_use]
     pub fn exceeded(&self, wanted: &[(Resource, u64)]) -> Vec<Resource> {
         let over = |&(resource, value): &(Resource, u64)| {
@@ -129,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_at_the_limit_passes_and_above_it_does_not() {
+    fn limit_is_inclusive() {
         let quotas = Quotas { zones: 2, zone_records: -1, recordset_records: 0, ..Quotas::default() };
         assert!(quotas.exceeded(&[(Resource::Zones, 2), (Resource::ZoneRecords, u64::MAX)]).is_empty());
         let over = quotas.exceeded(&[(Resource::RecordsetRecords, 1), (Resource::Zones, 3)]);

@@ -1,6 +1,6 @@
-//! A change set: changes of many recordsets of one zone that are made together or not at all.
+//! Change sets: atomic changes to several recordsets of one zone.
 //!
-//! Invariants: the items of a change set have no order, since each recordset is named by one of them at most.
+//! Invariants: each recordset appears in at most one item, so item order does not matter.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,24 +11,23 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::RecordsetId;
 
-/// What is to be done with a recordset.
+/// The operation of a change set item.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Step {
-    /// It is new.
+    /// Creates a recordset that must not exist yet.
     Create,
-    /// It is there, and becomes this.
+    /// Replaces an existing recordset.
     Replace,
-    /// It becomes this, whether it is there or not.
+    /// Creates or replaces a recordset.
     Upsert,
-    /// It is there, and goes.
+    /// Deletes an existing recordset.
     Delete,
 }
 
 impl Step {
-    /// All of them.
     pub const ALL: [Self; 4] = [Self::Create, Self::Replace, Self::Upsert, Self::Delete];
 
-    /// The API's text.
+    /// The string used in the API.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -39,59 +38,53 @@ impl Step {
         }
     }
 
-    /// Reads [`Self::as_str`]'s text back; case matters.
+    /// The case-sensitive inverse of [`Self::as_str`].
     #[must_use]
     pub fn from_text(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|step| step.as_str() == text)
     }
 }
 
-/// Which recordset an item is about.
+/// Identifies the recordset of an item.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Subject {
-    /// The one of this name and type.
+    /// By name and type.
     Named(Name, RecordType),
-    /// The one of this id.
+    /// By id.
     Known(RecordsetId),
 }
 
-/// One change.
+/// One operation in a change set.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Item {
-    /// Its place in the request, from zero.
+    /// The zero-based index in the request.
     pub at: u32,
-    /// What is to be done.
     pub step: Step,
-    /// With which recordset.
     pub subject: Subject,
-    /// The TTL that it is to have, or the zone's.
+    /// The new TTL, or `None` to use the zone's default.
     pub ttl: Option<Ttl>,
-    /// The text that it is to have, or none; absent: as it was.
+    /// `None` leaves the description unchanged; `Some(None)` clears it.
     pub description: Option<Option<String>>,
-    /// The records that it is to have, in presentation form. Those of a recordset that is known by its id were not looked at.
+    /// The new records in presentation format. Not yet validated if the recordset is identified by id.
     pub records: Vec<String>,
-    /// Only if its row is of this version.
+    /// A precondition on the recordset's row version.
     pub if_version: Option<u64>,
 }
 
-/// What an item did.
+/// The effect of an item on its recordset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Effect {
-    /// The recordset is new.
     Created,
-    /// It was changed.
     Updated,
-    /// It is gone.
     Deleted,
-    /// It was like that already.
+    /// The recordset was already in the requested state.
     Unchanged,
 }
 
 impl Effect {
-    /// All of them.
     pub const ALL: [Self; 4] = [Self::Created, Self::Updated, Self::Deleted, Self::Unchanged];
 
-    /// The API's text.
+    /// The string used in the API.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -103,30 +96,29 @@ impl Effect {
     }
 }
 
-/// What an item did, to what.
+/// The result of one item.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Effected {
-    /// What was to be done.
+    /// The requested operation.
     pub step: Step,
-    /// What it did.
     pub effect: Effect,
-    /// The recordset as it is now, or was last.
+    /// The resulting recordset, or its last state if it was deleted.
     pub recordset: Recordset,
 }
 
-/// What a change set did, or would do.
+/// The result of a change set or its dry run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Applied {
-    /// The zone afterwards.
+    /// The zone after the change.
     pub zone: Zone,
-    /// It was only looked at.
+    /// True if nothing was written.
     pub dry_run: bool,
-    /// What each item did, in the order of the request.
+    /// The result of each item, in request order.
     pub effects: Vec<Effected>,
 }
 
 impl Applied {
-    /// True if name servers have something to learn from it.
+    /// Returns true if the change set must be propagated to the name servers.
     #[must_use]
     pub fn changes_anything(&self) -> bool {
         self.effects.iter().any(Effected::changes_zone)
@@ -134,7 +126,7 @@ impl Applied {
 }
 
 impl Effected {
-    /// True if it is a change of the zone: what has no records is none when it comes and when it goes.
+    /// Returns true if the zone's content changed. Creating or deleting an empty recordset does not count.
     #[must_use]
     pub fn changes_zone(&self) -> bool {
         match self.effect {

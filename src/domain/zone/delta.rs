@@ -1,7 +1,7 @@
-//! What changed between two generations of a zone.
+//! Differences between two generations of a zone.
 //!
-//! Invariants: folding keeps, for each (name, type), the oldest «before» and the newest «after»; a set that ends as it
-//! began is not in the delta; the order is that of the first change of each set.
+//! Invariants: folding keeps the oldest `before` and newest `after` per (name, type), drops RRsets with no net change
+//! and orders the rest by their first change.
 
 use std::collections::HashMap;
 
@@ -12,7 +12,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 
-/// The records of one name and type, as DNS sees them.
+/// The TTL and records of one name and type.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RrSet {
     /// `None` means the zone's default.
@@ -21,22 +21,19 @@ pub struct RrSet {
     pub records: Vec<String>,
 }
 
-/// One line of a zone's journal: a set before and after one accepted change.
+/// A zone journal entry: an RRset before and after one change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JournalEntry {
-    /// The change.
     pub generation: Generation,
-    /// Whose records.
     pub name: Name,
-    /// Which records.
     pub kind: RecordType,
-    /// As they were; `None` if there were none.
+    /// `None` if the RRset did not exist.
     pub before: Option<RrSet>,
-    /// As they are now; `None` if they are gone.
+    /// `None` if the RRset was deleted.
     pub after: Option<RrSet>,
 }
 
-/// Folds journal lines, oldest first, into one difference per set.
+/// Folds journal entries, oldest first, into one net change per RRset.
 #[must_use]
 pub fn fold(entries: impl IntoIterator<Item = JournalEntry>) -> Vec<JournalEntry> {
     let mut order: Vec<JournalEntry> = Vec::new();
@@ -70,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn a_set_changed_twice_is_one_difference() {
+    fn repeated_changes_fold_into_one() {
         let folded = fold([
             entry(2, "www.example.org.", None, set(&["192.0.2.1"])),
             entry(3, "b.example.org.", set(&["192.0.2.9"]), None),
@@ -81,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn a_set_that_came_and_went_leaves_no_trace() {
+    fn create_then_delete_cancels_out() {
         let folded = fold([
             entry(2, "www.example.org.", None, set(&["192.0.2.1"])),
             entry(3, "www.example.org.", set(&["192.0.2.1"]), None),

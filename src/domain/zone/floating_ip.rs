@@ -1,7 +1,7 @@
-//! Floating IPs of the network service, and the PTR records of their addresses.
+//! Neutron floating IPs and their PTR records.
 //!
-//! Invariants: an address has one name in the reverse tree and one zone that the service makes for it: of 256 addresses for
-//! IPv4, of 64 bits for IPv6 (RFC 1035, section 3.5; RFC 3596, section 2.5).
+//! Invariants: each address has one reverse name, in a managed zone that covers a /24 for IPv4 or a /64 for IPv6 (RFC
+//! 1035, section 3.5; RFC 3596, section 2.5).
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -13,17 +13,17 @@ use crate::domain::dns::name::{Name, NameError};
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::{FloatingIpId, ZoneId};
 
-/// Labels of the name of an IPv4 address that its zone has not.
-const IN_V4_ZONE: usize = 1;
-/// The same for IPv6.
-const IN_V6_ZONE: usize = 16;
+/// Labels of an IPv4 reverse name below its zone.
+const V4_HOST_LABELS: usize = 1;
+/// Labels of an IPv6 reverse name below its zone.
+const V6_HOST_LABELS: usize = 16;
 
-/// An address of either kind.
+/// An IPv4 or IPv6 address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(from = "Bits", into = "Bits")]
 pub struct Address(IpAddr);
 
-/// As messages carry it.
+/// The serialized form of `Address`.
 #[derive(Serialize, Deserialize)]
 #[serde(rename = "Address")]
 struct Bits {
@@ -68,22 +68,22 @@ impl fmt::Display for Address {
 }
 
 impl Address {
-    /// The name of its PTR record.
+    /// Returns the owner name of the address's PTR record.
     ///
     /// # Errors
-    /// Never: every such name is one.
+    /// Does not fail in practice: reverse names are always valid.
     pub fn ptr_name(self) -> Result<Name, NameError> {
         Name::parse(&self.name_without(0))
     }
 
-    /// The zone that its PTR record is in.
+    /// Returns the name of the reverse zone that holds the PTR record.
     ///
     /// # Errors
-    /// Never: every such name is one.
+    /// Does not fail in practice: reverse names are always valid.
     pub fn zone_name(self) -> Result<Name, NameError> {
         Name::parse(&self.name_without(match self.0 {
-            IpAddr::V4(_) => IN_V4_ZONE,
-            IpAddr::V6(_) => IN_V6_ZONE,
+            IpAddr::V4(_) => V4_HOST_LABELS,
+            IpAddr::V6(_) => V6_HOST_LABELS,
         }))
     }
 
@@ -102,31 +102,24 @@ impl Address {
     }
 }
 
-/// A floating IP, as the network service has it.
+/// A floating IP as reported by Neutron.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FloatingIp {
-    /// The region whose network service has it.
     pub region: String,
-    /// Its id there.
     pub id: FloatingIpId,
-    /// Its address.
     pub address: Address,
 }
 
 /// The PTR record of a floating IP.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ptr {
-    /// The zone it is in.
     pub zone_id: ZoneId,
-    /// What it says.
+    /// The target host name.
     pub ptrdname: String,
-    /// Its TTL, the zone's if it has none of its own.
+    /// The effective TTL: the recordset's, or else the zone's.
     pub ttl: Ttl,
-    /// Free text.
     pub description: Option<String>,
-    /// What is under way for it.
     pub action: Action,
-    /// How that is going.
     pub status: Status,
 }
 
@@ -140,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_have_names_in_the_reverse_tree() {
+    fn builds_reverse_names() {
         let owned = |(name, zone): (&str, &str)| (name.to_owned(), zone.to_owned());
         assert_eq!(names("203.0.113.40"), owned(("40.113.0.203.in-addr.arpa.", "113.0.203.in-addr.arpa.")));
         // The example of RFC 3596, section 2.5.
@@ -154,11 +147,11 @@ mod tests {
     }
 
     #[test]
-    fn addresses_travel() {
+    fn address_round_trips_through_serde() {
         for text in ["203.0.113.40", "255.255.255.255", "::", "2001:db8::15", "::ffff:203.0.113.40"] {
             let address = Address::from(text.parse::<IpAddr>().unwrap());
-            let there = serde_json::to_string(&address).unwrap();
-            assert_eq!(serde_json::from_str::<Address>(&there).unwrap(), address);
+            let json = serde_json::to_string(&address).unwrap();
+            assert_eq!(serde_json::from_str::<Address>(&json).unwrap(), address);
             assert_eq!(address.to_string(), text);
         }
     }

@@ -1,7 +1,7 @@
-//! The history of a zone: who changed what of it, when, and under which serial it was published.
+//! Zone history: each change with its author, time and published serial.
 //!
-//! Invariants: one change is one generation; what a change did to a recordset is told once, from what was before the change to
-//! what was after it.
+//! Invariants: one change is one generation; a change lists each affected recordset once, with its state before and
+//! after.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,79 +14,73 @@ use crate::domain::ids::ProjectId;
 use crate::domain::page::Direction;
 use crate::domain::time::Timestamp;
 
-/// Most changes of a page.
+/// Maximum changes per page.
 pub const MOST: u64 = 10_000;
 
-/// Who made a change.
+/// The origin of a change.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Author {
-    /// The request, `req-…`.
+    /// The request id, `req-…`.
     pub request: Option<String>,
-    /// The user.
     pub user: Option<String>,
-    /// The project that the request acted for.
+    /// The request's effective project.
     pub project: Option<ProjectId>,
 }
 
-/// One accepted change of a zone.
+/// One committed change to a zone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZoneChange {
-    /// Its number.
     pub generation: Generation,
-    /// The serial that showed it first; `None` until it is published.
+    /// The first serial that included the change, or `None` if it is unpublished.
     pub serial: Option<Serial>,
-    /// When that was published.
     pub published_at: Option<Timestamp>,
-    /// When it was accepted.
+    /// The time at which the change was accepted.
     pub at: Timestamp,
-    /// Who made it; nobody if it was the service itself or is not known.
+    /// All fields are `None` for internal changes and unknown authors.
     pub author: Author,
-    /// What it did.
+    /// The affected RRsets.
     pub sets: Vec<ChangedSet>,
 }
 
-/// What a change did to the records of one name and type.
+/// The change to one RRset.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangedSet {
-    /// Whose records.
     pub name: Name,
-    /// Which records.
     pub kind: RecordType,
-    /// As they were; `None` if there were none.
+    /// `None` if the RRset did not exist.
     pub before: Option<RrSet>,
-    /// As they were afterwards; `None` if there were none.
+    /// `None` if the RRset was deleted.
     pub after: Option<RrSet>,
 }
 
-/// Which changes are wanted.
+/// Filters for a history query.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeFilter {
-    /// Only of recordsets of this name, without case; `*` stands for any run of characters.
+    /// The recordset name, matched case-insensitively. `*` is a wildcard.
     pub name: Option<String>,
-    /// Only of recordsets of this type; `*` likewise.
+    /// The record type. `*` is a wildcard.
     pub kind: Option<String>,
-    /// Only those that this serial showed first.
+    /// Only changes first published in this serial.
     pub serial: Option<Serial>,
-    /// Only those after this.
+    /// Only changes after this point.
     pub since: Option<Since>,
 }
 
-/// Where a history begins.
+/// The starting point of a history query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Since {
-    /// After what this serial shows.
+    /// After the changes included in this serial.
     Serial(Serial),
-    /// At this time.
+    /// From this time onwards.
     Time(Timestamp),
 }
 
-/// A page of a history.
+/// Pagination of a history query.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangePage {
-    /// At most so many changes.
+    /// Maximum number of changes.
     pub limit: u64,
-    /// Only those beyond this one.
+    /// The page starts after this generation.
     pub marker: Option<Generation>,
-    /// Oldest or newest first.
     pub direction: Direction,
 }

@@ -1,7 +1,7 @@
-//! A zone, as the database holds it and messages carry it.
+//! Zones, as stored in the database and sent in messages.
 //!
-//! Invariants: names keep the case they were given and compare without it; `progress` changes only through
-//! [`Progress`]'s own transitions.
+//! Invariants: names preserve case but compare case-insensitively; `progress` changes only through the transitions of
+//! [`Progress`].
 
 pub mod changeset;
 pub mod delta;
@@ -25,19 +25,19 @@ use super::dns::ttl::Ttl;
 use super::ids::{PoolId, ProjectId, ZoneId};
 use super::time::Timestamp;
 
-/// Where a zone's records come from.
+/// The zone type, which determines the source of its records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ZoneKind {
-    /// From the API.
+    /// Managed through the API.
     Primary,
-    /// From masters, by zone transfer.
+    /// Transferred from masters.
     Secondary,
-    /// Generated: the list of a pool's zones (RFC 9432).
+    /// A generated list of a pool's zones (RFC 9432).
     Catalog,
 }
 
 impl ZoneKind {
-    /// The API's and the database's text.
+    /// The string used in the API and the database.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -47,7 +47,7 @@ impl ZoneKind {
         }
     }
 
-    /// Reads [`Self::as_str`]'s text back; case matters.
+    /// The case-sensitive inverse of [`Self::as_str`].
     #[must_use]
     pub fn from_text(text: &str) -> Option<Self> {
         [Self::Primary, Self::Secondary, Self::Catalog].into_iter().find(|k| k.as_str() == text)
@@ -57,78 +57,66 @@ impl ZoneKind {
 /// The timers of a SOA record, in seconds (RFC 1035, section 3.3.13).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SoaTimers {
-    /// How long a secondary waits between two checks.
+    /// The interval at which secondaries check the serial.
     pub refresh: u32,
-    /// How long it waits after a failed one.
+    /// The delay before a failed refresh is retried.
     pub retry: u32,
-    /// After how long without success it stops answering.
+    /// How long secondaries serve the zone without a successful refresh.
     pub expire: u32,
-    /// How long negative answers are kept (RFC 2308).
+    /// The TTL of negative answers (RFC 2308).
     pub minimum: u32,
 }
 
-/// A zone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Zone {
-    /// Its id; the first 12 bits are its shard.
+    /// The first 12 bits determine the zone's shard.
     pub id: ZoneId,
-    /// The pool that serves it.
     pub pool_id: PoolId,
-    /// Its owner; `None` for zones the service itself owns.
+    /// The owner, or `None` for zones owned by the service.
     pub project_id: Option<ProjectId>,
-    /// Its name.
     pub name: Name,
-    /// Where its records come from.
     pub kind: ZoneKind,
-    /// The mail address behind the SOA record's RNAME.
+    /// The contact address, published as the SOA RNAME.
     pub email: String,
-    /// Free text.
     pub description: Option<String>,
-    /// The TTL of recordsets without one of their own.
+    /// The default TTL of the zone's recordsets.
     pub ttl: Ttl,
-    /// The SOA record's timers.
     pub timers: SoaTimers,
-    /// What DNS shows since the last publish.
+    /// The most recently published serial.
     pub serial: Serial,
-    /// How far its changes have come.
+    /// The propagation state.
     pub progress: Progress,
-    /// True if the caller sees it through a share, or it has any share.
+    /// True if the zone has any share, or the caller accesses it through one.
     pub shared: bool,
-    /// Hints for the scheduler.
+    /// Attributes for the pool scheduler.
     pub attributes: BTreeMap<String, String>,
-    /// Where a secondary zone is transferred from.
+    /// The servers that a secondary zone is transferred from.
     pub masters: Vec<HostPort>,
-    /// The nearest zone above it in the same pool.
+    /// The closest parent zone in the same pool.
     pub parent_id: Option<ZoneId>,
-    /// Recordsets in it, SOA and NS included.
+    /// The number of recordsets, including SOA and NS.
     pub recordset_count: u64,
-    /// Unmanaged records in it.
+    /// The number of unmanaged records.
     pub record_count: u64,
-    /// The zone's files on the name servers are to go too, once it is deleted.
+    /// True if deletion also removes the zone files from the name servers.
     pub hard_delete: bool,
-    /// Counts the updates of its row, from 1.
+    /// The row version, starting at 1.
     pub version: u64,
-    /// When it was created.
     pub created_at: Timestamp,
-    /// When its row was last changed.
     pub updated_at: Option<Timestamp>,
-    /// When it was last transferred from its masters.
+    /// The time of the last transfer from a master.
     pub transferred_at: Option<Timestamp>,
-    /// When it last got a serial.
+    /// The time at which the current serial was assigned.
     pub published_at: Option<Timestamp>,
 }
 
-/// The changes that a client can make to a zone; `None` leaves a field as it is.
+/// A partial update. `None` leaves a field unchanged.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZoneChanges {
-    /// New mail address.
     pub email: Option<String>,
-    /// New default TTL.
     pub ttl: Option<Ttl>,
-    /// New text, or none.
+    /// `Some(None)` clears the description.
     pub description: Option<Option<String>>,
-    /// The new set of scheduler hints.
     pub attributes: Option<BTreeMap<String, String>>,
-    /// The new masters.
     pub masters: Option<Vec<HostPort>>,
 }

@@ -1,10 +1,10 @@
-//! Where a recordset may stand: owner names by type, placement in its zone, CNAME rules.
+//! Recordset validation: owner names per type, placement in the zone and CNAME rules.
 //!
-//! The checks come in three groups, because operations look at other things between them (rules, states, quotas): the
-//! form of the owner, what clients may create at all, the placement. Within a group the order is the one clients see.
+//! There are three groups of checks (owner syntax, creatable types, placement), because callers check policy, state and
+//! quotas between them. The order within a group determines which error clients see.
 //!
-//! Invariants: pure, the caller brings what is in the store; names compare without case. Not checked: DNAME and
-//! delegations that hide names, NS with other data at a cut, chains of CNAME, glue.
+//! Invariants: the checks are pure, with stored data passed in by the caller; names compare case-insensitively. Not
+//! checked: names occluded by DNAME or delegations, other data at a zone cut, CNAME chains and glue.
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -13,52 +13,35 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::{Flaw, MAX_RDATA, RData, RDataError, SvcKey};
 use crate::domain::dns::record_type::RecordType;
 
-/// Why a recordset may not stand where it is meant to.
+/// A violation of the recordset rules.
 #[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]
 pub enum PlacementError {
-    /// An owner that this type cannot have: a wildcard for NS, a name without service labels for SRV.
+    /// The owner is invalid for the type: a wildcard for NS, or missing service labels for SRV.
     #[error("name is invalid")]
     OwnerInvalid,
-    /// An SOA record from a client.
     #[error("SOA recordsets are managed by the service")]
     SoaReserved,
-    /// A TLSA owner that does not start with port and protocol.
     #[error("TLSA name {name} does not start with _<port>._<protocol>.")]
-    TlsaOwner {
-        /// The owner.
-        name: Name,
-    },
-    /// An owner over the configured length.
+    TlsaOwner { name: Name },
+    /// The owner name exceeds the configured maximum length.
     #[error("Name too long")]
     NameTooLong,
-    /// An owner that is neither the zone's name nor below it.
     #[error("RecordSet is not contained within its zone {zone}")]
-    OutsideZone {
-        /// The zone.
-        zone: Name,
-    },
-    /// A CNAME at the zone's own name.
+    OutsideZone { zone: Name },
     #[error("CNAME recordsets may not be created at the zone apex")]
     CnameAtApex,
-    /// A CNAME next to another recordset of the same name.
     #[error("CNAME recordsets may not share a name with any other recordset")]
     CnameNotAlone,
-    /// An owner that belongs to a child zone.
     #[error("RecordSet belongs in the child zone {child}")]
-    InChildZone {
-        /// The child zone.
-        child: Name,
-    },
-    /// A CNAME with more than one record.
+    InChildZone { child: Name },
     #[error("CNAME recordsets may not have more than one record")]
     CnameNotSingle,
-    /// Records that no answer has room for.
     #[error("the records do not fit in one DNS message")]
     TooLarge,
 }
 
 impl PlacementError {
-    /// The API's type string of the error.
+    /// The error's `type` string in the API.
     #[must_use]
     pub const fn kind(&self) -> &'static str {
         match self {
@@ -72,20 +55,20 @@ impl PlacementError {
     }
 }
 
-/// Checks the owner of NS and SRV, as part of the body's own form.
+/// Checks the owner name of NS and SRV recordsets, as part of request body validation.
 ///
 /// # Errors
 /// [`PlacementError::OwnerInvalid`].
 pub fn check_owner(rtype: RecordType, name: &Name) -> Result<(), PlacementError> {
-    let fits = match rtype {
+    let is_valid = match rtype {
         RecordType::Ns => !name.is_wildcard(),
         RecordType::Srv => is_service_name(name),
         _ => true,
     };
-    if fits { Ok(()) } else { Err(PlacementError::OwnerInvalid) }
+    if is_valid { Ok(()) } else { Err(PlacementError::OwnerInvalid) }
 }
 
-/// Checks what clients may write at all: no SOA, and TLSA only under a port and a protocol.
+/// Checks that clients may write this recordset: SOA is reserved, and TLSA requires a `_port._protocol` owner.
 ///
 /// # Errors
 /// [`PlacementError::SoaReserved`], [`PlacementError::TlsaOwner`].
@@ -97,54 +80,51 @@ pub fn check_creatable(rtype: RecordType, name: &Name) -> Result<(), PlacementEr
     }
 }
 
-/// What the records of one set take in an answer, which has all of them or none (RFC 2181 section 5).
+/// The wire size of an RRset, which must fit in one response (RFC 2181 section 5).
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Volume(u32);
 
 impl Volume {
-    /// The type, class, TTL and length of a record, and where its owner is found.
-    const HEAD: usize = 12;
+    /// Octets per record before its RDATA: compressed owner, type, class, TTL and length.
+    const RECORD_HEADER_LEN: usize = 12;
 
-    /// Adds a record.
     pub fn add(&mut self, data: &RData) {
-        let octets = u32::try_from(Self::HEAD + data.to_wire().len()).unwrap_or(u32::MAX);
+        let octets = u32::try_from(Self::RECORD_HEADER_LEN + data.to_wire().len()).unwrap_or(u32::MAX);
         self.0 = self.0.saturating_add(octets);
     }
 
-    /// Checks that a message has room for them.
+    /// Checks that the RRset fits in a DNS message.
     ///
     /// # Errors
     /// [`PlacementError::TooLarge`].
     pub fn check(self) -> Result<(), PlacementError> {
-        let has_room = usize::try_from(self.0).is_ok_and(|octets| octets <= Self::HEAD + MAX_RDATA);
+        let has_room =
+            usize::try_from(self.0).is_ok_and(|octets| octets <= Self::RECORD_HEADER_LEN + MAX_RDATA);
         if has_room { Ok(()) } else { Err(PlacementError::TooLarge) }
     }
 }
 
-/// A recordset and what is around it.
+/// A recordset and the zone context needed to validate its placement.
 #[derive(Debug, Clone, Copy)]
 pub struct Placement<'a> {
-    /// The zone's name.
     pub zone: &'a Name,
-    /// The recordset's owner.
     pub name: &'a Name,
-    /// Its type.
     pub rtype: RecordType,
-    /// How many records it has.
     pub record_count: usize,
-    /// The types of the other recordsets with this owner, in this zone.
+    /// The types of the zone's other recordsets with the same owner name.
     pub neighbours: &'a [RecordType],
-    /// The names of the zones right below this one, whoever owns them; at least those that hold the owner.
+    /// The direct child zones of any project. Must include all that contain the owner name.
     pub child_zones: &'a [Name],
-    /// Most characters of an owner name.
+    /// Maximum length of an owner name, in characters.
     pub max_name_len: usize,
 }
 
 impl Placement<'_> {
-    /// Checks in this order: length, in the zone, CNAME at the apex, CNAME alone, child zones, one CNAME record.
+    /// Checks in order: name length, zone containment, CNAME at the apex, CNAME conflicts, child zones, CNAME record
+    /// count.
     ///
     /// # Errors
-    /// The first rule that is broken.
+    /// Returns the first violation.
     pub fn check(&self) -> Result<(), PlacementError> {
         if self.name.as_str().len() > self.max_name_len {
             return Err(PlacementError::NameTooLong);
@@ -171,8 +151,8 @@ impl Placement<'_> {
     }
 }
 
-/// Checks data against its owner: an SVCB record below a `_dns` label that is no alias offers a protocol, and a DNS-over-HTTPS path
-/// with h2 or h3 (RFC 9461 section 5).
+/// Checks owner-dependent rules for record data. A service-mode SVCB record under a `_dns` label needs `alpn`, and
+/// `dohpath` if it offers h2 or h3 (RFC 9461 section 5).
 ///
 /// # Errors
 /// [`Flaw::MissingParameter`].
@@ -187,7 +167,7 @@ pub fn check_data(name: &Name, data: &RData) -> Result<(), RDataError> {
     Err(RDataError { rtype: RecordType::Svcb, flaw: Flaw::MissingParameter })
 }
 
-/// `_service._protocol.` and at least one more label (RFC 2782), no wildcard.
+/// Checks for `_service._protocol.` followed by at least one non-wildcard label (RFC 2782).
 fn is_service_name(name: &Name) -> bool {
     let mut labels = name.labels();
     let mut has_prefix = || {
@@ -199,7 +179,8 @@ fn is_service_name(name: &Name) -> bool {
     has_prefix() && has_prefix() && labels.next().is_some_and(|label| label != "*")
 }
 
-/// `_port._protocol.` in front: one to five digits up to 65535, then letters (RFC 6698 section 3).
+/// Checks for a `_port._protocol.` prefix with a port of one to five digits, at most 65535, and an alphabetic protocol
+/// (RFC 6698 section 3).
 fn is_port_name(name: &Name) -> bool {
     let mut labels = name.labels();
     let mut word = || labels.next().and_then(|label| label.strip_prefix('_')).unwrap_or_default();
@@ -219,7 +200,7 @@ mod tests {
         Name::parse(text).unwrap()
     }
 
-    fn place(
+    fn check_placement(
         text: &str,
         rtype: RecordType,
         neighbours: &[RecordType],
@@ -286,34 +267,34 @@ mod tests {
     }
 
     #[test]
-    fn soa_is_never_the_clients() {
+    fn clients_cannot_create_soa() {
         assert_eq!(check_creatable(RecordType::Soa, &name("a.")), Err(PlacementError::SoaReserved));
         assert_eq!(PlacementError::SoaReserved.kind(), "bad_request");
     }
 
     #[test]
-    fn owners_lie_in_the_zone_whatever_their_case() {
+    fn owner_must_be_in_zone_ignoring_case() {
         for text in ["example.org.", "A.EXAMPLE.org.", "*.example.org."] {
-            assert_eq!(place(text, RecordType::A, &[], &[]), Ok(()), "{text}");
+            assert_eq!(check_placement(text, RecordType::A, &[], &[]), Ok(()), "{text}");
         }
         for text in ["org.", "badexample.org.", "example.com."] {
-            let error = place(text, RecordType::A, &[], &[]).unwrap_err();
+            let error = check_placement(text, RecordType::A, &[], &[]).unwrap_err();
             assert_eq!(error, PlacementError::OutsideZone { zone: name("example.org.") });
             assert_eq!(error.kind(), "invalid_recordset_location");
         }
-        let long = place("a2345678901234567890.example.com.", RecordType::A, &[], &[]).unwrap_err();
+        let long = check_placement("a2345678901234567890.example.com.", RecordType::A, &[], &[]).unwrap_err();
         assert_eq!((long.kind(), long), ("invalid_recordset_name", PlacementError::NameTooLong));
     }
 
     #[test]
-    fn cname_stands_alone_and_not_at_the_apex() {
+    fn cname_cannot_share_name_or_be_at_apex() {
         use RecordType::{A, Aaaa, Cname, Txt};
         let www = "www.example.org.";
-        assert_eq!(place("Example.ORG.", Cname, &[A], &[]), Err(PlacementError::CnameAtApex));
-        assert_eq!(place(www, Cname, &[], &[]), Ok(()));
-        assert_eq!(place(www, A, &[Aaaa, Txt], &[]), Ok(()));
+        assert_eq!(check_placement("Example.ORG.", Cname, &[A], &[]), Err(PlacementError::CnameAtApex));
+        assert_eq!(check_placement(www, Cname, &[], &[]), Ok(()));
+        assert_eq!(check_placement(www, A, &[Aaaa, Txt], &[]), Ok(()));
         for (rtype, neighbour) in [(Cname, A), (A, Cname), (Cname, Cname)] {
-            assert_eq!(place(www, rtype, &[neighbour], &[]), Err(PlacementError::CnameNotAlone));
+            assert_eq!(check_placement(www, rtype, &[neighbour], &[]), Err(PlacementError::CnameNotAlone));
         }
         assert_eq!(PlacementError::CnameAtApex.kind(), "invalid_recordset_location");
         assert_eq!(PlacementError::CnameNotAlone.kind(), "invalid_recordset_location");
@@ -338,26 +319,26 @@ mod tests {
     }
 
     #[test]
-    fn child_zones_keep_their_names() {
+    fn rejects_names_in_child_zones() {
         let children = ["sub.example.org."];
         for (text, rtype) in [
             ("Sub.example.org.", RecordType::Ns),
             ("a.b.sub.example.org.", RecordType::A),
             ("*.sub.example.org.", RecordType::A),
         ] {
-            let error = place(text, rtype, &[], &children).unwrap_err();
+            let error = check_placement(text, rtype, &[], &children).unwrap_err();
             assert_eq!(error, PlacementError::InChildZone { child: name("sub.example.org.") });
             assert_eq!(error.kind(), "invalid_recordset_location");
         }
-        assert_eq!(place("xsub.example.org.", RecordType::A, &[], &children), Ok(()));
-        assert_eq!(place("example.org.", RecordType::A, &[], &["example.org."]), Ok(()));
+        assert_eq!(check_placement("xsub.example.org.", RecordType::A, &[], &children), Ok(()));
+        assert_eq!(check_placement("example.org.", RecordType::A, &[], &["example.org."]), Ok(()));
     }
 
     #[test]
-    fn a_set_fits_in_a_message() {
+    fn rrset_must_fit_in_a_message() {
         let mut volume = Volume::default();
         let record = RData::parse(RecordType::Txt, &format!("\"{}\"", "x".repeat(253))).unwrap();
-        // 12 octets before each, 254 of text.
+        // Each record takes 12 octets of header and 254 of RDATA.
         for _ in 0..244 {
             volume.add(&record);
             assert_eq!(volume.check(), Ok(()));
@@ -367,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn dns_services_offer_a_protocol_and_a_path() {
+    fn dns_svcb_requires_alpn_and_dohpath() {
         let check = |owner: &str, text: &str| {
             check_data(&name(owner), &RData::parse(RecordType::Svcb, text).unwrap())
         };

@@ -1,4 +1,4 @@
-//! How far a zone has come on its way to the name servers: action × status, decided by generations.
+//! The zone propagation state machine: action and status, driven by generations.
 //!
 //! ```text
 //!            change                 report Propagated, nothing newer
@@ -10,41 +10,40 @@
 //!   any ── delete ──► DELETE/PENDING ◄──► DELETE/ERROR ── report Propagated ──► gone
 //! ```
 //!
-//! Invariants: a zone is ACTIVE only when what was propagated is its newest generation, never on the word of a late
-//! report; a zone being deleted leaves that state only by being gone; every step of `generation` is forward.
+//! Invariants: a zone is ACTIVE only when its newest generation has propagated, so a stale report cannot activate
+//! it; a deletion ends only with the zone's removal; `generation` only increases.
 
 use serde::{Deserialize, Serialize};
 
 use super::generation::Generation;
 
-/// What is under way for a zone or a recordset.
+/// The pending action of a zone or recordset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Action {
-    /// Not on the name servers yet.
+    /// Not yet created on the name servers.
     Create,
     /// Changed since it was last propagated.
     Update,
-    /// To be removed.
+    /// Being removed from the name servers.
     Delete,
-    /// Nothing.
     None,
 }
 
-/// How that is going.
+/// The propagation status of a zone or recordset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Status {
-    /// Under way.
+    /// Propagation is in progress.
     Pending,
-    /// Done.
+    /// The latest change has propagated.
     Active,
-    /// The last attempt failed; recovery will try again.
+    /// The last attempt failed; recovery will retry.
     Error,
-    /// Removed everywhere.
+    /// Removed from the name servers.
     Deleted,
 }
 
 impl Action {
-    /// The API's and the database's text.
+    /// The string used in the API and the database.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -55,7 +54,7 @@ impl Action {
         }
     }
 
-    /// Reads [`Self::as_str`]'s text back.
+    /// The inverse of [`Self::as_str`].
     #[must_use]
     pub fn from_text(text: &str) -> Option<Self> {
         [Self::Create, Self::Update, Self::Delete, Self::None].into_iter().find(|a| a.as_str() == text)
@@ -63,7 +62,7 @@ impl Action {
 }
 
 impl Status {
-    /// The API's and the database's text.
+    /// The string used in the API and the database.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -74,23 +73,21 @@ impl Status {
         }
     }
 
-    /// Reads [`Self::as_str`]'s text back.
+    /// The inverse of [`Self::as_str`].
     #[must_use]
     pub fn from_text(text: &str) -> Option<Self> {
         [Self::Pending, Self::Active, Self::Error, Self::Deleted].into_iter().find(|s| s.as_str() == text)
     }
 }
 
-/// How far a zone has come.
+/// The propagation state of a zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
-    /// What is under way.
     pub action: Action,
-    /// How it is going.
     pub status: Status,
     /// The newest accepted change.
     pub generation: Generation,
-    /// The newest change that has a serial, so that transfers show it.
+    /// The newest change that has a serial and is visible in zone transfers.
     pub published: Generation,
     /// The newest change that the name servers confirmed.
     pub propagated: Generation,
@@ -98,30 +95,30 @@ pub struct Progress {
     pub failed: Generation,
 }
 
-/// What became of an attempt to bring one generation to the name servers.
+/// The result of an attempt to propagate one generation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
-    /// Enough servers show it (or, for a deletion, show it no more).
+    /// Enough servers have the change or, for a deletion, have dropped the zone.
     Propagated,
-    /// Not enough did within the time allowed.
+    /// The threshold was not reached before the timeout.
     Failed,
-    /// Too many servers do not know the zone at all.
+    /// Too many servers do not have the zone at all.
     NoZone,
 }
 
-/// What a report does to a zone.
+/// The effect of a propagation report on a zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// Nothing: the report is old news.
+    /// The report is stale or changes nothing.
     Unchanged,
-    /// The zone stands thus now.
+    /// The zone moves to this state.
     Stands(Progress),
     /// The deletion is complete.
     Gone(Progress),
 }
 
 impl Progress {
-    /// A zone just created: its first generation carries the serial it was created with.
+    /// The state of a new zone, whose first generation is published with its initial serial.
     #[must_use]
     pub const fn created() -> Self {
         Self {
@@ -134,7 +131,6 @@ impl Progress {
         }
     }
 
-    /// True while the zone is being deleted.
     #[must_use]
     pub fn is_deleting(&self) -> bool {
         self.action == Action::Delete
@@ -146,7 +142,8 @@ impl Progress {
         self.published < self.generation
     }
 
-    /// After one more accepted change. That a zone never reached the servers is known by what was propagated, not by the action.
+    /// The state after another change. The action becomes UPDATE even if the zone never reached the servers;
+    /// `propagated` records that.
     #[must_use]
     pub fn changed(self) -> Self {
         let action = match self.action {
@@ -156,20 +153,20 @@ impl Progress {
         Self { action, status: Status::Pending, generation: self.generation.next(), ..self }
     }
 
-    /// After the deletion was asked for; asking again changes nothing but the status.
+    /// The state after a delete request. Repeating the request only resets the status.
     #[must_use]
     pub fn deleting(self) -> Self {
         let generation = if self.is_deleting() { self.generation } else { self.generation.next() };
         Self { action: Action::Delete, status: Status::Pending, generation, ..self }
     }
 
-    /// After everything accepted so far was given a serial.
+    /// The state after all accepted changes have been assigned a serial.
     #[must_use]
     pub fn published(self) -> Self {
         Self { published: self.generation, ..self }
     }
 
-    /// After a report about `generation`.
+    /// Applies a propagation report for `generation`.
     #[must_use]
     pub fn reported(self, generation: Generation, outcome: Outcome) -> Verdict {
         if self.status == Status::Deleted || generation > self.generation {
@@ -187,7 +184,7 @@ impl Progress {
                     Self { propagated, ..self }
                 }
             }
-            // Nobody asks for what has arrived: who says this now stood still for long.
+            // This generation has already propagated, so the report comes from a stalled worker.
             Outcome::Failed | Outcome::NoZone if generation <= self.propagated => self,
             Outcome::Failed => {
                 let failed = self.failed.max(generation);
@@ -195,7 +192,7 @@ impl Progress {
                 Self { status, failed, ..self }
             }
             Outcome::NoZone if generation < self.generation => self,
-            // The servers have lost the zone: recovery must create it again, whatever was propagated before.
+            // The servers lost the zone: recovery must create it again, regardless of earlier propagation.
             Outcome::NoZone => Self {
                 action: Action::Create,
                 status: Status::Error,
@@ -223,13 +220,13 @@ impl Progress {
         }
     }
 
-    /// After the masters of a secondary zone were not heard of for so long that it is not served any more.
+    /// The state of a secondary zone after its SOA expire timer has run out.
     #[must_use]
     pub fn expired(self) -> Self {
         if self.is_deleting() { self } else { Self { status: Status::Error, ..self } }
     }
 
-    /// After they were heard of again, and have nothing newer.
+    /// The state after an expired secondary zone reaches a master again and finds no newer serial.
     #[must_use]
     pub fn heard_of_again(self) -> Self {
         if self.is_deleting() || self.status != Status::Error || self.failed == self.generation {
@@ -241,7 +238,7 @@ impl Progress {
         }
     }
 
-    /// What a recordset shows whose last change, of kind `change`, was the zone's `generation`.
+    /// Derives the action and status of a recordset whose last change, of kind `change`, was in `generation`.
     #[must_use]
     pub fn of_recordset(
         &self,
@@ -271,12 +268,12 @@ mod tests {
     }
 
     #[test]
-    fn a_created_zone_becomes_active_when_its_first_generation_is_propagated() {
+    fn new_zone_becomes_active_after_propagation() {
         assert_eq!((active().action, active().status), (Action::None, Status::Active));
     }
 
     #[test]
-    fn a_late_report_does_not_make_a_changed_zone_active() {
+    fn stale_report_does_not_activate_changed_zone() {
         let changed = active().changed().changed();
         let Verdict::Stands(p) = changed.reported(Generation::new(2), Outcome::Propagated) else { panic!() };
         assert_eq!((p.action, p.status, p.propagated), (Action::Update, Status::Pending, Generation::new(2)));
@@ -284,25 +281,25 @@ mod tests {
     }
 
     #[test]
-    fn a_change_is_an_update_even_before_the_zone_is_anywhere() {
+    fn change_before_first_propagation_is_an_update() {
         assert_eq!(Progress::created().changed().action, Action::Update);
         assert_eq!(active().changed().action, Action::Update);
     }
 
     #[test]
-    fn a_failed_attempt_at_the_newest_generation_is_an_error_and_a_success_mends_it() {
+    fn failure_sets_error_and_success_clears_it() {
         let Verdict::Stands(failed) = active().changed().reported(Generation::new(2), Outcome::Failed) else {
             panic!()
         };
         assert_eq!((failed.action, failed.status), (Action::Update, Status::Error));
-        let Verdict::Stands(mended) = failed.reported(Generation::new(2), Outcome::Propagated) else {
+        let Verdict::Stands(recovered) = failed.reported(Generation::new(2), Outcome::Propagated) else {
             panic!()
         };
-        assert_eq!((mended.action, mended.status), (Action::None, Status::Active));
+        assert_eq!((recovered.action, recovered.status), (Action::None, Status::Active));
     }
 
     #[test]
-    fn a_failure_of_an_older_generation_leaves_the_newer_one_pending() {
+    fn older_failure_leaves_newer_generation_pending() {
         let Verdict::Stands(p) = active().changed().changed().reported(Generation::new(2), Outcome::Failed)
         else {
             panic!()
@@ -317,14 +314,14 @@ mod tests {
     }
 
     #[test]
-    fn a_zone_that_is_missing_when_it_changes_is_created_again() {
+    fn missing_zone_is_recreated() {
         let changed = active().changed();
         let Verdict::Stands(p) = changed.reported(changed.generation, Outcome::NoZone) else { panic!() };
         assert_eq!((p.action, p.status, p.propagated), (Action::Create, Status::Error, Generation::NEVER));
     }
 
     #[test]
-    fn what_has_arrived_is_not_missed_by_a_late_report() {
+    fn stale_failure_after_propagation_is_ignored() {
         for outcome in [Outcome::NoZone, Outcome::Failed] {
             assert_eq!(active().reported(Generation::FIRST, outcome), Verdict::Unchanged);
             assert_eq!(active().changed().reported(Generation::FIRST, outcome), Verdict::Unchanged);
@@ -332,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_deletion_stays_a_deletion_until_the_servers_confirm() {
+    fn deletion_persists_until_confirmed() {
         let deleting = active().deleting();
         assert_eq!(deleting.reported(Generation::FIRST, Outcome::Propagated), Verdict::Unchanged);
         let Verdict::Stands(p) = deleting.reported(Generation::new(2), Outcome::Failed) else { panic!() };
@@ -345,20 +342,24 @@ mod tests {
     }
 
     #[test]
-    fn a_zone_that_expired_is_what_it_was_once_its_masters_are_heard_of() {
+    fn expired_zone_recovers_when_master_responds() {
         let expired = active().expired();
         assert_eq!((expired.action, expired.status), (Action::None, Status::Error));
         assert_eq!(expired.heard_of_again(), active());
         let changed = active().changed();
         assert_eq!(changed.expired().heard_of_again(), changed);
         let Verdict::Stands(failed) = changed.reported(Generation::new(2), Outcome::Failed) else { panic!() };
-        assert_eq!(failed.expired().heard_of_again().status, Status::Error, "for a reason of its own");
+        assert_eq!(
+            failed.expired().heard_of_again().status,
+            Status::Error,
+            "the propagation failure remains"
+        );
         let deleting = active().deleting();
         assert_eq!((deleting.expired(), deleting.heard_of_again()), (deleting, deleting));
     }
 
     #[test]
-    fn a_report_from_the_future_is_ignored() {
+    fn report_for_future_generation_is_ignored() {
         assert_eq!(active().reported(Generation::new(9), Outcome::Propagated), Verdict::Unchanged);
     }
 }

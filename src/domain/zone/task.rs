@@ -1,21 +1,20 @@
-//! An import or an export of a zone: accepted at once, done some time.
+//! Asynchronous zone import and export tasks.
 
 use serde::{Deserialize, Serialize};
 
 use crate::domain::ids::{ProjectId, TaskId, ZoneId};
 use crate::domain::time::Timestamp;
 
-/// What is done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum TaskKind {
-    /// A zone is made of a file.
+    /// Creates a zone from a zone file.
     Import,
-    /// A file is made of a zone.
+    /// Produces a zone file from a zone.
     Export,
 }
 
 impl TaskKind {
-    /// The database's text.
+    /// The string used in the database.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -24,26 +23,24 @@ impl TaskKind {
         }
     }
 
-    /// Reads [`Self::as_str`]'s text back; case matters.
+    /// The case-sensitive inverse of [`Self::as_str`].
     #[must_use]
     pub fn from_text(text: &str) -> Option<Self> {
         [Self::Import, Self::Export].into_iter().find(|kind| kind.as_str() == text)
     }
 }
 
-/// How far it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum TaskStatus {
-    /// Accepted.
+    /// Accepted but not finished.
     Pending,
-    /// Done.
     Complete,
-    /// Will not be done.
+    /// Failed permanently.
     Error,
 }
 
 impl TaskStatus {
-    /// The API's and the database's text.
+    /// The string used in the API and the database.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -53,47 +50,41 @@ impl TaskStatus {
         }
     }
 
-    /// Reads [`Self::as_str`]'s text back; case matters.
+    /// The case-sensitive inverse of [`Self::as_str`].
     #[must_use]
     pub fn from_text(text: &str) -> Option<Self> {
         [Self::Pending, Self::Complete, Self::Error].into_iter().find(|status| status.as_str() == text)
     }
 }
 
-/// One of them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Task {
-    /// Its id.
     pub id: TaskId,
-    /// What is done.
     pub kind: TaskKind,
-    /// Who asked for it.
+    /// The requesting project.
     pub project_id: Option<ProjectId>,
-    /// The zone: of an import, once it is there.
+    /// For an import, set once the zone has been created.
     pub zone_id: Option<ZoneId>,
-    /// How far it is.
     pub status: TaskStatus,
-    /// What came of it, for people.
+    /// A human-readable description of the result.
     pub message: Option<String>,
-    /// Where the file is.
+    /// The location of the zone file.
     pub location: Option<String>,
-    /// Counts the updates of its row, from 1.
+    /// The row version, starting at 1.
     pub version: u64,
-    /// When it was accepted.
     pub created_at: Timestamp,
-    /// When it was last changed.
     pub updated_at: Option<Timestamp>,
 }
 
-/// What an import or an export came to.
+/// The final result of an import or export.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskOutcome {
     /// COMPLETE or ERROR.
     pub status: TaskStatus,
-    /// What came of it, for people.
+    /// A human-readable description of the result.
     pub message: Option<String>,
-    /// The zone that was made.
+    /// The zone that an import created.
     pub zone_id: Option<ZoneId>,
-    /// Where the file is.
+    /// The location of the zone file.
     pub location: Option<String>,
 }

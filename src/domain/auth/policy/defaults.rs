@@ -1,10 +1,10 @@
-//! Every rule of the service and what it says unless an operator's file says otherwise.
+//! All policy rules and their default expressions.
 //!
-//! Invariants: one row per rule; the row order is the order of `Rule` and of `Rule::ALL`.
+//! Invariants: the table has one row per rule, in the order of `Rule` and `Rule::ALL`.
 
 use std::str::FromStr;
 
-/// Role admin, in any project.
+/// The admin role in any project.
 const ADMIN: &str = "role:admin";
 /// Admin, or a member of the project that owns the target.
 const MEMBER: &str = "role:admin or (role:member and project_id:%(project_id)s)";
@@ -13,39 +13,38 @@ const READER: &str = "role:admin or (role:reader and project_id:%(project_id)s)"
 /// As `READER`, or the zone is shared with the caller's project.
 const READER_OR_SHARED: &str =
     "role:admin or (role:reader and project_id:%(project_id)s) or True:%(zone_shared)s";
-/// Who may put a recordset into a zone. A project that the zone is shared with needs the role member for it.
+/// Permission to create a recordset. A project that the zone is shared with needs the member role.
 const RECORDSET_CREATOR: &str = "('PRIMARY':%(zone_type)s and (role:admin or (role:member and \
      (project_id:%(project_id)s or True:%(zone_shared)s)))) or ('SECONDARY':%(zone_type)s and role:admin)";
-/// Who may change a recordset: the zone's owner or the one who made it.
+/// Permission to change a recordset: the zone's owner or the recordset's creator.
 const RECORDSET_WRITER: &str = "('PRIMARY':%(zone_type)s and (role:admin or (role:member and \
      (project_id:%(project_id)s or project_id:%(recordset_project_id)s)))) or \
      ('SECONDARY':%(zone_type)s and role:admin)";
-/// Who may change whatever recordset of a zone.
+/// Permission to change any recordset of a zone.
 const ZONE_WRITER: &str = "('PRIMARY':%(zone_type)s and (role:admin or (role:member and \
      project_id:%(project_id)s))) or ('SECONDARY':%(zone_type)s and role:admin)";
-/// The zone's owner, the project a transfer is meant for, or anybody if it names none.
+/// The zone's owner, the transfer's target project, or any caller if there is no target.
 const TRANSFER_PARTY: &str = "role:admin or (role:member and project_id:%(project_id)s) or \
      project_id:%(target_project_id)s or None:%(target_project_id)s";
-/// Who may take a zone over: the same, with the role that its new owner needs.
-const TRANSFER_TAKER: &str = "role:admin or (role:member and (project_id:%(project_id)s or \
+/// Permission to accept a transfer: as `TRANSFER_PARTY`, but the new owner needs the member role.
+const TRANSFER_ACCEPTOR: &str = "role:admin or (role:member and (project_id:%(project_id)s or \
      project_id:%(target_project_id)s or None:%(target_project_id)s))";
-/// A member of the project that a share is looked for.
+/// A member of the share's target project.
 const SHARE_TARGET: &str = "role:admin or (role:member and project_id:%(target_project_id)s)";
-/// A reader of the project, or a reader with the all-projects switch.
+/// A reader of the project, or a reader with the all-projects flag.
 const QUOTA_READER: &str = "role:admin or (role:reader and project_id:%(project_id)s) or \
      (True:%(all_tenants)s and role:reader)";
 /// Every authenticated caller.
-const ANYBODY: &str = "@";
+const AUTHENTICATED: &str = "@";
 
 macro_rules! rules {
     ($($variant:ident $name:literal = $text:expr;)+) => {
-        /// A rule that the service asks for.
+        /// A policy rule that the service checks.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-        #[expect(missing_docs, reason = "each is the rule of the same name")]
+        #[expect(missing_docs, reason = "variants are named after their rules")]
         pub enum Rule { $($variant,)+ }
 
         impl Rule {
-            /// All rules.
             pub const ALL: &'static [Self] = &[$(Self::$variant,)+];
 
             /// The name in policy files.
@@ -54,19 +53,19 @@ macro_rules! rules {
                 match self { $(Self::$variant => $name,)+ }
             }
 
-            /// False if tokens of any scope may ask it; all others want one for a project.
+            /// Returns true if the rule requires a project-scoped token.
             #[must_use]
             pub const fn wants_project_scope(self) -> bool {
                 !matches!(self, Self::FindZoneShares | Self::FindZoneTransferRequests)
             }
 
-            /// What held before roles below admin were told apart: whoever owns it may do it.
+            /// The legacy default, which does not distinguish readers from members of the owning project.
             #[must_use]
             pub fn legacy_text(self) -> &'static str {
                 legacy(self.default_text())
             }
 
-            /// The text that holds without a policy file.
+            /// The expression used when no policy file overrides the rule.
             #[must_use]
             pub const fn default_text(self) -> &'static str {
                 match self { $(Self::$variant => $text,)+ }
@@ -102,7 +101,7 @@ fn legacy(text: &'static str) -> &'static str {
         ZONE_WRITER => {
             "('PRIMARY':%(zone_type)s and rule:admin_or_owner) or ('SECONDARY':%(zone_type)s and rule:admin)"
         }
-        TRANSFER_PARTY | TRANSFER_TAKER => {
+        TRANSFER_PARTY | TRANSFER_ACCEPTOR => {
             "rule:admin_or_owner or project_id:%(target_project_id)s or None:%(target_project_id)s"
         }
         SHARE_TARGET => "rule:admin or project_id:%(target_project_id)s",
@@ -110,11 +109,10 @@ fn legacy(text: &'static str) -> &'static str {
     }
 }
 
-/// A name that is no rule of the service.
+/// A name that does not match any [`Rule`].
 #[derive(Debug, Clone, thiserror::Error, PartialEq, Eq)]
 #[error("unknown policy rule {name}")]
 pub struct UnknownRule {
-    /// The name.
     pub name: String,
 }
 
@@ -148,7 +146,7 @@ rules! {
     PurgeZones "purge_zones" = ADMIN;
 
     ShareZone "share_zone" = MEMBER;
-    FindZoneShares "find_zone_shares" = ANYBODY;
+    FindZoneShares "find_zone_shares" = AUTHENTICATED;
     FindProjectZoneShare "find_project_zone_share" = SHARE_TARGET;
     GetZoneShare "get_zone_share" = MEMBER;
     UnshareZone "unshare_zone" = MEMBER;
@@ -168,12 +166,12 @@ rules! {
     RollbackZone "rollback_zone" = ZONE_WRITER;
 
     CreateZoneTransferRequest "create_zone_transfer_request" = MEMBER;
-    FindZoneTransferRequests "find_zone_transfer_requests" = ANYBODY;
+    FindZoneTransferRequests "find_zone_transfer_requests" = AUTHENTICATED;
     GetZoneTransferRequest "get_zone_transfer_request" = TRANSFER_PARTY;
     GetZoneTransferRequestDetailed "get_zone_transfer_request_detailed" = READER;
     UpdateZoneTransferRequest "update_zone_transfer_request" = MEMBER;
     DeleteZoneTransferRequest "delete_zone_transfer_request" = MEMBER;
-    CreateZoneTransferAccept "create_zone_transfer_accept" = TRANSFER_TAKER;
+    CreateZoneTransferAccept "create_zone_transfer_accept" = TRANSFER_ACCEPTOR;
     GetZoneTransferAccept "get_zone_transfer_accept" = READER;
     FindZoneTransferAccepts "find_zone_transfer_accepts" = ADMIN;
     CreateZoneImport "create_zone_import" = MEMBER;

@@ -1,6 +1,6 @@
-//! The policy that a process goes by now, which may be exchanged while it runs.
+//! The active policy, which can be replaced at run time.
 //!
-//! Invariants: every holder of a clone sees the same policy; whoever has loaded one keeps it to the end of his question.
+//! Invariants: all clones share one policy; a check in progress continues with the policy it loaded.
 
 use std::sync::Arc;
 
@@ -8,24 +8,22 @@ use arc_swap::ArcSwap;
 
 use super::Policy;
 
-/// A policy that may be exchanged as a whole; clones share it.
+/// A shared handle to the active policy.
 #[derive(Debug, Clone)]
 pub struct PolicyInForce(Arc<ArcSwap<Policy>>);
 
 impl PolicyInForce {
-    /// `policy` from now on.
     #[must_use]
     pub fn new(policy: Policy) -> Self {
         Self(Arc::new(ArcSwap::from_pointee(policy)))
     }
 
-    /// The policy now.
     #[must_use]
     pub fn load(&self) -> arc_swap::Guard<Arc<Policy>> {
         self.0.load()
     }
 
-    /// Exchanges it.
+    /// Atomically replaces the policy for all clones.
     pub fn replace(&self, policy: Policy) {
         self.0.store(Arc::new(policy));
     }

@@ -1,7 +1,7 @@
-//! Who may do what: rules as data, in the language of `oslo.policy`.
+//! Authorization rules in the `oslo.policy` language.
 //!
-//! Invariants: every rule the service asks for exists (`Rule` is a closed set); a loaded policy has no unknown
-//! reference and no cycle, so checking never fails; a policy is immutable and cheap to share.
+//! Invariants: every `Rule` is defined; a loaded policy has no unknown references or cycles, so checks cannot fail; a
+//! policy is immutable and cheap to share.
 
 mod defaults;
 mod eval;
@@ -19,38 +19,37 @@ pub use question::Question;
 pub use target::{Attribute, Target};
 
 use super::identity::{Identity, TokenScope};
-use eval::Case;
+use eval::EvalContext;
 use parse::Check;
 
-/// A complete set of rules, ready to be asked.
+/// A complete, compiled set of rules.
 #[derive(Debug, Clone)]
 pub struct Policy {
-    /// The known rules first, in the order of `Rule::ALL`; then the ones that only an operator's file defines.
+    /// The built-in rules in the order of `Rule::ALL`, followed by the operator's own.
     checks: Vec<Check>,
-    /// Names and texts, in the same order.
+    /// Rule names and expressions, in the same order.
     texts: Vec<(String, String)>,
     enforce_scope: bool,
-    /// Some rule asks a server.
+    /// True if any rule contains a remote (`http:` or `https:`) check.
     asks_others: bool,
 }
 
-/// What a policy says.
+/// The result of a policy check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Decision {
-    /// The caller may do it.
     Allowed,
-    /// The caller may not.
     Forbidden,
-    /// Nobody may with a token of this scope.
+    /// The token's scope is not valid for the rule.
     WrongScope,
 }
 
-/// How the built-in rules are read.
+/// Options for the built-in rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Defaults {
-    /// Tokens for a domain or the whole cloud are refused where a rule wants one for a project.
+    /// Rejects domain-scoped and system-scoped tokens for rules that require project scope.
     pub enforce_scope: bool,
-    /// Roles below admin are told apart; otherwise whoever owns a thing may do everything with it.
+    /// Distinguishes the reader and member roles (`enforce_new_defaults`). If false, any user of the owning project has
+    /// full access.
     pub tell_roles_apart: bool,
 }
 
@@ -60,43 +59,28 @@ impl Default for Defaults {
     }
 }
 
-/// Why an operator's rules were refused.
+/// An error in the operator's policy overrides.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
 pub enum PolicyError {
-    /// The text of a rule is not in the rule language.
+    /// A rule's expression cannot be parsed.
     #[error("policy rule {rule}")]
-    Syntax {
-        /// The rule.
-        rule: String,
-        /// What is wrong with its text.
-        source: ParseError,
-    },
-    /// A rule refers to one that nobody defines.
+    Syntax { rule: String, source: ParseError },
+    /// A rule refers to an undefined rule.
     #[error("policy rule {rule} refers to the unknown rule {unknown}")]
-    UnknownReference {
-        /// The rule that refers.
-        rule: String,
-        /// The name it refers to.
-        unknown: String,
-    },
-    /// A rule that the service does not ask and no other rule refers to: most likely its name is misspelt.
-    #[error(
-        "policy rule {rule} is unknown: the service asks for no such rule, and no other rule refers to it"
-    )]
-    Unused {
-        /// The rule.
-        rule: String,
-    },
-    /// Rules refer to each other in a circle.
-    #[error("policy rules refer to each other in a circle: {}", path.join(" -> "))]
+    UnknownReference { rule: String, unknown: String },
+    /// A rule is neither built in nor referenced, so its name is probably misspelled.
+    #[error("policy rule {rule} is unknown: it is not a built-in rule and no other rule refers to it")]
+    Unused { rule: String },
+    /// Rule references form a cycle.
+    #[error("policy rules refer to each other in a cycle: {}", path.join(" -> "))]
     Cycle {
-        /// The circle, its first rule repeated at the end.
+        /// The rules in the cycle, with the first repeated at the end.
         path: Vec<String>,
     },
 }
 
 impl PolicyError {
-    /// The rule whose text is to be set right.
+    /// The name of the offending rule.
     #[must_use]
     pub fn rule(&self) -> &str {
         match self {
@@ -107,19 +91,18 @@ impl PolicyError {
 }
 
 impl Policy {
-    /// The rules as they are without any file.
+    /// Builds the policy without overrides.
     ///
     /// # Errors
-    /// None in practice: a test loads the built-in texts.
+    /// Does not fail in practice: a test compiles the built-in rules.
     pub fn defaults() -> Result<Self, PolicyError> {
         Self::with_overrides(std::iter::empty::<(&str, &str)>())
     }
 
-    /// The defaults with some texts replaced, and helper rules of the operator's own added. Of two texts for one
-    /// rule the later wins.
+    /// Builds the default policy with overrides and operator-defined helper rules. The last definition of a rule wins.
     ///
     /// # Errors
-    /// The first text that does not parse, refers to an unknown rule, or closes a circle.
+    /// Returns the first syntax error, unknown reference, cycle or unused rule.
     pub fn with_overrides<K, V>(overrides: impl IntoIterator<Item = (K, V)>) -> Result<Self, PolicyError>
     where
         K: AsRef<str>,
@@ -128,10 +111,10 @@ impl Policy {
         Self::new(Defaults::default(), overrides)
     }
 
-    /// As [`Self::with_overrides`], over built-in rules that are read as `defaults` says.
+    /// Like [`Self::with_overrides`], with explicit options for the built-in rules.
     ///
     /// # Errors
-    /// As [`Self::with_overrides`].
+    /// See [`Self::with_overrides`].
     pub fn new<K, V>(
         defaults: Defaults,
         overrides: impl IntoIterator<Item = (K, V)>,
@@ -178,21 +161,21 @@ impl Policy {
         Ok(Self { checks, texts, enforce_scope: defaults.enforce_scope, asks_others })
     }
 
-    /// All rules in force with their texts: those of the service, then those that only an operator's file defines.
+    /// Returns the name and expression of every rule, built-in rules first.
     pub fn texts(&self) -> impl Iterator<Item = (&str, &str)> {
         self.texts.iter().map(|(name, text)| (name.as_str(), text.as_str()))
     }
 
-    /// True if some rule asks a server: then [`Self::judge`] may need answers.
+    /// Returns true if any rule contains a remote check, in which case [`Self::judge`] may need answers.
     #[must_use]
     pub const fn asks_others(&self) -> bool {
         self.asks_others
     }
 
-    /// What `rule` says about `caller` doing what it guards to `target`.
+    /// Evaluates `rule` for `caller` and `target`, taking remote check results from `answers`.
     ///
     /// # Errors
-    /// What a server has to be asked first, `answers` not knowing it.
+    /// Returns the remote check that must be made first if `answers` has no result for it.
     pub fn judge(
         &self,
         rule: Rule,
@@ -207,20 +190,20 @@ impl Policy {
         if self.enforce_scope && wrong_scope {
             return Ok(Decision::WrongScope);
         }
-        let case = Case { rule: rule.name(), caller, target, answers };
+        let context = EvalContext { rule: rule.name(), caller, target, answers };
         Ok(match self.checks.get(rule as usize) {
-            Some(check) if self.holds(check, &case)? => Decision::Allowed,
+            Some(check) if self.evaluate(check, &context)? => Decision::Allowed,
             _ => Decision::Forbidden,
         })
     }
 
-    /// As [`Self::judge`], with nobody to ask: a rule that needs an answer says no.
+    /// Like [`Self::judge`], but denies access if a remote check would be needed.
     #[must_use]
     pub fn decide(&self, rule: Rule, caller: &Identity, target: &Target<'_>) -> Decision {
         self.judge(rule, caller, target, &|_| None).unwrap_or(Decision::Forbidden)
     }
 
-    /// True if `caller` may do what `rule` guards to `target`. A service acting on its own always may.
+    /// Returns true if `rule` allows `caller` to act on `target`. The system identity is always allowed.
     #[must_use]
     pub fn check(&self, rule: Rule, caller: &Identity, target: &Target<'_>) -> bool {
         self.decide(rule, caller, target) == Decision::Allowed
@@ -236,7 +219,7 @@ fn compile(name: &str, text: &str, index: &BTreeMap<String, usize>) -> Result<Ch
     })
 }
 
-/// A circle of references, its first element repeated at the end; `None` if there is none.
+/// Finds a reference cycle and returns it with its first element repeated at the end.
 fn find_cycle(checks: &[Check]) -> Option<Vec<usize>> {
     fn visit(at: usize, checks: &[Check], done: &mut [bool], path: &mut Vec<usize>) -> Option<Vec<usize>> {
         if let Some(start) = path.iter().position(|seen| *seen == at) {

@@ -1,13 +1,13 @@
-//! The rule language: `role:x`, `project_id:%(key)s`, `'LITERAL':%(key)s`, `True:%(key)s`, `None:%(key)s`,
-//! `rule:name`, `@`, `!`, `and`, `or`, `not`, parentheses; `not` binds tighter than `and`, `and` tighter than `or`.
+//! Parses the rule language: `role:x`, `project_id:%(key)s`, `'LITERAL':%(key)s`, `True:%(key)s`, `None:%(key)s`,
+//! `rule:name`, `@`, `!`, parentheses, and `not`, `and`, `or` in order of decreasing precedence.
 //!
-//! Invariants: recursive descent with bounded depth; every attribute and reference is resolved here, so that
-//! evaluation cannot meet an unknown one. An empty text means "always", as in `oslo.policy`.
+//! Invariants: recursion depth is bounded; attributes and references are resolved during parsing, so evaluation never
+//! sees an unknown one. An empty expression always allows, as in `oslo.policy`.
 
 use super::question::Template;
 use super::target::Attribute;
 
-/// Parentheses and `not` may nest this deep.
+/// Maximum nesting depth of parentheses and `not`.
 const MAX_DEPTH: usize = 64;
 
 /// A compiled rule.
@@ -17,9 +17,9 @@ pub(super) enum Check {
     Never,
     Role(Value),
     Equal(Subject, Value),
-    /// What a server says that is asked over HTTP.
-    Ask(Template),
-    /// Another rule, by its place in the policy.
+    /// An `http:` or `https:` check, decided by a policy server.
+    Remote(Template),
+    /// A reference to another rule, by index.
     Rule(usize),
     Not(Box<Self>),
     And(Vec<Self>),
@@ -27,10 +27,10 @@ pub(super) enum Check {
 }
 
 impl Check {
-    /// True if a server is asked here, references left aside.
+    /// Returns true if this expression contains a remote check. Does not follow references.
     pub(super) fn asks_others(&self) -> bool {
         match self {
-            Self::Ask(_) => true,
+            Self::Remote(_) => true,
             Self::Not(check) => check.asks_others(),
             Self::And(checks) | Self::Or(checks) => checks.iter().any(Self::asks_others),
             Self::Always | Self::Never | Self::Role(_) | Self::Equal(..) | Self::Rule(_) => false,
@@ -43,7 +43,7 @@ impl Check {
             Self::Rule(at) => into.push(*at),
             Self::Not(check) => check.references(into),
             Self::And(checks) | Self::Or(checks) => checks.iter().for_each(|check| check.references(into)),
-            Self::Always | Self::Never | Self::Role(_) | Self::Equal(..) | Self::Ask(_) => {}
+            Self::Always | Self::Never | Self::Role(_) | Self::Equal(..) | Self::Remote(_) => {}
         }
     }
 }
@@ -58,7 +58,7 @@ pub(super) enum Subject {
     User,
     /// `True` if the caller has the role admin.
     IsAdmin,
-    /// `all` if the caller's token is for the whole cloud.
+    /// `all` if the caller's token is system-scoped.
     SystemScope,
     /// `None`: equal to an unset attribute.
     Nothing,
@@ -71,53 +71,50 @@ pub(super) enum Value {
     Attribute(Attribute),
 }
 
-/// A rule text that is not in the language.
+/// A syntax error in a rule expression.
 #[derive(Debug, Clone, thiserror::Error, PartialEq, Eq)]
 #[error("{kind} near {near:?}")]
 pub struct ParseError {
-    /// What is wrong.
     pub kind: ParseErrorKind,
-    /// The part of the text where it shows; empty at the end.
+    /// The offending token, or an empty string at the end of the input.
     pub near: String,
 }
 
-/// What can be wrong with a rule text.
 #[derive(Debug, Clone, Copy, thiserror::Error, PartialEq, Eq)]
 pub enum ParseErrorKind {
     /// A quote or a `%(` is never closed.
     #[error("unclosed quote or attribute")]
     Unclosed,
-    /// Another word or parenthesis was expected here.
+    /// A word or parenthesis is not valid at this position.
     #[error("misplaced word or parenthesis")]
     Misplaced,
-    /// The text ends in the middle of an expression.
     #[error("unexpected end")]
     UnexpectedEnd,
     /// Neither a check nor an operator.
     #[error("not a check")]
     NotACheck,
-    /// The kind of check, left of the colon, does not exist.
+    /// The check type, left of the colon, is unknown.
     #[error("unknown kind of check")]
     UnknownKind,
     /// `%(key)s` names an attribute that targets do not have.
     #[error("unknown attribute")]
     UnknownAttribute,
-    /// `rule:name` names a rule that nobody defines.
+    /// `rule:name` refers to an undefined rule.
     #[error("unknown rule")]
     UnknownRule,
-    /// Nested deeper than 64.
+    /// The nesting depth exceeds 64.
     #[error("nested too deeply")]
     TooDeep,
 }
 
-/// Compiles `text`; `resolve` finds the place of a rule by its name.
+/// Compiles `text`. `resolve` maps a rule name to its index.
 pub(super) fn parse(text: &str, resolve: &dyn Fn(&str) -> Option<usize>) -> Result<Check, ParseError> {
     let tokens = tokens(text)?;
     if tokens.is_empty() {
         return Ok(Check::Always);
     }
     let mut parser = Parser { tokens: &tokens, resolve };
-    let check = parser.any(0)?;
+    let check = parser.parse_or(0)?;
     match parser.tokens.first() {
         None => Ok(check),
         Some(token) => Err(error(ParseErrorKind::Misplaced, token.text())),
@@ -187,7 +184,7 @@ fn tokens(text: &str) -> Result<Vec<Token<'_>>, ParseError> {
     Ok(tokens)
 }
 
-/// How many bytes the word at the start has: up to white space or a parenthesis outside quotes and `%(…)`.
+/// Returns the byte length of the leading word, which ends at whitespace or a parenthesis outside quotes and `%(…)`.
 fn word_length(text: &str) -> Result<usize, ParseError> {
     let mut closing = None;
     let mut previous = ' ';
@@ -225,32 +222,32 @@ impl<'t> Parser<'t> {
         found
     }
 
-    fn any(&mut self, depth: usize) -> Result<Check, ParseError> {
-        let first = self.all(depth)?;
+    fn parse_or(&mut self, depth: usize) -> Result<Check, ParseError> {
+        let first = self.parse_and(depth)?;
         let mut alternatives = vec![first];
         while self.take_if(Token::Or) {
-            alternatives.push(self.all(depth)?);
+            alternatives.push(self.parse_and(depth)?);
         }
         Ok(single_or(alternatives, Check::Or))
     }
 
-    fn all(&mut self, depth: usize) -> Result<Check, ParseError> {
-        let first = self.one(depth)?;
+    fn parse_and(&mut self, depth: usize) -> Result<Check, ParseError> {
+        let first = self.parse_operand(depth)?;
         let mut terms = vec![first];
         while self.take_if(Token::And) {
-            terms.push(self.one(depth)?);
+            terms.push(self.parse_operand(depth)?);
         }
         Ok(single_or(terms, Check::And))
     }
 
-    fn one(&mut self, depth: usize) -> Result<Check, ParseError> {
+    fn parse_operand(&mut self, depth: usize) -> Result<Check, ParseError> {
         if depth > MAX_DEPTH {
             return Err(error(ParseErrorKind::TooDeep, self.tokens.first().map_or("", |token| token.text())));
         }
         match self.take() {
-            Some(Token::Not) => Ok(Check::Not(Box::new(self.one(depth + 1)?))),
+            Some(Token::Not) => Ok(Check::Not(Box::new(self.parse_operand(depth + 1)?))),
             Some(Token::Open) => {
-                let inner = self.any(depth + 1)?;
+                let inner = self.parse_or(depth + 1)?;
                 match self.take() {
                     Some(Token::Close) => Ok(inner),
                     Some(token) => Err(error(ParseErrorKind::Misplaced, token.text())),
@@ -285,7 +282,7 @@ fn check(text: &str, resolve: &dyn Fn(&str) -> Option<usize>) -> Result<Check, P
     Ok(match kind {
         "rule" => Check::Rule(resolve(expected).ok_or_else(|| error(ParseErrorKind::UnknownRule, expected))?),
         "role" => Check::Role(value(expected)?),
-        "http" | "https" => Check::Ask(Template::parse(kind, expected)?),
+        "http" | "https" => Check::Remote(Template::parse(kind, expected)?),
         "project_id" | "tenant_id" | "tenant" => Check::Equal(Subject::Project, value(expected)?),
         "user_id" | "user" => Check::Equal(Subject::User, value(expected)?),
         "system_scope" => Check::Equal(Subject::SystemScope, value(expected)?),

@@ -1,18 +1,18 @@
-//! What a rule asks of a server of the operator's: the `http:` and `https:` checks of oslo.policy.
+//! Requests to an external policy server: the `http:` and `https:` checks of oslo.policy.
 //!
-//! Invariants: two questions are equal exactly if whoever answers them cannot tell them apart; no question holds a token.
+//! Invariants: two requests are equal exactly if the server cannot distinguish them; a request never contains a token.
 
 use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
 use super::parse::{ParseError, ParseErrorKind, error};
-use super::target::{Attribute, Target, truth};
+use super::target::{Attribute, Target, bool_literal};
 use crate::domain::auth::identity::{Identity, TokenScope};
 use crate::domain::ids::ProjectId;
 use crate::domain::url;
 
-/// An address in which attributes of the target may stand.
+/// A URL template with placeholders for target attributes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Template(Vec<Part>);
 
@@ -22,16 +22,15 @@ enum Part {
     Attribute(Attribute),
 }
 
-/// May this caller do that? For a server that knows.
+/// An authorization request to a policy server.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Question {
-    /// Where the server is.
     pub url: String,
-    /// The rule that the service asks for.
+    /// The name of the rule being checked.
     pub rule: String,
-    /// What it is done to, in JSON.
+    /// The target's attributes, as JSON.
     pub target: String,
-    /// Who does it, in JSON.
+    /// The caller's credentials, as JSON.
     pub credentials: String,
 }
 
@@ -61,7 +60,7 @@ struct Credentials<'a> {
 }
 
 impl Template {
-    /// Reads `scheme:` and what follows, in which `%(key)s` stands for an attribute and `%%` for `%`.
+    /// Parses the part after `scheme:`, in which `%(key)s` is an attribute and `%%` is a literal `%`.
     pub(super) fn parse(scheme: &str, rest: &str) -> Result<Self, ParseError> {
         if rest.strip_prefix("//").is_none_or(|host| host.is_empty() || host.starts_with('/')) {
             return Err(error(ParseErrorKind::NotACheck, rest));
@@ -89,11 +88,11 @@ impl Template {
         Ok(Self(parts))
     }
 
-    /// The question whether `caller` may do what `rule` guards to `target`.
+    /// Builds the request that checks `rule` for `caller` and `target`.
     pub(super) fn question(&self, rule: &str, caller: &Identity, target: &Target<'_>) -> Question {
         let part = |part: &Part| match part {
             Part::Text(text) => Cow::Owned(text.clone()),
-            Part::Attribute(Attribute::AllTenants) => Cow::Borrowed(truth(caller.flags.all_projects)),
+            Part::Attribute(Attribute::AllTenants) => Cow::Borrowed(bool_literal(caller.flags.all_projects)),
             Part::Attribute(attribute) => {
                 Cow::Owned(url::encode(attribute.of(target).unwrap_or("None")).to_string())
             }
@@ -129,6 +128,6 @@ impl Template {
 }
 
 fn json(value: &impl Serialize) -> String {
-    // Texts, truth values and lists of texts always have a form.
+    // Serializing strings, booleans and string lists cannot fail.
     serde_json::to_string(value).unwrap_or_default()
 }

@@ -1,43 +1,39 @@
-//! What a rule is asked about.
+//! The target of a policy check and its attributes.
 //!
-//! Invariants: borrowed, built per check without allocating; an attribute that the object has not is unset, and an
-//! unset attribute equals nothing but `None`.
+//! Invariants: a target borrows its data and is built without allocating; an unset attribute equals only `None`.
 
 use crate::domain::ids::ProjectId;
 
-/// The object of a policy check. Unset fields match no comparison.
+/// The object of a policy check.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Target<'a> {
     /// The owner (`project_id`, `tenant_id`).
     pub project_id: Option<&'a str>,
-    /// The zone's id.
     pub zone_id: Option<&'a str>,
-    /// The zone's name.
     pub zone_name: Option<&'a str>,
     /// `PRIMARY`, `SECONDARY` or `CATALOG`.
     pub zone_type: Option<&'a str>,
     /// True if the zone is shared with the caller's project.
     pub zone_shared: bool,
-    /// The recordset's id.
     pub recordset_id: Option<&'a str>,
-    /// The recordset's name.
     pub recordset_name: Option<&'a str>,
-    /// The project that made the recordset.
+    /// The project that created the recordset.
     pub recordset_project_id: Option<&'a str>,
-    /// Whom a transfer or a share is meant for (`target_project_id`, `target_tenant_id`).
+    /// The recipient of a transfer or share (`target_project_id`, `target_tenant_id`).
     pub target_project_id: Option<&'a str>,
     /// The id of an admin resource (`tld_id`, `tsigkey_id`, `blacklist_id`, `pool_id`, `service_id`).
     pub resource_id: Option<&'a str>,
 }
 
 impl<'a> Target<'a> {
-    /// An object of which only the owner matters.
+    /// Creates a target with only the owner set.
     #[must_use]
     pub fn owned_by(project: Option<&'a ProjectId>) -> Self {
         Self { project_id: project.map(ProjectId::as_str), ..Self::default() }
     }
 
-    /// Sets what rules call `key`; `None` if no rule can ask a target for that. Zones are shared if the value is "true".
+    /// Sets the attribute named `key`, or returns `None` if targets have no such attribute. `zone_shared` is set by the
+    /// value "true".
     pub fn set(&mut self, key: &str, value: &'a str) -> Option<()> {
         match Attribute::from_name(key)? {
             Attribute::ProjectId => self.project_id = Some(value),
@@ -56,9 +52,9 @@ impl<'a> Target<'a> {
     }
 }
 
-/// A key that rules may name as `%(key)s`.
+/// An attribute that rules can reference as `%(key)s`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[expect(missing_docs, reason = "each is the field of `Target` with the same name")]
+#[expect(missing_docs, reason = "variants are named after the fields of `Target`")]
 pub enum Attribute {
     ProjectId,
     ZoneId,
@@ -70,12 +66,12 @@ pub enum Attribute {
     RecordsetProjectId,
     TargetProjectId,
     ResourceId,
-    /// The caller's all-projects switch.
+    /// The caller's all-projects flag.
     AllTenants,
 }
 
 impl Attribute {
-    /// The attribute of that name in the rule language.
+    /// Looks up an attribute by its name in the rule language.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         Some(match name {
@@ -94,7 +90,7 @@ impl Attribute {
         })
     }
 
-    /// Its value, `None` if unset; `AllTenants` belongs to the caller and is unset here.
+    /// Returns the attribute's value, if set. `AllTenants` belongs to the caller and is always `None` here.
     #[must_use]
     pub fn of<'a>(self, target: &Target<'a>) -> Option<&'a str> {
         match self {
@@ -102,7 +98,7 @@ impl Attribute {
             Self::ZoneId => target.zone_id,
             Self::ZoneName => target.zone_name,
             Self::ZoneType => target.zone_type,
-            Self::ZoneShared => Some(truth(target.zone_shared)),
+            Self::ZoneShared => Some(bool_literal(target.zone_shared)),
             Self::RecordsetId => target.recordset_id,
             Self::RecordsetName => target.recordset_name,
             Self::RecordsetProjectId => target.recordset_project_id,
@@ -113,7 +109,7 @@ impl Attribute {
     }
 }
 
-/// The word for a truth value in the rule language.
-pub(super) const fn truth(value: bool) -> &'static str {
+/// Returns the rule language's literal for a boolean.
+pub(super) const fn bool_literal(value: bool) -> &'static str {
     if value { "True" } else { "False" }
 }

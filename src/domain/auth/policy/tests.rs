@@ -1,4 +1,4 @@
-//! The rule language, loading, and the effective access of every persona.
+//! Tests of the rule language, policy loading and the effective access of each persona.
 
 use super::*;
 use crate::domain::auth::identity::CallerFlags;
@@ -16,24 +16,24 @@ fn policy() -> Policy {
     Policy::defaults().unwrap()
 }
 
-/// What `text` says about a caller and a target.
-fn says(text: &str, caller: &Identity, target: &Target<'_>) -> bool {
+/// Evaluates the expression `text` for a caller and a target.
+fn allows(text: &str, caller: &Identity, target: &Target<'_>) -> bool {
     Policy::with_overrides([("get_zone", text)]).unwrap().check(Rule::GetZone, caller, target)
 }
 
-fn refused(text: &str) -> PolicyError {
+fn load_error(text: &str) -> PolicyError {
     Policy::with_overrides([("get_zone", text)]).unwrap_err()
 }
 
 fn syntax(text: &str) -> ParseErrorKind {
-    match refused(text) {
+    match load_error(text) {
         PolicyError::Syntax { source, .. } => source.kind,
         other => panic!("{text}: {other}"),
     }
 }
 
 #[test]
-fn operators_bind_as_documented() {
+fn operator_precedence() {
     let member = caller("p1", &["member"]);
     let own = Target { project_id: Some("p1"), ..Target::default() };
     for (text, expected) in [
@@ -61,13 +61,13 @@ fn operators_bind_as_documented() {
         ("rule:admin", false),
         ("is_admin:False", true),
     ] {
-        assert_eq!(says(text, &member, &own), expected, "{text}");
+        assert_eq!(allows(text, &member, &own), expected, "{text}");
     }
 }
 
 #[test]
 fn comparisons_with_literals_and_unset_attributes() {
-    let nobody = Identity::default();
+    let anonymous = Identity::default();
     let target = Target { zone_type: Some("PRIMARY"), zone_shared: true, ..Target::default() };
     for (text, expected) in [
         ("'PRIMARY':%(zone_type)s", true),
@@ -79,21 +79,21 @@ fn comparisons_with_literals_and_unset_attributes() {
         ("False:%(zone_shared)s", false),
         ("None:%(target_project_id)s", true),
         ("None:%(zone_type)s", false),
-        // Neither the caller nor the target has a project: that is not "the same project".
+        // Two unset projects must not compare equal.
         ("project_id:%(project_id)s", false),
         ("True:%(all_tenants)s", false),
     ] {
-        assert_eq!(says(text, &nobody, &target), expected, "{text}");
+        assert_eq!(allows(text, &anonymous, &target), expected, "{text}");
     }
     let all = Identity {
         flags: CallerFlags { all_projects: true, ..CallerFlags::default() },
         ..Identity::default()
     };
-    assert!(says("True:%(all_tenants)s", &all, &target));
+    assert!(allows("True:%(all_tenants)s", &all, &target));
 }
 
 #[test]
-fn a_bad_text_is_refused_with_its_reason() {
+fn syntax_errors_report_their_kind() {
     for (text, kind) in [
         ("role:admin or", ParseErrorKind::UnexpectedEnd),
         ("(role:admin", ParseErrorKind::UnexpectedEnd),
@@ -121,28 +121,28 @@ fn a_bad_text_is_refused_with_its_reason() {
 }
 
 #[test]
-fn servers_are_asked_no_more_than_needed() {
+fn remote_checks_short_circuit() {
     let text = "role:admin or (role:member and not http://a.example/%(zone_name)s/%%?all=%(all_tenants)s \
                 and https://b.example:8080)";
     let policy = Policy::with_overrides([("get_zone", text)]).unwrap();
     assert!(policy.asks_others() && !Policy::defaults().unwrap().asks_others());
     let target = Target { zone_name: Some("a b.example."), project_id: Some("p2"), ..Target::default() };
-    // What is decided, and the addresses that were asked, those of the first letter saying yes.
-    let judged = |roles: &[&str], yes: &str| {
-        let asked = std::cell::RefCell::new(Vec::new());
+    // Returns the decision and the URLs requested. Hosts starting with `yes` allow the request.
+    let decide_with = |roles: &[&str], yes: &str| {
+        let requested = std::cell::RefCell::new(Vec::new());
         let answers = |question: &Question| {
-            asked.borrow_mut().push(question.url.clone());
+            requested.borrow_mut().push(question.url.clone());
             Some(question.url.split("//").any(|host| host.starts_with(yes)))
         };
         let decision = policy.judge(Rule::GetZone, &caller("p1", roles), &target, &answers).unwrap();
-        (decision == Decision::Allowed, asked.into_inner())
+        (decision == Decision::Allowed, requested.into_inner())
     };
     let (a, b) =
         ("http://a.example/a%20b.example./%?all=False".to_owned(), "https://b.example:8080".to_owned());
-    assert_eq!(judged(&["admin"], "x"), (true, vec![]));
-    assert_eq!(judged(&["reader"], "a"), (false, vec![]));
-    assert_eq!(judged(&["member"], "a"), (false, vec![a.clone()]));
-    assert_eq!(judged(&["member"], "b"), (true, vec![a.clone(), b]));
+    assert_eq!(decide_with(&["admin"], "x"), (true, vec![]));
+    assert_eq!(decide_with(&["reader"], "a"), (false, vec![]));
+    assert_eq!(decide_with(&["member"], "a"), (false, vec![a.clone()]));
+    assert_eq!(decide_with(&["member"], "b"), (true, vec![a.clone(), b]));
 
     let open = policy.judge(Rule::GetZone, &caller("p1", &["member"]), &target, &|_| None).unwrap_err();
     assert_eq!((open.url, open.rule.as_str()), (a, "get_zone"));
@@ -151,26 +151,26 @@ fn servers_are_asked_no_more_than_needed() {
 }
 
 #[test]
-fn unknown_references_and_circles_are_found_at_load() {
+fn load_rejects_unknown_references_and_cycles() {
     assert_eq!(
-        refused("role:admin or rule:nowhere"),
+        load_error("role:admin or rule:nowhere"),
         PolicyError::UnknownReference { rule: "get_zone".into(), unknown: "nowhere".into() }
     );
-    let circle = Policy::with_overrides([
+    let error = Policy::with_overrides([
         ("a", "rule:b"),
         ("b", "not (role:x and rule:c)"),
         ("c", "@ or rule:a"),
         ("get_zone", "rule:a"),
     ])
     .unwrap_err();
-    let PolicyError::Cycle { path } = circle else { panic!("{circle}") };
+    let PolicyError::Cycle { path } = error else { panic!("{error}") };
     assert_eq!(path.len(), 4);
     assert_eq!(path.first(), path.last());
-    assert!(matches!(refused("rule:get_zone"), PolicyError::Cycle { .. }));
+    assert!(matches!(load_error("rule:get_zone"), PolicyError::Cycle { .. }));
 }
 
 #[test]
-fn helper_rules_of_the_operator_can_be_used() {
+fn custom_helper_rules_can_be_referenced() {
     let policy =
         Policy::with_overrides([("dns_team", "role:dns"), ("create_zone", "rule:dns_team")]).unwrap();
     let target = Target::default();
@@ -187,12 +187,12 @@ fn rule_names_are_unique_and_round_trip() {
 }
 
 #[test]
-fn a_service_acting_on_its_own_passes_every_rule() {
+fn system_identity_passes_every_rule() {
     let closed = Policy::with_overrides([("get_zone", "!")]).unwrap();
     assert!(closed.check(Rule::GetZone, &Identity::system(), &Target::default()));
 }
 
-/// The four callers of the persona table, all of project `p1`.
+/// Callers in project `p1`: no role, reader, member and admin.
 fn personas() -> [Identity; 4] {
     [
         caller("p1", &[]),
@@ -202,7 +202,7 @@ fn personas() -> [Identity; 4] {
     ]
 }
 
-/// Which of the four personas a rule lets through.
+/// Returns whether the rule allows each of the four personas.
 fn access(rule: Rule, target: &Target<'_>) -> [bool; 4] {
     personas().map(|persona| policy().check(rule, &persona, target))
 }
@@ -258,7 +258,7 @@ fn own_objects_are_read_by_readers_and_written_by_members() {
 }
 
 #[test]
-fn foreign_objects_are_for_admins() {
+fn other_projects_objects_require_admin() {
     let foreign = Target {
         project_id: Some("p2"),
         zone_type: Some("PRIMARY"),
@@ -277,7 +277,7 @@ fn foreign_objects_are_for_admins() {
 }
 
 #[test]
-fn a_shared_zone_is_read_by_all_and_extended_by_members() {
+fn shared_zone_allows_reads_and_member_creates() {
     let shared = Target {
         project_id: Some("p2"),
         zone_type: Some("PRIMARY"),
@@ -296,7 +296,7 @@ fn a_shared_zone_is_read_by_all_and_extended_by_members() {
 }
 
 #[test]
-fn recordsets_of_secondary_zones_are_for_admins() {
+fn secondary_zone_recordsets_require_admin() {
     let secondary = Target {
         project_id: Some("p1"),
         zone_type: Some("SECONDARY"),
@@ -309,14 +309,14 @@ fn recordsets_of_secondary_zones_are_for_admins() {
 }
 
 #[test]
-fn a_transfer_is_for_its_target_or_for_anybody() {
+fn transfer_is_restricted_to_its_target_if_set() {
     let to_me = Target { project_id: Some("p2"), target_project_id: Some("p1"), ..Target::default() };
     let to_another = Target { target_project_id: Some("p3"), ..to_me };
-    let to_anybody = Target { target_project_id: None, ..to_me };
+    let untargeted = Target { target_project_id: None, ..to_me };
     assert_eq!(access(Rule::GetZoneTransferRequest, &to_me), ALL);
     assert_eq!(access(Rule::CreateZoneTransferAccept, &to_another), ADMINS);
-    assert_eq!(access(Rule::GetZoneTransferRequest, &to_anybody), ALL);
-    // Its new owner needs the role to do anything with it.
-    assert_eq!(access(Rule::CreateZoneTransferAccept, &to_anybody), MEMBERS);
+    assert_eq!(access(Rule::GetZoneTransferRequest, &untargeted), ALL);
+    // The new owner needs the member role to manage the zone.
+    assert_eq!(access(Rule::CreateZoneTransferAccept, &untargeted), MEMBERS);
     assert_eq!(access(Rule::CreateZoneTransferAccept, &to_me), MEMBERS);
 }

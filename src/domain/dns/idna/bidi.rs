@@ -1,4 +1,4 @@
-//! The rule for labels that are written from right to left, and for those next to them (RFC 5893 section 2).
+//! The Bidi rule for domain names with right-to-left labels (RFC 5893 section 2).
 
 use icu_properties::CodePointMapData;
 use icu_properties::props::BidiClass;
@@ -14,7 +14,7 @@ pub(super) fn is_rtl(label: &str) -> bool {
     })
 }
 
-/// The six conditions for a label of a Bidi domain name.
+/// Checks the six conditions for a label of a Bidi domain name.
 pub(super) fn allows(label: &str) -> bool {
     let classes: Vec<BidiClass> = label.chars().map(class).collect();
     let has = |class| classes.contains(&class);
@@ -44,7 +44,7 @@ pub(super) fn allows(label: &str) -> bool {
     }
 }
 
-/// What may stand in a label of either direction.
+/// True for the classes allowed in both RTL and LTR labels.
 fn is_neutral(class: BidiClass) -> bool {
     matches!(
         class,

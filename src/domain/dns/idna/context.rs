@@ -1,15 +1,15 @@
-//! Contextual rules (RFC 5892 appendix A): where a code point with the property CONTEXTJ or CONTEXTO may stand.
+//! Contextual rules for CONTEXTJ and CONTEXTO code points (RFC 5892 appendix A).
 
 use icu_properties::CodePointMapData;
 use icu_properties::props::{CanonicalCombiningClass, JoiningType, Script};
 
-/// True if the code point at `at` may stand there in `label`; false for one that has no rule.
+/// Returns true if the code point at index `at` satisfies its contextual rule, and false if it has no rule.
 pub(super) fn allows(label: &[char], at: usize) -> bool {
     let (before, rest) = label.split_at_checked(at).unwrap_or((label, &[]));
     let Some((c, after)) = rest.split_first() else { return false };
     match c {
         // A.1 zero width non-joiner
-        '\u{200c}' => follows_virama(before) || breaks_a_connection(before, after),
+        '\u{200c}' => follows_virama(before) || is_between_joining_letters(before, after),
         // A.2 zero width joiner
         '\u{200d}' => follows_virama(before),
         // A.3 middle dot
@@ -39,8 +39,8 @@ fn follows_virama(before: &[char]) -> bool {
     before.last().map(class) == Some(CanonicalCombiningClass::Virama)
 }
 
-/// Between two letters that would join, transparent ones put aside.
-fn breaks_a_connection(before: &[char], after: &[char]) -> bool {
+/// True between two letters that would join, ignoring transparent characters.
+fn is_between_joining_letters(before: &[char], after: &[char]) -> bool {
     let joining = |c: &char| CodePointMapData::<JoiningType>::new().get(*c);
     let opaque = |joining: &JoiningType| *joining != JoiningType::Transparent;
     let (left, right) =
@@ -53,19 +53,19 @@ fn breaks_a_connection(before: &[char], after: &[char]) -> bool {
 mod tests {
     use super::*;
 
-    /// Whether the first code point with a rule may stand where it stands.
+    /// Checks the first code point that has a contextual rule.
     fn allowed(label: &str) -> bool {
         let label: Vec<char> = label.chars().collect();
-        let ruled = |c: &char| {
+        let has_rule = |c: &char| {
             matches!(c, '\u{200c}' | '\u{200d}' | '\u{b7}' | '\u{375}' | '\u{5f3}' | '\u{5f4}' | '\u{30fb}')
                 || matches!(c, '\u{660}'..='\u{669}' | '\u{6f0}'..='\u{6f9}')
         };
-        allows(&label, label.iter().position(ruled).unwrap())
+        allows(&label, label.iter().position(has_rule).unwrap())
     }
 
     #[test]
     fn rfc5892_appendix_a_1_zero_width_non_joiner() {
-        // After a virama; between letters that join, marks that do not count in between.
+        // Allowed after a virama, or between joining letters with optional transparent marks.
         for label in ["\u{915}\u{94d}\u{200c}\u{937}", "\u{646}\u{627}\u{645}\u{647}\u{200c}\u{627}\u{6cc}"] {
             assert!(allowed(label), "{label}");
         }

@@ -1,11 +1,10 @@
-//! Internationalized labels (IDNA 2008, RFC 5890 to 5893): from U-labels to A-labels.
+//! Converts U-labels to A-labels (IDNA 2008, RFC 5890 to 5893).
 //!
-//! Nothing is mapped but the case of ASCII: who writes `Ü` or a full-width dot has to be asked what was meant, and a
-//! server is nobody's user interface (RFC 5891 section 4.1). Zone and recordset names of the API do not come here, they
-//! are ASCII as given.
+//! Only ASCII case is mapped. Mapping input such as `Ü` or a full-width dot is left to user interfaces (RFC 5891
+//! section 4.1). Zone and recordset names in the API are ASCII and do not pass through this module.
 //!
-//! Invariants: an A-label that comes out decodes to a label that passes every rule and encodes to it again; what went
-//! in as an A-label has passed the same.
+//! Invariants: every A-label in the output, including those given as input, decodes to a valid U-label that encodes
+//! back to the same A-label.
 
 mod bidi;
 mod context;
@@ -21,84 +20,81 @@ use thiserror::Error;
 use self::property::Property;
 use super::name::MAX_LABEL;
 
-/// What an A-label starts with.
+/// The ACE prefix of A-labels.
 const PREFIX: &str = "xn--";
 
-/// Why a label is not one of IDNA 2008.
+/// A violation of IDNA 2008.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error, Serialize, Deserialize)]
 pub enum IdnaError {
-    /// A code point that never stands in labels: capitals, symbols, emoji, ignorable ones.
+    /// A disallowed code point, such as a capital letter, symbol, emoji or ignorable character.
     #[error("U+{0:04X} is not allowed in labels")]
     Disallowed(u32),
-    /// A code point that Unicode has not given a meaning yet.
+    /// A code point that is unassigned in Unicode.
     #[error("U+{0:04X} is not assigned")]
     Unassigned(u32),
-    /// A code point that is allowed between certain others only.
-    #[error("U+{0:04X} is not allowed at this place")]
+    /// A code point that fails its contextual rule.
+    #[error("U+{0:04X} is not allowed in this context")]
     Context(u32),
-    /// Not in the one normal form.
     #[error("the label is not in Unicode normal form C")]
     NotNormal,
-    /// A combining mark has nothing to combine with.
     #[error("the label starts with a combining mark")]
     LeadingMark,
-    /// A hyphen at an end, or two where the prefix of encodings stands.
-    #[error("hyphens stand where none may")]
+    /// A hyphen at the start or end, or hyphens in the third and fourth positions.
+    #[error("the label has a hyphen in an invalid position")]
     Hyphens,
-    /// A label that cannot be shown together with one written from right to left.
-    #[error("the label breaks the rule for names written from right to left")]
+    /// A label that violates the Bidi rule.
+    #[error("the label violates the Bidi rule for right-to-left names")]
     Bidi,
-    /// Longer than a label may be, once encoded.
     #[error("the encoded label is longer than 63 octets")]
     TooLong,
-    /// A label with the prefix of A-labels that is not the encoding of a U-label.
-    #[error("the label is no valid A-label")]
+    /// A label with the `xn--` prefix that does not encode a U-label.
+    #[error("the label is not a valid A-label")]
     NotAnALabel,
 }
 
-/// The name in ASCII: A-labels for U-labels, the rest in lower case. Dots, lengths of ASCII labels and their alphabet
-/// are for the caller to check.
+/// Converts U-labels to A-labels and lowercases the rest. The caller must check dots and the length and alphabet of
+/// ASCII labels.
 ///
 /// # Errors
-/// The first rule that a label breaks; the rule for directions comes last, as it is about the whole name.
+/// Returns the first violation. The Bidi rule is checked last because it applies to the whole name.
 pub fn to_ascii(name: &str) -> Result<String, IdnaError> {
     let mut ascii = String::with_capacity(name.len());
-    let mut shown = Vec::new();
+    let mut unicode = Vec::new();
     for (at, label) in name.split('.').enumerate() {
         if at > 0 {
             ascii.push('.');
         }
         let (encoded, u_label) = convert(label)?;
         ascii.push_str(&encoded);
-        shown.push(u_label);
+        unicode.push(u_label);
     }
-    let rtl = shown.iter().any(|label| bidi::is_rtl(label));
-    if rtl && !shown.iter().all(|label| label.is_empty() || bidi::allows(label)) {
+    let rtl = unicode.iter().any(|label| bidi::is_rtl(label));
+    if rtl && !unicode.iter().all(|label| label.is_empty() || bidi::allows(label)) {
         return Err(IdnaError::Bidi);
     }
     Ok(ascii)
 }
 
-/// A label as it goes over the wire and as it is shown.
+/// Returns the ASCII and Unicode forms of a label.
 fn convert(label: &str) -> Result<(String, String), IdnaError> {
     if !label.is_ascii() {
         return Ok((encode(label)?, label.to_owned()));
     }
     let lower = label.to_ascii_lowercase();
     if let Some(rest) = lower.strip_prefix(PREFIX) {
-        // Bootstring takes time that grows with the square of the length.
+        // Punycode decoding takes quadratic time.
         if lower.len() > MAX_LABEL {
             return Err(IdnaError::TooLong);
         }
-        let shown = punycode::decode_to_string(rest).filter(|shown| !shown.is_ascii());
-        let shown = shown.ok_or(IdnaError::NotAnALabel)?;
-        return if encode(&shown)? == lower { Ok((lower, shown)) } else { Err(IdnaError::NotAnALabel) };
+        let unicode = punycode::decode_to_string(rest).filter(|unicode| !unicode.is_ascii());
+        let unicode = unicode.ok_or(IdnaError::NotAnALabel)?;
+        return if encode(&unicode)? == lower { Ok((lower, unicode)) } else { Err(IdnaError::NotAnALabel) };
     }
-    // Other labels with hyphens there are reserved for prefixes to come (RFC 5890 section 2.3.1).
+    // Other labels of the form `??--` are reserved (RFC 5890 section 2.3.1).
     if has_prefix_hyphens(&lower) { Err(IdnaError::Hyphens) } else { Ok((lower.clone(), lower)) }
 }
 
-/// Checks a U-label and gives its A-label (RFC 5891 sections 4.2 and 4.4).
+/// Validates a U-label and returns its A-label (RFC 5891 sections 4.2 and 4.4).
 fn encode(label: &str) -> Result<String, IdnaError> {
     let chars: Vec<char> = label.chars().collect();
     if chars.len() > MAX_LABEL {
@@ -131,7 +127,7 @@ fn encode(label: &str) -> Result<String, IdnaError> {
     }
 }
 
-/// Hyphens at the third and fourth place.
+/// True if the third and fourth characters are hyphens.
 fn has_prefix_hyphens(label: &str) -> bool {
     label.chars().skip(2).take(2).eq(['-', '-'])
 }
@@ -142,8 +138,8 @@ mod tests {
 
     /// Example A-labels of the IANA root zone and of RFC 5891, 3492 and 5893.
     #[test]
-    fn u_labels_become_the_known_a_labels() {
-        for (shown, ascii) in [
+    fn encodes_known_a_labels() {
+        for (unicode, ascii) in [
             ("bücher.example.", "xn--bcher-kva.example."),
             ("faß.de.", "xn--fa-hia.de."),
             ("βόλος.com.", "xn--nxasmm1c.com."),
@@ -161,23 +157,23 @@ mod tests {
             ("_tcp.bücher.", "_tcp.xn--bcher-kva."),
             (".", "."),
         ] {
-            let converted = to_ascii(shown);
+            let converted = to_ascii(unicode);
             if ascii.is_empty() {
                 assert_eq!(converted, Err(IdnaError::Disallowed(0x42)));
                 continue;
             }
-            assert_eq!(converted.as_deref(), Ok(ascii), "{shown}");
+            assert_eq!(converted.as_deref(), Ok(ascii), "{unicode}");
             assert_eq!(to_ascii(ascii).as_deref(), Ok(ascii));
             assert_eq!(
                 to_ascii(&ascii.to_uppercase()).as_deref(),
                 Ok(ascii),
-                "case of A-labels means nothing"
+                "A-labels are case-insensitive"
             );
         }
     }
 
     #[test]
-    fn every_rule_of_rfc5891_section_4_2_refuses() {
+    fn enforces_rfc5891_section_4_2() {
         use IdnaError::{Bidi, Context, Disallowed, Hyphens, LeadingMark, NotNormal, TooLong, Unassigned};
         for (name, error) in [
             // 4.2.1 normal form
@@ -223,11 +219,11 @@ mod tests {
         ] {
             assert_eq!(to_ascii(name), Err(error), "{name}");
         }
-        assert!(to_ascii("1a.example.").is_ok(), "outside of Bidi names digits may lead");
+        assert!(to_ascii("1a.example.").is_ok(), "leading digits are allowed in non-Bidi names");
     }
 
     #[test]
-    fn a_labels_in_the_input_are_what_they_say() {
+    fn validates_input_a_labels() {
         for (name, error) in [
             ("xn--.", IdnaError::NotAnALabel),
             ("xn--a.", IdnaError::Disallowed(0x80)),

@@ -1,30 +1,27 @@
-//! The derived property of code points (RFC 5892 section 3), computed from the Unicode properties it is defined by.
+//! Computes the IDNA derived property of a code point from Unicode properties (RFC 5892 section 3).
 //!
-//! Invariants: exceptions decide before everything else; a code point that this program's version of Unicode does not
-//! know is unassigned and so never part of a label.
+//! Invariants: exceptions take precedence; code points unknown to the bundled Unicode version are unassigned and
+//! therefore rejected.
 
 use icu_properties::props::{
     ChangesWhenNfkcCasefolded, GeneralCategory, HangulSyllableType, NoncharacterCodePoint,
 };
 use icu_properties::{CodePointMapData, CodePointSetData};
 
-/// What IDNA 2008 says of a code point.
+/// The IDNA 2008 derived property.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) enum Property {
-    /// May stand in labels.
     Valid,
-    /// A join control, by a rule of its own.
+    /// A join control that needs a contextual rule.
     ContextJ,
-    /// Another code point with a rule of its own.
+    /// Any other code point that needs a contextual rule.
     ContextO,
-    /// May not.
     Disallowed,
-    /// Nobody knows what it will be.
     Unassigned,
 }
 
-/// The property of a code point. The steps and their letters are those of RFC 5892 sections 2 and 3; the list of
-/// backward-compatible code points (G) is empty.
+/// Returns the derived property. The category letters are those of RFC 5892 sections 2 and 3; the backward-compatible
+/// category (G) is empty.
 pub(super) fn of(c: char) -> Property {
     if let Some(property) = exception(c) {
         return property;
@@ -67,7 +64,7 @@ const fn is_in_ignorable_block(c: char) -> bool {
     matches!(c, '\u{20d0}'..='\u{20ff}' | '\u{1d100}'..='\u{1d1ff}' | '\u{1d200}'..='\u{1d24f}')
 }
 
-/// Conjoining Hangul (K), from which syllables are made.
+/// Conjoining Hangul jamo (K).
 fn is_old_jamo(c: char) -> bool {
     matches!(
         CodePointMapData::<HangulSyllableType>::new().get(c),
@@ -159,9 +156,9 @@ mod tests {
         }
     }
 
-    /// IANA's table for Unicode 12, which Unicode only adds to: all its context rules, and as many valid code points.
+    /// Compares with IANA's table for Unicode 12. Later versions only add valid code points.
     #[test]
-    fn counts_are_those_of_the_iana_table() {
+    fn counts_match_iana_table() {
         let mut counts = BTreeMap::new();
         for c in '\0'..=char::MAX {
             *counts.entry(of(c)).or_insert(0) += 1;

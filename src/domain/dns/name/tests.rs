@@ -11,7 +11,7 @@ fn name(text: &str) -> Name {
 }
 
 #[test]
-fn rfc4343_section_3_names_compare_without_case_and_keep_it() {
+fn rfc4343_section_3_case_insensitive_and_preserving() {
     let given = name("WWW.Example.ORG.");
     assert_eq!(given.as_str(), "WWW.Example.ORG.");
     assert_eq!(given.key(), "www.example.org.");
@@ -21,7 +21,7 @@ fn rfc4343_section_3_names_compare_without_case_and_keep_it() {
 }
 
 #[test]
-fn lengths_are_those_of_rfc1035() {
+fn enforces_rfc1035_length_limits() {
     let label = "a".repeat(63);
     assert!(Name::parse(&format!("{label}.")).is_ok());
     assert_eq!(Name::parse(&format!("{label}a.")), Err(NameError::LabelTooLong));
@@ -31,7 +31,7 @@ fn lengths_are_those_of_rfc1035() {
 }
 
 #[test]
-fn malformed_text_is_refused() {
+fn rejects_malformed_text() {
     for (text, error) in [
         ("", NameError::Empty),
         ("a", NameError::NotAbsolute),
@@ -51,7 +51,7 @@ fn malformed_text_is_refused() {
 }
 
 #[test]
-fn escapes_get_one_spelling() {
+fn escapes_are_canonicalized() {
     assert_eq!(name("\\097\\046b\\*.\\\\.").as_str(), "a\\.b*.\\\\.");
     assert_eq!(name("\\000\\255.").as_str(), "\\000\\255.");
     assert_eq!(name("a;b.").as_str(), "a\\;b.");
@@ -60,7 +60,7 @@ fn escapes_get_one_spelling() {
 }
 
 #[test]
-fn containment_follows_labels() {
+fn containment_respects_label_boundaries() {
     let zone = name("Example.org.");
     for (text, within, below) in [
         ("example.ORG.", true, false),
@@ -88,7 +88,7 @@ fn ancestors_end_at_the_root() {
 }
 
 #[test]
-fn wildcards_are_a_whole_first_label() {
+fn wildcard_must_be_entire_first_label() {
     assert!(name("*.a.").is_wildcard());
     assert!(!name("*a.a.").is_wildcard() && !name("a.*.").is_wildcard() && !Name::root().is_wildcard());
 }
@@ -101,7 +101,7 @@ fn reversed_keys_turn_suffixes_into_prefixes() {
     assert!(!name("ab.c.").reversed_key().starts_with(&below));
 }
 
-/// The list of RFC 4034 section 6.1, in its order.
+/// The example list from RFC 4034 section 6.1.
 #[test]
 fn rfc4034_section_6_1_canonical_order() {
     let sorted = [
@@ -122,14 +122,14 @@ fn rfc4034_section_6_1_canonical_order() {
 }
 
 #[test]
-fn serde_carries_the_text_and_checks_it() {
+fn serde_uses_and_validates_text_form() {
     assert_eq!(serde_json::to_string(&name("A.b.")).unwrap(), "\"A.b.\"");
     assert_eq!(serde_json::from_str::<Name>("\"A.b.\"").unwrap().as_str(), "A.b.");
     assert!(serde_json::from_str::<Name>("\"A.b\"").is_err());
 }
 
 #[test]
-fn wire_form_must_be_whole_and_uncompressed() {
+fn rejects_truncated_or_compressed_wire_form() {
     assert_eq!(Name::from_wire(b"\x01a\x02bc\x00rest").unwrap(), (name("a.bc."), 6));
     assert_eq!(Name::from_wire(b"\x00").unwrap(), (Name::root(), 1));
     for octets in [&b""[..], b"\x01", b"\x01a", b"\xc0\x0c", b"\x40", b"\x05abc\x00"] {
@@ -155,7 +155,7 @@ prop_compose! {
 
 proptest! {
     #[test]
-    fn every_name_survives_text_and_wire(n in any_name()) {
+    fn names_round_trip_through_text_and_wire(n in any_name()) {
         let again = Name::parse(n.as_str()).unwrap();
         prop_assert_eq!(again.as_str(), n.as_str());
         let wire = n.to_wire();
@@ -165,21 +165,21 @@ proptest! {
     }
 
     #[test]
-    fn both_orders_agree(a in any_name(), b in any_name()) {
+    fn fast_and_slow_comparison_agree(a in any_name(), b in any_name()) {
         prop_assert_eq!(a.cmp(&b), a.octet_labels_from_root().cmp(&b.octet_labels_from_root()));
         prop_assert_eq!(a == b, a.cmp(&b).is_eq());
         prop_assert_eq!(a.cmp(&b), b.cmp(&a).reverse());
     }
 
     #[test]
-    fn a_child_lies_below_its_ancestors(n in any_name()) {
+    fn name_is_below_its_ancestors(n in any_name()) {
         for above in n.ancestors() {
             prop_assert!(n.is_below(&above) && n > above);
         }
     }
 
     #[test]
-    fn no_text_panics(text in "\\PC{0,40}|[a.\\\\0-9]{0,12}") {
+    fn parse_never_panics(text in "\\PC{0,40}|[a.\\\\0-9]{0,12}") {
         let _ = Name::parse(&text);
     }
 }

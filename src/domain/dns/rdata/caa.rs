@@ -1,4 +1,4 @@
-//! CAA (RFC 8659), with the properties registered with IANA since.
+//! CAA records (RFC 8659), including the properties registered with IANA since.
 
 use std::fmt;
 
@@ -9,14 +9,13 @@ use super::strings::{has_bare_quote, unescape, write_quoted};
 use super::wire::{Reader, write_string};
 use crate::domain::dns::hostname::is_fqdn;
 
-/// Who may issue certificates for a name.
+/// A certification authority authorization.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Caa {
-    /// 128 means that an issuer must not issue if it does not know the tag.
+    /// 128 is the critical flag: a CA that does not know the tag must not issue.
     pub flags: u8,
-    /// The property: alphanumerics, 1 to 255.
+    /// The property name: 1 to 255 alphanumeric characters.
     pub tag: String,
-    /// Its value.
     pub value: Vec<u8>,
 }
 
@@ -37,14 +36,14 @@ impl Data for Caa {
         }
         let octets = unescape(inside)?;
         let plain = str::from_utf8(&octets).map_err(|_| Flaw::Form)?;
-        let fits = match tag {
+        let is_valid = match tag {
             "issue" | "issuewild" | "issuemail" | "issuevmc" if quoted => is_issue_value(plain),
             "issue" | "issuewild" | "issuemail" | "issuevmc" => is_bare_issue_value(plain),
             "iodef" => is_report_url(plain),
             "contactemail" | "contactphone" => is_graphic(plain),
             _ => return Err(Flaw::Keyword),
         };
-        if fits { Ok(Self { flags, tag: tag.into(), value: octets }) } else { Err(Flaw::Form) }
+        if is_valid { Ok(Self { flags, tag: tag.into(), value: octets }) } else { Err(Flaw::Form) }
     }
 
     fn from_fields(fields: &mut Fields<'_>) -> Result<Self, Flaw> {
@@ -80,13 +79,14 @@ fn is_domain(text: &str) -> bool {
     is_fqdn(&format!("{text}."))
 }
 
-/// The form without quotes: a domain, then items each after a semicolon and one blank; or a semicolon alone.
+/// Checks an unquoted issue value: a single `;`, or a domain followed by `; key=value` parameters.
 fn is_bare_issue_value(text: &str) -> bool {
     let mut parts = text.split("; ");
     text == ";" || parts.next().is_some_and(is_domain) && parts.all(is_parameter)
 }
 
-/// The form in quotes, by RFC 8659 section 4.2: domain and items may be missing, blanks around each do not count.
+/// Checks a quoted issue value (RFC 8659 section 4.2). Domain and parameters are optional, and surrounding whitespace
+/// is ignored.
 fn is_issue_value(text: &str) -> bool {
     let mut parts = text.split(';').map(|part| part.trim_matches([' ', '\t']));
     let issuer = parts.next().unwrap_or_default();
@@ -94,7 +94,7 @@ fn is_issue_value(text: &str) -> bool {
     (issuer.is_empty() || is_domain(issuer)) && (items == [""] || items.into_iter().all(is_parameter))
 }
 
-/// `key=value`: an alphanumeric key, a value that starts with an alphanumeric and holds no blank and no semicolon.
+/// Checks `key=value`. The key is alphanumeric; the value starts with an alphanumeric and has no spaces or semicolons.
 fn is_parameter(text: &str) -> bool {
     text.split_once('=').is_some_and(|(key, value)| {
         !key.is_empty()
@@ -108,7 +108,7 @@ fn is_graphic(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|b| b.is_ascii_graphic())
 }
 
-/// A `mailto:` URL of one address, or an `http:` or `https:` URL of a host that has a name.
+/// Checks an iodef URL: `mailto:` with one address, or `http:` or `https:` with a host name.
 fn is_report_url(text: &str) -> bool {
     if let Some(address) = text.strip_prefix("mailto:") {
         let (address, _headers) = address.split_once('?').unwrap_or((address, ""));
@@ -123,7 +123,7 @@ fn is_report_url(text: &str) -> bool {
     })
 }
 
-/// What stands before the `@` of an address: words joined by dots (RFC 5322 section 3.2.3).
+/// Checks the local part of an email address: a dot-atom (RFC 5322 section 3.2.3).
 fn is_mailbox(text: &str) -> bool {
     let is_atom = |b: u8| b.is_ascii_alphanumeric() || b"!#$%&'*+-/=?^_`{|}~".contains(&b);
     text.split('.').all(|word| !word.is_empty() && word.bytes().all(is_atom))

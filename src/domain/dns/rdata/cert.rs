@@ -1,8 +1,7 @@
-//! CERT (RFC 4398).
+//! CERT records (RFC 4398).
 //!
-//! Certificate types and algorithms print as mnemonics where the registries have one that name servers read, too: BIND
-//! spells three algorithms in ways of its own. `DPKIX` and `DPTR`, which
-//! Designate's list holds, name no number and are refused.
+//! Types and algorithms print as registered mnemonics, except for three algorithms that BIND spells differently.
+//! Designate's `DPKIX` and `DPTR` have no assigned number and are rejected.
 
 use std::fmt;
 
@@ -15,13 +14,10 @@ use super::wire::Reader;
 /// A certificate or a revocation list.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Cert {
-    /// The kind of certificate.
     pub cert_type: u16,
-    /// The key tag.
     pub key_tag: u16,
-    /// The key's algorithm, by the DNSSEC registry.
+    /// The key algorithm, from the DNSSEC registry.
     pub algorithm: u8,
-    /// The certificate.
     pub certificate: Vec<u8>,
 }
 
@@ -53,10 +49,10 @@ const ALGORITHMS: &[(u8, &str)] = &[
     (16, "ED448"),
 ];
 
-/// Algorithms that print as numbers.
-const SPELT_DIFFERENTLY: [u8; 3] = [6, 7, 12];
+/// Algorithms printed as numbers, because BIND uses other mnemonics for them.
+const NUMERIC_ALGORITHMS: [u8; 3] = [6, 7, 12];
 
-/// What zone files of BIND call algorithms besides.
+/// Additional algorithm mnemonics used in BIND zone files.
 const ALIASES: &[(u8, &str)] = &[
     (2, "DH"),
     (6, "NSEC3DSA"),
@@ -120,7 +116,7 @@ impl fmt::Display for Cert {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write_mnemonic(f, &self.cert_type, TYPES)?;
         write!(f, " {} ", self.key_tag)?;
-        let known = if SPELT_DIFFERENTLY.contains(&self.algorithm) { &[] } else { ALGORITHMS };
+        let known = if NUMERIC_ALGORITHMS.contains(&self.algorithm) { &[] } else { ALGORITHMS };
         write_mnemonic(f, &self.algorithm, known)?;
         f.write_str(" ")?;
         write_base64(f, &self.certificate)

@@ -1,4 +1,4 @@
-//! Fingerprints in hexadecimal: SSHFP (RFC 4255, 8709) and TLSA (RFC 6698).
+//! Records with hexadecimal digests: SSHFP (RFC 4255, 8709) and TLSA (RFC 6698).
 
 use std::fmt;
 
@@ -11,11 +11,10 @@ use super::wire::Reader;
 /// The fingerprint of an SSH host key.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Sshfp {
-    /// The key's algorithm.
+    /// The host key algorithm.
     pub algorithm: u8,
-    /// The fingerprint's algorithm.
+    /// The digest algorithm.
     pub fingerprint_type: u8,
-    /// The fingerprint.
     pub fingerprint: Vec<u8>,
 }
 
@@ -27,14 +26,14 @@ impl Data for Sshfp {
         if !matches!(algorithm, 0..=4 | 6) || fingerprint_type > 2 {
             return Err(Flaw::Number);
         }
-        // Name servers refuse a zone with a SHA-1 or SHA-256 fingerprint of another length (RFC 4255 section 3.1.3,
-        // RFC 6594 section 2).
-        let fits = match fingerprint_type {
+        // Name servers reject a zone that has a SHA-1 or SHA-256 fingerprint of the wrong length (RFC 4255 section
+        // 3.1.3, RFC 6594 section 2).
+        let valid_length = match fingerprint_type {
             1 => hex.len() == 40,
             2 => hex.len() == 64,
             _ => matches!(hex.len(), 10..=40 | 64),
         };
-        if !fits {
+        if !valid_length {
             return Err(Flaw::Hex);
         }
         Ok(Self { algorithm, fingerprint_type, fingerprint: decode_hex(hex).ok_or(Flaw::Hex)? })
@@ -65,36 +64,34 @@ impl fmt::Display for Sshfp {
     }
 }
 
-/// The association of a TLS certificate with a name.
+/// A TLS certificate association.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Tlsa {
-    /// How the association is to be used.
     pub usage: u8,
-    /// What of the certificate is matched.
+    /// Selects the part of the certificate to match.
     pub selector: u8,
-    /// How it is matched: 0 in full, 1 by SHA-256, 2 by SHA-512.
+    /// 0 for an exact match, 1 for SHA-256, 2 for SHA-512.
     pub matching_type: u8,
-    /// The data to match.
     pub association: Vec<u8>,
 }
 
-/// Most hexadecimal digits of an association in the API.
+/// Maximum hexadecimal digits of association data accepted by the API.
 const MAX_DIGITS: usize = 65535;
 
 impl Data for Tlsa {
-    /// Any white space, line ends included, parts the fields and the digits; parentheses do not count.
+    /// Any whitespace, including newlines, may separate fields and digits. Parentheses are ignored.
     fn from_api(text: &str) -> Result<Self, Flaw> {
         let plain = text.replace(['(', ')'], "");
         let mut fields = plain.split_whitespace();
         let mut next = || number(fields.next().ok_or(Flaw::FieldCount)?);
         let (usage, selector, matching_type) = (next()?, next()?, next()?);
         let hex: String = fields.collect();
-        let fits = match matching_type {
+        let valid_length = match matching_type {
             1 => hex.len() == 64,
             2 => hex.len() == 128,
             _ => (1..=MAX_DIGITS).contains(&hex.len()),
         };
-        if !fits {
+        if !valid_length {
             return Err(Flaw::Hex);
         }
         Ok(Self { usage, selector, matching_type, association: decode_hex(&hex).ok_or(Flaw::Hex)? })

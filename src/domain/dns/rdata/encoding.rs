@@ -1,4 +1,4 @@
-//! Hexadecimal and base64 (RFC 4648), strict: no characters outside the alphabet, padding as it must be.
+//! Strict hexadecimal and base64 (RFC 4648): non-alphabet characters and incorrect padding are rejected.
 
 use std::fmt::{self, Write};
 
@@ -41,11 +41,11 @@ pub(super) fn decode_base64(text: &str) -> Option<Vec<u8>> {
         }
         bits <<= 6 * padding;
         let [_, octets @ ..] = bits.to_be_bytes();
-        let (kept, unused) = octets.split_at_checked(3 - padding)?;
+        let (data, unused) = octets.split_at_checked(3 - padding)?;
         if unused.iter().any(|b| *b != 0) {
             return None;
         }
-        out.extend(kept);
+        out.extend(data);
     }
     Some(out)
 }
@@ -54,10 +54,10 @@ pub(super) fn decode_base64(text: &str) -> Option<Vec<u8>> {
 pub(super) fn write_base64(f: &mut impl Write, octets: &[u8]) -> fmt::Result {
     for group in octets.chunks(3) {
         let bits = group.iter().chain([0, 0].iter()).take(3).fold(0_u32, |bits, b| bits << 8 | u32::from(*b));
-        for place in 0..4 {
-            let index = bits >> (18 - 6 * place) & 63;
+        for position in 0..4 {
+            let index = bits >> (18 - 6 * position) & 63;
             let letter = usize::try_from(index).ok().and_then(|i| ALPHABET.get(i)).copied().unwrap_or(b'=');
-            f.write_char(if place <= group.len() { char::from(letter) } else { '=' })?;
+            f.write_char(if position <= group.len() { char::from(letter) } else { '=' })?;
         }
     }
     Ok(())
@@ -87,7 +87,7 @@ mod tests {
         out
     }
 
-    /// The vectors of RFC 4648 section 10.
+    /// The test vectors from RFC 4648 section 10.
     #[test]
     fn rfc4648_section_10() {
         for (plain, encoded) in [
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn malformed_text_is_refused() {
+    fn rejects_malformed_text() {
         for text in ["Z", "Zg", "Zg=", "Zg==Zg==", "Zh==", "Zm9=", "=m9v", "Z===", "Zm9\n", "Zm9-"] {
             assert_eq!(decode_base64(text), None, "{text}");
         }
@@ -117,7 +117,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn octets_survive(octets in prop::collection::vec(any::<u8>(), 0..50)) {
+        fn encodings_round_trip(octets in prop::collection::vec(any::<u8>(), 0..50)) {
             let mut hex = String::new();
             write_hex(&mut hex, &octets).unwrap();
             prop_assert_eq!(decode_hex(&hex).unwrap(), octets.clone());

@@ -1,6 +1,6 @@
-//! Record data as fields of text: the exact form of the API and the free form of zone files.
+//! Field-level parsing of record data, for the strict API format and the lenient zone file format.
 //!
-//! Invariants: a quoted field is never a name or a number; relative names are completed only with a given origin.
+//! Invariants: a quoted field is never accepted as a name or number; relative names require an origin.
 
 use std::str::FromStr;
 
@@ -10,16 +10,16 @@ use super::strings::unescape;
 use crate::domain::dns::hostname;
 use crate::domain::dns::name::{Name, NameError};
 
-/// One field of a zone file: the text between blanks or quotes, escapes untouched.
+/// A whitespace- or quote-delimited zone file field, with escapes intact.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Field<'a> {
     /// The text, without quotes.
     pub text: &'a str,
-    /// True if quotes stood around it.
+    /// True if the field was quoted.
     pub quoted: bool,
 }
 
-/// The fields of one record's data in a zone file.
+/// A cursor over the RDATA fields of one zone file record.
 #[derive(Debug, Clone)]
 pub struct Fields<'a> {
     rest: &'a [Field<'a>],
@@ -27,7 +27,7 @@ pub struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    /// Fields whose relative names are completed with `origin`.
+    /// Creates a cursor that resolves relative names against `origin`.
     #[must_use]
     pub const fn new(fields: &'a [Field<'a>], origin: Option<&'a Name>) -> Self {
         Self { rest: fields, origin }
@@ -43,7 +43,7 @@ impl<'a> Fields<'a> {
         Ok(*first)
     }
 
-    /// An unquoted field.
+    /// Reads an unquoted field.
     pub(super) fn word(&mut self) -> Result<&'a str, Flaw> {
         let field = self.next()?;
         if field.quoted { Err(Flaw::Quoting) } else { Ok(field.text) }
@@ -53,7 +53,7 @@ impl<'a> Fields<'a> {
         number(self.word()?)
     }
 
-    /// Seconds: a number, or numbers with units such as `1h30m`.
+    /// Reads seconds, as a number or with units such as `1h30m`.
     pub(super) fn seconds(&mut self) -> Result<u32, Flaw> {
         parse_seconds(self.word()?).ok_or(Flaw::Number)
     }
@@ -62,22 +62,22 @@ impl<'a> Fields<'a> {
         complete_name(self.word()?, self.origin).map_err(|_| Flaw::Name)
     }
 
-    /// A string of any length, quoted or not.
+    /// Reads a string of any length, quoted or not.
     pub(super) fn text(&mut self) -> Result<Vec<u8>, Flaw> {
         unescape(self.next()?.text)
     }
 
-    /// A character string: at most 255 octets.
+    /// Reads a character string of at most 255 octets.
     pub(super) fn string(&mut self) -> Result<Vec<u8>, Flaw> {
         self.text().and_then(short_string)
     }
 
-    /// All that is left, as one run of hexadecimal digits.
+    /// Concatenates the remaining fields and decodes them as hexadecimal.
     pub(super) fn hex(&mut self) -> Result<Vec<u8>, Flaw> {
         decode_hex(&self.joined()?).ok_or(Flaw::Hex)
     }
 
-    /// All that is left, as one run of base64.
+    /// Concatenates the remaining fields and decodes them as base64.
     pub(super) fn base64(&mut self) -> Result<Vec<u8>, Flaw> {
         decode_base64(&self.joined()?).ok_or(Flaw::Base64)
     }
@@ -91,10 +91,10 @@ impl<'a> Fields<'a> {
     }
 }
 
-/// Reads a name of a zone file: absolute, relative to the origin, or `@` for the origin itself.
+/// Parses a zone file name: absolute, relative to the origin, or `@` for the origin itself.
 ///
 /// # Errors
-/// As [`Name::parse`]; a relative name without origin is not absolute.
+/// Fails like [`Name::parse`], including for a relative name without an origin.
 pub fn complete_name(text: &str, origin: Option<&Name>) -> Result<Name, NameError> {
     let Some(origin) = origin else { return Name::parse(text) };
     if text == "@" {
@@ -107,7 +107,7 @@ pub fn complete_name(text: &str, origin: Option<&Name>) -> Result<Name, NameErro
     }
 }
 
-/// Seconds as a number or as numbers with the units w, d, h, m, s of either case.
+/// Parses seconds, as a number or with the case-insensitive units w, d, h, m and s.
 #[must_use]
 pub fn parse_seconds(text: &str) -> Option<u32> {
     let (mut total, mut digits) = (0_u32, None);
@@ -133,13 +133,13 @@ pub fn parse_seconds(text: &str) -> Option<u32> {
     }
 }
 
-/// Exactly `N` fields with exactly one blank between them.
+/// Splits `text` into exactly `N` fields separated by single spaces.
 pub(super) fn split_exactly<const N: usize>(text: &str) -> Result<[&str; N], Flaw> {
     let fields: Vec<&str> = text.splitn(N + 1, ' ').collect();
     fields.try_into().map_err(|_| Flaw::FieldCount)
 }
 
-/// Decimal digits, leading zeros allowed.
+/// Parses a decimal number, allowing leading zeros.
 pub(super) fn number<T: FromStr>(text: &str) -> Result<T, Flaw> {
     if text.bytes().all(|b| b.is_ascii_digit()) {
         text.parse().map_err(|_| Flaw::Number)
@@ -148,22 +148,22 @@ pub(super) fn number<T: FromStr>(text: &str) -> Result<T, Flaw> {
     }
 }
 
-/// Decimal digits without leading zero.
+/// Parses a decimal number, rejecting leading zeros.
 pub(super) fn canonical_number<T: FromStr>(text: &str) -> Result<T, Flaw> {
     if text.len() > 1 && text.starts_with('0') { Err(Flaw::Number) } else { number(text) }
 }
 
-/// A domain name as the API takes it in record data.
+/// Parses a domain name in record data under the API's rules.
 pub(super) fn domain(text: &str) -> Result<Name, Flaw> {
     hostname::parse_domain(text, "record").map_err(|_| Flaw::Name)
 }
 
-/// As [`domain`], or the root.
+/// Like [`domain`], but also accepts the root.
 pub(super) fn domain_or_root(text: &str) -> Result<Name, Flaw> {
     if text == "." { Ok(Name::root()) } else { domain(text) }
 }
 
-/// A decoded string as a character string.
+/// Enforces the 255-octet limit of a character string.
 pub(super) fn short_string(octets: Vec<u8>) -> Result<Vec<u8>, Flaw> {
     if octets.len() > 255 { Err(Flaw::TooLong) } else { Ok(octets) }
 }
@@ -173,7 +173,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn seconds_take_units() {
+    fn parses_seconds_with_units() {
         for (text, seconds) in
             [("0", 0), ("3600", 3600), ("1h", 3600), ("1H30m", 5400), ("2w1d", 1_296_000), ("1m5", 65)]
         {

@@ -1,4 +1,4 @@
-//! Hosts with a preference: MX (RFC 1035 section 3.3.9, RFC 7505) and SRV (RFC 2782).
+//! MX (RFC 1035 section 3.3.9, RFC 7505) and SRV (RFC 2782) records.
 
 use std::fmt;
 
@@ -8,12 +8,11 @@ use super::fields::{Fields, canonical_number, domain_or_root, number, split_exac
 use super::wire::Reader;
 use crate::domain::dns::name::Name;
 
-/// A mail exchanger; the root as exchange means that no mail is taken (RFC 7505).
+/// A mail exchanger. An exchange of `.` is a null MX: the domain accepts no mail (RFC 7505).
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Mx {
-    /// Lower is tried first.
+    /// Lower values are tried first.
     pub preference: u16,
-    /// The host.
     pub exchange: Name,
 }
 
@@ -43,16 +42,14 @@ impl fmt::Display for Mx {
     }
 }
 
-/// The location of a service; the root as target means that there is none.
+/// The location of a service. A target of `.` means that the service is not available.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Srv {
-    /// Lower is tried first.
+    /// Lower values are tried first.
     pub priority: u16,
-    /// Share among equal priorities.
+    /// The relative weight among records of equal priority.
     pub weight: u16,
-    /// The port of the service.
     pub port: u16,
-    /// The host.
     pub target: Name,
 }
 

@@ -1,10 +1,10 @@
-//! Record data as typed values: read from the API's text, from zone files and from the wire; printed canonically.
+//! Typed record data, parsed from API text, zone files or wire format and printed canonically.
 //!
-//! The API's text form is narrower than DNS: what a type refuses there is Designate's rule unless DNS forbids the rule.
-//! Zone files and the wire may hold all that DNS allows.
+//! The API format follows Designate's rules, which are stricter than DNS, except where they conflict with DNS. Zone
+//! files and wire format accept everything that DNS allows.
 //!
-//! Invariants: the wire form fits a DNS message; printing and reading in zone file form gives the same data, as
-//! does the wire form. Names compare without case (RFC 4343), so data that differs in case only is equal.
+//! Invariants: the wire format fits in a DNS message; data round-trips through zone file and wire format; embedded
+//! names compare case-insensitively (RFC 4343).
 
 mod caa;
 mod cert;
@@ -46,16 +46,17 @@ pub use self::svc_param::SvcKey;
 pub use self::svcb::Svcb;
 pub use self::txt::Text;
 
-/// Most octets of record data: a message of 65535 octets holds them with the longest owner name, question and signature.
+/// Maximum RDATA length in octets. Leaves room for the longest owner name, question and signature in a 65535-octet
+/// message.
 pub const MAX_RDATA: usize = 65000;
 
-/// What every kind of data can do; printing is `Display`.
+/// Parsing and encoding of one record type. `Display` prints the presentation format.
 trait Data: Sized + fmt::Display {
-    /// Reads the API's form, exactly by its rules.
+    /// Parses the strict API format.
     fn from_api(text: &str) -> Result<Self, Flaw>;
-    /// Reads the form of zone files; what is left in `fields` is the caller's concern.
+    /// Parses zone file fields. The caller checks for leftover fields.
     fn from_fields(fields: &mut Fields<'_>) -> Result<Self, Flaw>;
-    /// Reads uncompressed RDATA; what is left in `wire` is the caller's concern.
+    /// Parses uncompressed RDATA. The caller checks for trailing octets.
     fn from_wire(wire: &mut Reader<'_>) -> Result<Self, Flaw>;
     /// Appends uncompressed RDATA.
     fn write_wire(&self, out: &mut Vec<u8>);
@@ -63,17 +64,16 @@ trait Data: Sized + fmt::Display {
 
 macro_rules! rdata {
     ($($variant:ident($data:ty);)+) => {
-        /// The data of one record. Travels as type number and wire form.
+        /// The data of one record. Serialized as its type number and wire format.
         #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
         #[serde(try_from = "Packed", into = "Packed")]
         pub enum RData {
             $(#[doc = concat!("Data of type ", stringify!($variant), ".")] $variant($data),)+
-            /// Data of a type that has no form of its own here (RFC 3597).
+            /// Opaque data of a type without a dedicated parser (RFC 3597).
             Other(Opaque),
         }
 
         impl RData {
-            /// The type of the data.
             #[must_use]
             pub const fn record_type(&self) -> RecordType {
                 match self {
@@ -112,7 +112,7 @@ macro_rules! rdata {
             }
         }
 
-        /// Prints the canonical presentation form: one blank between fields, names absolute, strings quoted.
+        /// Prints the canonical presentation format: single spaces, absolute names and quoted strings.
         impl fmt::Display for RData {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 match self {
@@ -145,11 +145,11 @@ rdata! {
 }
 
 impl RData {
-    /// Reads the text of a record as the API takes it: never with the character U+0000, which no database column of
-    /// text has to hold; `\000` stands for the octet.
+    /// Parses record data in the API format. Rejects a literal U+0000, which database text columns may not support; the
+    /// escape `\000` is allowed.
     ///
     /// # Errors
-    /// If the text breaks a rule of its type; [`Flaw::Keyword`] for a type without a form of its own.
+    /// Fails if the text is invalid for the type, or with [`Flaw::Keyword`] if the type has no dedicated parser.
     pub fn parse(rtype: RecordType, text: &str) -> Result<Self, RDataError> {
         let plain = if text.contains('\0') { Err(Flaw::Form) } else { Ok(text) };
         plain
@@ -161,10 +161,10 @@ impl RData {
             .map_err(|flaw| RDataError { rtype, flaw })
     }
 
-    /// Reads the fields of a zone file: the type's own form, or `\# length hex` for any type (RFC 3597 section 5).
+    /// Parses zone file fields in the type's presentation format or as `\# length hex` (RFC 3597 section 5).
     ///
     /// # Errors
-    /// If the fields are not data of this type.
+    /// Fails if the fields are invalid for the type.
     pub fn from_fields(
         rtype: RecordType,
         fields: &[Field<'_>],
@@ -182,12 +182,12 @@ impl RData {
         read().map_err(|flaw| RDataError { rtype, flaw })
     }
 
-    /// Reads RDATA whose names are not compressed.
+    /// Parses RDATA with uncompressed names.
     ///
     /// # Errors
-    /// If the octets are not data of this type, or more than that.
+    /// Fails if the data is invalid for the type or has trailing octets.
     pub fn from_wire(rtype: RecordType, octets: &[u8]) -> Result<Self, RDataError> {
-        // A named type never is opaque, however the caller wrote it.
+        // Normalize `Other(n)` so that a known type is never stored as opaque data.
         let rtype = RecordType::from_number(rtype.number());
         let read = || {
             let mut wire = Reader::new(octets);
@@ -205,7 +205,7 @@ impl RData {
         out
     }
 
-    /// The form that every type has: `\# length hex` (RFC 3597 section 5).
+    /// The generic presentation format, `\# length hex` (RFC 3597 section 5).
     #[must_use]
     pub fn to_generic(&self) -> String {
         Opaque::new(self.record_type().number(), self.to_wire()).to_string()
@@ -216,7 +216,7 @@ impl RData {
     }
 }
 
-/// How data travels in messages: independent of the Rust types above.
+/// The serialized form of `RData`, independent of the Rust types above.
 #[derive(Serialize, Deserialize)]
 struct Packed {
     rtype: RecordType,

@@ -10,20 +10,19 @@ use super::substitution::is_substitution;
 use super::wire::{Reader, write_string};
 use crate::domain::dns::name::Name;
 
-/// A rule that rewrites a name or a number into a name or a URI; the strings are at most 255 octets each.
+/// A rule that rewrites a name or number into a name or URI. Each string is at most 255 octets.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Naptr {
-    /// Lower is processed first.
+    /// Lower values are processed first.
     pub order: u16,
-    /// Choice among equal orders, lower first.
+    /// Breaks ties in `order`; lower values come first.
     pub preference: u16,
-    /// What comes next after this rule.
+    /// Controls the next step after this rule.
     pub flags: Vec<u8>,
-    /// The services the rule leads to.
     pub services: Vec<u8>,
-    /// A substitution expression, or nothing.
+    /// A substitution expression; may be empty.
     pub regexp: Vec<u8>,
-    /// The next name, the root if there is none.
+    /// The next name to query, or the root if there is none.
     pub replacement: Name,
 }
 
@@ -31,7 +30,7 @@ impl Data for Naptr {
     fn from_api(text: &str) -> Result<Self, Flaw> {
         let [order, preference, flags, services, regexp, replacement] = split_exactly(text)?;
         let string = |text| short_string(unescape(unquote_word(text)?)?);
-        // An empty string has to be written as two quotes: two blanks in a row are not a separator.
+        // An empty string must be written as `""`; consecutive spaces are invalid.
         if [flags, services, regexp].contains(&"") {
             return Err(Flaw::FieldCount);
         }
@@ -43,10 +42,10 @@ impl Data for Naptr {
             regexp: string(regexp)?,
             replacement: domain_or_root(replacement)?,
         };
-        let fits = data.flags.iter().all(|b| b"APSUapsu".contains(b))
-            && are_services(&data.services)
+        let is_valid = data.flags.iter().all(|b| b"APSUapsu".contains(b))
+            && is_valid_services(&data.services)
             && is_substitution(&data.regexp);
-        if fits { Ok(data) } else { Err(Flaw::Form) }
+        if is_valid { Ok(data) } else { Err(Flaw::Form) }
     }
 
     fn from_fields(fields: &mut Fields<'_>) -> Result<Self, Flaw> {
@@ -92,9 +91,9 @@ impl fmt::Display for Naptr {
     }
 }
 
-/// Nothing, or a protocol and services joined by `+`, each maybe with subtypes after colons (RFC 6116 section 3.4.3, RFC 3958 section
-/// 6.5): words that start with a letter, after the first at most 32 octets each.
-fn are_services(octets: &[u8]) -> bool {
+/// Checks the services field: empty, or a protocol and services joined by `+`, with optional `:` subtypes (RFC 6116
+/// section 3.4.3, RFC 3958 section 6.5). Each part starts with a letter; all but the first are at most 32 octets.
+fn is_valid_services(octets: &[u8]) -> bool {
     let is_word = |part: &[u8]| {
         part.first().is_some_and(u8::is_ascii_alphabetic)
             && part.iter().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.'))

@@ -1,4 +1,4 @@
-//! Data of types without a form of their own (RFC 3597).
+//! Record data of unknown types (RFC 3597).
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use super::error::Flaw;
 use super::fields::Fields;
 use crate::domain::dns::record_type::RecordType;
 
-/// Octets whose meaning is not known here.
+/// Uninterpreted RDATA.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Opaque {
     number: u16,
@@ -15,25 +15,23 @@ pub struct Opaque {
 }
 
 impl Opaque {
-    /// Only for numbers that `RecordType` has no name for.
+    /// `number` must not be a type that `RecordType` names.
     pub(super) const fn new(number: u16, octets: Vec<u8>) -> Self {
         Self { number, octets }
     }
 
-    /// The type.
     #[must_use]
     pub const fn record_type(&self) -> RecordType {
         RecordType::from_number(self.number)
     }
 
-    /// The octets.
     #[must_use]
     pub fn octets(&self) -> &[u8] {
         &self.octets
     }
 }
 
-/// What follows `\#`: the number of octets, then as many in hexadecimal.
+/// Parses the fields after `\#`: a length, then that many octets in hexadecimal.
 pub(super) fn read_octets(fields: &mut Fields<'_>) -> Result<Vec<u8>, Flaw> {
     let length: usize = fields.number()?;
     let octets = fields.hex()?;

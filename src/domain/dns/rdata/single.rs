@@ -1,4 +1,4 @@
-//! Data of one field: the addresses of A and AAAA, the names of CNAME, NS and PTR.
+//! Single-field record data: the addresses of A and AAAA and the names of CNAME, NS and PTR.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
@@ -27,7 +27,7 @@ impl Data for Ipv4Addr {
     }
 }
 
-/// AAAA (RFC 3596): any form of RFC 4291 section 2.2, printed as RFC 5952 says.
+/// AAAA (RFC 3596): accepts any format of RFC 4291 section 2.2 and prints that of RFC 5952.
 impl Data for Ipv6Addr {
     fn from_api(text: &str) -> Result<Self, Flaw> {
         text.parse().map_err(|_| Flaw::Address)

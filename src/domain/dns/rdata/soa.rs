@@ -1,4 +1,4 @@
-//! SOA (RFC 1035 section 3.3.13), and contact addresses as names.
+//! SOA records (RFC 1035 section 3.3.13) and conversion between email addresses and RNAME.
 
 use std::fmt;
 
@@ -10,30 +10,29 @@ use crate::domain::dns::hostname::HostnameError;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 
-/// The start of authority of a zone; times in seconds.
+/// A zone's start of authority. Timers are in seconds.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Soa {
     /// The primary name server.
     pub mname: Name,
-    /// The contact address, written as a name.
+    /// The contact address, encoded as a name.
     pub rname: Name,
-    /// The version of the zone.
     pub serial: Serial,
-    /// How often secondaries look for a new version.
+    /// The interval at which secondaries check the serial.
     pub refresh: u32,
-    /// How soon they look again after a failure.
+    /// The delay before a failed refresh is retried.
     pub retry: u32,
-    /// When they stop answering after failures only.
+    /// How long secondaries serve the zone without a successful refresh.
     pub expire: u32,
     /// The TTL of negative answers (RFC 2308).
     pub minimum: u32,
 }
 
 impl Soa {
-    /// The contact address as a name: dots of the local part escaped, `@` become a dot.
+    /// Converts an email address to an RNAME: escapes dots in the local part and replaces `@` with a dot.
     ///
     /// # Errors
-    /// If the text has not exactly one `@` or does not make a name.
+    /// Fails if the address does not contain exactly one `@` or does not form a valid name.
     pub fn rname_of(email: &str) -> Result<Name, HostnameError> {
         let not_an_email = || HostnameError::NotAnEmail { text: email.into() };
         let (local, domain) = email.split_once('@').ok_or_else(not_an_email)?;
@@ -45,7 +44,7 @@ impl Soa {
             .map_err(|_| HostnameError::EmailInvalid { text: email.into() })
     }
 
-    /// The contact address of `rname`: its first label, `@`, the rest. `None` if that is not an address.
+    /// Converts `rname` back to an email address, or returns `None` if it does not encode one.
     #[must_use]
     pub fn email(&self) -> Option<String> {
         let mut labels = self.rname.labels();
@@ -55,7 +54,7 @@ impl Soa {
     }
 }
 
-/// Clients cannot create SOA records; this form is that of a zone file with absolute names.
+/// Clients cannot create SOA records, so the API format is the zone file format with absolute names.
 impl Data for Soa {
     fn from_api(text: &str) -> Result<Self, Flaw> {
         let [mname, rname, serial, refresh, retry, expire, minimum] = split_exactly(text)?;
@@ -123,14 +122,14 @@ mod tests {
 
     /// The example of RFC 1035 section 8.
     #[test]
-    fn dots_of_the_local_part_are_escaped() {
+    fn rname_escapes_dots_in_local_part() {
         let rname = Soa::rname_of("Action.domains@ISI.EDU").unwrap();
         assert_eq!(rname.as_str(), "Action\\.domains.ISI.EDU.");
         assert_eq!(with_rname(rname.as_str()).email().unwrap(), "Action.domains@ISI.EDU");
     }
 
     #[test]
-    fn addresses_that_are_none_are_refused() {
+    fn rejects_invalid_addresses() {
         for email in ["a", "a@b@c", "@b", "a@", "a@b."] {
             assert!(Soa::rname_of(email).is_err(), "{email}");
         }

@@ -1,13 +1,12 @@
-//! Character strings in text: escapes undone and made (RFC 1035 section 5.1).
+//! Escaping and unescaping of character strings (RFC 1035 section 5.1).
 //!
-//! Invariants: what is written can be read again and gives the same octets; characters outside ASCII count as their
-//! UTF-8 octets.
+//! Invariants: escaping round-trips; non-ASCII characters are treated as their UTF-8 octets.
 
 use std::fmt::{self, Write};
 
 use super::error::Flaw;
 
-/// The octets of a text: `\DDD` and `\X` undone.
+/// Decodes `\DDD` and `\X` escapes.
 pub(super) fn unescape(text: &str) -> Result<Vec<u8>, Flaw> {
     let mut out = Vec::with_capacity(text.len());
     let mut octets = text.bytes();
@@ -44,8 +43,7 @@ pub(super) fn write_quoted(f: &mut impl Write, octets: &[u8]) -> fmt::Result {
     f.write_char('"')
 }
 
-/// The inside of a text that may stand in quotes, as the API takes it for one string: no white space, quotes on both
-/// sides or on neither, quotes inside only after a backslash.
+/// Strips optional quotes from a single API string. Rejects whitespace, unbalanced quotes and unescaped inner quotes.
 pub(super) fn unquote_word(text: &str) -> Result<&str, Flaw> {
     if text.contains(char::is_whitespace) {
         return Err(Flaw::FieldCount);
@@ -57,7 +55,7 @@ pub(super) fn unquote_word(text: &str) -> Result<&str, Flaw> {
     if has_bare_quote(inside) { Err(Flaw::Quoting) } else { Ok(inside) }
 }
 
-/// True if a `"` stands in the text without a backslash that escapes it, or the text ends within an escape.
+/// Returns true if the text has an unescaped `"` or ends in an incomplete escape.
 pub(super) fn has_bare_quote(text: &str) -> bool {
     let mut escaped = false;
     for octet in text.bytes() {

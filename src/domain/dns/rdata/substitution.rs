@@ -1,21 +1,20 @@
-//! The substitution expression of a NAPTR record (RFC 3402 section 3.2): delimiter, pattern, delimiter, replacement,
-//! delimiter, and maybe `i`.
+//! Validates NAPTR substitution expressions (RFC 3402 section 3.2): `!pattern!replacement!` with any delimiter and an
+//! optional `i` flag.
 //!
-//! The pattern is a POSIX extended regular expression (IEEE 1003.2 section 2.8) without what that standard leaves
-//! undefined, and the replacement refers to groups that are there: a name server like BIND checks both and refuses a
-//! whole zone for one record that fails.
+//! The pattern must be a POSIX extended regular expression (IEEE 1003.2 section 2.8) without undefined constructs, and
+//! backreferences must refer to existing groups. BIND checks both and rejects the whole zone if one record fails.
 //!
-//! Invariants: time linear in the length, which is at most 255 octets; groups nest without recursion.
+//! Invariants: validation takes linear time and does not recurse. The input is at most 255 octets.
 
-/// The most repetitions that an interval may ask for (`RE_DUP_MAX` of POSIX).
-const MOST_REPETITIONS: u16 = 255;
+/// Maximum count in an interval expression (POSIX `RE_DUP_MAX`).
+const MAX_REPETITIONS: u16 = 255;
 
 const CLASSES: [&[u8]; 12] = [
     b"alnum", b"alpha", b"blank", b"cntrl", b"digit", b"graph", b"lower", b"print", b"punct", b"space",
     b"upper", b"xdigit",
 ];
 
-/// True for nothing at all, or a well-formed substitution.
+/// Returns true for an empty string or a well-formed substitution.
 pub(super) fn is_substitution(octets: &[u8]) -> bool {
     let Some((delimiter, rest)) = octets.split_first() else { return true };
     if delimiter.is_ascii_digit() || matches!(delimiter, b'i' | b'\\' | 0) {
@@ -32,11 +31,11 @@ pub(super) fn is_substitution(octets: &[u8]) -> bool {
     else {
         return false;
     };
-    Pattern { rest: pattern }.groups().is_some_and(|groups| refers_within(replacement, groups))
+    Pattern { rest: pattern }.groups().is_some_and(|groups| has_valid_backreferences(replacement, groups))
 }
 
-/// True if every `\N` of the replacement is one of so many groups.
-fn refers_within(replacement: &[u8], groups: usize) -> bool {
+/// Returns true if every `\N` in the replacement refers to an existing group.
+fn has_valid_backreferences(replacement: &[u8], groups: usize) -> bool {
     let mut octets = replacement.iter();
     while let Some(octet) = octets.next() {
         if *octet == b'\\'
@@ -49,57 +48,57 @@ fn refers_within(replacement: &[u8], groups: usize) -> bool {
     true
 }
 
-/// What may follow in a pattern.
+/// The previous element of the pattern, which determines what may follow.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Before {
-    /// Nothing of this branch yet: it needs an atom or an anchor.
+enum Previous {
+    /// The start of a branch: an atom or anchor must follow.
     Start,
     /// An atom, which may be repeated.
     Atom,
-    /// An anchor or a repetition, which may not.
+    /// An anchor or repetition, which cannot be repeated.
     Fixed,
 }
 
-/// What is left of a pattern.
+/// The unparsed remainder of a pattern.
 struct Pattern<'a> {
     rest: &'a [u8],
 }
 
 impl Pattern<'_> {
-    /// How many groups the pattern has; `None` if it is malformed.
+    /// Returns the number of groups, or `None` if the pattern is malformed.
     fn groups(mut self) -> Option<usize> {
-        let (mut groups, mut open, mut before) = (0, 0_usize, Before::Start);
+        let (mut groups, mut open, mut previous) = (0, 0_usize, Previous::Start);
         while let Some(octet) = self.next() {
-            before = match octet {
+            previous = match octet {
                 b'(' => {
                     groups += 1;
                     open += 1;
-                    Before::Start
+                    Previous::Start
                 }
-                b')' if before != Before::Start => {
+                b')' if previous != Previous::Start => {
                     open = open.checked_sub(1)?;
-                    Before::Atom
+                    Previous::Atom
                 }
-                b'|' if before != Before::Start => Before::Start,
-                b'*' | b'+' | b'?' if before == Before::Atom => Before::Fixed,
-                b'{' if before == Before::Atom => {
+                b'|' if previous != Previous::Start => Previous::Start,
+                b'*' | b'+' | b'?' if previous == Previous::Atom => Previous::Fixed,
+                b'{' if previous == Previous::Atom => {
                     self.interval()?;
-                    Before::Fixed
+                    Previous::Fixed
                 }
                 b')' | b'|' | b'*' | b'+' | b'?' | b'{' | 0 => return None,
-                b'^' | b'$' => Before::Fixed,
+                b'^' | b'$' => Previous::Fixed,
                 b'[' => {
                     self.bracket()?;
-                    Before::Atom
+                    Previous::Atom
                 }
                 b'\\' => {
                     self.next().filter(|next| !next.is_ascii_digit())?;
-                    Before::Atom
+                    Previous::Atom
                 }
-                _ => Before::Atom,
+                _ => Previous::Atom,
             };
         }
-        (open == 0 && before != Before::Start).then_some(groups)
+        (open == 0 && previous != Previous::Start).then_some(groups)
     }
 
     fn next(&mut self) -> Option<u8> {
@@ -108,7 +107,7 @@ impl Pattern<'_> {
         Some(*first)
     }
 
-    /// Takes the text up to `end`, and `end`.
+    /// Consumes input through `end` and returns the text before it.
     fn up_to(&mut self, end: &[u8]) -> Option<&[u8]> {
         let at = self.rest.windows(end.len()).position(|window| window == end)?;
         let (inside, rest) = self.rest.split_at_checked(at)?;
@@ -116,19 +115,19 @@ impl Pattern<'_> {
         Some(inside)
     }
 
-    /// `m}`, `m,}` or `m,n}`.
+    /// Parses the rest of an interval: `m}`, `m,}` or `m,n}`.
     fn interval(&mut self) -> Option<()> {
         let text = str::from_utf8(self.up_to(b"}")?).ok()?;
         let count = |digits: &str| {
             let plain = digits.bytes().all(|b| b.is_ascii_digit());
-            digits.parse::<u16>().ok().filter(|count| plain && *count <= MOST_REPETITIONS)
+            digits.parse::<u16>().ok().filter(|count| plain && *count <= MAX_REPETITIONS)
         };
-        let (least, most) = text.split_once(',').unwrap_or((text, text));
-        let least = count(least)?;
-        (most.is_empty() || count(most)? >= least).then_some(())
+        let (min, max) = text.split_once(',').unwrap_or((text, text));
+        let min = count(min)?;
+        (max.is_empty() || count(max)? >= min).then_some(())
     }
 
-    /// The rest of a bracket expression: characters, ranges and classes.
+    /// Parses the rest of a bracket expression: characters, ranges and classes.
     fn bracket(&mut self) -> Option<()> {
         if self.rest.first() == Some(&b'^') {
             self.next();
@@ -149,13 +148,13 @@ impl Pattern<'_> {
         }
     }
 
-    /// What follows the first character of what may be a range.
+    /// Parses the rest of a range, if `start` begins one.
     fn range(&mut self, start: u8) -> Option<()> {
         match self.rest {
             [b'-', b'[', ..] => None,
             [b'-', end, rest @ ..] if *end != b']' => {
                 self.rest = rest;
-                // What one range ends with cannot start another.
+                // The end of one range cannot start another.
                 let chained = matches!(rest, [b'-', next, ..] if *next != b']');
                 (start <= *end && !chained).then_some(())
             }
@@ -257,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn deep_and_long_patterns_are_no_trouble() {
+    fn handles_deep_and_long_patterns() {
         let nested = format!("!{}a{}!x!", "(".repeat(120), ")".repeat(120));
         assert!(is_substitution(nested.as_bytes()));
         assert!(!is_substitution(format!("!{}!x!", "[".repeat(250)).as_bytes()));

@@ -1,7 +1,6 @@
-//! The parameters of SVCB and HTTPS records: keys, and their values as text and as octets (RFC 9460 sections 2.1 and 7,
-//! RFC 9461 section 5).
+//! SVCB and HTTPS parameter keys and values (RFC 9460 sections 2.1 and 7, RFC 9461 section 5).
 //!
-//! Invariants: every value that a `value_from_*` function gives passes `check`, and prints to text that gives it again.
+//! Invariants: every value returned by a `value_from_*` function passes `check` and round-trips through text.
 
 use std::fmt::{self, Write};
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -23,36 +22,34 @@ const NAMES: [&str; 8] =
 impl SvcKey {
     /// Keys that a client must understand.
     pub const MANDATORY: Self = Self(0);
-    /// Protocols offered.
+    /// The supported ALPN protocols.
     pub const ALPN: Self = Self(1);
-    /// The default protocol is not offered.
+    /// The default protocol is not supported.
     pub const NO_DEFAULT_ALPN: Self = Self(2);
     /// The port, if not the default.
     pub const PORT: Self = Self(3);
     /// IPv4 addresses of the target.
     pub const IPV4HINT: Self = Self(4);
-    /// Configuration of encrypted ClientHello.
+    /// The Encrypted ClientHello configuration.
     pub const ECH: Self = Self(5);
     /// IPv6 addresses of the target.
     pub const IPV6HINT: Self = Self(6);
     /// URI template of DNS over HTTPS (RFC 9461).
     pub const DOHPATH: Self = Self(7);
-    /// Reserved, never in use.
+    /// Reserved as the invalid key.
     const INVALID: Self = Self(u16::MAX);
 
-    /// From its number.
     #[must_use]
     pub const fn from_number(number: u16) -> Self {
         Self(number)
     }
 
-    /// The number on the wire.
     #[must_use]
     pub const fn number(self) -> u16 {
         self.0
     }
 
-    /// The key of a name, or of `keyNNNNN` if the number has no name; in lower case.
+    /// Parses a lowercase key name, or `keyNNNNN` for a key without a name.
     #[must_use]
     pub fn from_name(text: &str) -> Option<Self> {
         if let Some(index) = NAMES.iter().position(|name| *name == text) {
@@ -66,8 +63,8 @@ impl SvcKey {
         usize::from(self.0) < NAMES.len()
     }
 
-    /// A parameter of a zone file. A key with a name may be given by number, its value then as plain octets: name
-    /// servers that do not know the name write it so (RFC 9460 section 2.1).
+    /// Parses a zone file parameter. A named key may be given as `keyNNNNN` with its value as raw octets, as servers
+    /// that do not know the name write it (RFC 9460 section 2.1).
     pub(super) fn parameter(name: &str, text: Option<&str>) -> Result<(Self, Vec<u8>), Flaw> {
         if let Some(key) = Self::from_name(name) {
             return Ok((key, key.value_from_text(text)?));
@@ -79,19 +76,19 @@ impl SvcKey {
         Ok((key, value))
     }
 
-    /// The value in the API's form: no quotes, and a path that a client can use.
+    /// Parses a value in the API format: unquoted, and with `{?dns}` required in `dohpath`.
     pub(super) fn value_from_api(self, text: Option<&str>) -> Result<Vec<u8>, Flaw> {
         let value = text.unwrap_or_default();
-        let fits = match self {
+        let is_valid = match self {
             Self::PORT => value.len() <= 5,
             Self::DOHPATH => value.len() >= 7 && value.contains("{?dns}"),
             _ => true,
         };
         let is_word = !has_bare_quote(value) && !value.contains(char::is_whitespace);
-        if fits && is_word { self.value_from_text(text) } else { Err(Flaw::Parameter) }
+        if is_valid && is_word { self.value_from_text(text) } else { Err(Flaw::Parameter) }
     }
 
-    /// The value in presentation form, quotes removed; `None` if there is no equals sign.
+    /// Parses an unquoted value in presentation format. `text` is `None` if the parameter has no `=`.
     pub(super) fn value_from_text(self, text: Option<&str>) -> Result<Vec<u8>, Flaw> {
         let value = match text {
             None => Vec::new(),
@@ -121,12 +118,12 @@ impl SvcKey {
         }
     }
 
-    /// Checks a value in wire form.
+    /// Validates a value in wire format.
     pub(super) fn check(self, value: &[u8]) -> Result<(), Flaw> {
-        let fits = match self {
+        let is_valid = match self {
             Self::MANDATORY => {
                 let (keys, rest) = value.as_chunks::<2>();
-                // Strictly ascending, so that `mandatory`, number 0, can only come first.
+                // Keys are strictly ascending, so `mandatory` (key 0) could only be first.
                 rest.is_empty()
                     && keys.is_sorted_by(|a, b| a < b)
                     && keys.first().is_some_and(|k| *k != [0, 0])
@@ -149,10 +146,11 @@ impl SvcKey {
             Self::INVALID => false,
             _ => true,
         };
-        if fits { Ok(()) } else { Err(Flaw::Parameter) }
+        if is_valid { Ok(()) } else { Err(Flaw::Parameter) }
     }
 
-    /// Writes `key=value`, or the key alone if there is no value. Unquoted: blanks and quotes are escaped.
+    /// Writes `key=value`, or only the key if the value is empty. Spaces and quotes are escaped instead of quoting the
+    /// value.
     pub(super) fn write_param(self, f: &mut fmt::Formatter<'_>, value: &[u8]) -> fmt::Result {
         write!(f, "{self}")?;
         if value.is_empty() {
@@ -186,7 +184,7 @@ impl fmt::Display for SvcKey {
     }
 }
 
-/// A comma list with escaped commas and backslashes as character strings (RFC 9460 appendix A.1).
+/// Converts a comma-separated list with escapes to character strings (RFC 9460 appendix A.1).
 fn split_list(octets: &[u8]) -> Result<Vec<u8>, Flaw> {
     let (mut out, mut item) = (Vec::new(), Vec::new());
     let mut rest = octets.iter().chain([b','].iter()).peekable();

@@ -1,7 +1,7 @@
-//! SVCB and HTTPS (RFC 9460).
+//! SVCB and HTTPS records (RFC 9460).
 //!
-//! Invariants: parameters are sorted by key, none twice; the values of known keys are well formed; `mandatory` names
-//! neither itself nor a key that is missing.
+//! Invariants: parameters are unique and sorted by key; values of known keys are well formed; `mandatory` lists only
+//! other keys that are present.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,32 +13,30 @@ use super::svc_param::SvcKey;
 use super::wire::Reader;
 use crate::domain::dns::name::Name;
 
-/// Most characters of one parameter in the API.
-const MAX_PARAM: usize = 255;
+/// Maximum characters per parameter in the API.
+const MAX_PARAM_LEN: usize = 255;
 
-/// Where and how a service is reached; the root as target means the owner itself.
+/// A service binding. A target of `.` refers to the owner name.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Svcb {
-    /// 0 is alias mode, otherwise lower is tried first.
+    /// 0 selects alias mode; otherwise lower values are tried first.
     pub priority: u16,
-    /// The host or the alias.
     pub target: Name,
     params: BTreeMap<SvcKey, Vec<u8>>,
 }
 
 impl Svcb {
-    /// The parameters in wire form, in the order of their keys.
+    /// Iterates over the parameters in key order, with values in wire format.
     pub fn params(&self) -> impl Iterator<Item = (SvcKey, &[u8])> {
         self.params.iter().map(|(key, value)| (*key, value.as_slice()))
     }
 
-    /// True if the parameter is there.
     #[must_use]
     pub fn has(&self, key: SvcKey) -> bool {
         self.params.contains_key(&key)
     }
 
-    /// True if the protocol, by its ALPN identifier, is offered.
+    /// Returns true if the `alpn` parameter lists `protocol`.
     #[must_use]
     pub fn offers(&self, protocol: &str) -> bool {
         let mut list = Reader::new(self.params.get(&SvcKey::ALPN).map_or(&[], Vec::as_slice));
@@ -52,7 +50,7 @@ impl Svcb {
         }
     }
 
-    /// The rules that span parameters (RFC 9460 sections 7.1.1 and 8).
+    /// Checks the rules that involve several parameters (RFC 9460 sections 7.1.1 and 8).
     fn checked(self) -> Result<Self, Flaw> {
         if self.has(SvcKey::NO_DEFAULT_ALPN) && !self.has(SvcKey::ALPN) {
             return Err(Flaw::MissingParameter);
@@ -73,7 +71,7 @@ impl Data for Svcb {
         let (priority, target) = (number(next()?)?, domain_or_root(next()?)?);
         let mut data = Self { priority, target, params: BTreeMap::new() };
         for field in fields {
-            if field.chars().count() > MAX_PARAM {
+            if field.chars().count() > MAX_PARAM_LEN {
                 return Err(Flaw::TooLong);
             }
             let (name, value) = match field.split_once('=') {
@@ -83,11 +81,11 @@ impl Data for Svcb {
             let key = SvcKey::from_name(name).ok_or(Flaw::Keyword)?;
             data.add(key, key.value_from_api(value)?)?;
         }
-        // Octets that are escaped when they are shown make it longer, and what is shown has to be taken again.
-        if data.to_string().split(' ').skip(2).any(|shown| shown.chars().count() > MAX_PARAM) {
+        // Escaping can lengthen a parameter, and the printed form must be accepted as input again.
+        if data.to_string().split(' ').skip(2).any(|param| param.chars().count() > MAX_PARAM_LEN) {
             return Err(Flaw::TooLong);
         }
-        // Nobody looks at the parameters of an alias (RFC 9460 section 2.4.2), so who gives some is mistaken.
+        // Clients ignore parameters in alias mode (RFC 9460 section 2.4.2), so setting any is an error.
         if data.priority == 0 && !data.params.is_empty() {
             return Err(Flaw::Parameter);
         }
@@ -100,7 +98,7 @@ impl Data for Svcb {
         while !fields.is_empty() {
             let field = fields.word()?;
             let (name, value) = match field.split_once('=') {
-                // key="value": a zone file reader hands the quoted part over as the next field.
+                // For key="value", the lexer returns the quoted part as the next field.
                 Some((name, "")) => match fields.clone().next() {
                     Ok(value) if value.quoted => (name, Some(fields.next()?.text)),
                     _ => (name, Some("")),
@@ -134,7 +132,7 @@ impl Data for Svcb {
         self.target.write_wire(out);
         for (key, value) in &self.params {
             out.extend(key.number().to_be_bytes());
-            // Larger values do not pass the limit on the whole data.
+            // Longer values are already rejected by the RDATA length limit.
             out.extend(u16::try_from(value.len()).unwrap_or(u16::MAX).to_be_bytes());
             out.extend(value);
         }

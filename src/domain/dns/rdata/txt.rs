@@ -1,8 +1,8 @@
-//! TXT (RFC 1035 section 3.3.14) and SPF (RFC 4408 section 3.1.1): one or more character strings.
+//! TXT (RFC 1035 section 3.3.14) and SPF (RFC 4408 section 3.1.1) records.
 //!
-//! The API takes one unquoted word, or quoted strings with one blank between them. Where Designate's own rules and DNS
-//! disagree, DNS decides: a string holds up to 255 octets, two short strings are two strings, a quote that is never
-//! closed is refused, a length limit holds for SPF too.
+//! The API accepts one unquoted word or quoted strings separated by single spaces. Where Designate differs from DNS,
+//! DNS wins: a string holds up to 255 octets, short strings are not merged, unclosed quotes are rejected, and the
+//! length limit also applies to SPF.
 
 use std::fmt;
 
@@ -12,14 +12,14 @@ use super::fields::{Fields, short_string};
 use super::strings::{unescape, write_quoted};
 use super::wire::{Reader, write_string};
 
-/// The strings of a TXT or SPF record; never none, each at most 255 octets.
+/// The strings of a TXT or SPF record: at least one, each at most 255 octets.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Text {
     strings: Vec<Vec<u8>>,
 }
 
 impl Text {
-    /// Splits octets into strings of 255.
+    /// Splits data into strings of at most 255 octets.
     #[must_use]
     pub fn from_octets(octets: &[u8]) -> Self {
         let mut strings: Vec<Vec<u8>> = octets.chunks(255).map(<[u8]>::to_vec).collect();
@@ -29,7 +29,6 @@ impl Text {
         Self { strings }
     }
 
-    /// The strings.
     #[must_use]
     pub fn strings(&self) -> &[Vec<u8>] {
         &self.strings
@@ -48,7 +47,7 @@ impl Data for Text {
             if text.ends_with('"') {
                 return Err(Flaw::Quoting);
             }
-            // Even one that is escaped, as clients know it.
+            // Designate clients expect a trailing backslash to be rejected even if it is escaped.
             if text.ends_with('\\') {
                 return Err(Flaw::Escape);
             }
@@ -89,7 +88,7 @@ impl Data for Text {
     }
 }
 
-/// Where the first quote stands that no backslash escapes.
+/// Returns the offset of the first unescaped quote.
 fn closing_quote(text: &str) -> Option<usize> {
     let mut escaped = false;
     text.bytes().position(|octet| {

@@ -1,9 +1,9 @@
-//! Reading and writing RDATA on the wire, names uncompressed.
+//! Reads and writes RDATA in wire format, without name compression.
 
 use super::error::Flaw;
 use crate::domain::dns::name::Name;
 
-/// Takes fields from the front of RDATA.
+/// A cursor over RDATA.
 #[derive(Debug, Clone)]
 pub(super) struct Reader<'a> {
     rest: &'a [u8],
@@ -48,7 +48,7 @@ impl<'a> Reader<'a> {
         Ok(name)
     }
 
-    /// A character string: one octet of length, then as many octets.
+    /// Reads a length-prefixed character string.
     pub(super) fn string(&mut self) -> Result<Vec<u8>, Flaw> {
         let length = self.u8()?;
         self.take(usize::from(length)).map(<[u8]>::to_vec)
@@ -59,7 +59,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Appends a character string. One over 255 octets, which no parser makes, is cut.
+/// Appends a character string, truncated to 255 octets. The parsers never produce a longer one.
 pub(super) fn write_string(out: &mut Vec<u8>, octets: &[u8]) {
     let length = u8::try_from(octets.len()).unwrap_or(u8::MAX);
     out.push(length);

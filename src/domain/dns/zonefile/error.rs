@@ -1,4 +1,4 @@
-//! Why a zone file is refused.
+//! Zone file parse errors.
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -6,77 +6,57 @@ use thiserror::Error;
 use crate::domain::dns::name::NameError;
 use crate::domain::dns::rdata::RDataError;
 
-/// A problem and where it is.
+/// A parse error with its line number.
 #[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]
 #[error("line {line}: {problem}")]
 pub struct ZoneFileError {
-    /// The line, from 1; that of the first word if an entry spans lines.
+    /// The 1-based line number. For a multi-line entry, the line of its first field.
     pub line: u32,
-    /// What is wrong there.
     pub problem: Problem,
 }
 
-/// What is wrong with a zone file.
+/// The kind of a zone file error.
 #[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]
 pub enum Problem {
-    /// A record before any `$ORIGIN`, in a file that was given no origin.
+    /// A record precedes any `$ORIGIN`, and no default origin was given.
     #[error("a record comes before $ORIGIN")]
     NoOrigin,
-    /// A line that starts with a blank, but no record is before it.
+    /// A line omits its owner, but there is no previous record to inherit it from.
     #[error("the first record has no owner")]
     NoOwner,
-    /// A name that is none.
     #[error("{error}")]
-    Name {
-        /// Why.
-        error: NameError,
-    },
-    /// A TTL out of range or malformed.
+    Name { error: NameError },
     #[error("the TTL is malformed or out of range")]
     Ttl,
-    /// A class other than IN.
     #[error("class {class} is not IN")]
-    Class {
-        /// The class.
-        class: String,
-    },
-    /// No type after the owner.
+    Class { class: String },
     #[error("the record has no type")]
     NoType,
-    /// A word where the type should be.
+    /// The type field is not a known record type.
     #[error("'{word}' is not a record type")]
-    Type {
-        /// The word.
-        word: String,
-    },
-    /// Data that does not fit the type.
+    Type { word: String },
+    /// The record data is invalid for its type.
     #[error("{error}")]
-    Data {
-        /// Why.
-        error: RDataError,
-    },
-    /// `$INCLUDE`.
+    Data { error: RDataError },
+    /// A forbidden directive: `$INCLUDE`.
     #[error("{directive} is not allowed")]
     Refused {
         /// The directive in upper case.
         directive: String,
     },
-    /// A directive that does not exist, or lacks its value, or has more than that.
+    /// A directive is unknown or has the wrong arguments.
     #[error("{directive} is malformed or unknown")]
-    Directive {
-        /// The directive as given.
-        directive: String,
-    },
-    /// A quote not closed on its line.
+    Directive { directive: String },
+    /// A quote is not closed on the same line.
     #[error("a quote is not closed")]
     Quote,
-    /// Parentheses not closed, not opened, or nested.
+    /// Parentheses are unbalanced or nested.
     #[error("parentheses do not match")]
     Parenthesis,
     /// A backslash at the end of a line or of the file.
     #[error("a backslash has nothing to escape")]
     Escape,
-    /// Larger than a zone file may be.
+    /// The file exceeds the size or record limit.
     #[error("the file is too large")]
     TooLarge,
 }

@@ -1,18 +1,18 @@
-//! `$GENERATE`: many records from one line, as BIND 9 reads it.
+//! Expands `$GENERATE` directives as BIND 9 does.
 //!
-//! `$GENERATE 1-9/2 host-$ 300 IN A 192.0.2.$` makes a record of 1, 3, 5, 7 and 9 each. A `$` stands for the number,
-//! `${offset,width,base}` for the same with something added, filled up with zeros, and in base `d`, `o`, `x`, `X`, or as the
-//! labels of an address in reverse, `n` or `N`; `\$` and `$$` stand for the character. Quotes around all of the data only hold it
-//! together: what is in them is read once the number is in its places.
+//! `$GENERATE 1-9/2 host-$ 300 IN A 192.0.2.$` produces one record each for 1, 3, 5, 7 and 9. `$` is the counter.
+//! `${offset,width,base}` adds an offset, pads with zeros and formats in base `d`, `o`, `x` or `X`, or as reversed
+//! nibble labels with `n` or `N`. `\$` and `$$` are a literal `$`. Quotes around the entire RDATA only group it: the
+//! content is tokenized after substitution.
 
 use super::error::Problem;
 use super::lexer::Lexer;
 use crate::domain::dns::rdata::Field;
 
-/// Most characters of one number.
-const WIDEST: usize = 255;
+/// Maximum width of a substituted number.
+const MAX_WIDTH: usize = 255;
 
-/// A line of which there is more to come.
+/// A `$GENERATE` directive being expanded.
 #[derive(Debug)]
 pub(super) struct Generator {
     pub(super) line: u32,
@@ -20,11 +20,11 @@ pub(super) struct Generator {
     stop: u32,
     step: u32,
     words: Vec<Word>,
-    /// What was in quotes, if all of the data was.
+    /// The RDATA template, if it was quoted as a whole.
     data: Option<String>,
 }
 
-/// A field that its text is kept of.
+/// An owned copy of a `Field`.
 #[derive(Debug)]
 pub(super) struct Word {
     text: String,
@@ -42,7 +42,7 @@ impl Word {
 }
 
 impl Generator {
-    /// Reads what follows the directive: a range, an owner, and the rest of a record.
+    /// Parses the directive's arguments: a range, an owner and the rest of a record.
     pub(super) fn read(line: u32, values: &[Field<'_>]) -> Result<Self, Problem> {
         let (range, words) = values.split_first().ok_or_else(malformed)?;
         let (start, stop, step) = read_range(range.text).ok_or_else(malformed)?;
@@ -56,14 +56,14 @@ impl Generator {
         Ok(Self { line, next: Some(start), stop, step, words, data })
     }
 
-    /// The fields of the next record; `None` after the last.
+    /// Returns the fields of the next record, or `None` at the end of the range.
     pub(super) fn next(&mut self) -> Result<Option<Vec<Word>>, Problem> {
         let Some(number) = self.next else { return Ok(None) };
         self.next = number.checked_add(self.step).filter(|next| *next <= self.stop);
-        let word = |word: &Word| Ok(Word { text: filled(&word.text, number)?, quoted: word.quoted });
+        let word = |word: &Word| Ok(Word { text: substitute(&word.text, number)?, quoted: word.quoted });
         let mut words = self.words.iter().map(word).collect::<Result<Vec<_>, _>>()?;
         if let Some(data) = &self.data {
-            let (data, mut fields) = (filled(data, number)?, Vec::new());
+            let (data, mut fields) = (substitute(data, number)?, Vec::new());
             Lexer::at(&data, 0, self.line).next_entry(&mut fields).map_err(|error| error.problem)?;
             words.extend(fields.iter().map(Word::of));
         }
@@ -75,7 +75,7 @@ fn malformed() -> Problem {
     Problem::Directive { directive: "$GENERATE".into() }
 }
 
-/// `start-stop` or `start-stop/step`.
+/// Parses `start-stop` or `start-stop/step`.
 fn read_range(text: &str) -> Option<(u32, u32, u32)> {
     let (range, step) = text.split_once('/').unwrap_or((text, "1"));
     let (start, stop) = range.split_once('-')?;
@@ -83,8 +83,8 @@ fn read_range(text: &str) -> Option<(u32, u32, u32)> {
     (start <= stop && step > 0).then_some((start, stop, step))
 }
 
-/// The text with the number in its places.
-fn filled(text: &str, number: u32) -> Result<String, Problem> {
+/// Replaces each `$` placeholder with `number`.
+fn substitute(text: &str, number: u32) -> Result<String, Problem> {
     let (mut out, mut rest) = (String::with_capacity(text.len() + 8), text);
     while let Some(at) = rest.find(['\\', '$']) {
         let (before, after) = rest.split_at(at);
@@ -100,8 +100,8 @@ fn filled(text: &str, number: u32) -> Result<String, Problem> {
                 rest = after_it.as_str();
             }
             (_, Some('{')) => {
-                let (form, behind) = after_it.as_str().split_once('}').ok_or_else(malformed)?;
-                out.push_str(&shown(form, number).ok_or_else(malformed)?);
+                let (modifier, behind) = after_it.as_str().split_once('}').ok_or_else(malformed)?;
+                out.push_str(&format_number(modifier, number).ok_or_else(malformed)?);
                 rest = behind;
             }
             _ => {
@@ -114,11 +114,11 @@ fn filled(text: &str, number: u32) -> Result<String, Problem> {
     Ok(out)
 }
 
-/// The number in the form of `offset,width,base`, of which the latter two may be missing.
-fn shown(form: &str, number: u32) -> Option<String> {
-    let mut parts = form.split(',');
+/// Formats `number` according to `offset[,width[,base]]`.
+fn format_number(modifier: &str, number: u32) -> Option<String> {
+    let mut parts = modifier.split(',');
     let offset: i64 = parts.next()?.parse().ok()?;
-    let width: usize = parts.next().unwrap_or("0").parse().ok().filter(|width| *width <= WIDEST)?;
+    let width: usize = parts.next().unwrap_or("0").parse().ok().filter(|width| *width <= MAX_WIDTH)?;
     let base = parts.next().unwrap_or("d");
     let number = u32::try_from(i64::from(number).checked_add(offset)?).ok()?;
     if parts.next().is_some() {
@@ -129,14 +129,14 @@ fn shown(form: &str, number: u32) -> Option<String> {
         "o" => format!("{number:0width$o}"),
         "x" => format!("{number:0width$x}"),
         "X" => format!("{number:0width$X}"),
-        "n" => in_reverse(&format!("{number:0digits$x}", digits = width.div_ceil(2)), width),
-        "N" => in_reverse(&format!("{number:0digits$X}", digits = width.div_ceil(2)), width),
+        "n" => reverse_nibbles(&format!("{number:0digits$x}", digits = width.div_ceil(2)), width),
+        "N" => reverse_nibbles(&format!("{number:0digits$X}", digits = width.div_ceil(2)), width),
         _ => return None,
     })
 }
 
-/// The width counts the dots, and the last one may be one.
-fn in_reverse(digits: &str, width: usize) -> String {
+/// Reverses digits into dot-separated labels. `width` includes the dots, so the result may end in one.
+fn reverse_nibbles(digits: &str, width: usize) -> String {
     let last = if width > 0 && width == digits.len() * 2 { "." } else { "" };
     let digits: Vec<String> = digits.chars().rev().map(String::from).collect();
     digits.join(".") + last
@@ -147,8 +147,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_has_many_forms() {
-        for (text, wanted) in [
+    fn substitutes_all_modifier_forms() {
+        for (text, expected) in [
             ("host-$", "host-10"),
             ("${0}", "10"),
             ("${-3,4}.x", "0007.x"),
@@ -161,15 +161,15 @@ mod tests {
             (r"\$$$-\\$", r"\$$-\\10"),
             ("plain", "plain"),
         ] {
-            assert_eq!(filled(text, 10).as_deref(), Ok(wanted), "{text}");
+            assert_eq!(substitute(text, 10).as_deref(), Ok(expected), "{text}");
         }
         for text in ["${", "${}", "${x}", "${0,x}", "${0,999}", "${0,0,y}", "${0,0,d,0}", "${-11}"] {
-            assert_eq!(filled(text, 10), Err(malformed()), "{text}");
+            assert_eq!(substitute(text, 10), Err(malformed()), "{text}");
         }
     }
 
     #[test]
-    fn a_range_has_an_end_and_a_step() {
+    fn parses_range_and_step() {
         assert_eq!(read_range("1-9"), Some((1, 9, 1)));
         assert_eq!(read_range("0-4294967295/2"), Some((0, u32::MAX, 2)));
         for text in ["", "1", "9-1", "1-9/0", "-1-2", "1-x", "1-2/3/4"] {

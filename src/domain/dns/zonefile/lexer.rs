@@ -1,16 +1,16 @@
-//! Cuts a zone file into entries and their fields.
+//! Splits a zone file into entries and fields.
 //!
-//! Invariants: an entry is one line, or more if parentheses hold them together; comments and empty entries never get
-//! out; escapes stay in the fields as they are.
+//! Invariants: an entry is one line unless parentheses continue it; comments and blank lines are skipped; escapes are
+//! left intact.
 
 use super::error::{Problem, ZoneFileError};
 use crate::domain::dns::rdata::Field;
 
-/// Where an entry starts and whether its first field is an owner.
+/// The start of an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Entry {
     pub(super) line: u32,
-    /// True if the line starts with a blank.
+    /// True if the line starts with whitespace and therefore omits its owner.
     pub(super) is_indented: bool,
 }
 
@@ -22,17 +22,17 @@ pub(super) struct Lexer<'a> {
 }
 
 impl<'a> Lexer<'a> {
-    /// Goes on at a place where an entry begins.
+    /// Resumes at a byte offset where an entry begins.
     pub(super) const fn at(text: &'a str, at: usize, line: u32) -> Self {
         Self { text, at, line }
     }
 
-    /// How far it has come: an octet, and the line that this is in.
-    pub(super) const fn place(&self) -> (usize, u32) {
+    /// Returns the current byte offset and line number.
+    pub(super) const fn position(&self) -> (usize, u32) {
         (self.at, self.line)
     }
 
-    /// Puts the fields of the next entry into `fields`; `None` at the end of the text.
+    /// Reads the next entry into `fields`. Returns `None` at the end of the input.
     pub(super) fn next_entry(&mut self, fields: &mut Vec<Field<'a>>) -> Result<Option<Entry>, ZoneFileError> {
         fields.clear();
         let mut entry = self.start();
@@ -91,14 +91,14 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    /// A field that ends before a blank, a quote or a character with a meaning of its own.
+    /// Reads an unquoted field, which ends at whitespace, a quote or a special character.
     fn word(&mut self) -> Result<Field<'a>, ZoneFileError> {
         let start = self.at;
         self.scan(|octet| matches!(octet, b' ' | b'\t' | b'\r' | b'\n' | b';' | b'(' | b')' | b'"'))?;
         Ok(Field { text: self.text.get(start..self.at).unwrap_or_default(), quoted: false })
     }
 
-    /// A field in quotes; its end must be on the same line.
+    /// Reads a quoted field, which must close on the same line.
     fn quoted(&mut self) -> Result<Field<'a>, ZoneFileError> {
         self.at += 1;
         let start = self.at;
@@ -111,7 +111,7 @@ impl<'a> Lexer<'a> {
         Ok(Field { text, quoted: true })
     }
 
-    /// Goes to the first octet that ends the field and is not escaped, or to the end of the text.
+    /// Advances to the first unescaped octet for which `ends` is true, or to the end of the input.
     fn scan(&mut self, ends: impl Fn(u8) -> bool) -> Result<(), ZoneFileError> {
         while let Some(octet) = self.peek() {
             if ends(octet) {

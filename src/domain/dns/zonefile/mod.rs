@@ -1,12 +1,13 @@
-//! Zone files (RFC 1035 section 5) both ways, without a file system.
+//! Parses and writes zone files (RFC 1035 section 5) in memory.
 //!
-//! Reading takes `$ORIGIN`, `$TTL`, parentheses, comments, quotes, escapes, relative names, missing owners, TTL and class
-//! in either order, TTL units, `\# length hex` for any type (RFC 3597), and `$GENERATE`. `$INCLUDE` is refused: an uploaded text
-//! must not name files.
+//! The parser supports `$ORIGIN`, `$TTL`, `$GENERATE`, parentheses, comments, quotes, escapes, relative names, omitted
+//! owners, TTL and class in either order, TTL units and `\# length hex` (RFC 3597). It rejects `$INCLUDE`, so that
+//! uploads cannot read local files.
 //!
-//! Invariants: whatever the text, reading ends without panic, in time proportional to the text and to what it generates, which is
-//! [`MAX_RECORDS`] records and [`MAX_TEXT`] octets at most; [`parse`] keeps within
-//! [`MAX_TEXT`] and [`MAX_RECORDS`], a [`Reader`] keeps nothing; what [`write_record`] writes reads back as the same record.
+//! Invariants:
+//! - Parsing never panics and takes time linear in the input plus the generated records.
+//! - `$GENERATE` output and [`parse`] are limited to [`MAX_TEXT`] and [`MAX_RECORDS`]. A [`Reader`] retains no records.
+//! - The output of [`write_record`] parses back to the same record.
 
 mod error;
 mod generate;
@@ -26,38 +27,36 @@ pub use self::parser::{Reader, parse};
 pub use self::stored::{read_stored, to_stored, to_zone_file};
 pub use self::writer::{write_header, write_record};
 
-/// Most octets of a zone file that is read at once, and that `$GENERATE` makes in a file.
+/// Maximum octets that [`parse`] accepts, and that `$GENERATE` may produce per file.
 pub const MAX_TEXT: usize = 64 << 20;
-/// Most records of a zone file that is read at once, and that `$GENERATE` makes in a file.
+/// Maximum records that [`parse`] accepts, and that `$GENERATE` may produce per file.
 pub const MAX_RECORDS: usize = 1_000_000;
 
-/// What a zone file says.
+/// A parsed zone file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZoneFile {
-    /// The first `$ORIGIN` if it comes before all records, otherwise the origin given for the file: the zone's name.
+    /// The zone name, determined as in [`Reader::origin`].
     pub origin: Name,
     /// The first `$TTL`.
     pub default_ttl: Option<Ttl>,
-    /// The records in the order of the file.
+    /// The records in file order.
     pub records: Vec<ZoneRecord>,
 }
 
-/// One record of a zone file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZoneRecord {
-    /// Its line, from 1.
+    /// The 1-based line number.
     pub line: u32,
-    /// Its owner.
+    /// The owner name.
     pub name: Name,
-    /// Its own TTL, or else the `$TTL` in force, or else the last TTL before it (for an SOA record, its minimum);
-    /// `None` if there is none of these.
+    /// The first available of: the explicit TTL, the current `$TTL`, the previous record's TTL and, for an SOA record,
+    /// its minimum field.
     pub ttl: Option<Ttl>,
-    /// Its data.
     pub data: RData,
 }
 
 impl ZoneFile {
-    /// The SOA record of the zone, with its TTL.
+    /// Returns the apex SOA record and its TTL.
     #[must_use]
     pub fn soa(&self) -> Option<(&Soa, Option<Ttl>)> {
         self.records.iter().find_map(|record| match &record.data {

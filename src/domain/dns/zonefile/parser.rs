@@ -1,4 +1,4 @@
-//! Reads the entries of a zone file: directives and records.
+//! Parses zone file entries into directives and records.
 
 use super::error::{Problem, ZoneFileError};
 use super::generate::{Generator, Word};
@@ -9,11 +9,11 @@ use crate::domain::dns::rdata::{Field, RData, complete_name, parse_seconds};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 
-/// Reads a zone file. With `default_origin`, names are relative to it until an `$ORIGIN`; without, the file must have
-/// an `$ORIGIN` before its first record.
+/// Parses a zone file. Names are relative to `default_origin` until an `$ORIGIN` appears. Without a default, `$ORIGIN`
+/// must precede the first record.
 ///
 /// # Errors
-/// The first problem, with its line.
+/// Returns the first error and its line.
 pub fn parse(text: &str, default_origin: Option<&Name>) -> Result<ZoneFile, ZoneFileError> {
     if text.len() > MAX_TEXT {
         return Err(ZoneFileError { line: 1, problem: Problem::TooLarge });
@@ -29,7 +29,7 @@ pub fn parse(text: &str, default_origin: Option<&Name>) -> Result<ZoneFile, Zone
     Ok(ZoneFile { origin: reader.origin()?.clone(), default_ttl: reader.state.first_ttl, records })
 }
 
-/// Reads a zone file record by record, without keeping any of it: the text is given with every step, and must be the same.
+/// A streaming zone file parser. It does not own the input: every call must pass the same text.
 #[derive(Debug)]
 pub struct Reader {
     at: usize,
@@ -38,7 +38,7 @@ pub struct Reader {
 }
 
 impl Reader {
-    /// At the start of a file; see [`parse`] for the origin.
+    /// Starts at the beginning of a file. See [`parse`] for `default_origin`.
     #[must_use]
     pub fn new(default_origin: Option<&Name>) -> Self {
         let state =
@@ -46,21 +46,21 @@ impl Reader {
         Self { at: 0, line: 1, state }
     }
 
-    /// The next record; `None` at the end.
+    /// Returns the next record, or `None` at the end of the file.
     ///
     /// # Errors
-    /// The first problem, with its line; what comes after it is not to be relied on.
+    /// Returns the first error and its line. The reader must not be used afterwards.
     pub fn next(&mut self, text: &str) -> Result<Option<ZoneRecord>, ZoneFileError> {
         if let Some(record) = self.state.generated()? {
             return Ok(Some(record));
         }
-        if self.at == 0 && text.starts_with(MARK) {
-            self.at = MARK.len_utf8();
+        if self.at == 0 && text.starts_with(BYTE_ORDER_MARK) {
+            self.at = BYTE_ORDER_MARK.len_utf8();
         }
         let mut lexer = Lexer::at(text, self.at, self.line);
         let mut fields = Vec::new();
         while let Some(entry) = lexer.next_entry(&mut fields)? {
-            (self.at, self.line) = lexer.place();
+            (self.at, self.line) = lexer.position();
             let failed = |problem| ZoneFileError { line: entry.line, problem };
             match fields.as_slice() {
                 [Field { text, quoted: false }, values @ ..] if text.eq_ignore_ascii_case("$GENERATE") => {
@@ -70,49 +70,49 @@ impl Reader {
                     }
                 }
                 [Field { text, quoted: false }, values @ ..] if text.starts_with('$') => {
-                    self.state.direct(text, values).map_err(failed)?;
+                    self.state.apply_directive(text, values).map_err(failed)?;
                 }
                 fields => return self.state.record(entry, fields).map(Some).map_err(failed),
             }
         }
-        (self.at, self.line) = lexer.place();
+        (self.at, self.line) = lexer.position();
         Ok(None)
     }
 
-    /// The zone's name. If none was given, the owner of an SOA record that comes first, or else the first `$ORIGIN` if that came
-    /// before all records. It does not change any more once there was a record.
+    /// Returns the zone name, which is fixed once a record has been read. In order of preference: the owner of a
+    /// leading SOA record if there is no default origin, the first `$ORIGIN` if it precedes all records, the default
+    /// origin.
     ///
     /// # Errors
-    /// If there is none.
+    /// Fails if the file has no origin.
     pub fn origin(&self) -> Result<&Name, ZoneFileError> {
         let origin = self.state.zone.as_ref().or(self.state.given.as_ref());
         origin.ok_or(ZoneFileError { line: 1, problem: Problem::NoOrigin })
     }
 }
 
-/// The byte order mark.
-const MARK: char = '\u{feff}';
+const BYTE_ORDER_MARK: char = '\u{feff}';
 
 #[derive(Debug, Default)]
 struct State {
-    /// The origin that was given for the file.
+    /// The default origin passed by the caller.
     given: Option<Name>,
-    /// The first `$ORIGIN`, if before all records.
+    /// The zone name, if the file determines it.
     zone: Option<Name>,
     origin: Option<Name>,
     owner: Option<Name>,
     first_ttl: Option<Ttl>,
     default_ttl: Option<Ttl>,
     last_ttl: Option<Ttl>,
-    /// There was a record.
-    begun: bool,
+    /// True once a record has been read.
+    seen_record: bool,
     generator: Option<Generator>,
-    /// How many octets came of `$GENERATE`; short records count for more.
+    /// Octets produced by `$GENERATE`. Short records are rounded up, which also enforces the record limit.
     generated: usize,
 }
 
 impl State {
-    fn direct(&mut self, directive: &str, values: &[Field<'_>]) -> Result<(), Problem> {
+    fn apply_directive(&mut self, directive: &str, values: &[Field<'_>]) -> Result<(), Problem> {
         let value = match values {
             [Field { text, quoted: false }] => Ok(*text),
             _ => Err(Problem::Directive { directive: directive.into() }),
@@ -120,7 +120,7 @@ impl State {
         match directive.to_ascii_uppercase().as_str() {
             "$ORIGIN" => {
                 let origin = self.name(value?)?;
-                if self.zone.is_none() && !self.begun {
+                if self.zone.is_none() && !self.seen_record {
                     self.zone = Some(origin.clone());
                 }
                 self.origin = Some(origin);
@@ -136,7 +136,7 @@ impl State {
         }
     }
 
-    /// The next record of a `$GENERATE`, if there is one.
+    /// Returns the next record of the active `$GENERATE`, if any.
     fn generated(&mut self) -> Result<Option<ZoneRecord>, ZoneFileError> {
         let Some(generator) = &mut self.generator else { return Ok(None) };
         let line = generator.line;
@@ -153,7 +153,7 @@ impl State {
         let fields: Vec<_> = words.iter().map(Word::field).collect();
         let owner = self.owner.clone();
         let record = self.record(Entry { line, is_indented: false }, &fields);
-        // A line without an owner goes on with that of the last line that is a record itself.
+        // Generated records do not change the owner that the following lines inherit.
         self.owner = owner;
         record.map(Some).map_err(failed)
     }
@@ -178,11 +178,11 @@ impl State {
             _ => None,
         });
         self.last_ttl = ttl;
-        // BIND writes the names of a zone relative to the one above it, so that the first origin is not the zone's.
-        if !self.begun && self.given.is_none() && matches!(data, RData::Soa(_)) {
+        // BIND writes names relative to the parent zone, so the first `$ORIGIN` may not be the zone name.
+        if !self.seen_record && self.given.is_none() && matches!(data, RData::Soa(_)) {
             self.zone = Some(name.clone());
         }
-        self.begun = true;
+        self.seen_record = true;
         Ok(ZoneRecord { line: entry.line, name, ttl, data })
     }
 
@@ -191,7 +191,7 @@ impl State {
     }
 }
 
-/// What stands between owner and data: TTL and class in either order, each at most once, then the type.
+/// Parses the fields between owner and RDATA: optional TTL and class in either order, then the type.
 fn read_head<'f, 'a>(fields: &'f [Field<'a>]) -> Result<(Option<Ttl>, RecordType, &'f [Field<'a>]), Problem> {
     let (mut ttl, mut has_class, mut rest) = (None, false, fields);
     loop {
@@ -216,7 +216,7 @@ fn unquoted<'a>(field: Field<'a>) -> Option<&'a str> {
     (!field.quoted).then_some(field.text)
 }
 
-/// `None` if the word is not meant as a TTL.
+/// Returns `None` if the word does not start with a digit and so is not a TTL.
 fn read_ttl(word: &str) -> Option<Result<Ttl, Problem>> {
     word.starts_with(|c: char| c.is_ascii_digit())
         .then(|| parse_seconds(word).and_then(|s| Ttl::try_from(s).ok()).ok_or(Problem::Ttl))
@@ -235,7 +235,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_short_text_makes_no_endless_zone() {
+    fn generate_output_is_bounded() {
         let mut reader = Reader::new(Some(&Name::parse("example.org.").unwrap()));
         reader.state.generated = MAX_TEXT - 2 * (MAX_TEXT / MAX_RECORDS);
         let text = "$GENERATE 0-4294967295 a$ A 192.0.2.1\n";

@@ -1,10 +1,10 @@
-//! Record data as rows hold it: in the API's form where that says all, otherwise in the form of zone files.
+//! The database format of record data: the API format where it is lossless, otherwise zone file format.
 //!
-//! Clients write the API's form only. What comes from the masters of a zone may be of types that have none, or say what
-//! the API would refuse.
+//! Clients only submit the API format, but records transferred from a master may have unknown types or values that the
+//! API rejects.
 //!
-//! Invariants: what [`to_stored`] writes, [`read_stored`] reads as the same data; a text that the API takes means what it
-//! means there.
+//! Invariants: [`to_stored`] and [`read_stored`] round-trip; text that is valid in the API format is always read as
+//! such.
 
 use std::borrow::Cow;
 
@@ -12,42 +12,42 @@ use super::lexer::Lexer;
 use crate::domain::dns::rdata::{RData, RDataError};
 use crate::domain::dns::record_type::RecordType;
 
-/// Reads the text of a row.
+/// Parses stored record data.
 ///
 /// # Errors
-/// If it is data of this type in neither form; says what the API has against it.
+/// Returns the API format's error if the text is invalid in both formats.
 pub fn read_stored(rtype: RecordType, text: &str) -> Result<RData, RDataError> {
-    RData::parse(rtype, text).or_else(|error| in_zone_file(rtype, text).ok_or(error))
+    RData::parse(rtype, text).or_else(|error| parse_zone_file_rdata(rtype, text).ok_or(error))
 }
 
-/// The text for a row.
+/// Formats record data for storage.
 #[must_use]
 pub fn to_stored(data: &RData) -> String {
     let text = data.to_string();
     match read_stored(data.record_type(), &text) {
-        // Names that differ in case only are equal, but are to be kept as they are.
+        // Compare wire formats: `==` ignores the case of names, which must be preserved.
         Ok(read) if read.to_wire() == data.to_wire() => text,
         _ => data.to_generic(),
     }
 }
 
-/// The text of a row as a zone file has it, where some texts of the API mean something else.
+/// Converts stored record data to zone file format, in which some API strings would parse differently.
 #[must_use]
 pub fn to_zone_file(rtype: RecordType, text: &str) -> Cow<'_, str> {
-    // Addresses mean the same everywhere, and what the API would not take is in this form already.
+    // Addresses are the same in both formats, and text that the API rejects is already in zone file format.
     let is_address = matches!(rtype, RecordType::A | RecordType::Aaaa);
     let data = if is_address { None } else { RData::parse(rtype, text).ok() };
     let Some(data) = data else { return Cow::Borrowed(text) };
-    let means_it =
-        |text: &str| in_zone_file(rtype, text).is_some_and(|read| read.to_wire() == data.to_wire());
-    if means_it(text) {
+    let is_equivalent =
+        |text: &str| parse_zone_file_rdata(rtype, text).is_some_and(|read| read.to_wire() == data.to_wire());
+    if is_equivalent(text) {
         return Cow::Borrowed(text);
     }
     let text = data.to_string();
-    Cow::Owned(if means_it(&text) { text } else { data.to_generic() })
+    Cow::Owned(if is_equivalent(&text) { text } else { data.to_generic() })
 }
 
-fn in_zone_file(rtype: RecordType, text: &str) -> Option<RData> {
+fn parse_zone_file_rdata(rtype: RecordType, text: &str) -> Option<RData> {
     let (mut lexer, mut fields) = (Lexer::at(text, 0, 1), Vec::new());
     lexer.next_entry(&mut fields).ok()??;
     let data = RData::from_fields(rtype, &fields, None).ok()?;
@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_the_api_refuses_is_kept_in_the_form_of_zone_files() {
+    fn non_api_data_is_stored_in_zone_file_format() {
         for (rtype, octets, text) in [
             (RecordType::Other(43), vec![0x12, 0x34, 8, 2], "\\# 4 12340802"),
             (RecordType::Other(65280), vec![], "\\# 0"),
@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn in_a_file_every_text_means_what_it_means_in_the_api() {
+    fn zone_file_conversion_preserves_data() {
         for (rtype, text) in [
             (RecordType::Txt, "v=DKIM1;k=rsa;p=MIG"),
             (RecordType::Txt, "in\"side"),
@@ -92,9 +92,13 @@ mod tests {
             (RecordType::Caa, "0 issue ca.org; a=b"),
             (RecordType::Mx, "10 Mail.example.org."),
         ] {
-            let meant = RData::parse(rtype, text).unwrap().to_wire();
+            let expected = RData::parse(rtype, text).unwrap().to_wire();
             let written = to_zone_file(rtype, text);
-            assert_eq!(in_zone_file(rtype, &written).unwrap().to_wire(), meant, "{text} as {written}");
+            assert_eq!(
+                parse_zone_file_rdata(rtype, &written).unwrap().to_wire(),
+                expected,
+                "{text} as {written}"
+            );
         }
         for text in ["\"two words\"", "word"] {
             assert_eq!(to_zone_file(RecordType::Txt, text), text);
@@ -103,7 +107,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn whatever_the_wire_holds_comes_back(number in 1_u16..300, octets in prop::collection::vec(any::<u8>(), 0..80)) {
+        fn wire_data_round_trips_through_storage(number in 1_u16..300, octets in prop::collection::vec(any::<u8>(), 0..80)) {
             let rtype = RecordType::from_number(number);
             if let Ok(data) = RData::from_wire(rtype, &octets) {
                 prop_assert_eq!(read_stored(rtype, &to_stored(&data)).unwrap().to_wire(), data.to_wire());

@@ -24,7 +24,7 @@ fn problem(text: &str) -> (u32, Problem) {
     (error.line, error.problem)
 }
 
-/// The example of RFC 1035 section 5.3, its origin given by the caller.
+/// The example from RFC 1035 section 5.3, with the origin passed by the caller.
 #[test]
 fn rfc1035_section_5_3() {
     let text = "\
@@ -81,7 +81,7 @@ fn owner_ttl_and_class_may_be_missing_or_swapped() {
     assert_eq!(read("a A 192.0.2.1").records[0].ttl, None);
 }
 
-/// RFC 2308 section 4: `$TTL` holds for the records after it that state none.
+/// RFC 2308 section 4: `$TTL` applies to subsequent records without an explicit TTL.
 #[test]
 fn rfc2308_section_4_default_ttl() {
     let file = read("$TTL 1d\na A 192.0.2.1\nb 5 A 192.0.2.1\nc A 192.0.2.1\n$ttl 7\nd A 192.0.2.1\n");
@@ -91,7 +91,7 @@ fn rfc2308_section_4_default_ttl() {
 }
 
 #[test]
-fn origins_complete_names_and_name_the_zone() {
+fn origin_resolves_names_and_sets_zone() {
     let file =
         parse("; first\n$TTL 5\n$ORIGIN Example.net.\n@ NS ns\n$ORIGIN sub\nx CNAME @\n", None).unwrap();
     assert_eq!(file.origin.as_str(), "Example.net.");
@@ -103,7 +103,7 @@ fn origins_complete_names_and_name_the_zone() {
 }
 
 #[test]
-fn the_first_record_names_the_zone_if_it_is_its_soa() {
+fn leading_soa_sets_zone_name() {
     let text = "$ORIGIN .\n$TTL 5\nexample.net IN SOA ns.example.net a.example.net 1 2 3 4 5\n\t\t\tNS ns\n\
                 $ORIGIN example.net.\nwww A 192.0.2.1\n";
     let file = parse(text, None).unwrap();
@@ -114,7 +114,7 @@ fn the_first_record_names_the_zone_if_it_is_its_soa() {
 }
 
 #[test]
-fn without_origin_nothing_is_read() {
+fn origin_is_required() {
     for text in ["@ NS ns", "a. NS b.\n$ORIGIN example.org.\n", "", "$TTL 5\n"] {
         assert_eq!(parse(text, None).unwrap_err().problem, Problem::NoOrigin, "{text:?}");
     }
@@ -138,7 +138,7 @@ fn strings_escapes_and_comments() {
 }
 
 #[test]
-fn every_type_has_its_free_form() {
+fn parses_lenient_rdata_formats() {
     let file = read(
         "a SSHFP 2 1 123456789abcdef67890 ( 123456789abcdef67890 )\nb CAA 128 tbs Unknown\nc CERT PGP 0 0 Zm9 v\n\
          d TYPE731 \\# 3 abcd ef\ne TLSA 3 1 1 (ab\n cd)\nf NAPTR 1 2 \"S\" \"a b\" \"\" .\ng type1 \\# 4 c0000201\n",
@@ -149,18 +149,18 @@ fn every_type_has_its_free_form() {
 }
 
 #[test]
-fn other_files_are_refused() {
+fn rejects_include() {
     let refused = Problem::Refused { directive: "$INCLUDE".into() };
     assert_eq!(problem("$INCLUDE /etc/passwd\n"), (1, refused));
 }
 
 #[test]
-fn a_line_generates_records() {
+fn generate_expands_records() {
     let file = read(
         "$generate 1-5/2 a$ 60 IN A 192.0.2.$\n$GENERATE 0-1 ${0,3,n}.x TXT \"no. $\" $ ; twice\nz A 192.0.2.9\n\
          $GENERATE 7-7 $ CNAME $.0-15\n",
     );
-    let wanted = [
+    let expected_lines = [
         "a1.example.org. 60 IN A 192.0.2.1",
         "a3.example.org. 60 IN A 192.0.2.3",
         "a5.example.org. 60 IN A 192.0.2.5",
@@ -169,9 +169,9 @@ fn a_line_generates_records() {
         "z.example.org. 60 IN A 192.0.2.9",
         "7.example.org. 60 IN CNAME 7.0-15.example.org.",
     ];
-    assert_eq!(lines(&file), wanted);
+    assert_eq!(lines(&file), expected_lines);
     assert_eq!(file.records[4].line, 2);
-    // Quotes around all of the data only hold it together, and a line without an owner has that of the last one with it.
+    // Quotes around the entire RDATA only group it. An omitted owner is inherited from the last explicit record.
     let file = read(
         "x A 192.0.2.1\n$GENERATE 1-1 u$ TXT \"\\\"hello $\\\" b$\"\n TXT after\n\
          $GENERATE 2-2 c$ CAA \"0 issue \\\"ca$.org\\\"\"\n",
@@ -192,7 +192,7 @@ fn a_line_generates_records() {
 }
 
 #[test]
-fn problems_name_their_line() {
+fn errors_report_line_number() {
     let type_of = |word: &str| Problem::Type { word: word.into() };
     for (text, line, expected) in [
         ("\n A 192.0.2.1", 2, Problem::NoOwner),
@@ -227,7 +227,7 @@ fn problems_name_their_line() {
 }
 
 #[test]
-fn exports_have_their_header() {
+fn export_starts_with_header() {
     let mut out = String::new();
     let zone = Name::parse("Example.org.").unwrap();
     write_header(&mut out, &zone, Ttl::new(300).unwrap()).unwrap();
@@ -244,7 +244,7 @@ fn exports_have_their_header() {
 
 proptest! {
     #[test]
-    fn any_record_reads_back(
+    fn written_records_round_trip(
         index in 0..RecordType::NAMED.len() + 1,
         octets in prop::collection::vec(prop_oneof![0_u8..4, any::<u8>()], 0..40),
         owner in prop::collection::vec(any::<u8>(), 1..20),

@@ -1,4 +1,4 @@
-//! Writes zone files as exports show them: absolute names, one record a line.
+//! Writes zone files for export: absolute names, one record per line.
 
 use std::fmt::{self, Write};
 
@@ -6,18 +6,18 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::ttl::Ttl;
 
-/// Writes the lines before the records: `$ORIGIN`, `$TTL` and an empty one.
+/// Writes the `$ORIGIN` and `$TTL` lines, followed by a blank line.
 ///
 /// # Errors
-/// Those of `out`.
+/// Propagates errors from `out`.
 pub fn write_header(out: &mut impl Write, origin: &Name, ttl: Ttl) -> fmt::Result {
     write!(out, "$ORIGIN {origin}\n$TTL {ttl}\n\n")
 }
 
-/// Writes one record as a line; without TTL, the one of `$TTL` holds.
+/// Writes one record. Without `ttl`, the record inherits `$TTL`.
 ///
 /// # Errors
-/// Those of `out`.
+/// Propagates errors from `out`.
 pub fn write_record(out: &mut impl Write, name: &Name, ttl: Option<Ttl>, data: &RData) -> fmt::Result {
     write!(out, "{name} ")?;
     if let Some(ttl) = ttl {

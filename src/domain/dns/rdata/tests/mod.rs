@@ -1,4 +1,4 @@
-//! Tests of record data: what the API takes and refuses, per rule; vectors of the RFCs; round trips.
+//! Record data tests: API validation rules, RFC test vectors and round trips.
 
 mod api_rules;
 mod round_trips;
@@ -6,7 +6,7 @@ mod vectors;
 
 use super::*;
 
-/// The canonical print of what the API takes.
+/// Parses API text and returns its canonical form.
 fn printed(rtype: RecordType, text: &str) -> String {
     match RData::parse(rtype, text) {
         Ok(data) => data.to_string(),
@@ -14,8 +14,8 @@ fn printed(rtype: RecordType, text: &str) -> String {
     }
 }
 
-/// Every text is taken, prints canonically and survives text and wire.
-fn takes(rtype: RecordType, texts: &[&str]) {
+/// Asserts that every text parses and round-trips through text and wire format.
+fn accepts(rtype: RecordType, texts: &[&str]) {
     for text in texts {
         let data = RData::parse(rtype, text).unwrap_or_else(|error| panic!("{text:?}: {error}"));
         assert_eq!(RData::parse(rtype, &data.to_string()).as_ref(), Ok(&data), "{text:?}");
@@ -23,9 +23,8 @@ fn takes(rtype: RecordType, texts: &[&str]) {
     }
 }
 
-/// Every text is refused.
-fn refuses(rtype: RecordType, texts: &[&str]) {
+fn rejects(rtype: RecordType, texts: &[&str]) {
     for text in texts {
-        assert!(RData::parse(rtype, text).is_err(), "{rtype} takes {text:?}");
+        assert!(RData::parse(rtype, text).is_err(), "{rtype} accepted {text:?}");
     }
 }

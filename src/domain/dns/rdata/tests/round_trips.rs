@@ -1,4 +1,4 @@
-//! Text to data to text, data to wire to data, for generated data.
+//! Property tests of text and wire format round trips.
 
 use proptest::prelude::*;
 
@@ -33,7 +33,7 @@ fn svc_params() -> impl Strategy<Value = String> {
         .prop_map(|params| params.concat())
 }
 
-/// A text that the API takes, for each type.
+/// Generates valid API text for each record type.
 fn record() -> impl Strategy<Value = (RecordType, String)> {
     let quoted = "[ !#-\\[\\]-~]{0,40}|(\\\\[0-1][0-9][0-9]|\\\\\"|\\\\\\\\|ä){0,9}";
     let texts: Vec<(RecordType, BoxedStrategy<String>)> = vec![
@@ -76,7 +76,7 @@ fn record() -> impl Strategy<Value = (RecordType, String)> {
 
 proptest! {
     #[test]
-    fn api_text_survives_text_and_wire((rtype, text) in record()) {
+    fn api_text_round_trips((rtype, text) in record()) {
         let data = RData::parse(rtype, &text).map_err(|e| TestCaseError::fail(format!("{text:?}: {e}")))?;
         let print = data.to_string();
         let again = RData::parse(rtype, &print).unwrap();
@@ -88,7 +88,7 @@ proptest! {
     }
 
     #[test]
-    fn any_wire_form_is_refused_or_kept(
+    fn accepted_wire_data_round_trips(
         index in 0..RecordType::NAMED.len() + 1,
         octets in prop::collection::vec(prop_oneof![0_u8..4, any::<u8>()], 0..60),
     ) {
@@ -100,7 +100,7 @@ proptest! {
     }
 
     #[test]
-    fn no_text_panics(index in 0..RecordType::NAMED.len(), text in "([ -~]{0,9}|[0-9] |[a-z]+\\. |\"|=|\\PC){0,9}") {
+    fn parse_never_panics(index in 0..RecordType::NAMED.len(), text in "([ -~]{0,9}|[0-9] |[a-z]+\\. |\"|=|\\PC){0,9}") {
         let rtype = RecordType::NAMED[index];
         if let Ok(data) = RData::parse(rtype, &text) {
             prop_assert_eq!(RData::parse(rtype, &data.to_string()).unwrap(), data);

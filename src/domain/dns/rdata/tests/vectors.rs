@@ -1,8 +1,8 @@
-//! Examples of the RFCs: text to wire form.
+//! Tests of text to wire format conversion, using examples from the RFCs.
 
 use super::*;
 
-/// Splits at blanks, quotes kept together; enough for the examples.
+/// A minimal tokenizer that splits at whitespace outside quotes.
 fn fields(text: &str) -> Vec<Field<'_>> {
     let mut quoted = true;
     text.split('"')
