@@ -1,6 +1,6 @@
-//! Places of which each party has only so many, so that nobody waits for all that another one has ordered.
+//! A semaphore with a separate limit per key, so that one key's backlog does not delay the others.
 //!
-//! Invariants: who has nothing under way takes no memory.
+//! Invariants: idle keys are evicted on the next acquisition.
 
 use std::collections::HashMap;
 use std::hash::Hash;
@@ -9,34 +9,36 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// The places of all parties.
 #[derive(Debug)]
-pub(crate) struct Places<K> {
-    each: usize,
-    taken: Mutex<HashMap<K, Arc<Semaphore>>>,
+pub(crate) struct KeyedSemaphore<K> {
+    permits_per_key: usize,
+    semaphores: Mutex<HashMap<K, Arc<Semaphore>>>,
 }
 
-impl<K: Eq + Hash> Places<K> {
-    /// So many for each, one at least.
-    pub(crate) fn of_each(each: usize) -> Self {
-        Self { each: each.clamp(1, Semaphore::MAX_PERMITS), taken: Mutex::default() }
+impl<K: Eq + Hash> KeyedSemaphore<K> {
+    /// Allows `permits_per_key` concurrent holders per key (at least one).
+    pub(crate) fn new(permits_per_key: usize) -> Self {
+        Self {
+            permits_per_key: permits_per_key.clamp(1, Semaphore::MAX_PERMITS),
+            semaphores: Mutex::default(),
+        }
     }
 
-    /// Waits until one of a party's places is free.
-    pub(crate) async fn take(&self, whose: K) -> Option<OwnedSemaphorePermit> {
-        // They are never closed.
-        self.of(whose).acquire_owned().await.ok()
+    /// Waits for a permit for `key`.
+    pub(crate) async fn acquire(&self, key: K) -> Option<OwnedSemaphorePermit> {
+        // Cannot fail: the semaphores are never closed.
+        self.semaphore_for(key).acquire_owned().await.ok()
     }
 
-    /// One of a party's places, if one is free.
-    pub(crate) fn take_free(&self, whose: K) -> Option<OwnedSemaphorePermit> {
-        self.of(whose).try_acquire_owned().ok()
+    /// Returns a permit for `key` if one is available.
+    pub(crate) fn try_acquire(&self, key: K) -> Option<OwnedSemaphorePermit> {
+        self.semaphore_for(key).try_acquire_owned().ok()
     }
 
-    fn of(&self, whose: K) -> Arc<Semaphore> {
-        let mut taken = self.taken.lock();
-        taken.retain(|_, places| Arc::strong_count(places) > 1);
-        Arc::clone(taken.entry(whose).or_insert_with(|| Arc::new(Semaphore::new(self.each))))
+    fn semaphore_for(&self, key: K) -> Arc<Semaphore> {
+        let mut semaphores = self.semaphores.lock();
+        semaphores.retain(|_, semaphore| Arc::strong_count(semaphore) > 1);
+        Arc::clone(semaphores.entry(key).or_insert_with(|| Arc::new(Semaphore::new(self.permits_per_key))))
     }
 }
 
@@ -47,15 +49,15 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn nobody_takes_more_than_his_own() {
-        let places = Places::of_each(2);
-        let held = [places.take("a").await, places.take("a").await];
-        assert!(places.take("a").now_or_never().is_none() && places.take_free("a").is_none());
-        assert!(places.take_free("b").is_some());
-        assert!(places.take("b").now_or_never().is_some());
+    async fn permits_are_limited_per_key() {
+        let permits = KeyedSemaphore::new(2);
+        let held = [permits.acquire("a").await, permits.acquire("a").await];
+        assert!(permits.acquire("a").now_or_never().is_none() && permits.try_acquire("a").is_none());
+        assert!(permits.try_acquire("b").is_some());
+        assert!(permits.acquire("b").now_or_never().is_some());
         drop(held);
-        assert!(places.take("a").now_or_never().is_some());
-        assert!(places.take("c").now_or_never().is_some());
-        assert_eq!(places.taken.lock().len(), 1, "the others are forgotten");
+        assert!(permits.acquire("a").now_or_never().is_some());
+        assert!(permits.acquire("c").now_or_never().is_some());
+        assert_eq!(permits.semaphores.lock().len(), 1, "idle keys are evicted");
     }
 }
