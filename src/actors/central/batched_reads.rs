@@ -1,7 +1,6 @@
-//! Zones and recordsets that are asked for by their ids at the same time are read together, where a look at several costs little
-//! more than at one.
+//! Coalesces concurrent zone and recordset lookups by ID, on databases where a batch costs little more than one read.
 //!
-//! Invariant: a look begins after all those it is for have asked.
+//! Invariants: a batch is read only after all its requests have arrived, so no request sees stale data.
 
 use futures::future::BoxFuture;
 use tokio::sync::oneshot;
@@ -15,87 +14,95 @@ use crate::store::repo::recordsets::{self, Located};
 use crate::store::repo::zones;
 use crate::transport::Fault;
 
-/// The line of those who want to see something.
+/// Key of the single lookup queue.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct Looking;
+pub(super) struct LookupQueue;
 
-/// What has an id, if anything has.
-type Seen<T> = Result<Option<T>, Fault>;
+type LookupResult<T> = Result<Option<T>, Fault>;
 
-/// Who wants to see something.
+/// A queued lookup and its reply channel.
 #[derive(Debug)]
-pub(super) enum Waiting {
-    Zone(ZoneId, oneshot::Sender<Seen<Zone>>),
-    Recordset(RecordsetId, oneshot::Sender<Seen<Located>>),
+pub(super) enum Lookup {
+    Zone(ZoneId, oneshot::Sender<LookupResult<Zone>>),
+    Recordset(RecordsetId, oneshot::Sender<LookupResult<Located>>),
 }
 
-impl BatchKey for Looking {
-    type Item = Waiting;
+impl BatchKey for LookupQueue {
+    type Item = Lookup;
 
     fn queues(central: &CentralService) -> &Queues<Self> {
-        &central.looks
+        &central.lookups
     }
 
     fn serve(
         self,
         central: &CentralService,
-        waiting: Vec<Waiting>,
+        batch: Vec<Lookup>,
         guard: BatchGuard<Self>,
     ) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            central.look_for(waiting).await;
+            central.serve_lookups(batch).await;
             drop(guard);
         })
     }
 }
 
 impl CentralService {
-    /// The zone, whoever owns it.
-    pub(super) async fn look_at_zone(&self, id: ZoneId) -> Seen<Zone> {
+    /// Reads a zone without checking ownership.
+    pub(super) async fn lookup_zone(&self, id: ZoneId) -> LookupResult<Zone> {
         if !self.store.is_worth_sharing() {
-            return Ok(self.look(&[id], &[]).await?.0.pop());
+            return Ok(self.read_by_ids(&[id], &[]).await?.0.pop());
         }
-        let (to, outcome) = oneshot::channel();
-        self.run_batched(Looking, Waiting::Zone(id, to)).await;
+        let (reply, outcome) = oneshot::channel();
+        self.run_batched(LookupQueue, Lookup::Zone(id, reply)).await;
         batching::outcome(outcome).await
     }
 
-    /// The recordset, whoever owns it.
-    pub(super) async fn look_at_recordset(&self, id: RecordsetId) -> Seen<Located> {
+    /// Reads a recordset without checking ownership.
+    pub(super) async fn lookup_recordset(&self, id: RecordsetId) -> LookupResult<Located> {
         if !self.store.is_worth_sharing() {
-            return Ok(self.look(&[], &[id]).await?.1.pop());
+            return Ok(self.read_by_ids(&[], &[id]).await?.1.pop());
         }
-        let (to, outcome) = oneshot::channel();
-        self.run_batched(Looking, Waiting::Recordset(id, to)).await;
+        let (reply, outcome) = oneshot::channel();
+        self.run_batched(LookupQueue, Lookup::Recordset(id, reply)).await;
         batching::outcome(outcome).await
     }
 
-    async fn look_for(&self, waiting: Vec<Waiting>) {
+    async fn serve_lookups(&self, batch: Vec<Lookup>) {
         let (mut zones, mut sets) = (Vec::new(), Vec::new());
-        for one in &waiting {
-            match one {
-                Waiting::Zone(id, _) if !zones.contains(id) => zones.push(*id),
-                Waiting::Recordset(id, _) if !sets.contains(id) => sets.push(*id),
+        for item in &batch {
+            match item {
+                Lookup::Zone(id, _) if !zones.contains(id) => zones.push(*id),
+                Lookup::Recordset(id, _) if !sets.contains(id) => sets.push(*id),
                 _ => {}
             }
         }
-        let found = self.look(&zones, &sets).await;
-        for one in waiting {
+        let found = self.read_by_ids(&zones, &sets).await;
+        for item in batch {
             let found = found.as_ref().map_err(Fault::clone);
-            // Whoever went away does not want it.
-            match one {
-                Waiting::Zone(id, to) => {
-                    drop(to.send(found.map(|(zones, _)| zones.iter().find(|zone| zone.id == id).cloned())));
+            // The caller may have been cancelled.
+            match item {
+                Lookup::Zone(id, reply) => {
+                    drop(
+                        reply.send(found.map(|(zones, _)| zones.iter().find(|zone| zone.id == id).cloned())),
+                    );
                 }
-                Waiting::Recordset(id, to) => {
-                    drop(to.send(found.map(|(_, sets)| sets.iter().find(|one| one.set.id == id).cloned())));
+                Lookup::Recordset(id, reply) => {
+                    drop(
+                        reply
+                            .send(found.map(|(_, sets)| sets.iter().find(|item| item.set.id == id).cloned())),
+                    );
                 }
             }
         }
     }
 
-    /// Those that are there, by one statement for each kind that is asked for.
-    async fn look(&self, zones: &[ZoneId], sets: &[RecordsetId]) -> Result<(Vec<Zone>, Vec<Located>), Fault> {
+    /// Returns the rows that exist, using at most one statement per table.
+    async fn read_by_ids(
+        &self,
+        zones: &[ZoneId],
+        sets: &[RecordsetId],
+    ) -> Result<(Vec<Zone>, Vec<Located>), Fault> {
         let found = self.store.read(|tx| {
             Box::pin(async move {
                 tx.expect_few();

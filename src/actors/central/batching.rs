@@ -1,6 +1,6 @@
 //! Batching of concurrent requests that are cheaper in one transaction.
 //!
-//! The first request for a key runs the batch. Requests that arrive meanwhile are queued, and the next batch takes up to
+//! The first request for a key runs the batch. Requests that arrive during it are queued; the next batch takes up to
 //! [`MAX_BATCH_SIZE`] of them in arrival order. Every request gets a result or learns that its batch was abandoned.
 
 use std::fmt;
@@ -16,7 +16,7 @@ use crate::store::StoreError;
 use crate::sync::batcher::{Batcher, Runner};
 use crate::transport::{Cx, Fault};
 
-/// Keeps transactions short, so that other writers get their turn.
+/// Keeps transactions short, so that other writers are not starved.
 const MAX_BATCH_SIZE: usize = 32;
 
 /// Identifies a queue and processes its batches.
@@ -62,7 +62,7 @@ impl<K: BatchKey> Drop for BatchGuard<K> {
         if let Some(runner) = self.runner.take().and_then(Runner::unless_idle)
             && let Ok(runtime) = Handle::try_current()
         {
-            // The guard is built inside the task. A closing runtime drops the task at once, and a guard would spawn again.
+            // Build the guard inside the task: a closing runtime drops the task, and a dropped guard respawns.
             let (central, key) = (self.central.clone(), self.key.clone());
             drop(runtime.spawn(async move { Self { central, key, runner: Some(runner) }.run().await }));
         }
@@ -91,14 +91,14 @@ impl CentralService {
     }
 }
 
-/// What came of a place in a line.
+/// Awaits the result of a queued request.
 pub(super) async fn outcome<T>(outcome: oneshot::Receiver<Result<T, Fault>>) -> Result<T, Fault> {
-    let lost = || Fault::unavailable("instance_lost", "the work was given up").and_maybe_done();
+    let lost = || Fault::unavailable("instance_lost", "the batch was abandoned").and_maybe_done();
     outcome.await.unwrap_or_else(|_| Err(lost()))
 }
 
-/// What became of each request whose work was tried in one transaction; `None` for those that are to be tried by themselves.
-pub(super) fn settled<'a, T>(
+/// Splits a batch transaction's result per request. `None` or a missing entry means: retry it individually.
+pub(super) fn split_results<'a, T>(
     done: Result<Vec<Option<T>>, StoreError>,
     requests: impl ExactSizeIterator<Item = &'a Cx>,
 ) -> Vec<Option<Result<T, Fault>>> {
@@ -106,12 +106,12 @@ pub(super) fn settled<'a, T>(
         Ok(done) => done.into_iter().map(|done| done.map(Ok)).collect(),
         Err(error @ (StoreError::Unavailable { .. } | StoreError::Unsettled { .. })) => {
             let fault = Fault::from(CentralError::Store(error));
-            // Under a key it is known afterwards what came of it.
-            let is_known = |cx: &Cx| fault.maybe_done && cx.once.is_some();
-            requests.map(|cx| (!is_known(cx)).then(|| Err(fault.clone()))).collect()
+            // With an idempotency key, the individual retry finds out whether the commit succeeded.
+            let can_resolve = |cx: &Cx| fault.maybe_done && cx.once.is_some();
+            requests.map(|cx| (!can_resolve(cx)).then(|| Err(fault.clone()))).collect()
         }
         Err(error) => {
-            tracing::debug!(%error, changes = requests.len(), "each is done by itself");
+            tracing::debug!(%error, changes = requests.len(), "batch failed; retrying its requests individually");
             Vec::new()
         }
     }

@@ -1,4 +1,4 @@
-//! How a transaction of central ends when it does not end well.
+//! Errors of central's transactions and their mapping to API faults.
 
 use thiserror::Error;
 
@@ -7,13 +7,12 @@ use crate::store::StoreError;
 use crate::store::repo::zones;
 use crate::transport::Fault;
 
-/// Why a transaction was given up; it left nothing behind.
+/// The reason a transaction was rolled back.
 #[derive(Debug, Error)]
 pub(crate) enum CentralError {
-    /// The database failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// A rule said no.
+    /// A business rule rejected the request.
     #[error("{0}")]
     Refused(Fault),
 }
@@ -37,18 +36,22 @@ fn store_fault(error: StoreError) -> Fault {
     match error {
         StoreError::MarkerNotFound => refusals::marker_not_found(),
         StoreError::Retry { reason } | StoreError::Unavailable { reason } => {
-            tracing::warn!(reason, "the database refuses a request");
-            Fault::unavailable("database_unavailable", "The database cannot do this now")
+            tracing::warn!(reason, "database unavailable");
+            Fault::unavailable("database_unavailable", "The database is unavailable")
         }
         StoreError::Unsettled { reason } => {
-            tracing::warn!(reason, "the database did not say what became of a request");
-            Fault::unavailable("database_unavailable", "The database went away meanwhile").and_maybe_done()
+            tracing::warn!(reason, "commit outcome unknown");
+            Fault::unavailable(
+                "database_unavailable",
+                "The database failed during the request; its outcome is unknown",
+            )
+            .and_maybe_done()
         }
         StoreError::Fenced { resource } => {
-            Fault::conflict("fenced", format!("a newer holder of {resource} is at work"))
+            Fault::conflict("fenced", format!("stale fencing token for {resource}"))
         }
         StoreError::Argument { .. } => {
-            refusals::bad_request("The database cannot take a value of this request")
+            refusals::bad_request("The request contains a value that the database cannot store")
         }
         other if other.is_unique(zones::NAME_TAKEN) => refusals::duplicate_zone(),
         other => Fault::internal("unknown", other.to_string()),

@@ -1,7 +1,7 @@
-//! Work that is done once, however often it is asked for under one key.
+//! Executes a request at most once per idempotency key.
 //!
-//! Invariants: the outcome is kept in the transaction that does the work, so whoever asks again gets the first one; a
-//! refusal did nothing and is not kept.
+//! Invariants: the result is stored in the transaction that does the work, so a retry gets the original result.
+//! Rejections change nothing and are not stored.
 
 use std::sync::Arc;
 
@@ -19,8 +19,8 @@ use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Message};
 
 impl CentralService {
-    /// Does `work` in a transaction, as [`crate::store::Store::transact`] does; if the request has a key under which the
-    /// message was done before, answers what came of it then.
+    /// Runs `work` like [`crate::store::Store::transact`], but returns the stored result if the request's idempotency
+    /// key was already used for message `M`.
     pub(super) async fn once<'a, M, T, F>(&self, cx: &Cx, work: F) -> Result<T, Fault>
     where
         M: Message,
@@ -30,7 +30,7 @@ impl CentralService {
         self.once_as(cx, M::NAME, work).await
     }
 
-    /// As [`Self::once`], for a message of this name.
+    /// Like [`Self::once`], with the message name given at run time.
     pub(super) async fn once_as<'a, T, F>(&self, cx: &Cx, name: &'static str, work: F) -> Result<T, Fault>
     where
         T: Serialize + DeserializeOwned + Send + Sync + 'a,
@@ -46,7 +46,7 @@ impl CentralService {
                 let (work, key) = shared.clone();
                 Box::pin(async move {
                     let outcome = work(&mut *tx).await?;
-                    idempotency::keep(tx, &[(key.to_string(), written(&outcome)?)], now).await?;
+                    idempotency::keep(tx, &[(key.to_string(), encode(&outcome)?)], now).await?;
                     Ok(outcome)
                 })
             })
@@ -56,64 +56,64 @@ impl CentralService {
             Err(error @ CentralError::Store(StoreError::Unavailable { .. })) => return Err(error.into()),
             Err(error) => error,
         };
-        // A refusal may come of the first time, which did it; and whether a commit that broke off did is known here.
-        match self.first(&key).await {
-            Ok(Some(reply)) => serde_json::from_str(&reply).map_err(|error| unreadable(&error)),
+        // An earlier attempt may have caused this rejection. The lookup also resolves an interrupted commit.
+        match self.stored_reply(&key).await {
+            Ok(Some(reply)) => serde_json::from_str(&reply).map_err(|error| decode_fault(&error)),
             Ok(None) => Err(match error {
                 CentralError::Store(taken) if taken.is_unique(idempotency::KEY_TAKEN) => {
-                    Fault::conflict("done_before", "was done before")
+                    Fault::conflict("done_before", "the request was already executed")
                 }
                 error => error.into(),
             }),
-            // Whoever did it the first time may be why it is refused now.
+            // An earlier attempt may have succeeded, so the outcome is unknown.
             Err(failure) => {
-                tracing::warn!(%failure, "cannot tell whether this was done before");
+                tracing::warn!(%failure, "failed to look up idempotency key");
                 Err(Fault::from(CentralError::Store(failure)).and_maybe_done())
             }
         }
     }
 
-    /// What came of it the first time, if it was done.
-    async fn first(&self, key: &str) -> Result<Option<String>, StoreError> {
-        let first = self.store.read(|tx| Box::pin(async move { idempotency::reply(tx, key).await })).await;
-        if !matches!(first, Ok(Some(_))) {
-            return first;
+    /// Returns the durably stored reply for `key`, if any.
+    async fn stored_reply(&self, key: &str) -> Result<Option<String>, StoreError> {
+        let reply_row =
+            self.store.read(|tx| Box::pin(async move { idempotency::reply(tx, key).await })).await;
+        if !matches!(reply_row, Ok(Some(_))) {
+            return reply_row;
         }
-        // It may be seen before it is on the disk, and never get there: a transaction that writes waits for those before it.
+        // A commit can be visible before it is durable, and then be lost. A write transaction waits for earlier ones.
         self.store.transact(|tx| Box::pin(async move { idempotency::reply(tx, key).await })).await
     }
 }
 
-/// The key of a request for a message of this name, if it has one.
+/// The request's idempotency key, prefixed with the message name.
 fn key(cx: &Cx, name: &str) -> Option<String> {
     cx.once.map(|once| format!("{name}/{}", once.uuid()))
 }
 
-/// What came of messages that one transaction does together, under the keys of their requests.
+/// The results of a batch, by idempotency key.
 #[derive(Debug, Default)]
 pub(super) struct Outcomes(Vec<(String, String)>);
 
 impl Outcomes {
-    /// Takes in what came of a message of this name, if its request has a key.
+    /// Records `outcome` if the request has an idempotency key.
     pub(super) fn add<T: Serialize>(&mut self, cx: &Cx, name: &str, outcome: &T) -> Result<(), StoreError> {
         if let Some(key) = key(cx, name) {
-            self.0.push((key, written(outcome)?));
+            self.0.push((key, encode(outcome)?));
         }
         Ok(())
     }
 
-    /// Keeps them.
-    pub(super) async fn keep(self, tx: &mut dyn Tx, now: Timestamp) -> Result<(), StoreError> {
+    pub(super) async fn save(self, tx: &mut dyn Tx, now: Timestamp) -> Result<(), StoreError> {
         idempotency::keep(tx, &self.0, now).await
     }
 }
 
-fn written<T: Serialize>(outcome: &T) -> Result<String, StoreError> {
+fn encode<T: Serialize>(outcome: &T) -> Result<String, StoreError> {
     serde_json::to_string(outcome).map_err(|error| StoreError::corrupt("reply", &error))
 }
 
-fn unreadable(error: &serde_json::Error) -> Fault {
-    Fault::internal("unknown", format!("the outcome cannot be kept: {error}"))
+fn decode_fault(error: &serde_json::Error) -> Fault {
+    Fault::internal("unknown", format!("failed to decode the stored result: {error}"))
 }
 
 impl Handle<ForgetOutcomes> for CentralService {

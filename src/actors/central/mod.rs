@@ -1,8 +1,9 @@
-//! Central: the owner of business rules, quotas and nearly all writes.
+//! The central service, which owns the business rules, quotas and nearly all writes.
 //!
-//! Invariants: every change is one transaction that leaves a row behind before anybody is told; what follows a change
-//! (the nudge to a worker) may be lost without harm, because the producer finds what lags. Any number of centrals run
-//! side by side: only the database decides between them.
+//! Invariants:
+//! - Every change commits in one transaction before any other service is notified.
+//! - A lost worker wake-up ("nudge") is harmless: the producer's recovery task finds lagging zones.
+//! - Any number of instances can run concurrently; they coordinate only through the database.
 
 pub mod api;
 #[doc(hidden)]
@@ -42,13 +43,13 @@ use crate::domain::ids::{ProjectId, ZoneId};
 use crate::remote::policy::Referee;
 use crate::store::Store;
 use crate::sync::batcher::Batcher;
-use crate::sync::keyed_semaphore::Places;
+use crate::sync::keyed_semaphore::KeyedSemaphore;
 use crate::transport::{Cx, ServiceRef};
 
-/// How long a worker may take to accept a nudge; nobody waits for the work itself.
-const NUDGE_BUDGET: Duration = Duration::from_secs(5);
+/// Timeout for a worker to accept a wake-up message. Central never waits for the work itself.
+const NUDGE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The state of one central; cheap to clone.
+/// One central instance. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct CentralService {
     store: Store,
@@ -58,22 +59,18 @@ pub struct CentralService {
     worker: ServiceRef<Worker>,
     emitter: Option<Arc<Emitter>>,
     outbox_age: Duration,
-    /// Imports and exports under way here.
+    /// Limits concurrent imports and exports on this instance.
     jobs: Arc<Semaphore>,
-    /// And those of each project that has any.
-    jobs_of_each: Arc<Places<Option<ProjectId>>>,
-    /// Changes of recordsets that wait for others.
-    changes: Queues<recordsets::batch::Whose>,
-    /// Zones that are to be.
-    new_zones: Queues<zones::create_batch::For>,
-    /// Zones and recordsets that somebody wants to see.
-    looks: Queues<batched_reads::Looking>,
-    /// What workers say of zones.
-    reports: Queues<zones::status::On>,
+    /// Limits them per project.
+    jobs_per_project: Arc<KeyedSemaphore<Option<ProjectId>>>,
+    changes: Queues<recordsets::batch::ChangeQueue>,
+    new_zones: Queues<zones::create_batch::CreateQueue>,
+    lookups: Queues<batched_reads::LookupQueue>,
+    reports: Queues<zones::status::ReportQueue>,
 }
 
 impl CentralService {
-    /// A central that works on `store` and nudges `worker`.
+    /// Creates a central that uses `store` and wakes `worker` after changes.
     #[must_use]
     pub fn new(
         store: Store,
@@ -90,40 +87,40 @@ impl CentralService {
             worker,
             emitter: None,
             outbox_age: Duration::from_secs(86_400),
-            jobs: Arc::new(Semaphore::new(zone_files::jobs::AT_ONCE)),
-            jobs_of_each: Arc::new(Places::of_each(zone_files::jobs::AT_ONCE / 2)),
+            jobs: Arc::new(Semaphore::new(zone_files::jobs::MAX_CONCURRENT_JOBS)),
+            jobs_per_project: Arc::new(KeyedSemaphore::new(zone_files::jobs::MAX_CONCURRENT_JOBS / 2)),
             changes: Batcher::default(),
             new_zones: Batcher::default(),
-            looks: Batcher::default(),
+            lookups: Batcher::default(),
             reports: Batcher::default(),
         }
     }
 
-    /// The same, telling others what happens as `config` says; `host` is the name it does so under.
+    /// Enables notifications as configured. `host` becomes part of the publisher ID.
     #[must_use]
     pub fn notifying(self, config: &NotificationsConfig, host: &str) -> Self {
         let emitter = Emitter::new(config, host).map(Arc::new);
         Self { emitter, outbox_age: config.outbox_age, ..self }
     }
 
-    /// Tells a worker that a zone has one more change, unless it has just been told of the changes before.
+    /// Wakes a worker for a change, unless a recent wake-up already covers it.
     async fn nudge_for(&self, cx: &Cx, zone: ZoneId, lag: &Lag) {
-        if lag.is_worth_a_word() {
+        if lag.should_wake_worker() {
             self.nudge(cx, zone).await;
         }
     }
 
-    /// Tells a worker that a zone has something new. Losing the nudge costs time, never the change: so it is on its way when
-    /// this is answered, and whoever made the change does not wait for a broker to confirm it.
+    /// Wakes a worker to publish `zone`. A lost wake-up only delays publication, so this starts the send but does not
+    /// wait for the broker's confirmation.
     async fn nudge(&self, cx: &Cx, zone: ZoneId) {
-        let (worker, cx) = (self.worker.clone(), cx.detached(NUDGE_BUDGET));
-        let mut telling = Box::pin(async move {
+        let (worker, cx) = (self.worker.clone(), cx.detached(NUDGE_TIMEOUT));
+        let mut send = Box::pin(async move {
             if let Err(fault) = worker.cast(&cx, PublishZone { zone }).await {
-                tracing::info!(%zone, %fault, "no worker took the nudge; the producer will find the zone");
+                tracing::info!(%zone, %fault, "failed to wake a worker; the recovery task will publish the zone");
             }
         });
-        if futures::poll!(telling.as_mut()).is_pending() {
-            drop(tokio::spawn(telling.in_current_span()));
+        if futures::poll!(send.as_mut()).is_pending() {
+            drop(tokio::spawn(send.in_current_span()));
         }
     }
 }

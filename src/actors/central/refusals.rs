@@ -1,7 +1,6 @@
-//! Why central refuses, in the exact types and texts of the API.
+//! Central's rejections, with the exact error types and texts of the API.
 //!
-//! Invariants: every refusal of a rule is made here, so that one type is never spelt two ways; a thing that the caller
-//! may not see is refused as one that does not exist.
+//! Invariants: each error type is spelled in one place. Resources invisible to the caller are reported as not found.
 
 use crate::domain::dns::serial::Serial;
 use crate::domain::dns::tsig_key::TsigScope;
@@ -46,7 +45,7 @@ pub(super) fn duplicate_tsigkey() -> Fault {
     Fault::conflict("duplicate_tsigkey", "Duplicate TsigKey")
 }
 
-pub(super) fn tsigkey_for_nothing(scope: TsigScope) -> Fault {
+pub(super) fn tsigkey_resource_missing(scope: TsigScope) -> Fault {
     let message = format!("There is no {} with this resource_id", scope.as_str().to_ascii_lowercase());
     Fault::invalid("invalid_tsigkey", message)
 }
@@ -81,17 +80,17 @@ pub(super) fn transfer_accept_not_found() -> Fault {
     Fault::not_found("zone_transfer_accept_not_found", "Could not find ZoneTransferAccept")
 }
 
-/// Such answers carry no text.
+/// The API returns this error without a message.
 pub(super) fn duplicate_transfer_request() -> Fault {
     Fault::new(FaultCode::Conflict, "duplicate_zone_transfer_request")
 }
 
-pub(super) fn transfer_is_over() -> Fault {
-    Fault::invalid("invalid_zone_transfer_request", "The transfer request is not active any more")
+pub(super) fn transfer_not_active() -> Fault {
+    Fault::invalid("invalid_zone_transfer_request", "The transfer request is no longer active")
 }
 
 pub(super) fn wrong_transfer_key() -> Fault {
-    Fault::forbidden("invalid_key", "The key is not that of the transfer request")
+    Fault::forbidden("invalid_key", "The key does not match the transfer request")
 }
 
 pub(super) fn task_not_found(kind: TaskKind) -> Fault {
@@ -106,7 +105,7 @@ pub(super) fn too_large_to_export() -> Fault {
 }
 
 pub(super) fn export_outdated() -> Fault {
-    Fault::conflict("export_outdated", "What the zone was when it began to be read is no longer known")
+    Fault::conflict("export_outdated", "The zone version being exported is no longer available")
 }
 
 pub(super) fn pool_not_found() -> Fault {
@@ -122,7 +121,7 @@ pub(super) fn duplicate_ns_record() -> Fault {
 }
 
 pub(super) fn last_ns_record() -> Fault {
-    Fault::invalid("last_server_delete_not_allowed", "A pool keeps one NS record at least")
+    Fault::invalid("last_server_delete_not_allowed", "A pool must keep at least one NS record")
 }
 
 pub(super) fn pool_has_zones() -> Fault {
@@ -137,22 +136,21 @@ pub(super) fn pool_without_key() -> Fault {
     bad_request("The pool has no TSIG key of scope POOL")
 }
 
-/// The marker of a page names no row of the list.
+/// The pagination marker matches no row.
 pub(super) fn marker_not_found() -> Fault {
     Fault::invalid("marker_not_found", "Marker could not be found")
 }
 
-/// A rule said no; such answers carry no text.
+/// A policy denial. The API returns it without a message.
 pub(super) fn forbidden() -> Fault {
     Fault::new(FaultCode::Forbidden, "forbidden")
 }
 
-/// A rule asks a server, which does not say.
-pub(super) fn undecided() -> Fault {
-    Fault::unavailable("policy_unavailable", "Nobody can say now whether this is allowed")
+/// A rule needs a remote decision and the policy server gave none.
+pub(super) fn policy_unavailable() -> Fault {
+    Fault::unavailable("policy_unavailable", "The policy server is unavailable")
 }
 
-/// A token of this scope is good for nothing here.
 pub(super) fn wrong_scope() -> Fault {
     Fault::forbidden("invalid_token_scope", "The token is not scoped to a project")
 }
@@ -228,14 +226,14 @@ pub(super) fn managed_record() -> Fault {
     Fault::invalid("bad_request", "Managed records may not be changed")
 }
 
-/// Something that was to be changed only as it was known is another thing now.
-fn outdated(kind: &'static str, message: String) -> Fault {
+/// A failed precondition (HTTP 412).
+fn precondition_failed(kind: &'static str, message: String) -> Fault {
     Fault::new(FaultCode::Other(412), kind).with_message(message)
 }
 
-pub(super) fn other_serial(zone: &Zone) -> Fault {
+pub(super) fn serial_mismatch(zone: &Zone) -> Fault {
     let serial = zone.serial;
-    outdated(
+    precondition_failed(
         "serial_mismatch",
         match zone.progress.is_unpublished() {
             true => format!("The zone has changes that are newer than its serial {serial}"),
@@ -244,22 +242,22 @@ pub(super) fn other_serial(zone: &Zone) -> Fault {
     )
 }
 
-pub(super) fn other_version(version: u64) -> Fault {
-    outdated("version_mismatch", format!("The version of the recordset is {version}"))
+pub(super) fn version_mismatch(version: u64) -> Fault {
+    precondition_failed("version_mismatch", format!("The version of the recordset is {version}"))
 }
 
-pub(super) fn named_twice() -> Fault {
-    Fault::invalid("duplicate_change", "Another item of the change set is about the same recordset")
+pub(super) fn duplicate_change() -> Fault {
+    Fault::invalid("duplicate_change", "Another item of the change set refers to the same recordset")
 }
 
-pub(super) fn changeset_size(most: usize) -> Fault {
-    Fault::too_large("changeset_size", format!("More than {most} recordsets would be changed"))
+pub(super) fn changeset_size(limit: usize) -> Fault {
+    Fault::too_large("changeset_size", format!("More than {limit} recordsets would be changed"))
 }
 
 pub(super) fn serial_out_of_reach(serial: Serial) -> Fault {
     Fault::conflict(
         "serial_unreachable",
-        format!("The journal of the zone does not lead back to serial {serial}"),
+        format!("The journal of the zone does not reach back to serial {serial}"),
     )
 }
 

@@ -1,4 +1,4 @@
-//! Patterns of forbidden names: the messages of [`crate::actors::central::api::blacklists`].
+//! Handlers for [`crate::actors::central::api::blacklists`].
 
 use crate::actors::central::api::blacklists::{
     CreateBlacklist, DeleteBlacklist, FindBlacklists, GetBlacklist, UpdateBlacklist,
@@ -28,7 +28,7 @@ impl Handle<CreateBlacklist> for CentralService {
         };
         self.once::<CreateBlacklist, _, _>(cx, |tx| {
             Box::pin(async {
-                blacklists::insert(tx, &blacklist).await.map_err(taken)?;
+                blacklists::insert(tx, &blacklist).await.map_err(map_duplicate)?;
                 self.emit(tx, cx, Event::of("dns.blacklist.create", resource::blacklist(&blacklist)), now)
                     .await?;
                 Ok(blacklist.clone())
@@ -69,12 +69,12 @@ impl Handle<UpdateBlacklist> for CentralService {
             Box::pin(async {
                 let mut blacklist =
                     blacklists::get(tx, m.id).await?.ok_or_else(refusals::blacklist_not_found)?;
-                let (was, changes) = (resource::blacklist(&blacklist), m.changes.clone());
+                let (before, changes) = (resource::blacklist(&blacklist), m.changes.clone());
                 blacklist.pattern = changes.pattern.unwrap_or(blacklist.pattern);
                 blacklist.description = changes.description.unwrap_or(blacklist.description);
-                blacklists::update(tx, &mut blacklist, now).await.map_err(taken)?;
+                blacklists::update(tx, &mut blacklist, now).await.map_err(map_duplicate)?;
                 let event =
-                    Event::of("dns.blacklist.update", resource::blacklist(&blacklist)).instead_of(was);
+                    Event::of("dns.blacklist.update", resource::blacklist(&blacklist)).with_previous(before);
                 self.emit(tx, cx, event, now).await?;
                 Ok(blacklist)
             })
@@ -100,6 +100,6 @@ impl Handle<DeleteBlacklist> for CentralService {
     }
 }
 
-fn taken(error: StoreError) -> CentralError {
+fn map_duplicate(error: StoreError) -> CentralError {
     if error.is_unique(blacklists::TAKEN) { refusals::duplicate_blacklist().into() } else { error.into() }
 }

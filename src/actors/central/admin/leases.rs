@@ -1,4 +1,4 @@
-//! Leases: the messages of [`crate::actors::central::api::leases`].
+//! Handler for [`crate::actors::central::api::leases`].
 
 use crate::actors::central::CentralService;
 use crate::actors::central::api::leases::FindGreatestToken;

@@ -1,7 +1,8 @@
-//! Limits of projects: the messages of [`crate::actors::central::api::quotas`].
+//! Handlers for [`crate::actors::central::api::quotas`].
 //!
-//! Invariants: another project's limits are for those who switched on all projects, whatever their role; taking them back
-//! to the defaults is not. With the driver `noop` limits of projects are neither kept nor looked at.
+//! Invariants:
+//! - Reading or setting another project's quotas needs the all-projects flag, whatever the role. Resetting does not.
+//! - With the `noop` driver, per-project quotas are neither stored nor read.
 
 use crate::actors::central::api::quotas::{GetProjectQuotas, ResetQuotas, SetQuotas};
 use crate::actors::central::error::CentralError;
@@ -14,7 +15,7 @@ use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<GetProjectQuotas> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetProjectQuotas) -> Result<Quotas, Fault> {
-        own_or_all(cx, &m.project)?;
+        check_project_access(cx, &m.project)?;
         self.allow(cx, Rule::GetQuotas, &Target::owned_by(Some(&m.project)))?;
         let (project, rules) = (&m.project, self.config.quota_rules());
         let read = self.store.read(|tx| {
@@ -26,7 +27,7 @@ impl Handle<GetProjectQuotas> for CentralService {
 
 impl Handle<SetQuotas> for CentralService {
     async fn handle(&self, cx: &Cx, m: SetQuotas) -> Result<Quotas, Fault> {
-        own_or_all(cx, &m.project)?;
+        check_project_access(cx, &m.project)?;
         self.allow(cx, Rule::SetQuota, &Target::owned_by(Some(&m.project)))?;
         self.once::<SetQuotas, _, _>(cx, |tx| {
             Box::pin(async {
@@ -49,8 +50,7 @@ impl Handle<ResetQuotas> for CentralService {
     }
 }
 
-/// Refuses another project's limits.
-fn own_or_all(cx: &Cx, project: &ProjectId) -> Result<(), Fault> {
+fn check_project_access(cx: &Cx, project: &ProjectId) -> Result<(), Fault> {
     let own = cx.caller.project.as_ref() == Some(project);
     if own || cx.caller.flags.all_projects {
         return Ok(());

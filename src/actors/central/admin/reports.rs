@@ -1,4 +1,4 @@
-//! Numbers for admins: the messages of [`crate::actors::central::api::reports`].
+//! Handlers for [`crate::actors::central::api::reports`].
 
 use crate::actors::central::CentralService;
 use crate::actors::central::api::reports::{Count, Counted, FindTenants, GetTenant};

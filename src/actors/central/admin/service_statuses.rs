@@ -1,6 +1,6 @@
-//! Service statuses: the messages of [`crate::actors::central::api::services`].
+//! Handlers for [`crate::actors::central::api::services`].
 //!
-//! Invariants: times are this service's clock, never the sender's, so that hosts' clocks need not agree.
+//! Invariants: timestamps come from central's clock, never the sender's, so host clocks need not agree.
 
 use std::time::Duration;
 
@@ -17,8 +17,8 @@ use crate::store::repo::admin::statuses;
 use crate::store::repo::{fences, idempotency};
 use crate::transport::{Cx, Fault, Handle};
 
-/// A sign of life that is younger than this may be of an instance whose lease is younger than the list of leases.
-const SETTLING: Duration = Duration::from_secs(2);
+/// An instance with a heartbeat this recent may have got its lease after the list of leases was read.
+const LEASE_GRACE: Duration = Duration::from_secs(2);
 
 impl Handle<Heartbeat> for CentralService {
     async fn handle(&self, cx: &Cx, m: Heartbeat) -> Result<(), Fault> {
@@ -83,7 +83,7 @@ impl Handle<SweepServiceStatuses> for CentralService {
                         return Ok(0);
                     }
                     let lost = match &m.leased {
-                        Some(leased) => statuses::mark_lost(tx, leased, now.minus(SETTLING), now).await?,
+                        Some(leased) => statuses::mark_lost(tx, leased, now.minus(LEASE_GRACE), now).await?,
                         None => 0,
                     };
                     let down = match silent_since {

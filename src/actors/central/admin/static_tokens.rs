@@ -1,4 +1,4 @@
-//! Tokens that operators made: the messages of [`crate::actors::central::api::static_tokens`].
+//! Handler for [`crate::actors::central::api::static_tokens`].
 
 use crate::actors::central::api::static_tokens::FindStaticToken;
 use crate::actors::central::error::CentralError;

@@ -1,4 +1,4 @@
-//! Top-level domains: the messages of [`crate::actors::central::api::tlds`].
+//! Handlers for [`crate::actors::central::api::tlds`].
 
 use crate::actors::central::api::tlds::{CreateTld, DeleteTld, FindTlds, GetTld, UpdateTld};
 use crate::actors::central::error::CentralError;
@@ -26,7 +26,7 @@ impl Handle<CreateTld> for CentralService {
         };
         self.once::<CreateTld, _, _>(cx, |tx| {
             Box::pin(async {
-                tlds::insert(tx, &tld).await.map_err(taken)?;
+                tlds::insert(tx, &tld).await.map_err(map_duplicate)?;
                 self.emit(tx, cx, Event::of("dns.tld.create", resource::tld(&tld)), now).await?;
                 Ok(tld.clone())
             })
@@ -63,11 +63,11 @@ impl Handle<UpdateTld> for CentralService {
         self.once::<UpdateTld, _, _>(cx, |tx| {
             Box::pin(async {
                 let mut tld = tlds::get(tx, m.id).await?.ok_or_else(refusals::tld_not_found)?;
-                let (was, changes) = (resource::tld(&tld), m.changes.clone());
+                let (before, changes) = (resource::tld(&tld), m.changes.clone());
                 tld.name = changes.name.unwrap_or(tld.name);
                 tld.description = changes.description.unwrap_or(tld.description);
-                tlds::update(tx, &mut tld, now).await.map_err(taken)?;
-                let event = Event::of("dns.tld.update", resource::tld(&tld)).instead_of(was);
+                tlds::update(tx, &mut tld, now).await.map_err(map_duplicate)?;
+                let event = Event::of("dns.tld.update", resource::tld(&tld)).with_previous(before);
                 self.emit(tx, cx, event, now).await?;
                 Ok(tld)
             })
@@ -92,6 +92,6 @@ impl Handle<DeleteTld> for CentralService {
     }
 }
 
-fn taken(error: StoreError) -> CentralError {
+fn map_duplicate(error: StoreError) -> CentralError {
     if error.is_unique(tlds::TAKEN) { refusals::duplicate_tld().into() } else { error.into() }
 }

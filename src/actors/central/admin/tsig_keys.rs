@@ -1,7 +1,7 @@
-//! TSIG keys: the messages of [`crate::actors::central::api::tsig_keys`].
+//! Handlers for [`crate::actors::central::api::tsig_keys`].
 //!
-//! Invariants: a key is for a pool or a zone that is there; secrets go to those who may see them, and into neither
-//! notifications nor kept outcomes.
+//! Invariants: a key refers to an existing pool or zone. Secrets go only to authorized callers, never into
+//! notifications or stored idempotency results.
 
 use crate::actors::central::api::tsig_keys::{
     CreateTsigKey, DeleteTsigKey, FindTsigKeys, GetTsigKey, UpdateTsigKey,
@@ -35,8 +35,8 @@ impl Handle<CreateTsigKey> for CentralService {
         let id = self
             .once::<CreateTsigKey, _, _>(cx, |tx| {
                 Box::pin(async {
-                    is_for_something(tx, &key).await?;
-                    tsig_keys::insert(tx, &key).await.map_err(taken)?;
+                    check_resource_exists(tx, &key).await?;
+                    tsig_keys::insert(tx, &key).await.map_err(map_duplicate)?;
                     self.emit(tx, cx, Event::of("dns.tsigkey.create", resource::tsig_key(&key)), now).await?;
                     Ok(key.id)
                 })
@@ -75,7 +75,7 @@ impl Handle<UpdateTsigKey> for CentralService {
         self.once::<UpdateTsigKey, _, _>(cx, |tx| {
             Box::pin(async {
                 let old = tsig_keys::shown(tx, m.id).await?.ok_or_else(refusals::tsigkey_not_found)?;
-                let (was, changes) = (resource::tsig_key(&old), m.changes.clone());
+                let (before, changes) = (resource::tsig_key(&old), m.changes.clone());
                 let mut key = TsigKey {
                     name: changes.name.unwrap_or_else(|| old.name.clone()),
                     algorithm: changes.algorithm.unwrap_or(old.algorithm),
@@ -85,10 +85,10 @@ impl Handle<UpdateTsigKey> for CentralService {
                     ..old
                 };
                 if (key.scope, key.resource_id) != (old.scope, old.resource_id) {
-                    is_for_something(tx, &key).await?;
+                    check_resource_exists(tx, &key).await?;
                 }
-                tsig_keys::update(tx, &mut key, now).await.map_err(taken)?;
-                let event = Event::of("dns.tsigkey.update", resource::tsig_key(&key)).instead_of(was);
+                tsig_keys::update(tx, &mut key, now).await.map_err(map_duplicate)?;
+                let event = Event::of("dns.tsigkey.update", resource::tsig_key(&key)).with_previous(before);
                 self.emit(tx, cx, event, now).await?;
                 Ok(())
             })
@@ -123,11 +123,11 @@ impl CentralService {
     }
 }
 
-async fn is_for_something(tx: &mut dyn Tx, key: &TsigKey) -> Result<(), CentralError> {
+async fn check_resource_exists(tx: &mut dyn Tx, key: &TsigKey) -> Result<(), CentralError> {
     let exists = tsig_keys::resource_exists(tx, key.scope, key.resource_id).await?;
-    if exists { Ok(()) } else { Err(refusals::tsigkey_for_nothing(key.scope).into()) }
+    if exists { Ok(()) } else { Err(refusals::tsigkey_resource_missing(key.scope).into()) }
 }
 
-fn taken(error: StoreError) -> CentralError {
+fn map_duplicate(error: StoreError) -> CentralError {
     if error.is_unique(tsig_keys::TAKEN) { refusals::duplicate_tsigkey().into() } else { error.into() }
 }

@@ -1,4 +1,4 @@
-//! Patterns of names that no zone may have: create, read, change, delete.
+//! Blacklist messages. A blacklist entry is a pattern of forbidden zone names.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,43 +16,43 @@ rpcs! { Central;
     "delete_blacklist" DeleteBlacklist => (), once, key = id;
 }
 
-/// Makes one.
+/// Creates a blacklist entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateBlacklist {
-    /// The pattern, one that can be read.
+    /// A valid regular expression.
     pub pattern: String,
-    /// Free text.
+    /// Free-form description.
     pub description: Option<String>,
 }
 
-/// One of them.
+/// Returns one blacklist entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GetBlacklist {
-    /// Which.
+    /// Blacklist entry ID.
     pub id: BlacklistId,
 }
 
-/// A page of them.
+/// Lists blacklist entries.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindBlacklists {
-    /// Only this pattern, `*` standing for any run of characters.
+    /// Pattern filter; `*` is a wildcard.
     pub pattern: Option<String>,
-    /// Which part, in which order.
+    /// Pagination and sort order.
     pub page: PageRequest<NamedSortKey>,
 }
 
-/// Changes one.
+/// Updates a blacklist entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateBlacklist {
-    /// Which.
+    /// Blacklist entry ID.
     pub id: BlacklistId,
-    /// What.
+    /// Fields to update.
     pub changes: BlacklistChanges,
 }
 
-/// Removes one.
+/// Deletes a blacklist entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeleteBlacklist {
-    /// Which.
+    /// Blacklist entry ID.
     pub id: BlacklistId,
 }

@@ -1,4 +1,4 @@
-//! Changes of a zone as a whole: change sets, the history, and the way back.
+//! Messages for change sets, zone history and rollback.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,37 +16,37 @@ rpcs! { Central;
     "rollback_zone"     RollbackZone    => Applied,          once, key = zone_id;
 }
 
-/// Changes many recordsets of a zone in one generation, or none of them.
+/// Atomically applies changes to several recordsets of a zone, as one generation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApplyChangeset {
-    /// The zone.
+    /// Zone ID.
     pub zone_id: ZoneId,
-    /// Only if all that was accepted for the zone is published, and under this serial.
+    /// Precondition: the zone has this serial and no unpublished changes.
     pub if_serial: Option<Serial>,
-    /// Only tells what would come of it.
+    /// Report the effects without writing them.
     pub dry_run: bool,
     /// The changes.
     pub items: Vec<Item>,
 }
 
-/// A page of the history of a zone.
+/// Lists a zone's change history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindZoneChanges {
-    /// The zone.
+    /// Zone ID.
     pub zone_id: ZoneId,
-    /// Which changes.
+    /// Filter criteria.
     pub filter: ChangeFilter,
-    /// Which part of them.
+    /// Pagination.
     pub page: ChangePage,
 }
 
-/// Makes the records of a zone, in a new generation, what they were under a serial. Managed recordsets stay as they are.
+/// Restores a zone's records to an earlier serial, as a new generation. Skips managed recordsets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RollbackZone {
-    /// The zone.
+    /// Zone ID.
     pub zone_id: ZoneId,
-    /// What it is to be like.
+    /// The serial to restore.
     pub serial: Serial,
-    /// Only tells what would come of it.
+    /// Report the effects without writing them.
     pub dry_run: bool,
 }

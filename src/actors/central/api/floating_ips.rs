@@ -1,6 +1,6 @@
-//! The PTR records of floating IPs.
+//! Messages for the PTR records of floating IPs.
 //!
-//! What floating IPs there are is asked of the network service by whoever has the caller's token, and told here.
+//! The sender queries the network service with the client's token and passes the result to central.
 
 use serde::{Deserialize, Serialize};
 
@@ -18,55 +18,55 @@ rpcs! { Central;
     "unset_ptr" UnsetPtr => (),               once;
 }
 
-/// The PTR record of each of these floating IPs of the caller's project, in their order. Those that were made for
-/// floating IPs which the project has no more go away, as far as the caller would see them.
+/// Returns the PTR record of each floating IP in `seen`, in order. Also removes the records of floating IPs that the
+/// caller's project has released, if the caller could have listed them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindPtrs {
-    /// What the network service has.
+    /// Floating IPs that the network service returned.
     pub seen: Vec<FloatingIp>,
-    /// What it has not.
+    /// Floating IPs known to be absent.
     pub gone: Gone,
-    /// How long ago it was asked, in milliseconds: it knows nothing of what was written since.
+    /// Age of the network service's response in milliseconds. Newer records are not treated as stale.
     pub age: u64,
 }
 
-/// Floating IPs that the network service does not show to the caller.
+/// Floating IPs that are absent from the network service's response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Gone {
-    /// Nothing is known of others.
+    /// The response says nothing about other floating IPs.
     Unknown,
-    /// All others of these regions.
+    /// All unlisted floating IPs in these regions.
     OthersIn(Vec<String>),
-    /// This one of this region.
+    /// One floating IP, by region and ID.
     One(String, FloatingIpId),
 }
 
-/// Makes a floating IP's PTR record say this.
+/// Sets a floating IP's PTR record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetPtr {
-    /// Which.
+    /// The floating IP.
     pub ip: FloatingIp,
-    /// What.
+    /// The PTR target.
     pub ptrdname: Name,
-    /// Its TTL, or the zone's.
+    /// Defaults to the zone's TTL.
     pub ttl: Option<Ttl>,
-    /// Free text.
+    /// Free-form description.
     pub description: Option<String>,
-    /// How long ago the network service said that it is the caller's, in milliseconds.
+    /// Milliseconds since the network service confirmed that the caller owns the floating IP.
     pub age: u64,
 }
 
 /// Removes a floating IP's PTR record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnsetPtr {
-    /// Which.
+    /// The floating IP.
     pub ip: FloatingIp,
 }
 
-/// The age of an answer of which nothing is said: a time that is longer than any takes.
-const LONG: u64 = 10_000;
+/// Age in milliseconds assumed for schema 1 messages; longer than any real lookup takes.
+const ASSUMED_AGE_MS: u64 = 10_000;
 
-/// As it was when it did not say how old the answer is.
+/// Schema 1, which has no `age`.
 #[derive(Debug, Serialize, Deserialize)]
 struct FindPtrsV1 {
     seen: Vec<FloatingIp>,
@@ -76,7 +76,7 @@ struct FindPtrsV1 {
 impl Older<FindPtrs> for FindPtrsV1 {
     fn read(from: u16, body: &[u8]) -> Option<FindPtrs> {
         let Self { seen, gone } = (from == 1).then(|| codec::decode(body).ok()).flatten()?;
-        Some(FindPtrs { seen, gone, age: LONG })
+        Some(FindPtrs { seen, gone, age: ASSUMED_AGE_MS })
     }
 
     fn write(message: &FindPtrs, to: u16) -> Option<Vec<u8>> {
@@ -93,7 +93,7 @@ impl Older<FindPtrs> for FindPtrsV1 {
     }
 }
 
-/// As it was when it did not say how old the answer is.
+/// Schema 1, which has no `age`.
 #[derive(Debug, Serialize, Deserialize)]
 struct SetPtrV1 {
     ip: FloatingIp,
@@ -106,7 +106,7 @@ impl Older<SetPtr> for SetPtrV1 {
     fn read(from: u16, body: &[u8]) -> Option<SetPtr> {
         let Self { ip, ptrdname, ttl, description } =
             (from == 1).then(|| codec::decode(body).ok()).flatten()?;
-        // Nothing is refused for the sake of a caller that is not upgraded yet.
+        // Age 0 never causes a rejection, so senders that are not yet upgraded keep working.
         Some(SetPtr { ip, ptrdname, ttl, description, age: 0 })
     }
 

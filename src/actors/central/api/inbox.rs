@@ -1,4 +1,4 @@
-//! Outcomes kept for those who ask again.
+//! Cleanup of the stored results of idempotent requests.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,13 +9,13 @@ rpcs! { Central;
     "forget_outcomes" ForgetOutcomes => u64, repeatable;
 }
 
-/// Forgets the outcomes that nobody asks for any more, for the producer. Answers how many; ask again until it is none.
+/// Deletes expired results and returns the count. The producer repeats it until that is 0.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForgetOutcomes {
-    /// The token of the first shard, claimed in the transaction.
+    /// Fencing token of the first shard, checked in the transaction.
     pub token: u64,
-    /// Only those older than this, in seconds.
+    /// Minimum age in seconds.
     pub older_than: u64,
-    /// At most so many.
+    /// Maximum batch size.
     pub limit: u32,
 }

@@ -1,4 +1,4 @@
-//! What the database remembers of leases.
+//! Queries on the fencing tokens recorded in the database.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,6 +9,6 @@ rpcs! { Central;
     "find_greatest_token" FindGreatestToken => u64, repeatable;
 }
 
-/// Asks for the greatest fencing token that anything was written under; 0 without any. Whoever gives out tokens has to begin above it.
+/// Returns the highest fencing token used in any write, or 0. The coordinator must issue higher ones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindGreatestToken {}

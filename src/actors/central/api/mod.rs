@@ -1,7 +1,8 @@
-//! What can be asked of central: the owner of business rules, quotas and nearly all writes.
+//! Messages handled by central, which owns the business rules, quotas and nearly all writes.
 //!
-//! Invariants: a message carries values already checked for their shape; a reply is what the database holds after the
-//! change. A change is a row before it is a message: whoever gets an answer can rely on it surviving a crash.
+//! Invariants:
+//! - Message values are already syntactically valid.
+//! - A reply reflects the database after the change, and is sent only once the change is durable.
 
 pub mod blacklists;
 pub mod changes;
@@ -23,12 +24,12 @@ pub mod transfers;
 pub mod tsig_keys;
 pub mod zones;
 
-/// For whoever changes a zone in a transaction of its own, as a worker does with what a master gave it: what others are told
-/// belongs into that transaction.
+/// Lets a service that changes a zone in its own transaction (a worker after an inbound transfer) write the
+/// notifications in that transaction.
 pub(in crate::actors) use super::notifications::{Emitter, Event};
 use crate::transport::{Routes, Service, Visit};
 
-/// The tag that callers of central name.
+/// Marker type that addresses the central service.
 #[derive(Debug, Clone, Copy)]
 pub struct Central;
 
@@ -36,21 +37,21 @@ impl Service for Central {
     const NAME: &'static str = "central";
 }
 
-/// Names the tables once: a handler for all of them, all their messages to be mounted, and to be shown.
+/// Generates `Handlers`, `routes` and `describe` from one list of message modules.
 macro_rules! tables {
     ($first:ident $($table:ident)+) => {
-        /// A handler for everything that can be asked.
+        /// Implemented by types that handle all of central's messages.
         pub trait Handlers: $first::Handlers $(+ $table::Handlers)+ {}
 
         impl<H: $first::Handlers $(+ $table::Handlers)+> Handlers for H {}
 
-        /// All messages, to be mounted.
+        /// Returns the routes of all messages, for mounting on a transport.
         #[must_use]
         pub fn routes<H: Handlers>() -> Routes<H> {
             $first::routes()$(.and($table::routes()))+
         }
 
-        /// Shows every message.
+        /// Visits every message type.
         pub fn describe<V: Visit>(visit: &mut V) {
             $first::describe(visit);
             $($table::describe(visit);)+

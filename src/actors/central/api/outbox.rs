@@ -1,4 +1,4 @@
-//! What the outside is to be told: taken by whoever sends it, forgotten when it is sent.
+//! Messages for the notification outbox. The producer reads notifications, sends them, then deletes them.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,20 +14,20 @@ rpcs! { Central;
     "emit_fault"           EmitFault           => ();
 }
 
-/// That zones exist is not told while half of the notifications that may wait do so: the other half is for what happens.
+/// Error kind of [`EmitExists`] while the outbox is half full. The other half is reserved for change events.
 pub const OUTBOX_BUSY: &str = "outbox_busy";
 
-/// How urgent a notification is.
+/// Notification priority.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Priority {
-    /// Something happened as it should.
+    /// A normal event.
     Info,
-    /// Something failed.
+    /// A failure.
     Error,
 }
 
 impl Priority {
-    /// As it stands in routing keys.
+    /// The name used in routing keys.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -37,58 +37,58 @@ impl Priority {
     }
 }
 
-/// Notifies that a request to the API failed.
+/// Emits a notification for a failed API request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmitFault {
-    /// What was asked for.
+    /// Request URL.
     pub url: String,
-    /// The status that it was answered with.
+    /// HTTP status of the response.
     pub status: u16,
-    /// What is said of the failure.
+    /// Error description.
     pub exception: String,
 }
 
-/// A notification that waits to be sent.
+/// A notification queued in the outbox.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Notification {
-    /// Its place in the outbox: those of one zone are sent in this order.
+    /// Sequence number. A zone's notifications are sent in this order.
     pub id: i64,
-    /// The zone that it is about.
+    /// The affected zone, if any.
     pub zone: Option<ZoneId>,
-    /// How urgent it is.
+    /// Priority, which selects the routing key.
     pub priority: Priority,
     /// The message, as JSON.
     pub body: String,
 }
 
-/// The first notifications of each priority that wait; they stay until they are forgotten.
+/// Returns the oldest notifications of each priority. They stay queued until [`ForgetNotifications`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TakeNotifications {
-    /// The token of the first shard, claimed in the transaction.
+    /// Fencing token of the first shard, checked in the transaction.
     pub token: u64,
-    /// At most so many of each.
+    /// Maximum count per priority.
     pub limit: u32,
 }
 
-/// These were sent. Answers how many of them were still there.
+/// Deletes notifications that were sent. Returns the number deleted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForgetNotifications {
-    /// The token of the first shard, claimed in the transaction.
+    /// Fencing token of the first shard, checked in the transaction.
     pub token: u64,
-    /// Which.
+    /// Notification IDs.
     pub ids: Vec<i64>,
 }
 
-/// Notifies that zones exist, those of each shard once in each period. Answers where to go on, if there are more; refused with
-/// [`OUTBOX_BUSY`] while there is little room.
+/// Emits `dns.zone.exists` notifications, once per shard and period. Returns a cursor if more zones remain. Fails with
+/// [`OUTBOX_BUSY`] while the outbox is half full.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EmitExists {
-    /// Only zones in these shards, whose tokens are claimed in the transaction.
+    /// Shards to cover. Their fencing tokens are checked in the transaction.
     pub leases: Vec<ShardLease>,
-    /// Only zones after this one, the last of its shard.
+    /// Cursor from the previous call: the last zone of a shard.
     pub after: Option<ZoneId>,
-    /// The period that is over, in seconds since the epoch.
+    /// Start and end of the elapsed period, in Unix seconds.
     pub period: (i64, i64),
-    /// About so many at once; a shard is not split.
+    /// Approximate batch size; a shard is never split.
     pub limit: u32,
 }

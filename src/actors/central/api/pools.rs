@@ -1,4 +1,4 @@
-//! Pools of name servers, as far as the API shows and changes them.
+//! Messages for the parts of a pool that the HTTP API exposes.
 
 use std::collections::BTreeMap;
 
@@ -20,68 +20,67 @@ rpcs! { Central;
     "resume_pools" ResumePools => bool,     repeatable;
 }
 
-/// What clients may say of a pool; what is absent stays as it is, or is empty in a new one.
+/// Pool fields that clients can set. An absent field is unchanged on update and empty on create.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PoolChanges {
-    /// The project that it is made for; in a new one the caller's, if it is absent.
+    /// Owning project. Defaults to the caller's on create.
     pub project: Option<ProjectId>,
-    /// Its name.
+    /// Pool name.
     pub name: Option<String>,
-    /// Free text, or none.
+    /// `Some(None)` clears the description.
     pub description: Option<Option<String>>,
-    /// Hints for the scheduler.
+    /// Attributes for the pool scheduler.
     pub attributes: Option<BTreeMap<String, String>>,
-    /// The NS set of its zones: names and priorities.
+    /// NS records for the pool's zones, as host name and priority.
     pub ns_records: Option<Vec<(Name, u16)>>,
 }
 
-/// Makes a pool without servers.
+/// Creates a pool without servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreatePool {
-    /// Its name.
+    /// Pool name.
     pub name: String,
-    /// What else is said of it.
+    /// The remaining fields.
     pub given: PoolChanges,
 }
 
-/// One pool.
+/// Returns one pool.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GetPool {
-    /// Which.
+    /// Pool ID.
     pub id: PoolId,
 }
 
-/// A page of pools.
+/// Lists pools.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindPools {
-    /// Only this name, `*` standing for any run of characters.
+    /// Name filter; `*` is a wildcard.
     pub name: Option<String>,
-    /// Which part, in which order.
+    /// Pagination and sort order.
     pub page: PageRequest<NamedSortKey>,
 }
 
-/// Changes a pool; other NS records go into every zone of it.
+/// Updates a pool. Changed NS records are applied to all its zones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdatePool {
-    /// Which.
+    /// Pool ID.
     pub id: PoolId,
-    /// What.
+    /// Fields to update.
     pub changes: PoolChanges,
 }
 
-/// Goes on with giving zones the NS set of their pool where somebody has left off. Answers whether there was such work, so
-/// that there may be more.
+/// Resumes an interrupted update of a pool's NS records in its zones. Returns true if work was found; more may remain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResumePools {
-    /// The token of the first shard, claimed in every transaction.
+    /// Fencing token of the first shard, checked in every transaction.
     pub token: u64,
-    /// Transactions of this call at most.
+    /// Maximum number of transactions in this call.
     pub batches: u32,
 }
 
-/// Removes a pool without zones.
+/// Deletes a pool, which must have no zones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeletePool {
-    /// Which.
+    /// Pool ID.
     pub id: PoolId,
 }

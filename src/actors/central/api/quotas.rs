@@ -1,4 +1,4 @@
-//! Limits of projects.
+//! Messages for project quotas.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,25 +13,25 @@ rpcs! { Central;
     "reset_quotas"       ResetQuotas      => (),     once, key = project;
 }
 
-/// The limits in force for a project, for those who may see them.
+/// Returns a project's effective quotas, subject to policy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GetProjectQuotas {
-    /// Whose.
+    /// Project ID.
     pub project: ProjectId,
 }
 
-/// Gives a project limits of its own; negative means none. Answers all that are in force.
+/// Overrides a project's quotas and returns the effective ones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetQuotas {
-    /// Whose.
+    /// Project ID.
     pub project: ProjectId,
-    /// Which, and how many.
+    /// Limit per resource; negative means unlimited.
     pub limits: Vec<(Resource, i64)>,
 }
 
-/// Takes a project back to the defaults.
+/// Resets a project's quotas to the defaults.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResetQuotas {
-    /// Whose.
+    /// Project ID.
     pub project: ProjectId,
 }

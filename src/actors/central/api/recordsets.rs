@@ -1,4 +1,4 @@
-//! Recordsets: create, read, change, delete.
+//! Recordset messages.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,61 +19,61 @@ rpcs! { Central;
     "delete_recordset" DeleteRecordset => Recordset,       once, key = zone_id, together;
 }
 
-/// Creates a recordset. Answers it as PENDING/CREATE, or ACTIVE/NONE if it has no records.
+/// Creates a recordset. Returns it as PENDING/CREATE, or ACTIVE/NONE if it has no records.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateRecordset {
-    /// The zone it goes into.
+    /// Zone ID.
     pub zone_id: ZoneId,
-    /// Its owner name, lexically a host name.
+    /// Owner name; a syntactically valid host name.
     pub name: Name,
-    /// Its type, one that clients may create.
+    /// Record type; must be one that clients may create.
     pub kind: RecordType,
-    /// Its TTL; the zone's if absent.
+    /// Defaults to the zone's TTL.
     pub ttl: Option<Ttl>,
-    /// Free text.
+    /// Free-form description.
     pub description: Option<String>,
-    /// Record data as given, valid for the type, without repetitions.
+    /// Record data as submitted: valid for the type and free of duplicates.
     pub records: Vec<String>,
 }
 
-/// One recordset that the caller may see.
+/// Returns one recordset visible to the caller.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GetRecordset {
-    /// The zone it must be in; any if absent.
+    /// If set, the recordset must be in this zone.
     pub zone_id: Option<ZoneId>,
-    /// Which.
+    /// Recordset ID.
     pub id: RecordsetId,
 }
 
-/// A page of recordsets: of one zone, or of all that the caller's project owns.
+/// Lists recordsets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindRecordsets {
-    /// The zone whose recordsets are listed; without it, the caller's own in all zones.
+    /// The zone to list. If absent, lists the recordsets of the caller's project in all zones.
     pub zone_id: Option<ZoneId>,
-    /// Which.
+    /// Filter criteria.
     pub filter: RecordsetFilter,
-    /// Which part, in which order.
+    /// Pagination and sort order.
     pub page: PageRequest<RecordsetSortKey>,
-    /// Whether to count all that match.
+    /// Whether to return the total number of matches.
     pub count: bool,
 }
 
-/// Changes a recordset. Answers it as PENDING/UPDATE, or ACTIVE/NONE if no records remain.
+/// Updates a recordset. Returns it as PENDING/UPDATE, or ACTIVE/NONE if no records remain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateRecordset {
-    /// The zone it is in.
+    /// Zone ID.
     pub zone_id: ZoneId,
-    /// Which.
+    /// Recordset ID.
     pub id: RecordsetId,
-    /// What.
+    /// Fields to update.
     pub changes: RecordsetChanges,
 }
 
-/// Deletes a recordset: gone at once, while the answer shows PENDING/DELETE.
+/// Deletes a recordset. The row is removed immediately, although the reply shows PENDING/DELETE.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeleteRecordset {
-    /// The zone it is in.
+    /// Zone ID.
     pub zone_id: ZoneId,
-    /// Which.
+    /// Recordset ID.
     pub id: RecordsetId,
 }

@@ -1,4 +1,4 @@
-//! Numbers for admins.
+//! Messages for the admin usage reports.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,33 +13,33 @@ rpcs! { Central;
     "get_tenant"   GetTenant   => Vec<Name>,              repeatable;
 }
 
-/// What can be counted.
+/// The resource to count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Counted {
     /// Zones.
     Zones,
-    /// Records in them.
+    /// Records in all counted zones.
     Records,
     /// Projects that have zones.
     Tenants,
-    /// Zones with changes that are not published yet.
+    /// Zones with unpublished changes.
     ZonesDelayedNotify,
 }
 
-/// How many there are, in the caller's project or in all.
+/// Counts a resource in the caller's project, or in all projects if requested.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Count {
-    /// Of what.
+    /// The resource to count.
     pub what: Counted,
 }
 
-/// The projects that have zones, and how many.
+/// Lists the projects that have zones, with their zone counts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindTenants;
 
-/// The names of a project's zones.
+/// Lists the names of a project's zones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GetTenant {
-    /// Which project.
+    /// Project ID.
     pub project: ProjectId,
 }

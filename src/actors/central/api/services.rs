@@ -1,4 +1,4 @@
-//! Which instances of which services are running.
+//! Messages for heartbeats and service statuses.
 
 use std::collections::BTreeMap;
 
@@ -18,50 +18,50 @@ rpcs! { Central;
     "sweep_service_statuses" SweepServiceStatuses => u64,                 repeatable;
 }
 
-/// A service says that it is there, or that it is going.
+/// Reports that a service instance is running or has stopped.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Heartbeat {
-    /// `api`, `central` …
+    /// Service name, such as `api` or `central`.
     pub service_name: String,
-    /// The host it runs on.
+    /// Host the instance runs on.
     pub hostname: String,
-    /// The running instance.
+    /// Instance ID.
     pub instance: InstanceId,
     /// UP, WARNING or STOPPED.
     pub health: Health,
-    /// Numbers it tells of itself.
+    /// Statistics reported by the instance.
     pub stats: BTreeMap<String, String>,
-    /// What it can do.
+    /// Capabilities reported by the instance.
     pub capabilities: BTreeMap<String, String>,
 }
 
-/// One row.
+/// Returns one service status.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GetServiceStatus {
-    /// Which.
+    /// Service status ID.
     pub id: ServiceStatusId,
 }
 
-/// A page of rows.
+/// Lists service statuses.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindServiceStatuses {
-    /// Which.
+    /// Filter criteria.
     pub filter: ServiceFilter,
-    /// Which part, in which order.
+    /// Pagination and sort order.
     pub page: PageRequest<ServiceSortKey>,
 }
 
-/// Marks silent instances DOWN and removes rows of those long gone, for the producer. Answers how many rows changed.
+/// Marks silent instances DOWN and deletes old rows. Sent by the producer; returns the rows affected.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SweepServiceStatuses {
-    /// UP rows not heard of for so many seconds become DOWN.
+    /// Seconds without a heartbeat after which an UP instance becomes DOWN.
     pub down_after: Option<u64>,
-    /// STOPPED rows, and DOWN rows not heard of for so many seconds, are removed.
+    /// If set, deletes STOPPED rows, and DOWN rows without a heartbeat for this many seconds.
     pub remove_after: Option<u64>,
-    /// The instances that hold a lease, if that is known: others that said they hold one become DOWN.
+    /// Current lease holders, if known. Other instances that reported a lease become DOWN.
     pub leased: Option<Vec<InstanceId>>,
-    /// The token of the first shard, claimed in the transaction.
+    /// Fencing token of the first shard, checked in the transaction.
     pub token: u64,
-    /// Done once under this name.
+    /// Idempotency key of this run.
     pub tick: Tick,
 }

@@ -1,4 +1,4 @@
-//! Zones shared with other projects.
+//! Messages for sharing zones with other projects.
 
 use serde::{Deserialize, Serialize};
 
@@ -18,37 +18,37 @@ rpcs! { Central;
 /// Shares a zone with a project.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShareZone {
-    /// The zone.
+    /// Zone ID.
     pub zone_id: ZoneId,
-    /// With whom.
+    /// The project to share with.
     pub target: ProjectId,
 }
 
-/// One share that the caller may see.
+/// Returns one share visible to the caller.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GetShare {
-    /// The zone.
+    /// Zone ID.
     pub zone_id: ZoneId,
-    /// Which.
+    /// Share ID.
     pub id: ShareId,
 }
 
-/// A page of the shares of a zone that the caller may see.
+/// Lists the shares of a zone that are visible to the caller.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindShares {
-    /// The zone.
+    /// Zone ID.
     pub zone_id: ZoneId,
-    /// Only those with this project, `*` standing for any run of characters.
+    /// Target project filter; `*` is a wildcard.
     pub target: Option<String>,
-    /// Which part, in which order.
+    /// Pagination and sort order.
     pub page: PageRequest<PlainSortKey>,
 }
 
-/// Ends a share.
+/// Deletes a share.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnshareZone {
-    /// The zone.
+    /// Zone ID.
     pub zone_id: ZoneId,
-    /// Which.
+    /// Share ID.
     pub id: ShareId,
 }

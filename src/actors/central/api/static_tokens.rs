@@ -1,4 +1,4 @@
-//! Tokens that operators made.
+//! Lookup of static API tokens issued by operators.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,9 +10,9 @@ rpcs! { Central;
     "find_static_token" FindStaticToken => Option<StaticToken>, repeatable;
 }
 
-/// Whose token it is that has this hash; for services only.
+/// Looks up a static token by hash. Only services may send it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindStaticToken {
-    /// The hash.
+    /// Hash of the token.
     pub hash: TokenHash,
 }

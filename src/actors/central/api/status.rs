@@ -1,4 +1,4 @@
-//! What workers report about the propagation of zones.
+//! Propagation reports from workers.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,15 +13,15 @@ rpcs! { Central;
     "zone_reported" ReportZone => (), repeatable, key = zone_id;
 }
 
-/// An attempt to bring one generation of a zone to its name servers ended.
+/// Reports the result of an attempt to propagate one zone generation to the name servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportZone {
-    /// Which zone.
+    /// Zone ID.
     pub zone_id: ZoneId,
-    /// The generation that the attempt was about.
+    /// The generation that was being propagated.
     pub generation: Generation,
-    /// How it ended.
+    /// Result of the attempt.
     pub outcome: Outcome,
-    /// What each name server said last; empty if none was asked.
+    /// Latest response of each name server; empty if none was queried.
     pub answers: Vec<(NameserverId, Answer)>,
 }

@@ -1,4 +1,4 @@
-//! Imports and exports of zones: durable jobs, and the file of an export.
+//! Messages for zone import and export jobs, and for reading exported zone files.
 
 use std::collections::BTreeMap;
 
@@ -23,94 +23,94 @@ rpcs! { Central;
     "read_export"   ReadExport   => ExportPart, repeatable;
 }
 
-/// Makes a zone of a file, some time. Answers the job as PENDING.
+/// Starts an asynchronous zone file import. Returns the job as PENDING.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateImport {
-    /// The file.
+    /// Zone file text.
     pub zonefile: String,
-    /// Hints for the scheduler.
+    /// Attributes for the pool scheduler.
     pub attributes: BTreeMap<String, String>,
 }
 
-/// Makes a file of a zone, some time. Answers the job as PENDING.
+/// Starts an asynchronous zone export. Returns the job as PENDING.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateExport {
-    /// The zone.
+    /// Zone ID.
     pub zone_id: ZoneId,
 }
 
-/// One job of the caller's project.
+/// Returns one job of the caller's project.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GetTask {
-    /// Of which kind.
+    /// Import or export.
     pub kind: TaskKind,
-    /// Which.
+    /// Job ID.
     pub id: TaskId,
 }
 
-/// A page of the jobs of the caller's project.
+/// Lists the jobs of the caller's project.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindTasks {
-    /// Of which kind.
+    /// Import or export.
     pub kind: TaskKind,
-    /// Which.
+    /// Filter criteria.
     pub filter: TaskFilter,
-    /// Which part, in which order.
+    /// Pagination and sort order.
     pub page: PageRequest<PlainSortKey>,
 }
 
-/// Forgets a job; one that is pending is not done.
+/// Deletes a job, cancelling it if it is pending.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeleteTask {
-    /// Of which kind.
+    /// Import or export.
     pub kind: TaskKind,
-    /// Which.
+    /// Job ID.
     pub id: TaskId,
 }
 
-/// Does pending jobs that nobody is at, for the producer. Answers how many were taken up; ask again until it is none.
+/// Runs unclaimed pending jobs and returns the count. The producer repeats it until that is 0.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunTasks {
-    /// The token of the first shard, claimed in the transaction.
+    /// Fencing token of the first shard, checked in the transaction.
     pub token: u64,
-    /// At most so many.
+    /// Maximum batch size.
     pub limit: u32,
 }
 
-/// A part of a zone as a file.
+/// Reads one chunk of a zone in zone file format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReadExport {
-    /// What is read.
+    /// The export or zone to read.
     pub of: ExportOf,
-    /// Goes on there; from the start of what the zone is now if absent.
+    /// Cursor from the previous chunk. If absent, starts at the beginning of the current zone.
     pub after: Option<ExportPlace>,
 }
 
-/// How far a file was read.
+/// Cursor into an exported zone file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExportPlace {
-    /// The state of the zone that all of the file is of, whatever is changed meanwhile.
+    /// The generation being exported; later changes do not appear in the file.
     pub generation: Generation,
-    /// The last recordset that was read.
+    /// Owner name of the last recordset read.
     pub name: Name,
-    /// Its type.
+    /// Type of the last recordset read.
     pub kind: RecordType,
 }
 
-/// What is read as a file.
+/// The source of an exported zone file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ExportOf {
-    /// A finished export of the caller's project.
+    /// A completed export job of the caller's project.
     Task(TaskId),
-    /// A zone, for admins.
+    /// A zone, read directly by an admin.
     Zone(ZoneId),
 }
 
-/// A part of a file.
+/// One chunk of a zone file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExportPart {
-    /// The text.
+    /// Zone file text.
     pub text: String,
-    /// Where to go on, unless it is the end.
+    /// Cursor for the next chunk; `None` after the last.
     pub next: Option<ExportPlace>,
 }

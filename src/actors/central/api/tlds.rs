@@ -1,4 +1,4 @@
-//! Top-level domains that zones may be created under: create, read, change, delete.
+//! Messages for the top-level domains under which zones may be created.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,43 +16,43 @@ rpcs! { Central;
     "delete_tld" DeleteTld => (), once, key = id;
 }
 
-/// Makes one.
+/// Creates a TLD.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateTld {
-    /// Its name, without a dot at the end.
+    /// Name without a trailing dot.
     pub name: String,
-    /// Free text.
+    /// Free-form description.
     pub description: Option<String>,
 }
 
-/// One of them.
+/// Returns one TLD.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GetTld {
-    /// Which.
+    /// TLD ID.
     pub id: TldId,
 }
 
-/// A page of them.
+/// Lists TLDs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindTlds {
-    /// Only this name, `*` standing for any run of characters.
+    /// Name filter; `*` is a wildcard.
     pub name: Option<String>,
-    /// Which part, in which order.
+    /// Pagination and sort order.
     pub page: PageRequest<NamedSortKey>,
 }
 
-/// Changes one.
+/// Updates a TLD.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateTld {
-    /// Which.
+    /// TLD ID.
     pub id: TldId,
-    /// What.
+    /// Fields to update.
     pub changes: TldChanges,
 }
 
-/// Removes one.
+/// Deletes a TLD.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeleteTld {
-    /// Which.
+    /// TLD ID.
     pub id: TldId,
 }

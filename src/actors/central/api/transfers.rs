@@ -1,4 +1,4 @@
-//! Handing zones over to other projects.
+//! Messages for transferring zone ownership between projects.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,79 +19,79 @@ rpcs! { Central;
     "find_transfer_accepts"   FindTransferAccepts   => Page<TransferAccept>, repeatable;
 }
 
-/// An offer as the caller sees it.
+/// A transfer request, redacted for the caller.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShownRequest {
-    /// The offer; its key is empty unless the caller may see all.
+    /// The request. Its key is empty unless `detailed` is set.
     pub request: TransferRequest,
-    /// The caller may see all of it.
+    /// Whether the caller may see all fields.
     pub detailed: bool,
 }
 
-/// Offers a zone.
+/// Offers a zone to another project.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateTransferRequest {
-    /// The zone.
+    /// Zone ID.
     pub zone_id: ZoneId,
-    /// To whom; to anybody if absent.
+    /// The project that may accept; any project if absent.
     pub target: Option<ProjectId>,
-    /// Free text.
+    /// Free-form description.
     pub description: Option<String>,
 }
 
-/// One offer.
+/// Returns one transfer request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GetTransferRequest {
-    /// Which.
+    /// Transfer request ID.
     pub id: TransferRequestId,
 }
 
-/// A page of the offers that the caller's project made or is meant by.
+/// Lists the transfer requests made by or addressed to the caller's project.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindTransferRequests {
-    /// Only those of this status, `*` standing for any run of characters.
+    /// Status filter; `*` is a wildcard.
     pub status: Option<String>,
-    /// Which part, in which order.
+    /// Pagination and sort order.
     pub page: PageRequest<PlainSortKey>,
 }
 
-/// Changes the text of an offer.
+/// Updates a transfer request's description.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateTransferRequest {
-    /// Which.
+    /// Transfer request ID.
     pub id: TransferRequestId,
-    /// New text, or none; as it is if absent.
+    /// `None` keeps the description, `Some(None)` clears it.
     pub description: Option<Option<String>>,
 }
 
-/// Takes an offer back.
+/// Deletes a transfer request.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeleteTransferRequest {
-    /// Which.
+    /// Transfer request ID.
     pub id: TransferRequestId,
 }
 
-/// Takes over a zone: it and all its recordsets are the caller's project's from here on.
+/// Accepts a transfer request, moving the zone and all its recordsets to the caller's project.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcceptTransfer {
-    /// The offer.
+    /// Transfer request ID.
     pub request_id: TransferRequestId,
-    /// Its key.
+    /// The request's secret key.
     pub key: TransferKey,
 }
 
-/// One acceptance of the caller's project.
+/// Returns one transfer accept of the caller's project.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GetTransferAccept {
-    /// Which.
+    /// Transfer accept ID.
     pub id: TransferAcceptId,
 }
 
-/// A page of the acceptances of the caller's project.
+/// Lists the transfer accepts of the caller's project.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindTransferAccepts {
-    /// Only those of this status, `*` standing for any run of characters.
+    /// Status filter; `*` is a wildcard.
     pub status: Option<String>,
-    /// Which part, in which order.
+    /// Pagination and sort order.
     pub page: PageRequest<PlainSortKey>,
 }

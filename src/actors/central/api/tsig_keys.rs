@@ -1,4 +1,4 @@
-//! TSIG keys: create, read, change, delete.
+//! TSIG key messages.
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
@@ -17,53 +17,53 @@ rpcs! { Central;
     "delete_tsigkey" DeleteTsigKey => (), once, key = id;
 }
 
-/// Makes one.
+/// Creates a TSIG key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateTsigKey {
-    /// Its name.
+    /// Key name.
     pub name: String,
-    /// How it signs.
+    /// HMAC algorithm.
     pub algorithm: TsigAlgorithm,
-    /// What it signs with.
+    /// Shared secret.
     pub secret: TsigSecret,
-    /// What it is for.
+    /// Whether the key applies to a pool or a zone.
     pub scope: TsigScope,
-    /// The pool or zone it is for.
+    /// ID of that pool or zone.
     pub resource_id: Uuid,
 }
 
-/// One of them.
+/// Returns one TSIG key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GetTsigKey {
-    /// Which.
+    /// TSIG key ID.
     pub id: TsigKeyId,
 }
 
-/// A page of them.
+/// Lists TSIG keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindTsigKeys {
-    /// Only this name, `*` standing for any run of characters.
+    /// Name filter; `*` is a wildcard.
     pub name: Option<String>,
-    /// The same of the algorithm.
+    /// Algorithm filter; `*` is a wildcard.
     pub algorithm: Option<String>,
-    /// The same of the scope.
+    /// Scope filter; `*` is a wildcard.
     pub scope: Option<String>,
-    /// Which part, in which order.
+    /// Pagination and sort order.
     pub page: PageRequest<NamedSortKey>,
 }
 
-/// Changes one.
+/// Updates a TSIG key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateTsigKey {
-    /// Which.
+    /// TSIG key ID.
     pub id: TsigKeyId,
-    /// What.
+    /// Fields to update.
     pub changes: TsigKeyChanges,
 }
 
-/// Removes one.
+/// Deletes a TSIG key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeleteTsigKey {
-    /// Which.
+    /// TSIG key ID.
     pub id: TsigKeyId,
 }

@@ -1,4 +1,4 @@
-//! Zones: create, read, change, delete.
+//! Zone messages.
 
 use std::collections::BTreeMap;
 
@@ -32,116 +32,116 @@ rpcs! { Central;
     "get_quotas"           GetQuotas          => Quotas,         repeatable;
 }
 
-/// Creates a zone for the caller's project. Answers it as PENDING/CREATE.
+/// Creates a zone in the caller's project. Returns it as PENDING/CREATE.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateZone {
-    /// Its name, lexically a domain name.
+    /// Zone name; a syntactically valid domain name.
     pub name: Name,
     /// PRIMARY or SECONDARY.
     pub kind: ZoneKind,
-    /// Given for primary zones, and only for them.
+    /// Set for primary zones only.
     pub email: Option<String>,
-    /// Default TTL; the configured one if absent.
+    /// Default TTL of the zone's records; `central.default_ttl` if absent.
     pub ttl: Option<Ttl>,
-    /// Free text.
+    /// Free-form description.
     pub description: Option<String>,
-    /// Hints for the scheduler.
+    /// Attributes for the pool scheduler.
     pub attributes: BTreeMap<String, String>,
-    /// Given for secondary zones, and only for them.
+    /// Set for secondary zones only.
     pub masters: Vec<HostPort>,
 }
 
-/// One zone that the caller may see.
+/// Returns one zone visible to the caller.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GetZone {
-    /// Which.
+    /// Zone ID.
     pub id: ZoneId,
 }
 
-/// A page of the zones that the caller may see.
+/// Lists the zones visible to the caller.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindZones {
-    /// Which.
+    /// Filter criteria.
     pub filter: ZoneFilter,
-    /// Which part, in which order.
+    /// Pagination and sort order.
     pub page: PageRequest<ZoneSortKey>,
 }
 
-/// Changes a zone. Answers it as PENDING/UPDATE with its old serial.
+/// Updates a zone. Returns it as PENDING/UPDATE with its old serial.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateZone {
-    /// Which.
+    /// Zone ID.
     pub id: ZoneId,
-    /// What.
+    /// Fields to update.
     pub changes: ZoneChanges,
 }
 
-/// Deletes a zone. Answers it as PENDING/DELETE; the row goes when the name servers confirmed.
+/// Deletes a zone. Returns it as PENDING/DELETE; deletion completes once the name servers confirm it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeleteZone {
-    /// Which.
+    /// Zone ID.
     pub id: ZoneId,
 }
 
-/// Forgets a zone at once; name servers are left as they are.
+/// Deletes a zone immediately without removing it from the name servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AbandonZone {
-    /// Which.
+    /// Zone ID.
     pub id: ZoneId,
 }
 
-/// Moves a zone to another pool; its copies on the servers of the old one stay.
+/// Moves a zone to another pool without removing it from the old pool's servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MoveZone {
-    /// Which.
+    /// Zone ID.
     pub id: ZoneId,
-    /// Where to; the only other pool that it can go to if absent.
+    /// Destination. If absent, the default pool or else the first other pool that suits the zone.
     pub pool_id: Option<PoolId>,
 }
 
-/// Has the masters of a secondary zone asked, and the zone transferred if it is newer there.
+/// Refreshes a secondary zone: queries its masters and transfers it if they have a newer serial.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct XfrZone {
-    /// Which.
+    /// Zone ID.
     pub id: ZoneId,
 }
 
-/// The NS records of the pool that serves a zone.
+/// Returns the NS records of the pool that serves a zone.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GetZoneNameservers {
-    /// Which zone.
+    /// Zone ID.
     pub id: ZoneId,
 }
 
-/// Removes rows of zones deleted long ago, for the producer. Answers how many.
+/// Purges the rows of deleted zones. Sent by the producer; returns the number of zones.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PurgeZones {
-    /// Only zones in these shards; their tokens are claimed in the transaction that removes the rows.
+    /// Shards to cover. Their fencing tokens are checked in the deleting transaction.
     pub leases: Vec<ShardLease>,
-    /// Only zones deleted longer ago than this, in seconds.
+    /// Minimum time since deletion, in seconds.
     pub older_than: u64,
-    /// At most so many.
+    /// Maximum batch size.
     pub limit: u32,
-    /// Done once under this name.
+    /// Idempotency key of this run.
     pub tick: Tick,
 }
 
-/// Forgets old lines of published changes, for the producer. Answers of how many zones; ask again until it is none.
+/// Trims journal entries of published changes and returns the zone count. The producer repeats it until that is 0.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrimJournals {
-    /// The token of the first shard, claimed in the transaction.
+    /// Fencing token of the first shard, checked in the transaction.
     pub token: u64,
-    /// Only lines older than this, in seconds.
+    /// Minimum entry age in seconds.
     pub older_than: u64,
-    /// At most so many zones.
+    /// Maximum number of zones.
     pub limit: u32,
-    /// Done once under this name.
+    /// Idempotency key of this run.
     pub tick: Tick,
 }
 
-/// The limits in force for a project.
+/// Returns a project's effective quotas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GetQuotas {
-    /// Whose; the caller's if absent.
+    /// Defaults to the caller's project.
     pub project: Option<ProjectId>,
 }

@@ -1,7 +1,8 @@
-//! The outbox: the messages of [`crate::actors::central::api::outbox`].
+//! Handlers for [`crate::actors::central::api::outbox`].
 //!
-//! Invariants: what is handed out stays until it is said to be sent; a producer that was overtaken is refused; that the
-//! zones of a shard exist is written once in each period, together with the period, whoever begins or ends in between.
+//! Invariants:
+//! - A notification stays queued until the producer confirms it was sent. Stale fencing tokens are rejected.
+//! - A shard's `exists` events commit together with its period marker, so each period emits them once.
 
 use std::collections::BTreeSet;
 
@@ -20,10 +21,10 @@ use crate::store::repo::{fences, outbox, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
-/// Whose tokens are claimed.
+/// Name of the fenced resource.
 const RESOURCE: &str = "outbox";
-/// Bytes of the notifications of one priority in one answer.
-const ANSWER: usize = 4 << 20;
+/// Size limit per priority in one reply.
+const MAX_REPLY_BYTES: usize = 4 << 20;
 
 impl Handle<TakeNotifications> for CentralService {
     async fn handle(&self, cx: &Cx, m: TakeNotifications) -> Result<Vec<Notification>, Fault> {
@@ -38,14 +39,14 @@ impl Handle<TakeNotifications> for CentralService {
                     let mut waiting = Vec::new();
                     for priority in [Priority::Info, Priority::Error] {
                         let first = outbox::first(tx, priority.as_str(), m.limit).await?;
-                        waiting.extend(together(first).map(|one| (priority, one)));
+                        waiting.extend(limit_size(first).map(|entry| (priority, entry)));
                     }
                     Ok::<_, CentralError>((lost, waiting))
                 })
             })
             .await?;
         if lost > 0 {
-            tracing::error!(lost, "notifications could not be sent in time: they are lost");
+            tracing::error!(lost, "notifications expired in the outbox and were dropped");
         }
         let notification = |(priority, waiting): (Priority, outbox::Waiting<i64>)| Notification {
             id: waiting.id,
@@ -57,12 +58,12 @@ impl Handle<TakeNotifications> for CentralService {
     }
 }
 
-/// Those that go into one answer: the first, and what follows it as far as it fits.
-fn together(waiting: Vec<outbox::Waiting<i64>>) -> impl Iterator<Item = outbox::Waiting<i64>> {
+/// Takes notifications up to the reply size limit, but at least one.
+fn limit_size(waiting: Vec<outbox::Waiting<i64>>) -> impl Iterator<Item = outbox::Waiting<i64>> {
     let mut bytes = 0;
-    waiting.into_iter().enumerate().map_while(move |(at, one)| {
-        bytes += one.body.len();
-        (at == 0 || bytes <= ANSWER).then_some(one)
+    waiting.into_iter().enumerate().map_while(move |(at, entry)| {
+        bytes += entry.body.len();
+        (at == 0 || bytes <= MAX_REPLY_BYTES).then_some(entry)
     })
 }
 
@@ -103,15 +104,17 @@ impl Handle<EmitExists> for CentralService {
             .transact(|tx| {
                 Box::pin(async move {
                     if !self.has_room(tx).await? {
-                        let message = "half of the notifications that may wait do so";
+                        let message = "the notification outbox is half full";
                         return Err(Fault::unavailable(OUTBOX_BUSY, message).into());
                     }
                     let (mut found, next) = whole_shards(tx, m).await?;
                     let shards: BTreeSet<Shard> = found.iter().map(|zone| Shard::of(zone.id)).collect();
                     fences::claim_shards(tx, &m.leases, shards.clone()).await?;
-                    // Whoever began with this period before has told of some of them.
-                    let untold = fences::advance(tx, fences::EXISTS, shards, m.period.1).await?;
-                    found.retain(|zone| untold.contains(&Shard::of(zone.id)) && zone.created_at < period.1);
+                    // Skip shards that an earlier call already covered in this period.
+                    let due_shards = fences::advance(tx, fences::EXISTS, shards, m.period.1).await?;
+                    found.retain(|zone| {
+                        due_shards.contains(&Shard::of(zone.id)) && zone.created_at < period.1
+                    });
                     self.emit_exists(tx, cx, &found, period, now).await?;
                     Ok::<_, CentralError>(next)
                 })
@@ -121,7 +124,7 @@ impl Handle<EmitExists> for CentralService {
     }
 }
 
-/// The next zones to tell of, with all others of their shards, and the last of them if more may follow.
+/// Returns the next zones, in whole shards, and a cursor if more may follow.
 async fn whole_shards(tx: &mut dyn Tx, m: &EmitExists) -> Result<(Vec<Zone>, Option<ZoneId>), StoreError> {
     let ranges: Vec<_> = m.leases.iter().map(ShardLease::range).collect();
     let mut found = zones::in_shards(tx, &ranges, m.after, m.limit).await?;
@@ -129,7 +132,7 @@ async fn whole_shards(tx: &mut dyn Tx, m: &EmitExists) -> Result<(Vec<Zone>, Opt
     if found.len() < usize::try_from(m.limit).unwrap_or(usize::MAX) {
         return Ok((found, None));
     }
-    // Shards follow the order of ids: only the last one may be incomplete.
+    // Shards follow ID order, so only the last one can be incomplete.
     found.retain(|zone| Shard::of(zone.id) != last);
     if found.is_empty() {
         found = zones::in_shards(tx, &[last..=last], m.after, u32::MAX).await?;

@@ -1,7 +1,6 @@
-//! Telling the outside what happened, in the envelope of oslo.messaging.
+//! Writes event notifications to the outbox in oslo.messaging format.
 //!
-//! Invariants: what is told is written in the transaction of what happened, so neither is there without the other; a
-//! central that notifies nobody does nothing here at all.
+//! Invariants: a notification commits in its event's transaction. With notifications disabled, nothing is written.
 
 pub(crate) mod handlers;
 mod payload;
@@ -26,8 +25,7 @@ use crate::store::repo::outbox::{self, Limit, Waiting};
 use crate::store::{StoreError, Tx};
 use crate::transport::Cx;
 
-/// Something that happened: to a zone or a recordset, as it was before, if it was, and as it is after, if it is; or to
-/// something else.
+/// An event to publish. The update variants carry the old value, then the new one.
 #[derive(Debug, Clone)]
 pub(in crate::actors) enum Event<'a> {
     ZoneCreated(&'a Zone),
@@ -40,25 +38,27 @@ pub(in crate::actors) enum Event<'a> {
 }
 
 impl Event<'_> {
-    /// Something that happened to anything but a zone or a recordset.
+    /// An event on a resource other than a zone or recordset.
     pub(super) const fn of(name: &'static str, payload: Value) -> Self {
         Self::Other { name: [name], zone: None, before: None, payload }
     }
 
-    /// The same, and what happened before to this zone is told before.
+    /// Like [`Self::of`], but delivered in order with the other events of `zone`.
     pub(super) const fn of_zone(name: &'static str, zone: ZoneId, payload: Value) -> Self {
         Self::Other { name: [name], zone: Some(zone), before: None, payload }
     }
 
-    /// The same with what it was before.
-    pub(super) fn instead_of(self, was: Value) -> Self {
+    /// Attaches the resource's previous state, for audit payloads.
+    pub(super) fn with_previous(self, previous: Value) -> Self {
         match self {
-            Self::Other { name, zone, payload, .. } => Self::Other { name, zone, before: Some(was), payload },
+            Self::Other { name, zone, payload, .. } => {
+                Self::Other { name, zone, before: Some(previous), payload }
+            }
             other => other,
         }
     }
 
-    /// Zones were called domains once, and some still listen for that.
+    /// Zone events are also published under the legacy `dns.domain.*` names, which some consumers still use.
     const fn types(&self) -> &[&'static str] {
         match self {
             Self::ZoneCreated(_) => &["dns.zone.create", "dns.domain.create"],
@@ -138,18 +138,18 @@ impl Event<'_> {
     }
 }
 
-/// Writes notifications.
+/// Writes notifications to the outbox.
 #[derive(Debug)]
 pub(in crate::actors) struct Emitter {
     publisher: String,
     format: PayloadFormat,
     limit: Limit,
-    /// Half of that.
+    /// Half of `limit`; `exists` events pause at this length.
     half: Limit,
 }
 
 impl Emitter {
-    /// `None` if nobody is to be notified.
+    /// Returns `None` if notifications are disabled.
     pub(in crate::actors) fn new(config: &NotificationsConfig, host: &str) -> Option<Self> {
         config.is_on().then(|| Self {
             publisher: format!("central.{host}"),
@@ -159,7 +159,7 @@ impl Emitter {
         })
     }
 
-    /// Tells what happened in this transaction.
+    /// Queues the notifications for `event` in `tx`.
     pub(in crate::actors) async fn emit(
         &self,
         tx: &mut dyn Tx,
@@ -190,12 +190,12 @@ impl Emitter {
     ) -> Result<(), StoreError> {
         let count = notifications.len();
         if !outbox::put(tx, notifications, &self.limit, now).await? {
-            tracing::error!(count, "the outbox is full: notifications are lost");
+            tracing::error!(count, "outbox full; dropping notifications");
         }
         Ok(())
     }
 
-    /// One notification, as it waits.
+    /// Builds one outbox row.
     fn notification(
         &self,
         cx: &Cx,
@@ -210,7 +210,7 @@ impl Emitter {
         message.insert("event_type".to_owned(), json!(event));
         message.insert("priority".to_owned(), json!(priority.as_str().to_ascii_uppercase()));
         message.insert("payload".to_owned(), payload);
-        message.insert("timestamp".to_owned(), json!(payload::spaced(now)));
+        message.insert("timestamp".to_owned(), json!(payload::envelope_time(now)));
         message.insert("_unique_id".to_owned(), json!(Uuid::new_v4().as_simple().to_string()));
         for (name, value) in context(cx) {
             message.insert(format!("_context_{name}"), value);
@@ -220,19 +220,19 @@ impl Emitter {
     }
 }
 
-/// Tells of what is done past central, if somebody is to be told.
+/// Emits notifications for pool changes that bypass central. The default emits nothing.
 #[derive(Debug, Clone, Default)]
 pub struct Notices(Option<Arc<Emitter>>);
 
 impl Notices {
-    /// As configured, in the name of this host.
+    /// Uses `config`, with `host` as part of the publisher ID.
     #[must_use]
     pub fn new(config: &NotificationsConfig, host: &str) -> Self {
         Self(Emitter::new(config, host).map(Arc::new))
     }
 
-    /// Tells, in its transaction, what happened to a pool.
-    pub(super) async fn tell(
+    /// Queues a pool event in `tx`.
+    pub(super) async fn emit_pool_event(
         &self,
         tx: &mut dyn Tx,
         event: &'static str,
@@ -244,20 +244,20 @@ impl Notices {
         let cx = Cx::system(Duration::from_secs(1));
         let event = Event::of(event, resource::pool(pool));
         let event = match before {
-            Some(before) => event.instead_of(resource::pool(before)),
+            Some(before) => event.with_previous(resource::pool(before)),
             None => event,
         };
-        let mut told = Vec::new();
+        let mut entries = Vec::new();
         for payload in event.payloads(emitter.format) {
             for name in event.types() {
-                told.push(emitter.notification(&cx, name, (None, Priority::Info), payload.clone(), now));
+                entries.push(emitter.notification(&cx, name, (None, Priority::Info), payload.clone(), now));
             }
         }
-        emitter.put(tx, told, now).await
+        emitter.put(tx, entries, now).await
     }
 }
 
-/// Who asked, without anything that could be used to ask in its name.
+/// The caller's identity, without credentials.
 fn context(cx: &Cx) -> Vec<(&'static str, Value)> {
     let caller = &cx.caller;
     let project = caller.project.as_ref().map(ProjectId::as_str);
@@ -277,7 +277,7 @@ fn context(cx: &Cx) -> Vec<(&'static str, Value)> {
 }
 
 impl CentralService {
-    /// Tells what happened in this transaction, if somebody is to be told.
+    /// Queues `event` in `tx` if notifications are enabled.
     pub(super) async fn emit(
         &self,
         tx: &mut dyn Tx,
@@ -291,7 +291,7 @@ impl CentralService {
         }
     }
 
-    /// Tells that a request to the API failed, if somebody is to be told.
+    /// Queues a `dns.api.fault` event if notifications are enabled.
     pub(super) async fn emit_fault(
         &self,
         tx: &mut dyn Tx,
@@ -302,11 +302,11 @@ impl CentralService {
         let Some(emitter) = &self.emitter else { return Ok(()) };
         let EmitFault { url, status, exception } = fault;
         let payload = json!({ "url": url, "status": status, "exception": exception });
-        let told = emitter.notification(cx, "dns.api.fault", (None, Priority::Error), payload, now);
-        emitter.put(tx, vec![told], now).await
+        let entry = emitter.notification(cx, "dns.api.fault", (None, Priority::Error), payload, now);
+        emitter.put(tx, vec![entry], now).await
     }
 
-    /// Whether half of what may wait is free.
+    /// Whether the outbox is less than half full.
     pub(super) async fn has_room(&self, tx: &mut dyn Tx) -> Result<bool, StoreError> {
         match &self.emitter {
             Some(emitter) => Ok(!emitter.half.is_reached(tx, Priority::Info.as_str()).await?),
@@ -314,7 +314,7 @@ impl CentralService {
         }
     }
 
-    /// Tells that zones exist, if somebody is to be told.
+    /// Queues `exists` events for `zones` if notifications are enabled.
     pub(super) async fn emit_exists(
         &self,
         tx: &mut dyn Tx,
@@ -327,8 +327,8 @@ impl CentralService {
         let mut notifications = Vec::with_capacity(zones.len() * 2);
         for zone in zones {
             let mut payload = payload::zone(zone);
-            payload.insert("audit_period_beginning".to_owned(), json!(payload::joined(period.0)));
-            payload.insert("audit_period_ending".to_owned(), json!(payload::joined(period.1)));
+            payload.insert("audit_period_beginning".to_owned(), json!(payload::payload_time(period.0)));
+            payload.insert("audit_period_ending".to_owned(), json!(payload::payload_time(period.1)));
             let payload = Value::Object(payload);
             for name in ["dns.zone.exists", "dns.domain.exists"] {
                 notifications.push(emitter.notification(
@@ -349,22 +349,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_audit_tells_each_field_of_anything_that_changed() {
+    fn audit_payload_lists_changed_fields() {
         let tld =
             |name: &str, version| json!({"id": "1", "name": name, "description": null, "version": version});
-        let update = Event::of("dns.tld.update", tld("net", 2)).instead_of(tld("org", 1));
-        let told = update.payloads(PayloadFormat::Audit);
-        assert_eq!(told.len(), 1);
+        let update = Event::of("dns.tld.update", tld("net", 2)).with_previous(tld("org", 1));
+        let entries = update.payloads(PayloadFormat::Audit);
+        assert_eq!(entries.len(), 1);
         assert_eq!(
-            (&told[0]["changed_field"], &told[0]["old_data"], &told[0]["new_data"]),
+            (&entries[0]["changed_field"], &entries[0]["old_data"], &entries[0]["new_data"]),
             (&json!("name"), &json!("org"), &json!("net"))
         );
-        assert_eq!(Event::of("dns.tld.create", tld("net", 1)).payloads(PayloadFormat::Audit), told_of("net"));
+        assert_eq!(
+            Event::of("dns.tld.create", tld("net", 1)).payloads(PayloadFormat::Audit),
+            create_payloads("net")
+        );
         let gone = Event::of("dns.tld.delete", tld("net", 1)).payloads(PayloadFormat::Audit);
         assert_eq!(gone[0]["changed_field"], Value::Null);
     }
 
-    fn told_of(name: &str) -> Vec<Value> {
+    fn create_payloads(name: &str) -> Vec<Value> {
         vec![json!({
             "zone_name": null, "zone_id": null, "recordset_name": null,
             "changed_field": "name", "old_data": null, "new_data": name,

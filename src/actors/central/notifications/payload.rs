@@ -1,6 +1,6 @@
-//! Zones, recordsets and times as they stand in notifications.
+//! Notification payloads for zones and recordsets, and their timestamp formats.
 //!
-//! Invariants: names of fields are those of the service that is replaced; what only this program knows stays out.
+//! Invariants: field names match Designate's, and Ordain's internal fields are omitted.
 
 use std::borrow::Cow;
 
@@ -14,12 +14,12 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::recordset::Recordset;
 
-fn text(at: Timestamp, between: char) -> String {
+fn format_time(at: Timestamp, separator: char) -> String {
     let moment = jiff::Timestamp::from_microsecond(at.micros()).unwrap_or_default();
     let moment = TimeZone::UTC.to_datetime(moment);
     let micros = moment.subsec_nanosecond() / 1000;
     format!(
-        "{}{between}{:02}:{:02}:{:02}.{micros:06}",
+        "{}{separator}{:02}:{:02}:{:02}.{micros:06}",
         moment.date(),
         moment.hour(),
         moment.minute(),
@@ -27,17 +27,14 @@ fn text(at: Timestamp, between: char) -> String {
     )
 }
 
-/// A time as an envelope has it.
-pub(super) fn spaced(at: Timestamp) -> String {
-    text(at, ' ')
+pub(super) fn envelope_time(at: Timestamp) -> String {
+    format_time(at, ' ')
 }
 
-/// A time as a payload has it.
-pub(super) fn joined(at: Timestamp) -> String {
-    text(at, 'T')
+pub(super) fn payload_time(at: Timestamp) -> String {
+    format_time(at, 'T')
 }
 
-/// A zone.
 pub(super) fn zone(zone: &Zone) -> Map<String, Value> {
     let project = zone.project_id.as_ref().map(ProjectId::as_str);
     let masters: Vec<Value> =
@@ -65,9 +62,9 @@ pub(super) fn zone(zone: &Zone) -> Map<String, Value> {
         "parent_zone_id": zone.parent_id.map(|id| id.to_string()),
         "shared": zone.shared,
         "version": zone.version,
-        "created_at": joined(zone.created_at),
-        "updated_at": zone.updated_at.map(joined),
-        "transferred_at": zone.transferred_at.map(joined),
+        "created_at": payload_time(zone.created_at),
+        "updated_at": zone.updated_at.map(payload_time),
+        "transferred_at": zone.transferred_at.map(payload_time),
     });
     match fields {
         Value::Object(fields) => fields,
@@ -75,7 +72,6 @@ pub(super) fn zone(zone: &Zone) -> Map<String, Value> {
     }
 }
 
-/// A recordset.
 pub(super) fn recordset(set: &Recordset) -> Value {
     let project = set.project_id.as_ref().map(ProjectId::as_str);
     let records: Vec<Value> = set.records.iter().map(|data| json!({"data": data})).collect();
@@ -94,14 +90,14 @@ pub(super) fn recordset(set: &Recordset) -> Value {
         "status": set.status.as_str(),
         "action": set.action.as_str(),
         "version": set.version,
-        "created_at": joined(set.created_at),
-        "updated_at": set.updated_at.map(joined),
+        "created_at": payload_time(set.created_at),
+        "updated_at": set.updated_at.map(payload_time),
     })
 }
 
 type Fields = Vec<(Cow<'static, str>, Value)>;
 
-/// What of a zone is audited.
+/// The audited fields of a zone.
 pub(super) fn zone_fields(zone: &Zone) -> Fields {
     let masters: Vec<String> = zone.masters.iter().map(ToString::to_string).collect();
     vec![
@@ -117,7 +113,7 @@ pub(super) fn zone_fields(zone: &Zone) -> Fields {
     ]
 }
 
-/// What of a recordset is audited.
+/// The audited fields of a recordset.
 pub(super) fn recordset_fields(set: &Recordset) -> Fields {
     let mut records = set.records.clone();
     records.sort();
@@ -130,15 +126,15 @@ pub(super) fn recordset_fields(set: &Recordset) -> Fields {
     ]
 }
 
-/// What of anything else is audited: all that is told of it but what every change changes.
+/// The audited fields of any other resource: all except the ID, version and timestamps.
 pub(super) fn fields(payload: &Value) -> Fields {
-    let counted = ["id", "version", "created_at", "updated_at"];
+    let ignored = ["id", "version", "created_at", "updated_at"];
     let fields = payload.as_object().into_iter().flatten();
-    let fields = fields.filter(|(name, _)| !counted.contains(&name.as_str()));
+    let fields = fields.filter(|(name, _)| !ignored.contains(&name.as_str()));
     fields.map(|(name, value)| (Cow::Owned(name.clone()), value.clone())).collect()
 }
 
-/// One field that changed; without a field, that there is nothing more to tell.
+/// A changed field. `field` is `None` for an event that changed no audited field.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Change {
     pub(super) field: Option<Cow<'static, str>>,
@@ -147,7 +143,7 @@ pub(super) struct Change {
 }
 
 impl Change {
-    /// Every field that is different; one change without a field if none is.
+    /// Returns one change per differing field, or a single empty change if none differs.
     pub(super) fn all(before: Option<&Fields>, after: &Fields) -> Vec<Self> {
         let old = |field: &str| {
             let found = before.and_then(|fields| fields.iter().find(|(name, _)| *name == field));
@@ -167,14 +163,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_have_their_microseconds() {
+    fn timestamps_include_microseconds() {
         let at = Timestamp::from_micros(1_795_394_590_001_020);
-        assert_eq!(spaced(at), "2026-11-23 00:43:10.001020");
-        assert_eq!(joined(at), "2026-11-23T00:43:10.001020");
+        assert_eq!(envelope_time(at), "2026-11-23 00:43:10.001020");
+        assert_eq!(payload_time(at), "2026-11-23T00:43:10.001020");
     }
 
     #[test]
-    fn only_what_is_different_is_a_change() {
+    fn unchanged_fields_are_omitted() {
         let before = vec![("a".into(), json!(1)), ("b".into(), json!(null)), ("c".into(), json!("x"))];
         let after = vec![("a".into(), json!(1)), ("b".into(), json!(2)), ("c".into(), json!(null))];
         let change = |field, old, new| Change { field: Some(field), old, new };

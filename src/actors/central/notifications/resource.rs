@@ -1,11 +1,10 @@
-//! Everything but zones and recordsets as it stands in notifications.
+//! Notification payloads for resources other than zones and recordsets.
 //!
-//! Invariants: names of fields are those of the service that is replaced; nothing that lets anybody act (secrets of keys,
-//! keys of transfers) is among them.
+//! Invariants: field names match Designate's. TSIG secrets and transfer keys are never included.
 
 use serde_json::{Value, json};
 
-use super::payload::joined;
+use super::payload::payload_time;
 use crate::domain::dns::tsig_key::TsigKey;
 use crate::domain::ids::ProjectId;
 use crate::domain::pool::Pool;
@@ -15,31 +14,28 @@ use crate::domain::tenancy::share::Share;
 use crate::domain::tenancy::tld::Tld;
 use crate::domain::zone::task::Task;
 
-/// A top-level domain.
 pub(crate) fn tld(tld: &Tld) -> Value {
     json!({
         "id": tld.id.to_string(),
         "name": tld.name,
         "description": tld.description,
         "version": tld.version,
-        "created_at": joined(tld.created_at),
-        "updated_at": tld.updated_at.map(joined),
+        "created_at": payload_time(tld.created_at),
+        "updated_at": tld.updated_at.map(payload_time),
     })
 }
 
-/// A forbidden pattern.
 pub(crate) fn blacklist(blacklist: &Blacklist) -> Value {
     json!({
         "id": blacklist.id.to_string(),
         "pattern": blacklist.pattern,
         "description": blacklist.description,
         "version": blacklist.version,
-        "created_at": joined(blacklist.created_at),
-        "updated_at": blacklist.updated_at.map(joined),
+        "created_at": payload_time(blacklist.created_at),
+        "updated_at": blacklist.updated_at.map(payload_time),
     })
 }
 
-/// A key, without its secret.
 pub(crate) fn tsig_key(key: &TsigKey) -> Value {
     json!({
         "id": key.id.to_string(),
@@ -48,24 +44,22 @@ pub(crate) fn tsig_key(key: &TsigKey) -> Value {
         "scope": key.scope.as_str(),
         "resource_id": key.resource_id.to_string(),
         "version": key.version,
-        "created_at": joined(key.created_at),
-        "updated_at": key.updated_at.map(joined),
+        "created_at": payload_time(key.created_at),
+        "updated_at": key.updated_at.map(payload_time),
     })
 }
 
-/// A share.
 pub(crate) fn share(share: &Share) -> Value {
     json!({
         "id": share.id.to_string(),
         "zone_id": share.zone_id.to_string(),
         "project_id": share.project_id.as_str(),
         "target_project_id": share.target_project_id.as_str(),
-        "created_at": joined(share.created_at),
-        "updated_at": share.updated_at.map(joined),
+        "created_at": payload_time(share.created_at),
+        "updated_at": share.updated_at.map(payload_time),
     })
 }
 
-/// An offer of a zone, without its key.
 pub(crate) fn transfer_request(request: &TransferRequest) -> Value {
     let project = request.project_id.as_ref().map(ProjectId::as_str);
     let target = request.target_project_id.as_ref().map(ProjectId::as_str);
@@ -80,12 +74,11 @@ pub(crate) fn transfer_request(request: &TransferRequest) -> Value {
         "description": request.description,
         "status": request.status.as_str(),
         "version": request.version,
-        "created_at": joined(request.created_at),
-        "updated_at": request.updated_at.map(joined),
+        "created_at": payload_time(request.created_at),
+        "updated_at": request.updated_at.map(payload_time),
     })
 }
 
-/// An accepted offer, without its key.
 pub(crate) fn transfer_accept(accept: &TransferAccept) -> Value {
     json!({
         "id": accept.id.to_string(),
@@ -94,12 +87,12 @@ pub(crate) fn transfer_accept(accept: &TransferAccept) -> Value {
         "tenant_id": accept.project_id.as_str(),
         "project_id": accept.project_id.as_str(),
         "status": accept.status.as_str(),
-        "created_at": joined(accept.created_at),
-        "updated_at": accept.updated_at.map(joined),
+        "created_at": payload_time(accept.created_at),
+        "updated_at": accept.updated_at.map(payload_time),
     })
 }
 
-/// A pool, as far as the API shows it.
+/// Includes only the fields that the API exposes.
 pub(crate) fn pool(pool: &Pool) -> Value {
     let ns = |ns: &crate::domain::pool::NsRecord| json!({"hostname": ns.hostname.as_str(), "priority": ns.priority});
     json!({
@@ -111,12 +104,12 @@ pub(crate) fn pool(pool: &Pool) -> Value {
         "attributes": pool.attributes,
         "ns_records": pool.ns_in_order().into_iter().map(ns).collect::<Vec<_>>(),
         "version": pool.version,
-        "created_at": joined(pool.created_at),
-        "updated_at": pool.updated_at.map(joined),
+        "created_at": payload_time(pool.created_at),
+        "updated_at": pool.updated_at.map(payload_time),
     })
 }
 
-/// An import or an export.
+/// An import or export job.
 pub(crate) fn task(task: &Task) -> Value {
     let project = task.project_id.as_ref().map(ProjectId::as_str);
     json!({
@@ -129,7 +122,7 @@ pub(crate) fn task(task: &Task) -> Value {
         "message": task.message,
         "location": task.location,
         "version": task.version,
-        "created_at": joined(task.created_at),
-        "updated_at": task.updated_at.map(joined),
+        "created_at": payload_time(task.created_at),
+        "updated_at": task.updated_at.map(payload_time),
     })
 }

@@ -1,7 +1,7 @@
-//! Shared zones: the messages of [`crate::actors::central::api::shares`].
+//! Handlers for [`crate::actors::central::api::shares`].
 //!
-//! Invariants: a share comes and goes while the zone's row is held, so whoever writes into the zone at that time is either
-//! allowed to or not; a share does not end while its project has something in the zone.
+//! Invariants: shares change under the zone's row lock, which serializes them with writes to the zone. A share cannot
+//! be deleted while its target project has recordsets or subzones in the zone.
 
 use crate::actors::central::api::shares::{FindShares, GetShare, ShareZone, UnshareZone};
 use crate::actors::central::error::CentralError;
@@ -33,7 +33,7 @@ impl Handle<ShareZone> for CentralService {
                     return Err(refusals::zone_is_deleting().into());
                 }
                 if zone.project_id.as_ref() == Some(&m.target) {
-                    return Err(refusals::bad_request("A zone is not shared with its owner").into());
+                    return Err(refusals::bad_request("A zone cannot be shared with its owner").into());
                 }
                 shares::insert(tx, id.uuid(), zone.id, &project, &m.target, now).await.map_err(|error| {
                     match error.is_unique(shares::TAKEN) {
@@ -125,7 +125,7 @@ impl Handle<UnshareZone> for CentralService {
     }
 }
 
-/// Whose a share is: the zone's owner's, whoever made it.
+/// A share belongs to the zone's owner, regardless of who created it.
 fn owner<'a>(share: &'a Share, zone: Option<&'a Zone>) -> &'a ProjectId {
     zone.and_then(|zone| zone.project_id.as_ref()).unwrap_or(&share.project_id)
 }

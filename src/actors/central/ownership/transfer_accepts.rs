@@ -1,7 +1,6 @@
-//! Accepted offers of zones: the messages about acceptances of [`crate::actors::central::api::transfers`].
+//! Handlers for the transfer accept messages of [`crate::actors::central::api::transfers`].
 //!
-//! Invariants: the zone, all its recordsets, the offer and the acceptance change in one transaction; the new owner's quota
-//! is held to meanwhile.
+//! Invariants: one transaction checks the new owner's quota and updates the zone, its recordsets, request and accept.
 
 use super::transfer_requests::target;
 use crate::actors::central::api::transfers::{AcceptTransfer, FindTransferAccepts, GetTransferAccept};
@@ -28,7 +27,7 @@ impl Handle<AcceptTransfer> for CentralService {
             .read(|tx| Box::pin(async move { Ok::<_, CentralError>(transfer_requests::get(tx, id).await?) }));
         let request = read.await?.ok_or_else(refusals::transfer_request_not_found)?;
         self.allow(cx, Rule::GetZoneTransferRequest, &target(&request))?;
-        // Whoever made the offer is nobody that it is for.
+        // Owning the request must not grant the right to accept it.
         let offered = Target { project_id: None, ..target(&request) };
         self.allow(cx, Rule::CreateZoneTransferAccept, &offered)?;
         let project = cx.caller.project.clone().ok_or_else(refusals::missing_project)?;
@@ -44,7 +43,7 @@ impl Handle<AcceptTransfer> for CentralService {
         self.once::<AcceptTransfer, _, _>(cx, |tx| {
             Box::pin(async {
                 zones::hold_for_create(tx, Some(&accept.project_id), &request.zone_name).await?;
-                self.hand_over(tx, &m, &accept, accept.created_at).await?;
+                self.transfer_ownership(tx, &m, &accept, accept.created_at).await?;
                 let payload = resource::transfer_accept(&accept);
                 let event = Event::of_zone("dns.zone_transfer_accept.create", accept.zone_id, payload);
                 self.emit(tx, cx, event, accept.created_at).await?;
@@ -82,8 +81,8 @@ impl Handle<FindTransferAccepts> for CentralService {
 }
 
 impl CentralService {
-    /// Makes zone and recordsets the new owner's, if the offer stands, the key is right and the quota allows it.
-    async fn hand_over(
+    /// Moves the zone and its recordsets to the new owner, after checking request status, key and quota.
+    async fn transfer_ownership(
         &self,
         tx: &mut dyn Tx,
         m: &AcceptTransfer,
@@ -96,7 +95,7 @@ impl CentralService {
         let request = transfer_requests::get(tx, m.request_id).await?;
         let mut request = request.ok_or_else(refusals::transfer_request_not_found)?;
         if request.status != TransferStatus::Active {
-            return Err(refusals::transfer_is_over().into());
+            return Err(refusals::transfer_not_active().into());
         }
         if !request.key.is(m.key.reveal()) {
             return Err(refusals::wrong_transfer_key().into());
@@ -110,7 +109,7 @@ impl CentralService {
         zone.project_id = Some(owner.clone());
         zones::update(tx, &mut zone, now).await?;
         recordsets::give_all(tx, zone.id, owner).await?;
-        // An owner is nobody that a zone is shared with.
+        // A zone cannot be shared with its owner.
         shares::delete_with(tx, zone.id, owner).await?;
         request.status = TransferStatus::Complete;
         transfer_requests::update(tx, &mut request, now).await?;

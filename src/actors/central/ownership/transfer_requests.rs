@@ -1,7 +1,7 @@
-//! Offers of zones: the messages about requests of [`crate::actors::central::api::transfers`].
+//! Handlers for the transfer request messages of [`crate::actors::central::api::transfers`].
 //!
-//! Invariants: a zone has one active offer at most; the key goes to those who may see all of an offer, and is in no kept
-//! outcome.
+//! Invariants: a zone has at most one active request. The key goes only to callers allowed to see the details, never
+//! into stored idempotency results.
 
 use rand::Rng as _;
 
@@ -48,7 +48,7 @@ impl Handle<CreateTransferRequest> for CentralService {
                         created_at: now,
                         updated_at: None,
                     };
-                    transfer_requests::insert(tx, &request).await.map_err(taken)?;
+                    transfer_requests::insert(tx, &request).await.map_err(map_duplicate)?;
                     let payload = resource::transfer_request(&request);
                     let event = Event::of_zone("dns.zone_transfer_request.create", zone.id, payload);
                     self.emit(tx, cx, event, now).await?;
@@ -56,15 +56,15 @@ impl Handle<CreateTransferRequest> for CentralService {
                 })
             })
             .await?;
-        self.shown_request(cx, id).await
+        self.get_redacted_request(cx, id).await
     }
 }
 
 impl Handle<GetTransferRequest> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetTransferRequest) -> Result<ShownRequest, Fault> {
-        let shown = self.shown_request(cx, m.id).await?;
-        self.allow(cx, Rule::GetZoneTransferRequest, &target(&shown.request))?;
-        Ok(shown)
+        let redacted = self.get_redacted_request(cx, m.id).await?;
+        self.allow(cx, Rule::GetZoneTransferRequest, &target(&redacted.request))?;
+        Ok(redacted)
     }
 }
 
@@ -81,7 +81,8 @@ impl Handle<FindTransferRequests> for CentralService {
                 })
             })
             .await?;
-        let items: Result<_, Fault> = page.items.into_iter().map(|request| self.shown(cx, request)).collect();
+        let items: Result<_, Fault> =
+            page.items.into_iter().map(|request| self.redact(cx, request)).collect();
         Ok(Page { items: items?, total: page.total })
     }
 }
@@ -91,19 +92,19 @@ impl Handle<UpdateTransferRequest> for CentralService {
         let now = self.clock.now();
         self.once::<UpdateTransferRequest, _, _>(cx, |tx| {
             Box::pin(async {
-                let mut request = own_or_meant(cx, transfer_requests::get(tx, m.id).await?)?;
+                let mut request = visible_request(cx, transfer_requests::get(tx, m.id).await?)?;
                 self.allow(cx, Rule::UpdateZoneTransferRequest, &target(&request))?;
-                let was = resource::transfer_request(&request);
+                let before = resource::transfer_request(&request);
                 request.description = m.description.clone().unwrap_or(request.description);
                 transfer_requests::update(tx, &mut request, now).await?;
                 let payload = resource::transfer_request(&request);
                 let event = Event::of_zone("dns.zone_transfer_request.update", request.zone_id, payload);
-                self.emit(tx, cx, event.instead_of(was), now).await?;
+                self.emit(tx, cx, event.with_previous(before), now).await?;
                 Ok(())
             })
         })
         .await?;
-        self.shown_request(cx, m.id).await
+        self.get_redacted_request(cx, m.id).await
     }
 }
 
@@ -112,9 +113,9 @@ impl Handle<DeleteTransferRequest> for CentralService {
         let now = self.clock.now();
         self.once::<DeleteTransferRequest, _, _>(cx, |tx| {
             Box::pin(async {
-                // Even if its zone is gone.
+                // A request can be deleted even after its zone was.
                 let found = transfer_requests::get_of_any_zone(tx, m.id).await?;
-                let request = own_or_meant(cx, found)?;
+                let request = visible_request(cx, found)?;
                 self.allow(cx, Rule::DeleteZoneTransferRequest, &target(&request))?;
                 transfer_requests::delete(tx, request.id).await?;
                 let payload = resource::transfer_request(&request);
@@ -128,24 +129,24 @@ impl Handle<DeleteTransferRequest> for CentralService {
 }
 
 impl CentralService {
-    async fn shown_request(&self, cx: &Cx, id: TransferRequestId) -> Result<ShownRequest, Fault> {
+    async fn get_redacted_request(&self, cx: &Cx, id: TransferRequestId) -> Result<ShownRequest, Fault> {
         let get = self
             .store
             .read(|tx| Box::pin(async move { Ok::<_, CentralError>(transfer_requests::get(tx, id).await?) }));
         let request = get.await?.ok_or_else(refusals::transfer_request_not_found)?;
-        self.shown(cx, request)
+        self.redact(cx, request)
     }
 
-    /// Keeps to itself what the caller may not see.
-    fn shown(&self, cx: &Cx, request: TransferRequest) -> Result<ShownRequest, Fault> {
-        let detailed = self.lets(cx, Rule::GetZoneTransferRequestDetailed, &target(&request))?;
+    /// Removes the key unless the caller may see it.
+    fn redact(&self, cx: &Cx, request: TransferRequest) -> Result<ShownRequest, Fault> {
+        let detailed = self.is_allowed(cx, Rule::GetZoneTransferRequestDetailed, &target(&request))?;
         let key = if detailed { request.key } else { TransferKey::new("") };
         Ok(ShownRequest { request: TransferRequest { key, ..request }, detailed })
     }
 }
 
-/// The offer if the caller's project made it or is meant by it; otherwise it does not exist.
-fn own_or_meant(cx: &Cx, found: Option<TransferRequest>) -> Result<TransferRequest, CentralError> {
+/// Returns the request if the caller's project is its source or target, otherwise "not found".
+fn visible_request(cx: &Cx, found: Option<TransferRequest>) -> Result<TransferRequest, CentralError> {
     let request = found.ok_or_else(refusals::transfer_request_not_found)?;
     let visible = match scope(cx) {
         Scope::AllProjects => true,
@@ -157,7 +158,7 @@ fn own_or_meant(cx: &Cx, found: Option<TransferRequest>) -> Result<TransferReque
     if visible { Ok(request) } else { Err(refusals::transfer_request_not_found().into()) }
 }
 
-/// An offer as rules see it.
+/// The policy target for a request.
 pub(crate) fn target(request: &TransferRequest) -> Target<'_> {
     Target {
         target_project_id: request.target_project_id.as_ref().map(ProjectId::as_str),
@@ -173,7 +174,7 @@ fn new_key() -> TransferKey {
     TransferKey::new((0..TransferKey::LENGTH).map(letter).collect::<String>())
 }
 
-fn taken(error: StoreError) -> CentralError {
+fn map_duplicate(error: StoreError) -> CentralError {
     match error.is_unique(transfer_requests::TAKEN) {
         true => refusals::duplicate_transfer_request().into(),
         false => error.into(),

@@ -1,7 +1,7 @@
-//! May this caller do that?
+//! Visibility and policy checks for central's handlers.
 //!
-//! Invariants: rows of other projects are invisible, to admins too, unless the caller asked for all projects; a rule
-//! is only asked once the object is visible.
+//! Invariants: other projects' rows are invisible, even to admins, without the all-projects flag. Visibility is checked
+//! before the policy rule.
 
 use super::remote;
 use crate::actors::central::{CentralService, refusals};
@@ -13,7 +13,7 @@ use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::recordsets::Located;
 use crate::transport::{Cx, Fault};
 
-/// Whose rows the caller sees.
+/// The projects whose rows the caller can see.
 pub(crate) fn scope(cx: &Cx) -> Scope {
     if cx.caller.system || cx.caller.flags.all_projects {
         Scope::AllProjects
@@ -22,43 +22,43 @@ pub(crate) fn scope(cx: &Cx) -> Scope {
     }
 }
 
-/// True if the caller sees the zones of this owner without any being shared.
-pub(crate) fn is_at_home(cx: &Cx, owner: Option<&ProjectId>) -> bool {
+/// Whether the caller can see `owner`'s zones without a share.
+pub(crate) fn has_direct_access(cx: &Cx, owner: Option<&ProjectId>) -> bool {
     cx.caller.flags.all_projects || owner == cx.caller.project.as_ref()
 }
 
 impl CentralService {
-    /// Refuses unless `rule` lets the caller do it to `target`.
+    /// Fails unless `rule` allows the caller to act on `target`.
     pub(crate) fn allow(&self, cx: &Cx, rule: Rule, target: &Target<'_>) -> Result<(), Fault> {
-        match self.verdict(cx, rule, target)? {
+        match self.evaluate_rule(cx, rule, target)? {
             Decision::Allowed => Ok(()),
             Decision::Forbidden => Err(refusals::forbidden()),
             Decision::WrongScope => Err(refusals::wrong_scope()),
         }
     }
 
-    /// True if `rule` lets the caller do it to `target`.
-    pub(crate) fn lets(&self, cx: &Cx, rule: Rule, target: &Target<'_>) -> Result<bool, Fault> {
-        Ok(self.verdict(cx, rule, target)? == Decision::Allowed)
+    /// Whether `rule` allows the caller to act on `target`.
+    pub(crate) fn is_allowed(&self, cx: &Cx, rule: Rule, target: &Target<'_>) -> Result<bool, Fault> {
+        Ok(self.evaluate_rule(cx, rule, target)? == Decision::Allowed)
     }
 
-    /// True if `rule` lets the caller do it, whatever it is done to.
+    /// Whether `rule` allows the caller to act within its own project.
     pub(crate) fn may(&self, cx: &Cx, rule: Rule) -> Result<bool, Fault> {
-        self.lets(cx, rule, &Target::owned_by(cx.caller.project.as_ref()))
+        self.is_allowed(cx, rule, &Target::owned_by(cx.caller.project.as_ref()))
     }
 
-    /// What `rule` says; an error if somebody has to be asked before, who is asked outside of any transaction.
-    fn verdict(&self, cx: &Cx, rule: Rule, target: &Target<'_>) -> Result<Decision, Fault> {
-        self.policy.judge(rule, &cx.caller, target).map_err(|question| remote::needs(&question))
+    /// Evaluates `rule`. Fails if a policy server must be queried first, which happens outside the transaction.
+    fn evaluate_rule(&self, cx: &Cx, rule: Rule, target: &Target<'_>) -> Result<Decision, Fault> {
+        self.policy.judge(rule, &cx.caller, target).map_err(|question| remote::pending_query(&question))
     }
 
-    /// As [`Self::allow`], the target being a zone.
+    /// Like [`Self::allow`], for a zone.
     pub(crate) fn allow_zone(&self, cx: &Cx, rule: Rule, zone: &Zone) -> Result<(), Fault> {
         let id = zone.id.to_string();
         self.allow(cx, rule, &zone_target(cx, zone, &id))
     }
 
-    /// As [`Self::allow`], the target being a recordset in a zone.
+    /// Like [`Self::allow`], for a recordset in `zone`.
     pub(crate) fn allow_recordset(
         &self,
         cx: &Cx,
@@ -69,8 +69,8 @@ impl CentralService {
         self.allow_within(cx, rule, zone_target(cx, zone, &zone.id.to_string()), recordset)
     }
 
-    /// As [`Self::allow_recordset`], for a caller who [`is_at_home`] in its zone.
-    pub(crate) fn allow_at_home(&self, cx: &Cx, rule: Rule, found: &Located) -> Result<(), Fault> {
+    /// Like [`Self::allow_recordset`], without loading the zone. Requires [`has_direct_access`].
+    pub(crate) fn allow_direct(&self, cx: &Cx, rule: Rule, found: &Located) -> Result<(), Fault> {
         let id = found.set.zone_id.to_string();
         let zone = Target {
             zone_id: Some(&id),
@@ -104,7 +104,7 @@ fn zone_target<'a>(cx: &Cx, zone: &'a Zone, id: &'a str) -> Target<'a> {
         zone_id: Some(id),
         zone_name: Some(zone.name.as_str()),
         zone_type: Some(zone.kind.as_str()),
-        zone_shared: zone.shared && !is_at_home(cx, zone.project_id.as_ref()),
+        zone_shared: zone.shared && !has_direct_access(cx, zone.project_id.as_ref()),
         ..Target::owned_by(zone.project_id.as_ref())
     }
 }

@@ -1,16 +1,16 @@
-//! Rules that ask a server: it is asked between two attempts at a message, never while a transaction is open.
+//! Resolves policy rules that query a remote server, without holding a transaction open.
 //!
-//! Invariants: what needs an answer fails as a refusal does, having done nothing; the answer is there when the message is handled
-//! again; nobody outside hears of such a failure.
+//! A handler that needs a remote decision fails with an internal fault and changes nothing. [`Inquiring`] queries the
+//! server and reruns the handler, which then finds the decision. The fault never reaches the client.
 
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Question;
 use crate::transport::{Cx, Fault, FaultCode, Handle, Message};
 
-/// The type of the fault that carries a question to [`Inquiring`].
-const OPEN: &str = "policy_question";
+/// Kind of the fault that carries a policy query to [`Inquiring`].
+const PENDING_QUERY: &str = "policy_question";
 
-/// A central that has questions of its rules answered.
+/// Wraps a central and performs the remote policy queries that its handlers need.
 #[derive(Debug)]
 pub struct Inquiring(CentralService);
 
@@ -20,20 +20,20 @@ impl From<CentralService> for Inquiring {
     }
 }
 
-/// The failure of what cannot be decided before this is answered.
-pub(crate) fn needs(question: &Question) -> Fault {
-    let told = serde_json::to_string(question).unwrap_or_default();
-    Fault::new(FaultCode::Internal, OPEN).with_message(told)
+/// Builds the fault that requests a remote decision.
+pub(crate) fn pending_query(question: &Question) -> Fault {
+    let json = serde_json::to_string(question).unwrap_or_default();
+    Fault::new(FaultCode::Internal, PENDING_QUERY).with_message(json)
 }
 
-/// Whether something waits for an answer.
-pub(crate) fn is_open(fault: &Fault) -> bool {
-    fault.kind == OPEN
+/// Whether `fault` requests a remote decision.
+pub(crate) fn is_pending_query(fault: &Fault) -> bool {
+    fault.kind == PENDING_QUERY
 }
 
 fn question(fault: &Fault) -> Option<Question> {
-    let told = fault.message.as_deref().filter(|_| fault.kind == OPEN)?;
-    serde_json::from_str(told).ok()
+    let json = fault.message.as_deref().filter(|_| fault.kind == PENDING_QUERY)?;
+    serde_json::from_str(json).ok()
 }
 
 impl<M: Message + Sync> Handle<M> for Inquiring
@@ -44,19 +44,19 @@ where
         if !self.0.policy.asks_others() {
             return self.0.handle(cx, message).await;
         }
-        // Each time it gets further, as long as answers count.
+        // Each iteration resolves one more query, as long as earlier decisions have not expired.
         while !cx.is_expired() {
             let outcome = self.0.handle(cx, message.clone()).await;
             let Some(question) = outcome.as_ref().err().and_then(question) else { return outcome };
             match tokio::time::timeout(cx.remaining(), self.0.policy.ask(question)).await {
                 Ok(Ok(())) => {}
                 Ok(Err(error)) => {
-                    tracing::warn!(%error, "a policy rule cannot be decided");
-                    return Err(refusals::undecided());
+                    tracing::warn!(%error, "policy server query failed");
+                    return Err(refusals::policy_unavailable());
                 }
                 Err(_elapsed) => break,
             }
         }
-        Err(refusals::undecided())
+        Err(refusals::policy_unavailable())
     }
 }

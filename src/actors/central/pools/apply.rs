@@ -1,10 +1,11 @@
-//! Makes the pools what a pool file says they should be.
+//! Applies a pool file to the database.
 //!
-//! Invariants: a difference, never a replacement: rows that did not change keep their ids, and only primary zones whose
-//! NS set changes are touched, a bounded number per transaction. What is left to do is noted with the change of the pool and
-//! with each of these transactions, so that a producer goes on where a crash ended it. Each transaction claims the fence of
-//! whoever updates pools; where nobody gives out tokens, one that sees that the pool has changed since does nothing, so that
-//! zones end with the NS set of the last update.
+//! Invariants:
+//! - Only differences are written: unchanged rows keep their IDs, and only primary zones whose NS set changes are
+//!   updated, in bounded batches.
+//! - The pool change and each batch record the remaining work, so a producer can resume after a crash.
+//! - Each transaction checks the updater's fencing token. Without tokens, a batch rolls back if the pool version has
+//!   changed, so zones end up with the NS set of the last update.
 
 use std::collections::BTreeMap;
 
@@ -23,67 +24,43 @@ use crate::domain::zone::ZoneKind;
 use crate::store::repo::{fences, journal, pool_work, pools, recordsets, zones};
 use crate::store::{Store, StoreError, Tx};
 
-/// Zones looked at in one transaction.
-const BATCH: u32 = 100;
-/// What the tokens of whoever updates pools are for.
-const UPDATES: &str = "pools";
+/// Zones per transaction.
+const BATCH_SIZE: u32 = 100;
+/// Name of the resource that fences pool updates.
+const UPDATE_FENCE: &str = "pools";
 
-/// Why pools were not changed.
 #[derive(Debug, Error)]
 pub enum PoolUpdateError {
-    /// A file gives a known name another id.
+    /// The file gives an existing pool a different ID.
     #[error("pool {name} exists with the id {existing}, not {wanted}")]
-    IdMismatch {
-        /// The pool.
-        name: String,
-        /// Its id.
-        existing: PoolId,
-        /// The id in the file.
-        wanted: PoolId,
-    },
-    /// A pool that would be removed still has zones.
+    IdMismatch { name: String, existing: PoolId, wanted: PoolId },
+    /// A pool to be deleted still has zones.
     #[error("pool {name} still has {zones} zones")]
-    NotEmpty {
-        /// The pool.
-        name: String,
-        /// How many.
-        zones: u64,
-    },
+    NotEmpty { name: String, zones: u64 },
     /// Zones need at least one NS record.
     #[error("pool {name} would have zones without any NS record")]
-    NoNsRecords {
-        /// The pool.
-        name: String,
-    },
-    /// A part of the file that is not supported yet.
-    #[error("pool {name} asks for a catalog zone, which is not supported yet")]
-    Catalog {
-        /// The pool.
-        name: String,
-    },
-    /// Somebody else has changed the pool since, and sees to its zones.
-    #[error("pool {name} was changed by somebody else meanwhile")]
-    Overtaken {
-        /// The pool.
-        name: String,
-    },
-    /// The database failed.
+    NoNsRecords { name: String },
+    /// Catalog zones are not supported yet.
+    #[error("pool {name} specifies a catalog zone, which is not supported yet")]
+    Catalog { name: String },
+    /// A concurrent update changed the pool and is now responsible for its zones.
+    #[error("pool {name} was modified concurrently")]
+    Overtaken { name: String },
     #[error(transparent)]
     Store(#[from] StoreError),
 }
 
-/// What is to be done, and how far.
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// Only tells what would change.
+    /// Report the changes without making them.
     pub dry_run: bool,
-    /// Removes pools that the file does not mention.
+    /// Delete pools that are not in the file.
     pub delete_absent: bool,
-    /// The pool of zones that are given no other: its id goes to a new pool without one, as long as nobody has it.
+    /// ID of the default pool. While unused, it is given to a new pool that specifies no ID.
     pub default_pool: PoolId,
-    /// The token of the lock under which this is done, if anybody gives out such.
+    /// Fencing token of the cluster lock, if there is a coordinator.
     pub token: Option<u64>,
-    /// Who is told of it.
+    /// Emits the pool notifications.
     pub notices: Notices,
 }
 
@@ -99,26 +76,24 @@ impl Default for Options {
     }
 }
 
-/// What changed, or would.
+/// A change that was made, or would be in a dry run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
-    /// A new pool.
     Created(Pool),
-    /// A pool that is different now; how many zones got another NS set.
+    /// A modified pool.
     Updated {
-        /// As it is now.
+        /// The pool after the update.
         pool: Pool,
-        /// Zones changed with it.
+        /// Zones whose NS set was updated.
         zones: Vec<ZoneId>,
     },
-    /// A pool that is gone.
     Deleted(Pool),
 }
 
-/// Applies `specs`. Answers what changed, pools that were as wanted left out.
+/// Applies `specs` and returns the changes. Unchanged pools are omitted.
 ///
 /// # Errors
-/// Nothing of a pool is changed if that pool's description cannot be followed; pools before it in the file are.
+/// A pool whose spec cannot be applied is left unchanged. Earlier pools in the file stay updated.
 pub async fn apply(
     store: &Store,
     clock: Clock,
@@ -130,7 +105,7 @@ pub async fn apply(
     if options.delete_absent {
         absent = store.read(|tx| Box::pin(pools::list(tx))).await?;
         absent.retain(|pool| !mentioned(pool));
-        // Told before anything is changed.
+        // Fail before changing anything.
         for pool in &absent {
             store.read(|tx| Box::pin(expect_empty(tx, pool))).await?;
         }
@@ -166,8 +141,8 @@ async fn apply_one(
         });
     }
     let pool = store.transact(|tx| Box::pin(put(tx, &wanted, now, options))).await?;
-    let guard = Guard { resource: UPDATES, token: options.token };
-    let zones = show_ns_records(store, clock, &pool, guard, None, usize::MAX).await?;
+    let fence = Fence { resource: UPDATE_FENCE, token: options.token };
+    let zones = sync_ns_records(store, clock, &pool, fence, None, usize::MAX).await?;
     Ok(match old {
         None => Some(Change::Created(pool)),
         Some(old) if old.version == pool.version && zones.is_empty() => None,
@@ -175,7 +150,7 @@ async fn apply_one(
     })
 }
 
-/// The pool that the file means, and whether there is a default pool.
+/// Returns the existing pool that matches `spec`, and whether the default pool exists.
 async fn find(
     tx: &mut dyn Tx,
     spec: &PoolSpec,
@@ -196,20 +171,18 @@ async fn find(
     }
 }
 
-/// Whose transactions these are.
+/// The fence that each transaction checks.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Guard {
-    /// What the token is for.
+pub(crate) struct Fence {
     pub(crate) resource: &'static str,
-    /// The token, if anybody gives out such.
     pub(crate) token: Option<u64>,
 }
 
-impl Guard {
-    /// Nobody gives out tokens.
-    pub(crate) const NONE: Self = Self { resource: UPDATES, token: None };
+impl Fence {
+    /// No fencing.
+    pub(crate) const NONE: Self = Self { resource: UPDATE_FENCE, token: None };
 
-    /// Refuses whoever was overtaken.
+    /// Fails if the token is stale.
     async fn claim(self, tx: &mut dyn Tx) -> Result<(), StoreError> {
         match self.token {
             Some(token) => fences::claim(tx, self.resource, token).await,
@@ -224,19 +197,21 @@ async fn put(
     now: Timestamp,
     options: &Options,
 ) -> Result<Pool, PoolUpdateError> {
-    Guard { resource: UPDATES, token: options.token }.claim(tx).await?;
+    Fence { resource: UPDATE_FENCE, token: options.token }.claim(tx).await?;
     expect_ns_records(tx, wanted).await?;
     let before = pools::get(tx, wanted.id).await?;
     let pool = pools::put(tx, wanted, now).await?;
     match before {
-        None => options.notices.tell(tx, "dns.pool.create", None, &pool, now).await?,
+        None => options.notices.emit_pool_event(tx, "dns.pool.create", None, &pool, now).await?,
         Some(before) if before.version == pool.version => {}
-        Some(before) => options.notices.tell(tx, "dns.pool.update", Some(&before), &pool, now).await?,
+        Some(before) => {
+            options.notices.emit_pool_event(tx, "dns.pool.update", Some(&before), &pool, now).await?
+        }
     }
     Ok(pool)
 }
 
-/// Refuses a pool whose zones would have no name server.
+/// Rejects a pool that has zones but no NS records.
 async fn expect_ns_records(tx: &mut dyn Tx, wanted: &Pool) -> Result<(), PoolUpdateError> {
     if wanted.ns_records.is_empty() && zones::count_in_pool(tx, wanted.id).await? > 0 {
         return Err(PoolUpdateError::NoNsRecords { name: wanted.name.clone() });
@@ -244,7 +219,6 @@ async fn expect_ns_records(tx: &mut dyn Tx, wanted: &Pool) -> Result<(), PoolUpd
     Ok(())
 }
 
-/// Refuses to remove a pool that has zones.
 async fn expect_empty(tx: &mut dyn Tx, pool: &Pool) -> Result<(), PoolUpdateError> {
     match zones::count_in_pool(tx, pool.id).await? {
         0 => Ok(()),
@@ -261,14 +235,14 @@ async fn delete(
     zones::hold_pools(tx).await?;
     expect_empty(tx, pool).await?;
     if !options.dry_run {
-        Guard { resource: UPDATES, token: options.token }.claim(tx).await?;
+        Fence { resource: UPDATE_FENCE, token: options.token }.claim(tx).await?;
         pools::delete(tx, pool.id).await?;
-        options.notices.tell(tx, "dns.pool.delete", None, pool, now).await?;
+        options.notices.emit_pool_event(tx, "dns.pool.delete", None, pool, now).await?;
     }
     Ok(())
 }
 
-/// The pool as the file and, where that is silent, the database want it.
+/// Overlays `spec` on the stored pool.
 fn merge(
     spec: &PoolSpec,
     old: Option<&Pool>,
@@ -294,7 +268,7 @@ fn merge(
         updated_at: None,
     };
     let base = old.cloned().unwrap_or(empty);
-    // New ids here; the rows that are there already keep theirs.
+    // These IDs apply only to new rows; existing rows keep theirs.
     Ok(Pool {
         name: spec.name.clone(),
         description: spec.description.clone().or(base.description),
@@ -325,7 +299,7 @@ fn merge(
     })
 }
 
-/// True if two descriptions say the same, ids and versions aside.
+/// Whether two pools are equal apart from IDs, versions and timestamps.
 fn same(old: &Pool, wanted: &Pool) -> bool {
     let spec = |pool: &Pool| {
         let parts = Pool {
@@ -340,37 +314,37 @@ fn same(old: &Pool, wanted: &Pool) -> bool {
     spec(old) == spec(wanted)
 }
 
-/// Gives every primary zone of the pool after this one the NS set that the pool has now, in so many transactions at most.
-/// Answers the zones that had another.
-pub(crate) async fn show_ns_records(
+/// Writes the pool's NS set to its primary zones, starting past `after`, in at most `max_batches` transactions.
+/// Returns the zones that changed.
+pub(crate) async fn sync_ns_records(
     store: &Store,
     clock: Clock,
     pool: &Pool,
-    guard: Guard,
+    fence: Fence,
     mut after: Option<ZoneId>,
-    most_batches: usize,
+    max_batches: usize,
 ) -> Result<Vec<ZoneId>, PoolUpdateError> {
     let mut changed = Vec::new();
-    for _ in 0..most_batches {
-        let batch = store.read(|tx| Box::pin(zones::in_pool(tx, pool.id, after, BATCH))).await?;
+    for _ in 0..max_batches {
+        let batch = store.read(|tx| Box::pin(zones::in_pool(tx, pool.id, after, BATCH_SIZE))).await?;
         let now = clock.now();
-        changed.extend(store.transact(|tx| Box::pin(show_in_batch(tx, pool, &batch, now, guard))).await?);
+        changed.extend(store.transact(|tx| Box::pin(sync_batch(tx, pool, &batch, now, fence))).await?);
         let Some(last) = batch.last() else { break };
         after = Some(*last);
     }
     Ok(changed)
 }
 
-async fn show_in_batch(
+async fn sync_batch(
     tx: &mut dyn Tx,
     pool: &Pool,
     batch: &[ZoneId],
     now: Timestamp,
-    guard: Guard,
+    fence: Fence,
 ) -> Result<Vec<ZoneId>, PoolUpdateError> {
-    guard.claim(tx).await?;
+    fence.claim(tx).await?;
     if pool_work::is_left(tx, pool.id, pool.version).await? {
-        // Its name servers may be others now, which lack them or have them from elsewhere.
+        // The pool may have new name servers, which lack these zones or hold copies from elsewhere.
         zones::doubt(tx, batch).await?;
     }
     let mut changed = Vec::new();
@@ -384,25 +358,25 @@ async fn show_in_batch(
         let made =
             recordsets::set_generated(tx, &zone, RecordType::Ns, records, next.generation, now).await?;
         if let Some(made) = made {
-            // The set may have been removed by somebody who was allowed to.
+            // A privileged user may have deleted the NS recordset.
             zone.recordset_count += u64::from(made.is_new);
             zone.record_count = zone.record_count.saturating_sub(made.released);
             journal::append(tx, zone.id, &[made.line], now).await?;
             zone.progress = next;
             zones::update(tx, &mut zone, now).await?;
-            // Nobody here can nudge a worker: recovery finds the zone at once, not only when a nudge must be lost.
+            // There is no worker to wake from here, so make the zone due for recovery immediately.
             zones::schedule(tx, zone.id, 0, Timestamp::default()).await?;
             changed.push(zone.id);
         }
     }
     match batch.last() {
         Some(last) => {
-            let due_at = if guard.resource == UPDATES { now.plus(pool_work::LEFT_TO_ONE) } else { now };
+            let due_at = if fence.resource == UPDATE_FENCE { now.plus(pool_work::LEFT_TO_ONE) } else { now };
             pool_work::advance(tx, pool.id, pool.version, *last, due_at).await?;
         }
         None => pool_work::end(tx, pool.id, pool.version).await?,
     }
-    // Looked at last: whoever changed the pool before these zones were locked is seen, and whoever does so later finds them.
+    // Check last: an update from before the zones were locked is seen here, and a later one revisits them.
     match pools::version(tx, pool.id).await? {
         Some((_, version)) if version == pool.version => Ok(changed),
         _ => Err(PoolUpdateError::Overtaken { name: pool.name.clone() }),

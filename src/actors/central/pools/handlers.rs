@@ -1,11 +1,11 @@
-//! Pools over the API: the messages of [`crate::actors::central::api::pools`].
+//! Handlers for [`crate::actors::central::api::pools`].
 //!
-//! Invariants: servers of a pool are not the API's affair and stay as they are; zones get another NS set some at a time, and
-//! what a crash left undone is finished by whoever finds it.
+//! Invariants: the API never changes a pool's servers. NS changes reach zones in batches, and a producer resumes them
+//! after a crash.
 
 use std::collections::HashSet;
 
-use super::apply::{Guard, PoolUpdateError, show_ns_records};
+use super::apply::{Fence, PoolUpdateError, sync_ns_records};
 use crate::actors::central::api::pools::{
     CreatePool, DeletePool, FindPools, GetPool, PoolChanges, UpdatePool,
 };
@@ -39,10 +39,10 @@ impl Handle<CreatePool> for CentralService {
             created_at: now,
             updated_at: None,
         };
-        let pool = changed(&empty, m.given)?;
+        let pool = with_changes(&empty, m.given)?;
         self.once::<CreatePool, _, _>(cx, |tx| {
             Box::pin(async {
-                let pool = pools::put(tx, &pool, now).await.map_err(taken)?;
+                let pool = pools::put(tx, &pool, now).await.map_err(map_duplicate)?;
                 self.emit(tx, cx, Event::of("dns.pool.create", resource::pool(&pool)), now).await?;
                 Ok(pool)
             })
@@ -82,19 +82,19 @@ impl Handle<UpdatePool> for CentralService {
                     {
                         return Err(refusals::last_ns_record().into());
                     }
-                    let pool = changed(&old, m.changes.clone())?;
-                    let pool = pools::put(tx, &pool, now).await.map_err(taken)?;
+                    let pool = with_changes(&old, m.changes.clone())?;
+                    let pool = pools::put(tx, &pool, now).await.map_err(map_duplicate)?;
                     let event = Event::of("dns.pool.update", resource::pool(&pool));
-                    self.emit(tx, cx, event.instead_of(resource::pool(&old)), now).await?;
+                    self.emit(tx, cx, event.with_previous(resource::pool(&old)), now).await?;
                     Ok(pool)
                 })
             })
             .await?;
         if m.changes.ns_records.is_some() {
             let zones =
-                match show_ns_records(&self.store, self.clock, &pool, Guard::NONE, None, usize::MAX).await {
+                match sync_ns_records(&self.store, self.clock, &pool, Fence::NONE, None, usize::MAX).await {
                     Ok(zones) => zones,
-                    // Whoever changed the pool since sees to its zones.
+                    // The newer update takes over the remaining zones.
                     Err(PoolUpdateError::Overtaken { .. }) => Vec::new(),
                     Err(error) => return Err(Fault::internal("unknown", error.to_string())),
                 };
@@ -114,7 +114,7 @@ impl Handle<DeletePool> for CentralService {
             Box::pin(async {
                 zones::hold_pools(tx).await?;
                 let pool = pools::get(tx, m.id).await?.ok_or_else(refusals::pool_not_found)?;
-                // Those being deleted need its servers to know of it.
+                // Zones being deleted count too: their removal needs the pool's servers.
                 if zones::count_in_pool(tx, m.id).await? > 0 {
                     return Err(refusals::pool_has_zones().into());
                 }
@@ -127,8 +127,7 @@ impl Handle<DeletePool> for CentralService {
     }
 }
 
-/// The pool as it is to be.
-fn changed(pool: &Pool, changes: PoolChanges) -> Result<Pool, Fault> {
+fn with_changes(pool: &Pool, changes: PoolChanges) -> Result<Pool, Fault> {
     let PoolChanges { project, name, description, attributes, ns_records } = changes;
     let mut seen = HashSet::new();
     let mut record = |(hostname, priority): (Name, u16)| {
@@ -151,6 +150,6 @@ fn changed(pool: &Pool, changes: PoolChanges) -> Result<Pool, Fault> {
     })
 }
 
-fn taken(error: StoreError) -> CentralError {
+fn map_duplicate(error: StoreError) -> CentralError {
     if error.is_unique(pools::NAME_TAKEN) { refusals::duplicate_pool().into() } else { error.into() }
 }

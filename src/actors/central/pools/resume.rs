@@ -1,8 +1,8 @@
-//! Pools whose zones somebody left half done: [`ResumePools`].
+//! Handler for [`ResumePools`], which finishes interrupted pool updates.
 //!
-//! Invariants: goes on where the last transaction ended, some zones at a time, under the token of whoever asks.
+//! Invariants: work resumes after the last committed batch, under the caller's fencing token.
 
-use super::apply::{self, Guard, PoolUpdateError};
+use super::apply::{self, Fence, PoolUpdateError};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::pools::ResumePools;
 use crate::actors::central::error::CentralError;
@@ -10,14 +10,14 @@ use crate::domain::auth::policy::{Rule, Target};
 use crate::store::repo::{fences, pool_work, pools as rows};
 use crate::transport::{Cx, Fault, Handle};
 
-/// Whose tokens are claimed.
+/// Name of the fenced resource.
 const RESOURCE: &str = "pool_work";
 
 impl Handle<ResumePools> for CentralService {
     async fn handle(&self, cx: &Cx, m: ResumePools) -> Result<bool, Fault> {
         self.allow(cx, Rule::PurgeZones, &Target::default())?;
         let (now, token) = (self.clock.now(), m.token);
-        // Mostly there is nothing, and nothing is written then.
+        // Usually there is no work, so check with a read before starting a write transaction.
         let idle = self.store.read(|tx| {
             Box::pin(async move { Ok::<_, CentralError>(pool_work::due(tx, now).await?.is_none()) })
         });
@@ -36,18 +36,18 @@ impl Handle<ResumePools> for CentralService {
             })
             .await?;
         let Some((work, pool)) = due else { return Ok(false) };
-        let guard = Guard { resource: RESOURCE, token: Some(token) };
+        let fence = Fence { resource: RESOURCE, token: Some(token) };
         let limit = usize::try_from(m.batches).unwrap_or(usize::MAX);
-        match apply::show_ns_records(&self.store, self.clock, &pool, guard, work.after, limit).await {
+        match apply::sync_ns_records(&self.store, self.clock, &pool, fence, work.after, limit).await {
             Ok(zones) => {
                 tracing::info!(
                     pool = pool.name,
                     zones = zones.len(),
-                    "zones that lacked the pool's NS set have it"
+                    "resumed pool update: applied NS records to zones"
                 );
                 Ok(true)
             }
-            // Whoever changed the pool since has noted it.
+            // The newer update has recorded its own pending work.
             Err(PoolUpdateError::Overtaken { .. }) => Ok(true),
             Err(PoolUpdateError::Store(error)) => Err(CentralError::from(error).into()),
             Err(error) => Err(Fault::internal("unknown", error.to_string())),

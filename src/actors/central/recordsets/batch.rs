@@ -1,14 +1,13 @@
-//! Changes of recordsets that come at the same time share a transaction.
+//! Batches concurrent recordset changes into shared transactions.
 //!
-//! ```text
-//!   everybody's line ──► all whose zone is free, in one transaction ──► done
-//!                                      │ not done
-//!                                      └──► the zone's own line, which waits for the zone ──► together, else each by itself
-//! ```
+//! A change first enters the shared queue, whose batches skip locked zones. If it does not succeed there, it moves to
+//! its zone's queue, which waits for the lock and tries a batch, then each change individually.
 //!
-//! Invariants: each change is decided on what those before it left behind, and kept under its own key; a refused one has
-//! written nothing, so that the others stand; if anything else goes wrong nothing of it is done, and each is tried by itself;
-//! a zone that somebody holds keeps no change of another zone waiting.
+//! Invariants:
+//! - Each change sees the effects of those before it, and its result is stored under its own idempotency key.
+//! - A rejected change writes nothing and does not affect the rest of the batch.
+//! - Any other failure rolls back the batch, and its changes are retried individually.
+//! - A locked zone never delays changes to other zones.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -17,7 +16,7 @@ use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 use tracing::{Instrument as _, Span};
 
-use super::write_set::Sheet;
+use super::write_set::WriteSet;
 use crate::actors::central::api::recordsets::{CreateRecordset, DeleteRecordset, UpdateRecordset};
 use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
 use crate::actors::central::error::CentralError;
@@ -34,7 +33,6 @@ use crate::store::repo::zones;
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Message as _};
 
-/// A change of a recordset.
 #[derive(Debug)]
 pub(crate) enum Change {
     Create(RecordsetId, CreateRecordset),
@@ -59,12 +57,12 @@ impl Change {
         }
     }
 
-    /// The key of the name that it is about; empty if there is no such recordset.
-    fn name_key(&self, ground: &Ground) -> String {
+    /// Lookup key of the affected owner name; empty if the recordset does not exist.
+    fn name_key(&self, context: &Ground) -> String {
         match self {
             Self::Create(_, m) => m.name.key(),
             Self::Update(_) | Self::Delete(_) => {
-                ground.set.as_ref().map_or_else(String::new, |set| set.name.key())
+                context.set.as_ref().map_or_else(String::new, |set| set.name.key())
             }
         }
     }
@@ -78,7 +76,7 @@ impl Change {
     }
 }
 
-/// A change that somebody asked for.
+/// A change with its request context.
 #[derive(Debug)]
 pub(crate) struct Job {
     cx: Cx,
@@ -87,20 +85,19 @@ pub(crate) struct Job {
     span: Span,
 }
 
-/// A job in a line, and where its outcome goes.
-type Waiting = (Arc<Job>, oneshot::Sender<Result<Recordset, Fault>>);
+/// A queued job and its reply channel.
+type Queued = (Arc<Job>, oneshot::Sender<Result<Recordset, Fault>>);
 
-/// Whose line it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Whose {
-    /// Everybody's, who comes here first.
-    Everybody,
-    /// Of those whose zone was held by somebody else, or whose change is to be looked at by itself.
+pub(crate) enum ChangeQueue {
+    /// The queue that every change enters first.
+    Shared,
+    /// Changes whose zone was locked, or that must be retried individually.
     Zone(ZoneId),
 }
 
-impl BatchKey for Whose {
-    type Item = Waiting;
+impl BatchKey for ChangeQueue {
+    type Item = Queued;
 
     fn queues(central: &CentralService) -> &Queues<Self> {
         &central.changes
@@ -109,69 +106,69 @@ impl BatchKey for Whose {
     fn serve(
         self,
         central: &CentralService,
-        waiting: Vec<Waiting>,
+        batch: Vec<Queued>,
         guard: BatchGuard<Self>,
     ) -> BoxFuture<'_, ()> {
         match self {
-            Self::Everybody => Box::pin(central.change_free_zones(waiting, guard)),
-            Self::Zone(_) => Box::pin(central.change_zone(waiting, guard)),
+            Self::Shared => Box::pin(central.change_free_zones(batch, guard)),
+            Self::Zone(_) => Box::pin(central.change_zone(batch, guard)),
         }
     }
 }
 
 impl CentralService {
-    /// Makes a change of a recordset, with others if others come, and tells a worker of it.
+    /// Applies a recordset change, batched with concurrent ones, and wakes a worker.
     pub(crate) async fn change_recordset(&self, cx: &Cx, change: Change) -> Result<Recordset, Fault> {
         let zone = change.zone();
         let job = Arc::new(Job { cx: cx.clone(), change, lag: Lag::default(), span: Span::current() });
-        let (to, outcome) = oneshot::channel();
-        self.run_batched(Whose::Everybody, (Arc::clone(&job), to)).await;
+        let (reply, outcome) = oneshot::channel();
+        self.run_batched(ChangeQueue::Shared, (Arc::clone(&job), reply)).await;
         let changed = batching::outcome(outcome).await?;
-        // A set without records that comes or goes is no change of the zone.
-        let is_news = matches!(job.change, Change::Update(_)) || changed.status == Status::Pending;
-        if is_news {
+        // Creating or deleting an empty recordset does not change the published zone.
+        let changes_zone = matches!(job.change, Change::Update(_)) || changed.status == Status::Pending;
+        if changes_zone {
             self.nudge_for(cx, zone, &job.lag).await;
         }
         Ok(changed)
     }
 
-    /// Makes the changes of zones that nobody else holds, and answers them. The others go on to the lines of their zones.
-    async fn change_free_zones(&self, waiting: Vec<Waiting>, guard: BatchGuard<Whose>) {
-        let jobs: Vec<_> = waiting.iter().map(|(job, _)| Arc::clone(job)).collect();
-        let mut done = self.all_in_one(&jobs, false, guard).await.into_iter();
-        for (job, to) in waiting {
+    /// Applies the changes to unlocked zones and moves the rest to their per-zone queues.
+    async fn change_free_zones(&self, batch: Vec<Queued>, guard: BatchGuard<ChangeQueue>) {
+        let jobs: Vec<_> = batch.iter().map(|(job, _)| Arc::clone(job)).collect();
+        let mut done = self.run_batch(&jobs, false, guard).await.into_iter();
+        for (job, reply) in batch {
             if let Some(outcome) = done.next().flatten() {
-                // Whoever went away does not want it.
-                drop(to.send(outcome));
+                // The caller may have been cancelled.
+                drop(reply.send(outcome));
             } else {
-                self.spawn_batched(Whose::Zone(job.change.zone()), (job, to));
+                self.spawn_batched(ChangeQueue::Zone(job.change.zone()), (job, reply));
             }
         }
     }
 
-    /// Makes the changes of one zone, however long that is held, and answers them.
-    async fn change_zone(&self, waiting: Vec<Waiting>, guard: BatchGuard<Whose>) {
-        let jobs: Vec<_> = waiting.iter().map(|(job, _)| Arc::clone(job)).collect();
+    /// Applies one zone's changes, waiting for its lock.
+    async fn change_zone(&self, batch: Vec<Queued>, guard: BatchGuard<ChangeQueue>) {
+        let jobs: Vec<_> = batch.iter().map(|(job, _)| Arc::clone(job)).collect();
         let mut done =
-            if jobs.len() > 1 { self.all_in_one(&jobs, true, ()).await } else { Vec::new() }.into_iter();
-        for (job, to) in waiting {
+            if jobs.len() > 1 { self.run_batch(&jobs, true, ()).await } else { Vec::new() }.into_iter();
+        for (job, reply) in batch {
             let outcome = match done.next() {
                 Some(Some(outcome)) => outcome,
                 _ if job.cx.is_expired() => Err(Fault::expired()),
-                _ => self.alone(&job).instrument(job.span.clone()).await,
+                _ => self.run_single(&job).instrument(job.span.clone()).await,
             };
-            drop(to.send(outcome));
+            drop(reply.send(outcome));
         }
         drop(guard);
     }
 
-    async fn alone(&self, job: &Job) -> Result<Recordset, Fault> {
+    async fn run_single(&self, job: &Job) -> Result<Recordset, Fault> {
         self.once_as(&job.cx, job.change.name(), |tx| {
             Box::pin(async {
-                let ground = self.ground(tx, job).await?.ok_or_else(refusals::zone_not_found)?;
-                let mut sheet = Sheet::default();
-                let (changed, mut zone) = self.make_change(tx, job, ground, &mut sheet).await?;
-                sheet.write(tx).await?;
+                let context = self.load_context(tx, job).await?.ok_or_else(refusals::zone_not_found)?;
+                let mut write_set = WriteSet::default();
+                let (changed, mut zone) = self.make_change(tx, job, context, &mut write_set).await?;
+                write_set.write(tx).await?;
                 zones::advance(tx, &mut zone, self.clock.now()).await?;
                 Ok(changed)
             })
@@ -179,50 +176,52 @@ impl CentralService {
         .await
     }
 
-    /// What became of each in one transaction; `None` for those that are to be tried by themselves, and for those whose zone
-    /// somebody holds unless this `waits`.
-    async fn all_in_one(
+    /// Runs `jobs` in one transaction. `None` marks a job to retry individually, or one skipped for a locked zone.
+    async fn run_batch(
         &self,
         jobs: &[Arc<Job>],
-        waits: bool,
+        wait_for_locks: bool,
         guard: impl Send + 'static,
     ) -> Vec<Option<Result<Recordset, Fault>>> {
-        let done = self.store.transact_within(guard, |tx| Box::pin(self.all_in(tx, jobs, waits))).await;
-        batching::settled(done, jobs.iter().map(|job| &job.cx))
+        let done = self
+            .store
+            .transact_within(guard, |tx| Box::pin(self.run_batch_in(tx, jobs, wait_for_locks)))
+            .await;
+        batching::split_results(done, jobs.iter().map(|job| &job.cx))
     }
 
-    async fn all_in(
+    async fn run_batch_in(
         &self,
         tx: &mut dyn Tx,
         jobs: &[Arc<Job>],
-        waits: bool,
+        wait_for_locks: bool,
     ) -> Result<Vec<Option<Recordset>>, StoreError> {
         tx.expect_few();
         let changes: Vec<_> = jobs.iter().map(|job| (job.change.zone(), job.change.subject())).collect();
         let rules = self.config.quota_rules();
-        let grounds = match waits {
+        let grounds = match wait_for_locks {
             true => recordsets::grounds(tx, &changes, rules).await?,
             false => recordsets::free_grounds(tx, &changes, rules).await?,
         };
         let (mut done, mut outcomes) = (Vec::with_capacity(jobs.len()), Outcomes::default());
-        // As the changes so far leave them behind, and the names that these are about.
-        let (mut zones, mut names, mut sheet) = (BTreeMap::new(), HashSet::new(), Sheet::default());
-        for (job, ground) in jobs.iter().zip(grounds) {
-            let Some(mut ground) = ground.filter(|_| !job.cx.is_expired()) else {
+        // Zone state after the changes so far, and the owner names they touched.
+        let (mut zones, mut names, mut write_set) = (BTreeMap::new(), HashSet::new(), WriteSet::default());
+        for (job, context) in jobs.iter().zip(grounds) {
+            let Some(mut context) = context.filter(|_| !job.cx.is_expired()) else {
                 done.push(None);
                 continue;
             };
-            let (zone, name) = (ground.zone.id, job.change.name_key(&ground));
+            let (zone, name) = (context.zone.id, job.change.name_key(&context));
             if names.contains(&(zone, name.clone())) {
-                sheet.write(tx).await?;
-                let Some(now) = self.ground(tx, job).await? else { return Err(tx.stale("zone")) };
-                ground = now;
+                write_set.write(tx).await?;
+                let Some(now) = self.load_context(tx, job).await? else { return Err(tx.stale("zone")) };
+                context = now;
             }
             if let Some(zone) = zones.get(&zone) {
-                ground.zone = Zone::clone(zone);
+                context.zone = Zone::clone(zone);
             }
             let changed = async {
-                let (changed, zone) = self.make_change(tx, job, ground, &mut sheet).await?;
+                let (changed, zone) = self.make_change(tx, job, context, &mut write_set).await?;
                 outcomes.add(&job.cx, job.change.name(), &changed)?;
                 Ok((changed, zone))
             };
@@ -237,32 +236,32 @@ impl CentralService {
             }
         }
         let now = self.clock.now();
-        sheet.write(tx).await?;
+        write_set.write(tx).await?;
         zones::advance_all(tx, &mut zones.into_values().collect::<Vec<_>>(), now).await?;
-        outcomes.keep(tx, now).await?;
+        outcomes.save(tx, now).await?;
         Ok(done)
     }
 
-    /// What a change is decided on; `None` if its zone is not there.
-    async fn ground(&self, tx: &mut dyn Tx, job: &Job) -> Result<Option<Ground>, StoreError> {
+    /// Locks the zone and loads the state that a change is validated against. `None` if the zone is missing.
+    async fn load_context(&self, tx: &mut dyn Tx, job: &Job) -> Result<Option<Ground>, StoreError> {
         let (zone, subject) = (job.change.zone(), job.change.subject());
         recordsets::ground(tx, zone, subject, self.config.quota_rules()).await
     }
 
-    /// Makes a change. The zone is to be written as it comes back, and what is on the sheet.
+    /// Applies a change. The caller must write the returned zone and `write_set`.
     async fn make_change(
         &self,
         tx: &mut dyn Tx,
         job: &Job,
-        ground: Ground,
-        sheet: &mut Sheet,
+        context: Ground,
+        write_set: &mut WriteSet,
     ) -> Result<(Recordset, Zone), CentralError> {
         let Job { cx, change, lag, .. } = job;
-        let ground = Ground { zone: visible(tx, cx, ground.zone).await?, ..ground };
+        let context = Ground { zone: visible(tx, cx, context.zone).await?, ..context };
         let (changed, zone) = match change {
-            Change::Create(id, m) => self.create_recordset_in(tx, cx, ground, *id, m, sheet).await,
-            Change::Update(m) => self.update_recordset_in(tx, cx, ground, m, sheet).await,
-            Change::Delete(_) => self.delete_recordset_in(tx, cx, ground, sheet).await,
+            Change::Create(id, m) => self.create_recordset_in(tx, cx, context, *id, m, write_set).await,
+            Change::Update(m) => self.update_recordset_in(tx, cx, context, m, write_set).await,
+            Change::Delete(_) => self.delete_recordset_in(tx, cx, context, write_set).await,
         }?;
         lag.note(zone.progress);
         Ok((changed, zone))

@@ -1,12 +1,13 @@
-//! Changing many recordsets of a zone together: decided as a whole, then written.
+//! Validates and applies a change set: many recordset changes to one zone.
 //!
-//! Invariants: every rule is asked of what would be there afterwards; all items that are wrong are told at once; one transaction,
-//! one generation, and the zone is held from the first look on.
+//! Invariants:
+//! - Rules are checked against the resulting state, and all invalid items are reported together.
+//! - A change set is one transaction and one generation. The zone is locked before the first read.
 
 use std::collections::{HashMap, HashSet};
 
 use super::placement;
-use super::writes::{author, entry, is_reserved, moved, shown, writable};
+use super::writes::{adjust_count, author, entry, is_reserved, with_status, writable};
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
@@ -33,27 +34,26 @@ use crate::store::repo::recordsets::{self, Place, Spread};
 use crate::store::repo::{journal, zones};
 use crate::transport::{Cx, Fault, FaultCode};
 
-/// How what is wrong is told of.
+/// How errors identify the offending item.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Named {
-    /// By the place in the request.
-    ByPlace,
-    /// By name and type: the client named no recordsets.
+pub(crate) enum ErrorPath {
+    /// By index in the request.
+    ByIndex,
+    /// By name and type, for items that the client did not submit (rollback).
     ByRecordset,
 }
 
-/// One recordset before and after; it is there at one of both times at least.
-struct Move<'i> {
+/// A recordset before and after an item. At least one side is set.
+struct Transition<'i> {
     item: &'i Item,
     before: Option<Recordset>,
     after: Option<Recordset>,
 }
 
-/// What is wrong with an item; of the whole set, without one.
-type Wrong<'i> = (Option<&'i Item>, Fault);
+/// An error in one item or, with `None`, in the change set as a whole.
+type ItemError<'i> = (Option<&'i Item>, Fault);
 
 impl CentralService {
-    /// Changes many recordsets of a zone.
     pub(crate) async fn apply_in(
         &self,
         tx: &mut dyn Tx,
@@ -65,7 +65,7 @@ impl CentralService {
         writable(&zone)?;
         self.allow_zone(cx, Rule::CreateChangeset, &zone)?;
         if m.if_serial.is_some_and(|serial| serial != zone.serial || zone.progress.is_unpublished()) {
-            return Err(refusals::other_serial(&zone).into());
+            return Err(refusals::serial_mismatch(&zone).into());
         }
         let (mut names, mut ids) = (Vec::new(), Vec::new());
         for item in &m.items {
@@ -75,41 +75,41 @@ impl CentralService {
             }
         }
         let rules = self.config.quota_rules();
-        let there = recordsets::spread(tx, &zone, names.into_iter(), &ids, rules).await?;
-        self.change_in(tx, cx, zone, there, &m.items, Named::ByPlace, m.dry_run, lag).await
+        let existing = recordsets::spread(tx, &zone, names.into_iter(), &ids, rules).await?;
+        self.change_in(tx, cx, zone, existing, &m.items, ErrorPath::ByIndex, m.dry_run, lag).await
     }
 
-    /// Makes all of these changes in a zone that is held, or tells what is wrong with them.
-    #[expect(clippy::too_many_arguments, reason = "what is decided on, and what is decided")]
+    /// Applies `items` to a locked zone, or fails with all their errors.
+    #[expect(clippy::too_many_arguments, reason = "takes both the zone state and the request")]
     pub(crate) async fn change_in(
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
         zone: Zone,
-        there: Spread,
+        existing: Spread,
         items: &[Item],
-        named: Named,
+        error_path: ErrorPath,
         dry_run: bool,
         lag: &Lag,
     ) -> Result<Applied, CentralError> {
         let now = self.clock.now();
-        let (moves, mut wrong) = self.moves(cx, &zone, &there, items, now);
-        self.judge(&zone, &there, &moves, &mut wrong);
-        if let Some(fault) = refusal(wrong, named) {
+        let (transitions, mut errors) = self.evaluate_items(cx, &zone, &existing, items, now);
+        self.check_result(&zone, &existing, &transitions, &mut errors);
+        if let Some(fault) = combine_errors(errors, error_path) {
             return Err(fault.into());
         }
-        let effects: Vec<Effected> = moves.iter().filter_map(effected).collect();
+        let effects: Vec<Effected> = transitions.iter().filter_map(effected).collect();
         let is_change = effects.iter().any(Effected::changes_zone);
         let progress = if is_change { zone.progress.changed() } else { zone.progress };
         let generation = progress.generation;
         let mut zone = zone;
-        let mut lines = Vec::new();
+        let mut entries = Vec::new();
         let mut new = Vec::new();
-        let mut told = Vec::new();
+        let mut events = Vec::new();
         zone.progress = progress;
         let mut done = Vec::with_capacity(effects.len());
-        for (Move { before, after, .. }, Effected { step, effect, recordset }) in
-            moves.into_iter().zip(effects)
+        for (Transition { before, after, .. }, Effected { step, effect, recordset }) in
+            transitions.into_iter().zip(effects)
         {
             let mut set = recordset;
             match effect {
@@ -125,7 +125,7 @@ impl CentralService {
                 Effect::Created => {
                     set.generation = generation;
                     new.push(set.clone());
-                    set = shown(progress, set);
+                    set = with_status(progress, set);
                 }
                 Effect::Updated => {
                     set.generation = generation;
@@ -134,22 +134,22 @@ impl CentralService {
                         true => (set.version, set.updated_at) = (set.version + 1, Some(now)),
                         false => recordsets::update(tx, &mut set, now).await?,
                     }
-                    set = shown(progress, set);
+                    set = with_status(progress, set);
                 }
             }
             if effect != Effect::Unchanged {
-                count(&mut zone, before.as_ref(), after.as_ref());
-                lines.extend(entry(generation, before.as_ref(), after.as_ref()));
-                told.push((effect, before, set.clone()));
+                update_counts(&mut zone, before.as_ref(), after.as_ref());
+                entries.extend(entry(generation, before.as_ref(), after.as_ref()));
+                events.push((effect, before, set.clone()));
             }
             done.push(Effected { step, effect, recordset: set });
         }
-        if !dry_run && !told.is_empty() {
+        if !dry_run && !events.is_empty() {
             recordsets::insert_many(tx, &new).await?;
-            journal::append_by(tx, zone.id, &lines, now, &author(cx)).await?;
+            journal::append_by(tx, zone.id, &entries, now, &author(cx)).await?;
             zones::advance(tx, &mut zone, now).await?;
             lag.note(progress);
-            for (effect, before, set) in &told {
+            for (effect, before, set) in &events {
                 let event = match (effect, before) {
                     (Effect::Deleted, _) => Event::RecordsetDeleted(set),
                     (_, Some(before)) => Event::RecordsetUpdated(before, set),
@@ -161,38 +161,38 @@ impl CentralService {
         Ok(Applied { zone, dry_run, effects: done })
     }
 
-    /// What each item does to its recordset, by itself; and which ones may not.
-    fn moves<'i>(
+    /// Evaluates each item in isolation and returns the transitions and errors.
+    fn evaluate_items<'i>(
         &self,
         cx: &Cx,
         zone: &Zone,
-        there: &Spread,
+        existing: &Spread,
         items: &'i [Item],
         now: Timestamp,
-    ) -> (Vec<Move<'i>>, Vec<Wrong<'i>>) {
-        let (mut moves, mut wrong) = (Vec::with_capacity(items.len()), Vec::new());
+    ) -> (Vec<Transition<'i>>, Vec<ItemError<'i>>) {
+        let (mut transitions, mut errors) = (Vec::with_capacity(items.len()), Vec::new());
         let mut seen = HashSet::new();
         for item in items {
             let place = match &item.subject {
                 Subject::Named(name, kind) => Some(Place::of(name, *kind)),
-                Subject::Known(id) => there.places.get(id).cloned(),
+                Subject::Known(id) => existing.places.get(id).cloned(),
             };
-            let before = place.as_ref().and_then(|place| there.rows.get(place));
+            let before = place.as_ref().and_then(|place| existing.rows.get(place));
             let is_first = place.is_none_or(|place| seen.insert(place));
             let after = match is_first {
-                true => self.after(cx, zone, item, before, now),
-                false => Err(refusals::named_twice()),
+                true => self.evaluate_item(cx, zone, item, before, now),
+                false => Err(refusals::duplicate_change()),
             };
             match after {
-                Ok(after) => moves.push(Move { item, before: before.cloned(), after }),
-                Err(fault) => wrong.push((Some(item), fault)),
+                Ok(after) => transitions.push(Transition { item, before: before.cloned(), after }),
+                Err(fault) => errors.push((Some(item), fault)),
             }
         }
-        (moves, wrong)
+        (transitions, errors)
     }
 
-    /// What becomes of a recordset.
-    fn after(
+    /// Returns the recordset that results from `item`; `None` if it is deleted.
+    fn evaluate_item(
         &self,
         cx: &Cx,
         zone: &Zone,
@@ -204,7 +204,7 @@ impl CentralService {
         if let (Some(set), Some(wanted)) = (before, item.if_version)
             && set.version != wanted
         {
-            return Err(refusals::other_version(set.version));
+            return Err(refusals::version_mismatch(set.version));
         }
         match (item.step, before) {
             (Step::Create, Some(set)) if set.kind == RecordType::Cname => {
@@ -263,7 +263,7 @@ impl CentralService {
                 self.recordset_ttl(cx, item.ttl, set.ttl).map_err(Fault::from)?;
                 let records = match &item.subject {
                     Subject::Named(..) => item.records.clone(),
-                    Subject::Known(_) => readable(set, &item.records)?,
+                    Subject::Known(_) => validate_records(set, &item.records)?,
                 };
                 let description = item.description.clone().unwrap_or_else(|| set.description.clone());
                 Ok(Some(Recordset { ttl: item.ttl, description, records, ..set.clone() }))
@@ -281,13 +281,19 @@ impl CentralService {
         }
     }
 
-    /// Holds what would be there to the rules and quotas.
-    fn judge<'i>(&self, zone: &Zone, there: &Spread, moves: &[Move<'i>], wrong: &mut Vec<Wrong<'i>>) {
+    /// Checks the resulting state against placement rules and quotas.
+    fn check_result<'i>(
+        &self,
+        zone: &Zone,
+        existing: &Spread,
+        transitions: &[Transition<'i>],
+        errors: &mut Vec<ItemError<'i>>,
+    ) {
         let mut kinds: HashMap<String, HashSet<RecordType>> = HashMap::new();
-        for set in there.rows.values() {
+        for set in existing.rows.values() {
             kinds.entry(set.name.key()).or_default().insert(set.kind);
         }
-        for Move { before, after, .. } in moves {
+        for Transition { before, after, .. } in transitions {
             match (before, after) {
                 (Some(set), None) => {
                     kinds.entry(set.name.key()).or_default().remove(&set.kind);
@@ -300,8 +306,8 @@ impl CentralService {
         }
         let mut counted = zone.clone();
         let (mut creates, mut changes) = (false, false);
-        for Move { item, before, after } in moves {
-            count(&mut counted, before.as_ref(), after.as_ref());
+        for Transition { item, before, after } in transitions {
+            update_counts(&mut counted, before.as_ref(), after.as_ref());
             let Some(set) = after else { continue };
             (creates, changes) = (creates || before.is_none(), true);
             let neighbours: Vec<RecordType> = kinds
@@ -317,17 +323,17 @@ impl CentralService {
                 rtype: set.kind,
                 record_count: set.records.len(),
                 neighbours: &neighbours,
-                child_zones: &there.children,
+                child_zones: &existing.children,
                 max_name_len: self.config.max_recordset_name_len,
             };
             if let Err(error) = placement.check() {
-                wrong.push((Some(item), placement::refused(&error)));
+                errors.push((Some(item), placement::refused(&error)));
                 continue;
             }
             let size = (Resource::RecordsetRecords, set.records.len() as u64);
-            let over = there.quotas.filter(|_| !set.managed).map(|quotas| quotas.exceeded(&[size]));
+            let over = existing.quotas.filter(|_| !set.managed).map(|quotas| quotas.exceeded(&[size]));
             if let Some(over) = over.filter(|over| !over.is_empty()) {
-                wrong.push((Some(item), refusals::over_quota(&over)));
+                errors.push((Some(item), refusals::over_quota(&over)));
             }
         }
         let mut wanted = Vec::new();
@@ -337,22 +343,22 @@ impl CentralService {
         if changes {
             wanted.push((Resource::ZoneRecords, counted.record_count));
         }
-        let over = there.quotas.map_or_else(Vec::new, |quotas| quotas.exceeded(&wanted));
+        let over = existing.quotas.map_or_else(Vec::new, |quotas| quotas.exceeded(&wanted));
         if !over.is_empty() {
-            wrong.push((None, refusals::over_quota(&over)));
+            errors.push((None, refusals::over_quota(&over)));
         }
     }
 }
 
-/// Counts a recordset out and in; managed records do not count.
-fn count(zone: &mut Zone, before: Option<&Recordset>, after: Option<&Recordset>) {
+/// Updates the zone's counters for one transition. Managed records are not counted.
+fn update_counts(zone: &mut Zone, before: Option<&Recordset>, after: Option<&Recordset>) {
     let records = |set: Option<&Recordset>| set.filter(|set| !set.managed).map_or(0, |set| set.records.len());
     zone.recordset_count =
-        moved(zone.recordset_count, usize::from(before.is_some()), usize::from(after.is_some()));
-    zone.record_count = moved(zone.record_count, records(before), records(after));
+        adjust_count(zone.recordset_count, usize::from(before.is_some()), usize::from(after.is_some()));
+    zone.record_count = adjust_count(zone.record_count, records(before), records(after));
 }
 
-fn effected(Move { item, before, after }: &Move<'_>) -> Option<Effected> {
+fn effected(Transition { item, before, after }: &Transition<'_>) -> Option<Effected> {
     let (effect, recordset) = match (before, after) {
         (Some(before), Some(after)) if before == after => (Effect::Unchanged, after),
         (Some(_), Some(after)) => (Effect::Updated, after),
@@ -363,8 +369,8 @@ fn effected(Move { item, before, after }: &Move<'_>) -> Option<Effected> {
     Some(Effected { step: item.step, effect, recordset: recordset.clone() })
 }
 
-/// The records, each once, if all of them are data of the set's type; otherwise all that are not.
-fn readable(set: &Recordset, records: &[String]) -> Result<Vec<String>, Fault> {
+/// Deduplicates `records` and validates them for the set's type. The error lists every invalid record.
+fn validate_records(set: &Recordset, records: &[String]) -> Result<Vec<String>, Fault> {
     let mut seen = HashSet::new();
     let mut violations = Vec::new();
     let (mut good, mut volume) = (Vec::new(), Volume::default());
@@ -390,28 +396,29 @@ fn readable(set: &Recordset, records: &[String]) -> Result<Vec<String>, Fault> {
     Ok(good)
 }
 
-/// All that is wrong, as one fault.
-fn refusal(mut wrong: Vec<Wrong<'_>>, named: Named) -> Option<Fault> {
-    if let Some((_, open)) = wrong.iter().find(|(_, fault)| remote::is_open(fault)) {
+/// Combines the errors into one fault.
+fn combine_errors(mut errors: Vec<ItemError<'_>>, error_path: ErrorPath) -> Option<Fault> {
+    if let Some((_, open)) = errors.iter().find(|(_, fault)| remote::is_pending_query(fault)) {
         return Some(open.clone());
     }
-    wrong.sort_by_key(|(item, _)| item.map_or(u32::MAX, |item| item.at));
-    let code = wrong.first()?.1.code;
-    if let [(None, fault)] = wrong.as_slice() {
+    errors.sort_by_key(|(item, _)| item.map_or(u32::MAX, |item| item.at));
+    let code = errors.first()?.1.code;
+    if let [(None, fault)] = errors.as_slice() {
         return Some(fault.clone());
     }
-    let is_one_kind = wrong.iter().all(|(_, fault)| fault.code == code);
+    let is_one_kind = errors.iter().all(|(_, fault)| fault.code == code);
     let code = if is_one_kind { code } else { FaultCode::Invalid };
-    let details = wrong.into_iter().flat_map(|(item, fault)| told(item, fault, named)).collect();
+    let details =
+        errors.into_iter().flat_map(|(item, fault)| to_violations(item, fault, error_path)).collect();
     Some(Fault { details, ..Fault::new(code, "invalid_changeset") })
 }
 
-fn told(item: Option<&Item>, fault: Fault, named: Named) -> Vec<Violation> {
+fn to_violations(item: Option<&Item>, fault: Fault, error_path: ErrorPath) -> Vec<Violation> {
     let name = |text: &str| PathElement::Name(text.to_owned());
-    let path = match (item, named) {
+    let path = match (item, error_path) {
         (None, _) => vec![name("changes")],
-        (Some(item), Named::ByPlace) => vec![name("changes"), PathElement::Index(item.at)],
-        (Some(item), Named::ByRecordset) => match &item.subject {
+        (Some(item), ErrorPath::ByIndex) => vec![name("changes"), PathElement::Index(item.at)],
+        (Some(item), ErrorPath::ByRecordset) => match &item.subject {
             Subject::Named(owner, kind) => vec![name(owner.as_str()), name(&kind.to_string())],
             Subject::Known(id) => vec![name(&id.to_string())],
         },

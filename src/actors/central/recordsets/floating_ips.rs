@@ -1,8 +1,10 @@
-//! PTR records of floating IPs: the messages of [`crate::actors::central::api::floating_ips`].
+//! Handlers for [`crate::actors::central::api::floating_ips`].
 //!
-//! Invariants: the zone that an address needs is made with its first record, in the same transaction, for the service's own
-//! project. A record is shown to the project and for the floating IP that it was made for, and to nobody else; one whose
-//! floating IP its project has no more goes away once somebody looks who can prove it. What clients made at such a name stays theirs.
+//! Invariants:
+//! - A missing reverse zone is created with its first record, in one transaction, in the service's own project.
+//! - A record is visible only to the project, and for the floating IP, that it was created for.
+//! - A record is removed when a lookup proves that its project released the floating IP.
+//! - Records that clients created at the same name remain theirs.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,7 +12,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::placement;
-use super::writes::{shown, writable};
+use super::writes::{with_status, writable};
 use crate::actors::central::api::floating_ips::{FindPtrs, Gone, SetPtr, UnsetPtr};
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::error::CentralError;
@@ -33,16 +35,16 @@ use crate::store::repo::recordsets::{self, Ground, Subject};
 use crate::store::repo::zones;
 use crate::transport::{Cx, Fault, Handle};
 
-/// Records that one look removes at most.
-const MOST_REMOVED: usize = 100;
-/// No answer of the network service is older than this when it is looked at.
-const ANSWER_AGE: Duration = Duration::from_secs(300);
+/// Maximum number of stale records removed per lookup.
+const MAX_REMOVALS: usize = 100;
+/// Upper bound on the age of a network service response when central processes it.
+const MAX_RESPONSE_AGE: Duration = Duration::from_secs(300);
 
-/// What setting a record did.
+/// The result of setting a PTR record.
 #[derive(Debug, Serialize, Deserialize)]
 struct Done {
     ptr: Ptr,
-    /// Zones that workers have to look at.
+    /// Zones to publish.
     touched: Vec<ZoneId>,
 }
 
@@ -50,45 +52,46 @@ impl Handle<FindPtrs> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindPtrs) -> Result<Vec<Option<Ptr>>, Fault> {
         let project = &own_project(cx)?;
         let names = m.seen.iter().map(ptr_name).collect::<Result<Vec<_>, _>>()?;
-        let (here, own) = self
+        let (at_names, own) = self
             .store
             .read(|tx| {
                 Box::pin(async {
-                    let here = managed::at(tx, &names).await?;
+                    let at_names = managed::at(tx, &names).await?;
                     let own = match m.gone {
                         Gone::Unknown => Vec::new(),
                         Gone::OthersIn(_) | Gone::One(..) => managed::of(tx, project).await?,
                     };
-                    Ok::<_, CentralError>((here, own))
+                    Ok::<_, CentralError>((at_names, own))
                 })
             })
             .await?;
         let now = self.clock.now();
         let answer_age = Duration::from_millis(m.age);
-        let at = |name: &Name| here.iter().filter(|made| made.set.name == *name).collect::<Vec<_>>();
+        let at = |name: &Name| at_names.iter().filter(|record| record.set.name == *name).collect::<Vec<_>>();
         let mut stale: Vec<&ManagedPtr> = Vec::new();
         let mut found = Vec::with_capacity(m.seen.len());
         for (ip, name) in m.seen.iter().zip(&names) {
             let (ours, others): (Vec<_>, Vec<_>) =
-                at(name).into_iter().partition(|made| made.is_of(project, ip));
-            // Another region may have the same addresses, and nothing is known of those. Nor of whom the address was given to since.
-            let is_stale = |made: &&ManagedPtr| made.region == ip.region && age(&made.set, now) >= answer_age;
+                at(name).into_iter().partition(|record| record.is_of(project, ip));
+            // Other regions may use the same address, and it may have been reassigned since the response.
+            let is_stale =
+                |record: &&ManagedPtr| record.region == ip.region && age(&record.set, now) >= answer_age;
             stale.extend(others.into_iter().filter(is_stale));
-            found.push(ours.first().map(|made| ptr(&made.set, made)));
+            found.push(ours.first().map(|record| ptr(&record.set, record)));
         }
-        let is_gone = |made: &&ManagedPtr| {
+        let is_gone = |record: &&ManagedPtr| {
             let is_missing = match &m.gone {
                 Gone::Unknown => false,
                 Gone::OthersIn(regions) => {
-                    regions.contains(&made.region)
+                    regions.contains(&record.region)
                         && !m
                             .seen
                             .iter()
-                            .any(|ip| ip.region == made.region && Some(ip.id) == made.floating_ip)
+                            .any(|ip| ip.region == record.region && Some(ip.id) == record.floating_ip)
                 }
-                Gone::One(region, id) => made.region == *region && made.floating_ip == Some(*id),
+                Gone::One(region, id) => record.region == *region && record.floating_ip == Some(*id),
             };
-            is_missing && age(&made.set, now) > ANSWER_AGE
+            is_missing && age(&record.set, now) > MAX_RESPONSE_AGE
         };
         if sees_all(cx) {
             stale.extend(own.iter().filter(is_gone));
@@ -119,11 +122,11 @@ impl Handle<UnsetPtr> for CentralService {
         let zone = self
             .once::<UnsetPtr, _, _>(cx, |tx| {
                 Box::pin(async {
-                    let made = managed::at(tx, std::slice::from_ref(&name)).await?;
-                    let made = made.into_iter().find(|made| made.is_of(project, &m.ip));
-                    let made = made.ok_or_else(no_ptr)?;
-                    match self.remove_in(tx, cx, &made).await? {
-                        true => Ok(made.set.zone_id),
+                    let record = managed::at(tx, std::slice::from_ref(&name)).await?;
+                    let record = record.into_iter().find(|record| record.is_of(project, &m.ip));
+                    let record = record.ok_or_else(no_ptr)?;
+                    match self.remove_in(tx, cx, &record).await? {
+                        true => Ok(record.set.zone_id),
                         false => Err(no_ptr().into()),
                     }
                 })
@@ -146,21 +149,21 @@ impl CentralService {
         let name = ptr_name(&m.ip)?;
         let mut touched = Vec::new();
         let zone_id = self.reverse_zone(tx, cx, &m.ip, &mut touched).await?;
-        let ground = recordsets::ground(tx, zone_id, Subject::New(&name), self.config.quota_rules()).await?;
-        let Ground { zone, kinds, has_children, .. } = ground.ok_or_else(refusals::zone_not_found)?;
+        let context = recordsets::ground(tx, zone_id, Subject::New(&name), self.config.quota_rules()).await?;
+        let Ground { zone, kinds, has_children, .. } = context.ok_or_else(refusals::zone_not_found)?;
         writable(&zone)?;
         if zone.kind != ZoneKind::Primary {
-            return Err(refusals::bad_request("The reverse zone is not a primary one").into());
+            return Err(refusals::bad_request("The reverse zone is not a primary zone").into());
         }
         let old = recordsets::by_name_type(tx, zone.id, &name, RecordType::Ptr).await?;
-        let made = managed::at(tx, std::slice::from_ref(&name)).await?;
+        let record = managed::at(tx, std::slice::from_ref(&name)).await?;
         if let Some(old) = &old {
-            let made = made.iter().find(|made| made.set.id == old.id);
-            self.may_take(&zone, project, m, old, made)?;
+            let record = record.iter().find(|record| record.set.id == old.id);
+            self.check_overwrite(&zone, project, m, old, record)?;
         }
-        let (longest, is_new) = (self.config.max_recordset_name_len, old.is_none());
+        let (max_name_len, is_new) = (self.config.max_recordset_name_len, old.is_none());
         let place = (&name, RecordType::Ptr, 1);
-        placement::check(tx, &zone, place, is_new, longest, kinds, has_children).await?;
+        placement::check(tx, &zone, place, is_new, max_name_len, kinds, has_children).await?;
         let now = self.clock.now();
         let progress = zone.progress.changed();
         let counted = old.as_ref().map_or(0, |old| if old.managed { 0 } else { old.records.len() as u64 });
@@ -196,46 +199,46 @@ impl CentralService {
             ..zone
         };
         self.finish(tx, cx, zone, old.as_ref(), Some(&set), now).await?;
-        let set = shown(progress, set);
+        let set = with_status(progress, set);
         let event = match &old {
             None => Event::RecordsetCreated(&set),
             Some(old) => Event::RecordsetUpdated(old, &set),
         };
         self.emit(tx, cx, event, now).await?;
         touched.push(zone_id);
-        let made = ManagedPtr {
+        let record = ManagedPtr {
             zone_ttl,
             tenant: Some(project.clone()),
             region: m.ip.region.clone(),
             floating_ip: Some(m.ip.id),
             set,
         };
-        Ok(Done { ptr: ptr(&made.set, &made), touched })
+        Ok(Done { ptr: ptr(&record.set, &record), touched })
     }
 
-    /// Refuses to write over what is somebody else's: a client's own record in a zone that is neither the service's nor the
-    /// caller's, or the record of another project's floating IP: of another region, or given the address since it was the caller's.
-    fn may_take(
+    /// Refuses to overwrite a client's record in a third project's zone, or the record of another project's floating IP
+    /// that is in another region or was written after the caller's ownership was confirmed.
+    fn check_overwrite(
         &self,
         zone: &Zone,
         project: &ProjectId,
         m: &SetPtr,
         old: &Recordset,
-        made: Option<&ManagedPtr>,
+        record: Option<&ManagedPtr>,
     ) -> Result<(), CentralError> {
         let is_ours = [project, &self.config.managed_resource_tenant_id]
             .contains(&zone.project_id.as_ref().unwrap_or(project));
-        let free = match made {
-            Some(made) if made.tenant.as_ref() == Some(project) => true,
-            Some(made) => {
-                made.region == m.ip.region && age(old, self.clock.now()) >= Duration::from_millis(m.age)
+        let free = match record {
+            Some(record) if record.tenant.as_ref() == Some(project) => true,
+            Some(record) => {
+                record.region == m.ip.region && age(old, self.clock.now()) >= Duration::from_millis(m.age)
             }
             None => old.managed || is_ours,
         };
         if free { Ok(()) } else { Err(refusals::duplicate_recordset().into()) }
     }
 
-    /// The zone that the address's record goes into, made if there is none.
+    /// Returns the reverse zone for the address, creating it if needed.
     async fn reverse_zone(
         &self,
         tx: &mut dyn Tx,
@@ -243,18 +246,18 @@ impl CentralService {
         ip: &FloatingIp,
         touched: &mut Vec<ZoneId>,
     ) -> Result<ZoneId, CentralError> {
-        let name = ip.address.zone_name().map_err(|error| unnamed(&error))?;
+        let name = ip.address.zone_name().map_err(|error| name_fault(&error))?;
         let project = &self.config.managed_resource_tenant_id;
-        if let Some(zone) = best(&zones::by_name(tx, &name).await?, project) {
+        if let Some(zone) = preferred_zone(&zones::by_name(tx, &name).await?, project) {
             return Ok(zone);
         }
-        // Somebody else may be making it.
+        // Another request may be creating it concurrently.
         zones::hold_for_create(tx, None, &name).await?;
-        if let Some(zone) = best(&zones::by_name(tx, &name).await?, project) {
+        if let Some(zone) = preferred_zone(&zones::by_name(tx, &name).await?, project) {
             return Ok(zone);
         }
         let mut limits = self.limits();
-        // Nobody asked for these zones, and nobody could make room for them.
+        // These zones are created implicitly, and users could not free quota for them.
         limits.quotas = QuotaRules::UNLIMITED;
         let email = self.config.managed_resource_email.clone();
         let now = self.clock.now();
@@ -284,20 +287,20 @@ impl CentralService {
         Ok(created.zone.id)
     }
 
-    /// Removes records whose floating IPs are gone; what fails is tried again by whoever notices next.
+    /// Removes the records of released floating IPs. The next lookup retries failures.
     async fn remove_stale(&self, cx: &Cx, stale: &[&ManagedPtr]) {
         let mut touched = BTreeSet::new();
-        for made in stale.iter().take(MOST_REMOVED) {
-            let removed = self.store.transact(|tx| Box::pin(self.remove_in(tx, cx, made))).await;
+        for record in stale.iter().take(MAX_REMOVALS) {
+            let removed = self.store.transact(|tx| Box::pin(self.remove_in(tx, cx, record))).await;
             match removed {
                 Ok(true) => {
-                    let (zone, name) = (made.set.zone_id, made.set.name.as_str());
-                    tracing::info!(%zone, name, region = made.region, "the PTR record of a floating IP that is gone was removed");
+                    let (zone, name) = (record.set.zone_id, record.set.name.as_str());
+                    tracing::info!(%zone, name, region = record.region, "removed PTR record of a released floating IP");
                     touched.insert(zone);
                 }
                 Ok(false) => {}
                 Err(error) => {
-                    tracing::warn!(%error, "the PTR record of a floating IP that is gone stays for now");
+                    tracing::warn!(%error, "failed to remove PTR record of a released floating IP");
                 }
             }
         }
@@ -306,18 +309,18 @@ impl CentralService {
         }
     }
 
-    /// Removes a record, if it is still the one that was seen; answers whether it was.
+    /// Removes the record if it still belongs to the same floating IP. Returns whether it did.
     async fn remove_in(&self, tx: &mut dyn Tx, cx: &Cx, seen: &ManagedPtr) -> Result<bool, CentralError> {
         let subject = Subject::Old(seen.set.id);
-        let ground = recordsets::ground(tx, seen.set.zone_id, subject, self.config.quota_rules()).await?;
-        let Some(Ground { zone, set: Some(set), .. }) = ground else { return Ok(false) };
-        let made = managed::at(tx, std::slice::from_ref(&set.name)).await?;
-        let is_same = |made: &ManagedPtr| {
-            made.set.id == seen.set.id
-                && (&made.tenant, &made.region, made.floating_ip)
+        let context = recordsets::ground(tx, seen.set.zone_id, subject, self.config.quota_rules()).await?;
+        let Some(Ground { zone, set: Some(set), .. }) = context else { return Ok(false) };
+        let record = managed::at(tx, std::slice::from_ref(&set.name)).await?;
+        let is_same = |record: &ManagedPtr| {
+            record.set.id == seen.set.id
+                && (&record.tenant, &record.region, record.floating_ip)
                     == (&seen.tenant, &seen.region, seen.floating_ip)
         };
-        if !made.iter().any(is_same) || zone.progress.is_deleting() {
+        if !record.iter().any(is_same) || zone.progress.is_deleting() {
             return Ok(false);
         }
         recordsets::take_away(tx, &set).await?;
@@ -335,13 +338,13 @@ impl CentralService {
     }
 }
 
-/// Whether the network service shows the caller all floating IPs of the project. It leaves out, without an error, what the roles
-/// of a token may not see, and knows nothing of somebody who acts for another project.
+/// Whether the network service lists all of the project's floating IPs to this caller. It silently omits those that the
+/// token's roles may not see, and ignores project impersonation.
 fn sees_all(cx: &Cx) -> bool {
     cx.caller.original_project.is_none() && (cx.caller.has_role("reader") || cx.caller.has_role("admin"))
 }
 
-/// How long ago it was written.
+/// Time since the last write.
 fn age(set: &Recordset, now: Timestamp) -> Duration {
     now.since(set.updated_at.unwrap_or(set.created_at))
 }
@@ -350,17 +353,17 @@ fn own_project(cx: &Cx) -> Result<ProjectId, Fault> {
     cx.caller.project.clone().ok_or_else(refusals::missing_project)
 }
 
-/// Of several zones of a name the service's own, or else the oldest.
-fn best(zones: &[Zone], project: &ProjectId) -> Option<ZoneId> {
+/// Picks the service's own zone among zones of the same name, or else the oldest.
+fn preferred_zone(zones: &[Zone], project: &ProjectId) -> Option<ZoneId> {
     let own = zones.iter().find(|zone| zone.project_id.as_ref() == Some(project));
     own.or(zones.first()).map(|zone| zone.id)
 }
 
 fn ptr_name(ip: &FloatingIp) -> Result<Name, Fault> {
-    ip.address.ptr_name().map_err(|error| unnamed(&error))
+    ip.address.ptr_name().map_err(|error| name_fault(&error))
 }
 
-fn unnamed(error: &impl ToString) -> Fault {
+fn name_fault(error: &impl ToString) -> Fault {
     Fault::internal("unknown", error.to_string())
 }
 
@@ -368,11 +371,11 @@ fn no_ptr() -> Fault {
     Fault::not_found("not_found", "The floating IP has no PTR record")
 }
 
-fn ptr(set: &Recordset, made: &ManagedPtr) -> Ptr {
+fn ptr(set: &Recordset, record: &ManagedPtr) -> Ptr {
     Ptr {
         zone_id: set.zone_id,
         ptrdname: set.records.first().cloned().unwrap_or_default(),
-        ttl: set.ttl.unwrap_or(made.zone_ttl),
+        ttl: set.ttl.unwrap_or(record.zone_ttl),
         description: set.description.clone(),
         action: set.action,
         status: set.status,

@@ -1,4 +1,4 @@
-//! Recordsets: the messages of [`crate::actors::central::api::recordsets`].
+//! Handlers for [`crate::actors::central::api::recordsets`].
 
 use super::batch::Change;
 use super::placement;
@@ -6,7 +6,7 @@ use crate::actors::central::api::recordsets::{
     CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset,
 };
 use crate::actors::central::error::CentralError;
-use crate::actors::central::policy::authorize::{is_at_home, scope};
+use crate::actors::central::policy::authorize::{has_direct_access, scope};
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::{Rule, Target};
 use crate::domain::ids::RecordsetId;
@@ -26,15 +26,15 @@ impl Handle<CreateRecordset> for CentralService {
 
 impl Handle<GetRecordset> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetRecordset) -> Result<Recordset, Fault> {
-        let found = self.look_at_recordset(m.id).await?;
+        let found = self.lookup_recordset(m.id).await?;
         let Some(found) = found.filter(|found| m.zone_id.is_none_or(|zone| zone == found.set.zone_id)) else {
             if let Some(zone) = m.zone_id {
                 self.visible_zone(cx, zone).await?;
             }
             return Err(refusals::recordset_not_found());
         };
-        if is_at_home(cx, found.zone_owner.as_ref()) {
-            self.allow_at_home(cx, Rule::GetRecordset, &found)?;
+        if has_direct_access(cx, found.zone_owner.as_ref()) {
+            self.allow_direct(cx, Rule::GetRecordset, &found)?;
             return Ok(found.set);
         }
         let zone = self.visible_zone(cx, found.set.zone_id).await.map_err(|fault| match fault.code {
@@ -51,7 +51,7 @@ impl Handle<FindRecordsets> for CentralService {
         if let Err(refusal) =
             self.allow(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))
         {
-            // A zone that the caller may not see does not exist, whatever he may do.
+            // An invisible zone yields "not found", which takes precedence over the policy error.
             if let Some(id) = m.zone_id {
                 self.visible_zone(cx, id).await?;
             }
@@ -61,7 +61,7 @@ impl Handle<FindRecordsets> for CentralService {
         let found = self.store.read(|tx| {
             Box::pin(async {
                 Ok::<_, CentralError>(match m.zone_id {
-                    // Whoever sees the zone sees all that is in it.
+                    // Access to a zone includes all its recordsets.
                     Some(id) => recordsets::find_in_zone(tx, id, &scope, &m.filter, &m.page).await?,
                     None => Some(recordsets::find(tx, Within::Owned(&scope), &m.filter, &m.page).await?),
                 })

@@ -1,4 +1,4 @@
-//! Changes of a zone as a whole: the messages of [`crate::actors::central::api::changes`].
+//! Handlers for [`crate::actors::central::api::changes`].
 
 use crate::actors::central::api::changes::{ApplyChangeset, FindZoneChanges, RollbackZone};
 use crate::actors::central::error::CentralError;
@@ -24,7 +24,7 @@ impl Handle<ApplyChangeset> for CentralService {
                 self.once::<ApplyChangeset, _, _>(cx, |tx| Box::pin(self.apply_in(tx, cx, &m, &lag))).await?
             }
         };
-        self.tell_of(cx, id, &applied, &lag).await;
+        self.nudge_if_changed(cx, id, &applied, &lag).await;
         Ok(applied)
     }
 }
@@ -39,7 +39,7 @@ impl Handle<RollbackZone> for CentralService {
                     .await?
             }
         };
-        self.tell_of(cx, id, &applied, &lag).await;
+        self.nudge_if_changed(cx, id, &applied, &lag).await;
         Ok(applied)
     }
 }
@@ -58,7 +58,7 @@ impl Handle<FindZoneChanges> for CentralService {
 }
 
 impl CentralService {
-    async fn tell_of(&self, cx: &Cx, zone: ZoneId, applied: &Applied, lag: &Lag) {
+    async fn nudge_if_changed(&self, cx: &Cx, zone: ZoneId, applied: &Applied, lag: &Lag) {
         if !applied.dry_run && applied.changes_anything() {
             self.nudge_for(cx, zone, lag).await;
         }

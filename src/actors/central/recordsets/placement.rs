@@ -1,6 +1,6 @@
-//! What the rules of placement need to know of the database.
+//! Loads the data for the recordset placement rules and applies them.
 //!
-//! Invariants: what other recordsets and zones there are is read in the transaction that writes.
+//! Invariants: other recordsets and zones are read in the writing transaction.
 
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
@@ -12,8 +12,7 @@ use crate::transport::Fault;
 
 use crate::actors::central::error::CentralError;
 
-/// Refuses a recordset that may not stand at this name in this zone, given the types of the recordsets there and whether
-/// there are zones below the zone.
+/// Checks that a recordset may exist at `name`. `neighbours` are the record types already there.
 pub(crate) async fn check(
     tx: &mut dyn Tx,
     zone: &Zone,
@@ -23,10 +22,9 @@ pub(crate) async fn check(
     mut neighbours: Vec<RecordType>,
     has_children: bool,
 ) -> Result<(), CentralError> {
-    // A set being changed is no neighbour of itself; nor, of other types than CNAME, is a duplicate: it has an error
-    // of its own.
+    // A set does not conflict with itself. Duplicates, except of CNAME, get a separate error.
     neighbours.retain(|other| *other != kind || (is_new && kind == RecordType::Cname));
-    let child_zones = if has_children { children_around(tx, zone, name).await? } else { Vec::new() };
+    let child_zones = if has_children { enclosing_children(tx, zone, name).await? } else { Vec::new() };
     let placement = Placement {
         zone: &zone.name,
         name,
@@ -39,14 +37,14 @@ pub(crate) async fn check(
     placement.check().map_err(|error| refused(&error).into())
 }
 
-/// The zones below this one that hold `name`.
-async fn children_around(tx: &mut dyn Tx, zone: &Zone, name: &Name) -> Result<Vec<Name>, CentralError> {
+/// Child zones that contain `name`.
+async fn enclosing_children(tx: &mut dyn Tx, zone: &Zone, name: &Name) -> Result<Vec<Name>, CentralError> {
     let mut around = zones::by_name(tx, name).await?;
     around.extend(zones::ancestors(tx, name).await?);
     Ok(around.into_iter().filter(|z| z.parent_id == Some(zone.id)).map(|z| z.name).collect())
 }
 
-/// A broken rule in the words of the API.
+/// Converts a placement error to an API fault.
 pub(crate) fn refused(error: &PlacementError) -> Fault {
     Fault::invalid(error.kind(), error.to_string())
 }

@@ -1,7 +1,8 @@
-//! What several changes of recordsets add to the database, written together.
+//! Buffers the inserts of several recordset changes and writes them together.
 //!
-//! Invariants: new recordsets and lines of the journal are on the sheet until [`Sheet::write`], so nobody may look for them in
-//! between; each line is the only one of its generation, since every change that has one makes a generation.
+//! Invariants:
+//! - Buffered rows are invisible to queries until [`WriteSet::write`].
+//! - Each journal entry has its own generation, because every journaled change starts one.
 
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
@@ -13,20 +14,18 @@ use crate::transport::Cx;
 
 use super::writes::{author, entry};
 
-/// What is to be written.
 #[derive(Debug, Default)]
-pub(crate) struct Sheet {
+pub(crate) struct WriteSet {
     sets: Vec<Recordset>,
     lines: Vec<Line>,
 }
 
-impl Sheet {
-    /// Takes in a new recordset.
+impl WriteSet {
     pub(crate) fn add(&mut self, set: Recordset) {
         self.sets.push(set);
     }
 
-    /// Takes in the journal's line of a change that the zone has counted already, if it is one of the zone.
+    /// Buffers the journal entry, if any, for a change that `zone`'s generation already includes.
     pub(crate) fn note(
         &mut self,
         cx: &Cx,
@@ -39,7 +38,7 @@ impl Sheet {
         self.lines.extend(entry.map(|entry| Line { zone: zone.id, entry, at, author: author(cx) }));
     }
 
-    /// Writes all of it without being waited for.
+    /// Sends the buffered inserts without waiting for their results.
     pub(crate) async fn write(&mut self, tx: &mut dyn Tx) -> Result<(), StoreError> {
         let Self { sets, lines } = std::mem::take(self);
         recordsets::add(tx, &sets.iter().collect::<Vec<_>>()).await?;

@@ -1,7 +1,7 @@
-//! What creating, changing and deleting a recordset does to the database.
+//! Database writes for creating, updating and deleting a recordset.
 //!
-//! Invariants: the zone's row is locked before, so that its counters, its generation and the journal move together; a
-//! recordset without records is no change of the zone.
+//! Invariants: the zone row is locked first, so its counters, generation and journal change together. Creating or
+//! deleting an empty recordset starts no generation.
 
 use crate::domain::auth::policy::Rule;
 use crate::domain::dns::name::Name;
@@ -21,7 +21,7 @@ use crate::store::repo::{recordsets, zones};
 use crate::transport::Cx;
 
 use super::placement;
-use super::write_set::Sheet;
+use super::write_set::WriteSet;
 use crate::actors::central::api::recordsets::{CreateRecordset, UpdateRecordset};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
@@ -29,32 +29,32 @@ use crate::actors::central::zones::admission;
 use crate::actors::central::{CentralService, refusals};
 
 impl CentralService {
-    /// Creates a recordset. The zone is to be written as it comes back, and the recordset and its journal line from the sheet.
+    /// Creates a recordset. The caller must write the returned zone and `write_set`.
     pub(crate) async fn create_recordset_in(
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
-        ground: Ground,
+        context: Ground,
         id: RecordsetId,
         m: &CreateRecordset,
-        sheet: &mut Sheet,
+        write_set: &mut WriteSet,
     ) -> Result<(Recordset, Zone), CentralError> {
-        let Ground { zone, quotas, kinds, has_children, .. } = ground;
+        let Ground { zone, quotas, kinds, has_children, .. } = context;
         writable(&zone)?;
         self.allow_zone(cx, Rule::CreateRecordset, &zone)?;
         self.recordset_ttl(cx, m.ttl, None)?;
-        within(quotas, &[(Resource::ZoneRecordsets, zone.recordset_count + 1)])?;
-        let longest = self.config.max_recordset_name_len;
+        check_quotas(quotas, &[(Resource::ZoneRecordsets, zone.recordset_count + 1)])?;
+        let max_name_len = self.config.max_recordset_name_len;
         let is_taken = kinds.contains(&m.kind);
         let place = (&m.name, m.kind, m.records.len());
-        placement::check(tx, &zone, place, true, longest, kinds, has_children).await?;
+        placement::check(tx, &zone, place, true, max_name_len, kinds, has_children).await?;
         let managed = is_reserved(&zone, &m.name, m.kind);
         if managed && !cx.caller.flags.edit_managed_records {
             return Err(refusals::duplicate_recordset().into());
         }
         let counted = if managed { 0 } else { m.records.len() };
         if !managed {
-            records_within(quotas, &zone, 0, counted)?;
+            check_record_quotas(quotas, &zone, 0, counted)?;
         }
         let now = self.clock.now();
         let progress = if m.records.is_empty() { zone.progress } else { zone.progress.changed() };
@@ -80,29 +80,29 @@ impl CentralService {
         if is_taken {
             return Err(refusals::duplicate_recordset().into());
         }
-        sheet.add(recordset.clone());
+        write_set.add(recordset.clone());
         let zone = Zone {
             progress,
             recordset_count: zone.recordset_count + 1,
             record_count: zone.record_count + counted as u64,
             ..zone
         };
-        sheet.note(cx, &zone, None, Some(&recordset), now);
-        let recordset = shown(progress, recordset);
+        write_set.note(cx, &zone, None, Some(&recordset), now);
+        let recordset = with_status(progress, recordset);
         self.emit(tx, cx, Event::RecordsetCreated(&recordset), now).await?;
         Ok((recordset, zone))
     }
 
-    /// Changes a recordset, as [`Self::create_recordset_in`] has it.
+    /// Updates a recordset. See [`Self::create_recordset_in`] for what the caller must write.
     pub(crate) async fn update_recordset_in(
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
-        ground: Ground,
+        context: Ground,
         m: &UpdateRecordset,
-        sheet: &mut Sheet,
+        write_set: &mut WriteSet,
     ) -> Result<(Recordset, Zone), CentralError> {
-        let Ground { zone, set, quotas, kinds, has_children } = ground;
+        let Ground { zone, set, quotas, kinds, has_children } = context;
         let old = set.ok_or_else(refusals::recordset_not_found)?;
         if old.managed && !cx.caller.flags.edit_managed_records {
             return Err(refusals::managed_record().into());
@@ -128,30 +128,30 @@ impl CentralService {
             ..old.clone()
         };
         let count = recordset.records.len();
-        let longest = self.config.max_recordset_name_len;
+        let max_name_len = self.config.max_recordset_name_len;
         let place = (&recordset.name, recordset.kind, count);
-        placement::check(tx, &zone, place, false, longest, kinds, has_children).await?;
+        placement::check(tx, &zone, place, false, max_name_len, kinds, has_children).await?;
         let (before, after) = if old.managed { (0, 0) } else { (old.records.len(), count) };
         if !old.managed {
-            records_within(quotas, &zone, before, after)?;
+            check_record_quotas(quotas, &zone, before, after)?;
         }
         recordsets::update(tx, &mut recordset, now).await?;
-        let zone = Zone { progress, record_count: moved(zone.record_count, before, after), ..zone };
-        sheet.note(cx, &zone, Some(&old), Some(&recordset), now);
-        let recordset = shown(progress, recordset);
+        let zone = Zone { progress, record_count: adjust_count(zone.record_count, before, after), ..zone };
+        write_set.note(cx, &zone, Some(&old), Some(&recordset), now);
+        let recordset = with_status(progress, recordset);
         self.emit(tx, cx, Event::RecordsetUpdated(&old, &recordset), now).await?;
         Ok((recordset, zone))
     }
 
-    /// Removes a recordset, as [`Self::create_recordset_in`] has it.
+    /// Deletes a recordset. See [`Self::create_recordset_in`] for what the caller must write.
     pub(crate) async fn delete_recordset_in(
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
-        ground: Ground,
-        sheet: &mut Sheet,
+        context: Ground,
+        write_set: &mut WriteSet,
     ) -> Result<(Recordset, Zone), CentralError> {
-        let Ground { zone, set, .. } = ground;
+        let Ground { zone, set, .. } = context;
         let old = set.ok_or_else(refusals::recordset_not_found)?;
         if old.kind == RecordType::Soa {
             return Err(refusals::bad_request("Deleting a SOA recordset is not allowed").into());
@@ -168,12 +168,12 @@ impl CentralService {
         let zone = Zone {
             progress,
             recordset_count: zone.recordset_count.saturating_sub(1),
-            record_count: moved(zone.record_count, records, 0),
+            record_count: adjust_count(zone.record_count, records, 0),
             ..zone
         };
-        sheet.note(cx, &zone, Some(&old), None, now);
+        write_set.note(cx, &zone, Some(&old), None, now);
         let version = old.version + 1;
-        // What had no records was in no answer, so nothing has to go.
+        // An empty recordset was never served, so there is nothing to propagate.
         let (action, status) = match old.records.is_empty() {
             true => (Action::None, Status::Active),
             false => (Action::Delete, Status::Pending),
@@ -183,7 +183,7 @@ impl CentralService {
         Ok((deleted, zone))
     }
 
-    /// Writes the zone row and the journal line of a change.
+    /// Writes the zone row and the journal entry for a change.
     pub(crate) async fn finish(
         &self,
         tx: &mut dyn Tx,
@@ -193,28 +193,28 @@ impl CentralService {
         after: Option<&Recordset>,
         now: Timestamp,
     ) -> Result<(), CentralError> {
-        let mut sheet = Sheet::default();
-        sheet.note(cx, &zone, before, after, now);
-        sheet.write(tx).await?;
+        let mut write_set = WriteSet::default();
+        write_set.note(cx, &zone, before, after, now);
+        write_set.write(tx).await?;
         zones::advance(tx, &mut zone, now).await?;
         Ok(())
     }
 
-    /// The TTL of a recordset is held to the same minimum as a zone's, unless it is the one it had.
+    /// Enforces the minimum TTL, unless the recordset's TTL is unchanged.
     pub(crate) fn recordset_ttl(
         &self,
         cx: &Cx,
         ttl: Option<crate::domain::dns::ttl::Ttl>,
-        known: Option<crate::domain::dns::ttl::Ttl>,
+        current: Option<crate::domain::dns::ttl::Ttl>,
     ) -> Result<(), CentralError> {
-        match ttl != known && ttl.is_some_and(|ttl| ttl.seconds() < self.config.min_ttl) {
+        match ttl != current && ttl.is_some_and(|ttl| ttl.seconds() < self.config.min_ttl) {
             true => admission::admissible_ttl(self.config.min_ttl, self.may(cx, Rule::UseLowTtl)?, ttl),
             false => Ok(()),
         }
     }
 }
 
-/// The journal's line of a change of a recordset, if it is a change of the zone.
+/// The journal entry for a recordset change; `None` if the served data is unchanged.
 pub(crate) fn entry(
     generation: Generation,
     before: Option<&Recordset>,
@@ -228,7 +228,7 @@ pub(crate) fn entry(
     (before != after).then_some(JournalEntry { generation, name, kind, before, after })
 }
 
-/// Who the journal says it was.
+/// The caller, as recorded in the journal.
 pub(crate) fn author(cx: &Cx) -> Author {
     Author {
         request: Some(cx.request.to_string()),
@@ -237,22 +237,22 @@ pub(crate) fn author(cx: &Cx) -> Author {
     }
 }
 
-fn within(quotas: Option<Quotas>, wanted: &[(Resource, u64)]) -> Result<(), CentralError> {
+fn check_quotas(quotas: Option<Quotas>, wanted: &[(Resource, u64)]) -> Result<(), CentralError> {
     let over = quotas.map_or_else(Vec::new, |quotas| quotas.exceeded(wanted));
     if over.is_empty() { Ok(()) } else { Err(refusals::over_quota(&over).into()) }
 }
 
-fn records_within(
+fn check_record_quotas(
     quotas: Option<Quotas>,
     zone: &Zone,
     before: usize,
     after: usize,
 ) -> Result<(), CentralError> {
-    let total = moved(zone.record_count, before, after);
-    within(quotas, &[(Resource::ZoneRecords, total), (Resource::RecordsetRecords, after as u64)])
+    let total = adjust_count(zone.record_count, before, after);
+    check_quotas(quotas, &[(Resource::ZoneRecords, total), (Resource::RecordsetRecords, after as u64)])
 }
 
-/// Refuses zones whose records nobody writes through the API, now or ever.
+/// Rejects catalog zones and zones being deleted.
 pub(crate) fn writable(zone: &Zone) -> Result<(), CentralError> {
     if zone.kind == ZoneKind::Catalog {
         return Err(refusals::catalog_is_read_only().into());
@@ -263,19 +263,21 @@ pub(crate) fn writable(zone: &Zone) -> Result<(), CentralError> {
     Ok(())
 }
 
-/// True for the NS set at the apex of a zone of our own: it is the pool's, even while it is missing because somebody
-/// who was allowed to removed it.
+/// Whether this is a primary zone's apex NS set, which the pool manages even after a privileged user deleted it.
 pub(crate) fn is_reserved(zone: &Zone, name: &Name, kind: RecordType) -> bool {
     zone.kind == ZoneKind::Primary && kind == RecordType::Ns && *name == zone.name
 }
 
-/// A counter after `before` of its units became `after`.
-pub(crate) fn moved(counter: u64, before: usize, after: usize) -> u64 {
+/// Replaces `before` units of `counter` with `after`.
+pub(crate) fn adjust_count(counter: u64, before: usize, after: usize) -> u64 {
     (counter + after as u64).saturating_sub(before as u64)
 }
 
-/// The recordset with the status that it has in a zone that has come so far.
-pub(crate) fn shown(progress: crate::domain::zone::status::Progress, recordset: Recordset) -> Recordset {
+/// Derives the recordset's action and status from the zone's progress.
+pub(crate) fn with_status(
+    progress: crate::domain::zone::status::Progress,
+    recordset: Recordset,
+) -> Recordset {
     let has_records = !recordset.records.is_empty();
     let (action, status) = progress.of_recordset(recordset.generation, recordset.change, has_records);
     Recordset { action, status, ..recordset }

@@ -1,7 +1,8 @@
-//! A zone as a file: [`crate::actors::central::api::tasks::ReadExport`].
+//! Handler for [`crate::actors::central::api::tasks::ReadExport`], which renders a zone file in chunks.
 //!
-//! Invariants: SOA first, then by name and type; all parts are of the state that the first one found, whichever central reads
-//! them and whatever is changed meanwhile; a part is not much longer than [`PART`].
+//! Invariants:
+//! - The SOA comes first, then recordsets by name and type.
+//! - All chunks show the generation that the first one saw, across concurrent changes and central instances.
 
 use std::fmt::Write as _;
 
@@ -20,10 +21,10 @@ use crate::store::repo::recordsets::{self, Place};
 use crate::store::repo::zones;
 use crate::transport::{Cx, Fault, Handle};
 
-/// Octets after which a part ends.
-const PART: usize = 256 * 1024;
-/// Recordsets that are looked at together.
-const PAGE: u32 = 1000;
+/// A chunk ends with the recordset that reaches this size.
+const CHUNK_BYTES: usize = 256 * 1024;
+/// Recordsets per query.
+const PAGE_SIZE: u32 = 1000;
 
 impl Handle<ReadExport> for CentralService {
     async fn handle(&self, cx: &Cx, m: ReadExport) -> Result<ExportPart, Fault> {
@@ -40,12 +41,12 @@ impl Handle<ReadExport> for CentralService {
         };
         let seen = self.visible_zone(cx, zone).await?;
         self.allow_zone(cx, Rule::GetZone, &seen)?;
-        self.part(cx, zone, m).await
+        self.read_export_chunk(cx, zone, m).await
     }
 }
 
 impl CentralService {
-    async fn part(&self, cx: &Cx, id: ZoneId, m: ReadExport) -> Result<ExportPart, Fault> {
+    async fn read_export_chunk(&self, cx: &Cx, id: ZoneId, m: ReadExport) -> Result<ExportPart, Fault> {
         let scope = scope(cx);
         let read = self.store.read(|tx| {
             Box::pin(async {
@@ -68,12 +69,12 @@ impl CentralService {
                     }
                 };
                 loop {
-                    let place = after.as_ref().map(|(name, kind)| Place::of(name, *kind));
-                    let page = recordsets::page_at(tx, &zone, generation, place.as_ref(), PAGE).await?;
+                    let cursor = after.as_ref().map(|(name, kind)| Place::of(name, *kind));
+                    let page = recordsets::page_at(tx, &zone, generation, cursor.as_ref(), PAGE_SIZE).await?;
                     let page = page.ok_or_else(refusals::export_outdated)?;
                     for past in page.sets.into_iter().filter(|past| past.kind != RecordType::Soa) {
                         write(&mut text, &past.name, past.kind, &past.set);
-                        if text.len() >= PART {
+                        if text.len() >= CHUNK_BYTES {
                             let next = ExportPlace { generation, name: past.name, kind: past.kind };
                             return Ok(ExportPart { text, next: Some(next) });
                         }
@@ -89,7 +90,7 @@ impl CentralService {
     }
 }
 
-/// One line for each record.
+/// Writes one line per record.
 fn write(out: &mut String, name: &Name, kind: RecordType, set: &RrSet) {
     let ttl = set.ttl.map(|ttl| ttl.to_string()).unwrap_or_default();
     for data in &set.records {

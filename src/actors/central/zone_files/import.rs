@@ -1,8 +1,9 @@
-//! A zone is made of a file, piece by piece, and shown when it is whole.
+//! Imports a zone file in batches and makes the zone visible once it is complete.
 //!
-//! Invariants: all or nothing; what the API would refuse of a recordset is refused here, too. A piece and that it is written
-//! are one transaction, under the number of the hold, so that whoever takes the job up goes on after it: each piece is
-//! written once. Until the last one the zone is hidden, and what is written of one that comes to nothing is given up.
+//! Invariants:
+//! - An import is all or nothing: the zone stays hidden until the end and is discarded on failure.
+//! - Recordsets are validated as in the API.
+//! - Each batch commits with the job's progress, fenced by the claim number, so a resumed job writes it only once.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,9 +12,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
-use super::claim::{HOLD, taken_over};
+use super::claim::{CLAIM_TTL, taken_over};
 use super::reader::{ImportFile, Sets};
-use super::validate::{self, Ground, Weight};
+use super::validate::{self, ImportRules, ImportSize};
 use crate::actors::central::api::tasks::CreateImport;
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::error::CentralError;
@@ -30,30 +31,30 @@ use crate::store::repo::tasks::{self, Held};
 use crate::store::repo::{recordsets, zones};
 use crate::transport::{Cx, Fault};
 
-/// Most characters of a cause that is told.
-const MAX_CAUSE: usize = 130;
-/// Recordsets of a piece: others who write have to wait for it.
-pub(crate) const PIECE: usize = 4000;
+/// Maximum number of characters of an error cause shown to the client.
+const MAX_CAUSE_CHARS: usize = 130;
+/// Recordsets per transaction. Other writers wait while a batch is written.
+pub(crate) const BATCH_SIZE: usize = 4000;
 
-/// What the client is told of a refusal.
+/// The job's error message for the client.
 pub(crate) fn message(fault: &Fault) -> String {
     let cause = fault.message.as_deref().unwrap_or(&fault.kind);
     match fault.kind.as_ref() {
         "duplicate_zone" => "Duplicate zone.".to_owned(),
         "zone_file" | "invalid_ttl" | "over_quota" | "export_size" => cause.to_owned(),
         _ => {
-            let cause: String = cause.chars().take(MAX_CAUSE).collect();
+            let cause: String = cause.chars().take(MAX_CAUSE_CHARS).collect();
             format!("An undefined error occurred. {cause}")
         }
     }
 }
 
-/// The zone that an import makes: whoever takes it up has to find what there is of it.
+/// Derives the zone ID from the job ID, so that a resumed import finds the partial zone.
 pub(crate) fn zone_of(task: TaskId) -> ZoneId {
     task.uuid().into()
 }
 
-/// What an import needs to know.
+/// The stored input of an import job.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct ImportOrder {
     pub(crate) request: CreateImport,
@@ -62,12 +63,14 @@ pub(crate) struct ImportOrder {
 }
 
 impl CentralService {
-    /// Does an import that is held here.
+    /// Runs an import that this instance has claimed.
     pub(crate) async fn import(&self, held: &Held, order: ImportOrder) -> Result<(), Fault> {
         let ImportOrder { request, caller, privileges } = order;
         let project = caller.project.clone().ok_or_else(refusals::missing_project)?;
         let supported = self.config.supported_record_type.clone();
-        let file = Arc::new(apart(move |over| ImportFile::read(request.zonefile, &supported, over)).await??);
+        let file = Arc::new(
+            run_blocking(move |cancel| ImportFile::read(request.zonefile, &supported, cancel)).await??,
+        );
         let mut new = NewZone {
             id: zone_of(held.task.id),
             project,
@@ -91,44 +94,43 @@ impl CentralService {
             },
             imported: None,
         };
-        let (admitted, weight) = self.weigh(&new, privileges, &file).await?;
-        self.write_pieces(held, &new, &admitted, &file).await?;
+        let (admitted, size) = self.validate_import(&new, privileges, &file).await?;
+        self.write_batches(held, &new, &admitted, &file).await?;
         let (serial, children) = (file.soa.serial, validate::children(&admitted));
-        new.imported = Some(Imported { serial, weight, children });
+        new.imported = Some(Imported { serial, size, children });
         new.now = self.clock.now();
-        self.show(held, &new, caller).await
+        self.complete_import(held, &new, caller).await
     }
 
-    /// Looks whether the zone may be, before anything of it is written.
-    async fn weigh(
+    /// Validates the zone, its recordsets and the quotas before anything is written.
+    async fn validate_import(
         &self,
         new: &NewZone,
         privileges: Privileges,
         file: &Arc<ImportFile>,
-    ) -> Result<(Admitted, Weight), Fault> {
+    ) -> Result<(Admitted, ImportSize), Fault> {
         let admit = self.store.read(|tx| {
             Box::pin(async {
                 admission::admit(tx, &new.limits, privileges, &new.project, &new.request, false).await
             })
         });
         let admitted: Admitted = admit.await?;
-        let ground = Ground {
+        let rules = ImportRules {
             children: validate::children(&admitted),
             min_ttl: new.limits.min_ttl,
             low_ttl: privileges.low_ttl,
             max_name_len: self.config.max_recordset_name_len,
         };
         let file = Arc::clone(file);
-        let weight = apart(move |over| ground.weigh(&file, over)).await??;
-        let check = self
-            .store
-            .read(|tx| Box::pin(async { validate::within_quota(tx, new, weight.sets, weight).await }));
+        let size = run_blocking(move |cancel| rules.validate_and_count(&file, cancel)).await??;
+        let check =
+            self.store.read(|tx| Box::pin(async { validate::within_quota(tx, new, size.sets, size).await }));
         check.await?;
-        Ok((admitted, weight))
+        Ok((admitted, size))
     }
 
-    /// Writes the recordsets that are not written yet.
-    async fn write_pieces(
+    /// Writes the recordsets, skipping those that an earlier attempt committed.
+    async fn write_batches(
         &self,
         held: &Held,
         new: &NewZone,
@@ -138,24 +140,24 @@ impl CentralService {
         let zone = creation::new_zone(new, admitted, file.soa.serial, 0);
         let (mut sets, mut skip, mut done) = (Sets::of(Arc::clone(file)), held.progress, held.progress);
         loop {
-            let (after, read) = apart(move |_| {
-                let read = sets.next(PIECE);
+            let (after, read) = run_blocking(move |_| {
+                let read = sets.next(BATCH_SIZE);
                 (sets, read)
             })
             .await?;
             sets = after;
-            let piece = read?;
-            if piece.is_empty() {
+            let batch = read?;
+            if batch.is_empty() {
                 return Ok(());
             }
-            let count = piece.len() as u64;
-            let known = count.min(skip);
-            skip -= known;
-            let known = usize::try_from(known).unwrap_or(usize::MAX);
-            let ids = RecordsetId::ascending(self.clock.now(), piece.len());
-            let rows: Vec<_> = piece
+            let count = batch.len() as u64;
+            let skipped = count.min(skip);
+            skip -= skipped;
+            let skipped = usize::try_from(skipped).unwrap_or(usize::MAX);
+            let ids = RecordsetId::ascending(self.clock.now(), batch.len());
+            let rows: Vec<_> = batch
                 .into_iter()
-                .skip(known)
+                .skip(skipped)
                 .zip(ids)
                 .map(|(set, id)| validate::row(set, new, &zone, id))
                 .collect();
@@ -163,7 +165,7 @@ impl CentralService {
                 continue;
             }
             let progress = done + rows.len() as u64;
-            let until = self.clock.now().plus(HOLD);
+            let until = self.clock.now().plus(CLAIM_TTL);
             self.store
                 .transact(|tx| {
                     Box::pin(async {
@@ -181,8 +183,8 @@ impl CentralService {
         }
     }
 
-    /// Makes the zone one that is there.
-    async fn show(&self, held: &Held, new: &NewZone, caller: Identity) -> Result<(), Fault> {
+    /// Makes the zone visible and completes the job.
+    async fn complete_import(&self, held: &Held, new: &NewZone, caller: Identity) -> Result<(), Fault> {
         let cx = Cx::new(caller, Duration::from_secs(120));
         let created = self
             .store
@@ -196,7 +198,7 @@ impl CentralService {
                         zone_id: Some(created.zone.id),
                         location: None,
                     };
-                    self.settle(tx, &cx, held, &outcome).await?;
+                    self.finish_job(tx, &cx, held, &outcome).await?;
                     Ok::<_, CentralError>(created)
                 })
             })
@@ -208,19 +210,21 @@ impl CentralService {
     }
 }
 
-/// Tells a thread when nobody waits any more for what it works on.
+/// Sets a cancellation flag when dropped.
 #[derive(Default)]
-struct Over(Arc<AtomicBool>);
+struct CancelOnDrop(Arc<AtomicBool>);
 
-impl Drop for Over {
+impl Drop for CancelOnDrop {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }
 }
 
-/// Runs what takes long where nobody else has to wait for it. It is to look now and then whether it is over.
-async fn apart<T: Send + 'static>(work: impl FnOnce(&AtomicBool) -> T + Send + 'static) -> Result<T, Fault> {
-    let over = Over::default();
-    let seen = Arc::clone(&over.0);
-    spawn_blocking(move || work(&seen)).await.map_err(|error| Fault::internal("unknown", error.to_string()))
+/// Runs `work` on the blocking pool. It should poll the flag, which is set when the caller is cancelled.
+async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce(&AtomicBool) -> T + Send + 'static,
+) -> Result<T, Fault> {
+    let cancel = CancelOnDrop::default();
+    let flag = Arc::clone(&cancel.0);
+    spawn_blocking(move || work(&flag)).await.map_err(|error| Fault::internal("unknown", error.to_string()))
 }

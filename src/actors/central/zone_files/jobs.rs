@@ -1,9 +1,10 @@
-//! Imports and exports as durable jobs: the messages of [`crate::actors::central::api::tasks`], save the file.
+//! Runs imports and exports as durable jobs, for [`crate::actors::central::api::tasks`].
 //!
-//! Invariants: a job is a row before it is accepted; whoever dies at it, it is taken up again once its hold is over; what it
-//! does, or a piece of that, and that it is done are one transaction, so it is done once.
+//! Invariants:
+//! - A job is stored before it is acknowledged. After a crash it is resumed once its claim expires.
+//! - Work and progress commit in one transaction, so each step runs once.
 
-use super::claim::{HOLD, taken_over};
+use super::claim::{CLAIM_TTL, taken_over};
 use super::import::{self, ImportOrder};
 use crate::actors::central::api::tasks::{
     CreateExport, CreateImport, DeleteTask, FindTasks, GetTask, RunTasks,
@@ -25,25 +26,25 @@ use crate::store::repo::tasks::Held;
 use crate::store::repo::{fences, tasks, zones};
 use crate::transport::{Cx, Fault, FaultCode, Handle};
 
-/// Holds of a job that came to nothing before it is given up: whatever it is, it ends those who work on it. A piece that was done
-/// counts for one.
-const MOST_HOLDS: u64 = 10;
-/// Jobs under way at once in this central.
-pub(crate) const AT_ONCE: usize = 4;
+/// Claims after which a job fails, since it may be crashing the process. Each written batch allows one more.
+const MAX_ATTEMPTS: u64 = 10;
+/// Per central instance.
+pub(crate) const MAX_CONCURRENT_JOBS: usize = 4;
 
 impl Handle<CreateImport> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreateImport) -> Result<Task, Fault> {
         self.allow(cx, Rule::CreateZoneImport, &Target::owned_by(cx.caller.project.as_ref()))?;
         let order =
             ImportOrder { request: m, caller: (*cx.caller).clone(), privileges: self.privileges(cx)? };
-        let body = serde_json::to_string(&order)
-            .map_err(|error| Fault::internal("unknown", format!("the order cannot be kept: {error}")))?;
+        let body = serde_json::to_string(&order).map_err(|error| {
+            Fault::internal("unknown", format!("failed to encode the import job: {error}"))
+        })?;
         let task = self.new_task(cx, TaskKind::Import)?;
         let limits = self.limits();
         let accepted = self
             .once::<CreateImport, _, _>(cx, |tx| {
                 Box::pin(async {
-                    // What it asks of a pool is told at once to be in vain.
+                    // Reject attributes that match no pool now, instead of failing the job later.
                     let attributes = &order.request.attributes;
                     if !attributes.is_empty() {
                         admission::pool_for(tx, &limits, order.privileges, attributes).await?;
@@ -52,7 +53,7 @@ impl Handle<CreateImport> for CentralService {
                 })
             })
             .await?;
-        self.begin(&accepted);
+        self.spawn_job(&accepted);
         Ok(accepted)
     }
 }
@@ -78,7 +79,7 @@ impl Handle<CreateExport> for CentralService {
                 })
             })
             .await?;
-        self.begin(&accepted);
+        self.spawn_job(&accepted);
         Ok(accepted)
     }
 }
@@ -148,7 +149,7 @@ impl Handle<RunTasks> for CentralService {
             .await?;
         let mut taken = 0;
         for id in free {
-            // The others wait for those who are at work, here or elsewhere.
+            // Remaining jobs wait for a free slot, here or on another instance.
             let Ok(_permit) = self.jobs.try_acquire() else { break };
             taken += u64::from(self.run(id).await?);
         }
@@ -157,7 +158,7 @@ impl Handle<RunTasks> for CentralService {
 }
 
 impl CentralService {
-    /// The job, if it is the caller's project's; otherwise it does not exist.
+    /// Returns the job if it is visible to the caller, otherwise "not found".
     pub(crate) async fn task(&self, cx: &Cx, kind: TaskKind, id: TaskId) -> Result<Task, Fault> {
         let scope = scope(cx);
         let get = self
@@ -197,34 +198,34 @@ impl CentralService {
         Ok(task.clone())
     }
 
-    /// Does a job here and now; if this central ends before, another one does it.
-    fn begin(&self, task: &Task) {
+    /// Runs a job in the background. If this instance stops first, another one resumes it.
+    fn spawn_job(&self, task: &Task) {
         let (central, id, project) = (self.clone(), task.id, task.project_id.clone());
         tokio::spawn(async move {
-            let _own = central.jobs_of_each.take(project).await;
+            let _project_permit = central.jobs_per_project.acquire(project).await;
             let Ok(_permit) = central.jobs.acquire().await else { return };
             if let Err(fault) = central.run(id).await {
-                tracing::info!(task = %id, %fault, "a job is left for later");
+                tracing::info!(task = %id, %fault, "zone import or export interrupted; it will be resumed");
             }
         });
     }
 
-    /// Does a job unless somebody else is at it; answers whether it was taken up.
+    /// Claims and runs a job. Returns false if it could not be claimed.
     async fn run(&self, id: TaskId) -> Result<bool, Fault> {
         let now = self.clock.now();
         let held = self
             .store
             .transact(|tx| {
-                Box::pin(
-                    async move { Ok::<_, CentralError>(tasks::hold(tx, id, now, now.plus(HOLD)).await?) },
-                )
+                Box::pin(async move {
+                    Ok::<_, CentralError>(tasks::hold(tx, id, now, now.plus(CLAIM_TTL)).await?)
+                })
             })
             .await?;
         let Some(mut held) = held else { return Ok(false) };
         let body = std::mem::take(&mut held.body);
         let order = match held.task.kind {
-            _ if held.hold > MOST_HOLDS + held.progress / import::PIECE as u64 => {
-                Err(Fault::internal("unknown", "it was tried too often"))
+            _ if held.hold > MAX_ATTEMPTS + held.progress / import::BATCH_SIZE as u64 => {
+                Err(Fault::internal("unknown", "too many attempts"))
             }
             TaskKind::Import => serde_json::from_str::<ImportOrder>(&body)
                 .map(Some)
@@ -237,10 +238,10 @@ impl CentralService {
             Ok(Some(order)) => {
                 caller = order.caller.clone();
                 tokio::select! {
-                    // What is done is done, even if that is just why it is not held any more.
+                    // Prefer the result: completing the job also ends the claim.
                     biased;
                     done = self.import(&held, order) => done,
-                    lost = self.hold_on(&held) => Err(lost),
+                    lost = self.renew_claim(&held) => Err(lost),
                 }
             }
             Ok(None) => self.export(&held).await,
@@ -248,7 +249,7 @@ impl CentralService {
         };
         match done {
             Ok(()) => Ok(true),
-            Err(fault) if is_passing(&fault) => Err(fault),
+            Err(fault) if is_transient(&fault) => Err(fault),
             Err(fault) => {
                 let outcome = TaskOutcome {
                     status: TaskStatus::Error,
@@ -256,11 +257,11 @@ impl CentralService {
                     zone_id: None,
                     location: None,
                 };
-                let cx = Cx::new(caller, HOLD);
+                let cx = Cx::new(caller, CLAIM_TTL);
                 self.store
                     .transact(|tx| {
                         Box::pin(async {
-                            self.settle(tx, &cx, &held, &outcome).await?;
+                            self.finish_job(tx, &cx, &held, &outcome).await?;
                             Ok::<_, CentralError>(zones::discard(tx, import::zone_of(id), now).await?)
                         })
                     })
@@ -270,24 +271,24 @@ impl CentralService {
         }
     }
 
-    /// Holds a job again and again; resolves when it is not held any more.
-    async fn hold_on(&self, held: &Held) -> Fault {
+    /// Renews the claim periodically. Resolves when the claim is lost.
+    async fn renew_claim(&self, held: &Held) -> Fault {
         loop {
-            tokio::time::sleep(HOLD / 3).await;
-            let until = self.clock.now().plus(HOLD);
+            tokio::time::sleep(CLAIM_TTL / 3).await;
+            let until = self.clock.now().plus(CLAIM_TTL);
             let renew =
                 self.store.transact(|tx| Box::pin(tasks::hold_on(tx, held.task.id, held.hold, until)));
             match renew.await {
                 Ok(true) => {}
                 Ok(false) => return taken_over(),
-                // Whoever works on it finds out, too.
-                Err(error) => tracing::info!(task = %held.task.id, %error, "a job cannot be held on to"),
+                // The job's own transactions detect a lost claim.
+                Err(error) => tracing::info!(task = %held.task.id, %error, "failed to renew job claim"),
             }
         }
     }
 
-    /// Writes what became of a job, in the transaction that does it.
-    pub(crate) async fn settle(
+    /// Records a job's outcome in the transaction that completes it.
+    pub(crate) async fn finish_job(
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
@@ -306,9 +307,9 @@ impl CentralService {
         Ok(())
     }
 
-    /// Makes an export available, if its zone is there and not too large.
+    /// Completes an export job if the zone exists and is within the export quota.
     async fn export(&self, held: &Held) -> Result<(), Fault> {
-        let cx = Cx::new(Identity::system(), HOLD);
+        let cx = Cx::new(Identity::system(), CLAIM_TTL);
         let id = held.task.id;
         self.store
             .transact(|tx| {
@@ -331,7 +332,7 @@ impl CentralService {
                         zone_id: None,
                         location: Some(format!("designate://v2/zones/tasks/exports/{id}/export")),
                     };
-                    self.settle(tx, &cx, held, &outcome).await
+                    self.finish_job(tx, &cx, held, &outcome).await
                 })
             })
             .await?;
@@ -339,7 +340,6 @@ impl CentralService {
     }
 }
 
-/// True if waiting can help.
-fn is_passing(fault: &Fault) -> bool {
+fn is_transient(fault: &Fault) -> bool {
     matches!(fault.code, FaultCode::Unavailable | FaultCode::Timeout | FaultCode::Overloaded)
 }

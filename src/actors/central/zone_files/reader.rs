@@ -1,8 +1,9 @@
-//! A file to be imported: read as often as needed, its recordsets one by one.
+//! Parses a zone file for import and streams its recordsets, as often as needed.
 //!
-//! Invariants: of a file of any size only its text and a few octets for each recordset are kept; each recordset comes once,
-//! whole, when its last record was read, so that their order depends on nothing but the text; what the API would refuse of
-//! a record is refused before the first recordset comes.
+//! Invariants:
+//! - Memory use is the file text plus a few bytes per recordset.
+//! - Each recordset is yielded once, after its last record, so the order depends only on the text.
+//! - Records that the API would reject fail the file before any recordset is yielded.
 
 use std::collections::{HashMap, HashSet};
 use std::fmt::Display;
@@ -24,86 +25,84 @@ use crate::transport::Fault;
 
 const NO_ORIGIN: &str = "The $ORIGIN directive must be given, and come first.";
 
-/// A file whose every record is admissible by itself.
+/// A zone file whose records are each valid in isolation.
 #[derive(Debug)]
 pub(crate) struct ImportFile {
     text: String,
-    /// The zone's name.
     pub(crate) name: Name,
     pub(crate) soa: Soa,
-    /// That of the SOA record.
+    /// TTL of the SOA record.
     pub(crate) ttl: Option<Ttl>,
     pub(crate) email: String,
-    census: Census,
+    file_index: FileIndex,
 }
 
-/// A recordset of a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ImportedSet {
     pub(crate) name: Name,
     pub(crate) kind: RecordType,
     pub(crate) ttl: Option<Ttl>,
-    /// Each once, in the order of the file.
+    /// Deduplicated, in file order.
     pub(crate) records: Vec<String>,
 }
 
-/// How many records each recordset has and how large they are, and which recordsets each name; both by hashes with a key of their own.
+/// Record count and size per recordset, and record types per name. Both are indexed by randomly keyed hashes.
 #[derive(Debug, Default)]
-struct Census {
+struct FileIndex {
     state: RandomState,
     records: HashMap<u64, (u32, Volume)>,
-    /// Bits of places in `kinds`.
+    /// Per name, a bit set of indices into `kinds`.
     at: HashMap<u64, u128>,
     kinds: Vec<RecordType>,
 }
 
 impl ImportFile {
-    /// Reads all of a file. It may take seconds.
-    pub(crate) fn read(text: String, supported: &[RecordType], over: &AtomicBool) -> Result<Self, Fault> {
-        let (mut reader, mut census, mut soa, mut refused) =
-            (Reader::new(None), Census::default(), None, None);
-        while let Some(record) = reader.next(&text).map_err(|error| unreadable(&error))? {
-            if over.load(Ordering::Relaxed) {
+    /// Parses and validates the whole file. May block for seconds.
+    pub(crate) fn read(text: String, supported: &[RecordType], cancel: &AtomicBool) -> Result<Self, Fault> {
+        let (mut reader, mut file_index, mut soa, mut refused) =
+            (Reader::new(None), FileIndex::default(), None, None);
+        while let Some(record) = reader.next(&text).map_err(|error| parse_fault(&error))? {
+            if cancel.load(Ordering::Relaxed) {
                 return Err(taken_over());
             }
-            let origin = reader.origin().map_err(|error| unreadable(&error))?;
+            let origin = reader.origin().map_err(|error| parse_fault(&error))?;
             if let RData::Soa(data) = &record.data
                 && record.name == *origin
             {
                 let (first, _) = soa.get_or_insert_with(|| (data.clone(), record.ttl));
-                // A zone that was transferred ends with the SOA record that it began with.
+                // An AXFR dump repeats the SOA record at the end.
                 if first != data {
-                    return Err(said("There is more than one SOA record."));
+                    return Err(file_error("There is more than one SOA record."));
                 }
             }
             if refused.is_none()
                 && is_wanted(&record, origin)
                 && let Err(fault) =
-                    admissible(&record, supported).and_then(|name| census.count(&name, &record))
+                    validate_record(&record, supported).and_then(|name| file_index.count(&name, &record))
             {
                 refused = Some(fault);
             }
         }
-        let origin = reader.origin().map_err(|error| unreadable(&error))?;
-        let name = parse_domain(origin.as_str(), "name").map_err(|error| flaw(&error))?;
-        let Some((soa, ttl)) = soa else { return Err(said("An SOA record is required.")) };
+        let origin = reader.origin().map_err(|error| parse_fault(&error))?;
+        let name = parse_domain(origin.as_str(), "name").map_err(|error| bad_request_from(&error))?;
+        let Some((soa, ttl)) = soa else { return Err(file_error("An SOA record is required.")) };
         let email = soa.email().unwrap_or_default();
-        check_email(&email).map_err(|error| flaw(&error))?;
+        check_email(&email).map_err(|error| bad_request_from(&error))?;
         match refused {
             Some(fault) => Err(fault),
-            None => Ok(Self { text, name, soa, ttl, email, census }),
+            None => Ok(Self { text, name, soa, ttl, email, file_index }),
         }
     }
 
-    /// The types of the other recordsets with the owner of this one.
+    /// The other record types at `set`'s owner name.
     pub(crate) fn neighbours(&self, set: &ImportedSet) -> Vec<RecordType> {
-        let bits = self.census.at.get(&self.census.name(&set.name)).copied().unwrap_or(0);
-        let kinds = self.census.kinds.iter().enumerate().filter(|(at, _)| bits & (1 << at) != 0);
+        let bits = self.file_index.at.get(&self.file_index.name(&set.name)).copied().unwrap_or(0);
+        let kinds = self.file_index.kinds.iter().enumerate().filter(|(at, _)| bits & (1 << at) != 0);
         kinds.map(|(_, kind)| *kind).filter(|kind| *kind != set.kind).collect()
     }
 }
 
-impl Census {
+impl FileIndex {
     fn name(&self, name: &Name) -> u64 {
         self.state.hash_one(name.key())
     }
@@ -115,11 +114,14 @@ impl Census {
     fn count(&mut self, name: &Name, record: &ZoneRecord) -> Result<(), Fault> {
         let kind = record.data.record_type();
         let (at, set) = (self.name(name), self.set(name, kind));
-        let place = self.kinds.iter().position(|known| *known == kind).unwrap_or_else(|| {
+        let position_in_kinds = self.kinds.iter().position(|known| *known == kind).unwrap_or_else(|| {
             self.kinds.push(kind);
             self.kinds.len() - 1
         });
-        let Some(bit) = u32::try_from(place).ok().and_then(|place| 1_u128.checked_shl(place)) else {
+        let Some(bit) = u32::try_from(position_in_kinds)
+            .ok()
+            .and_then(|position_in_kinds| 1_u128.checked_shl(position_in_kinds))
+        else {
             return Err(refusals::bad_request("the file has records of too many types"));
         };
         *self.at.entry(at).or_default() |= bit;
@@ -130,47 +132,47 @@ impl Census {
     }
 }
 
-/// The recordsets of a file, without those that the service makes itself.
+/// Streams a file's recordsets, except the SOA and apex NS, which the service generates.
 #[derive(Debug)]
 pub(crate) struct Sets {
     file: Arc<ImportFile>,
     reader: Reader,
-    /// Those of which more is to come, and how many records they had so far.
-    begun: HashMap<u64, (u32, ImportedSet)>,
+    /// Incomplete recordsets, with the number of records read so far.
+    partial: HashMap<u64, (u32, ImportedSet)>,
 }
 
 impl Sets {
     pub(crate) fn of(file: Arc<ImportFile>) -> Self {
-        Self { file, reader: Reader::new(None), begun: HashMap::new() }
+        Self { file, reader: Reader::new(None), partial: HashMap::new() }
     }
 
-    /// The next ones, `most` unless there are fewer.
-    pub(crate) fn next(&mut self, most: usize) -> Result<Vec<ImportedSet>, Fault> {
+    /// Returns up to `limit` recordsets; fewer only at the end of the file.
+    pub(crate) fn next(&mut self, limit: usize) -> Result<Vec<ImportedSet>, Fault> {
         let mut sets = Vec::new();
-        while sets.len() < most {
-            let Some(record) = self.reader.next(&self.file.text).map_err(|error| unreadable(&error))? else {
+        while sets.len() < limit {
+            let Some(record) = self.reader.next(&self.file.text).map_err(|error| parse_fault(&error))? else {
                 break;
             };
-            if is_wanted(&record, self.reader.origin().map_err(|error| unreadable(&error))?) {
-                sets.extend(self.take(&record)?);
+            if is_wanted(&record, self.reader.origin().map_err(|error| parse_fault(&error))?) {
+                sets.extend(self.add_record(&record)?);
             }
         }
         Ok(sets)
     }
 
-    /// Adds a record to its recordset; gives that if it is whole.
-    fn take(&mut self, record: &ZoneRecord) -> Result<Option<ImportedSet>, Fault> {
+    /// Adds a record to its recordset and returns the recordset once it is complete.
+    fn add_record(&mut self, record: &ZoneRecord) -> Result<Option<ImportedSet>, Fault> {
         let kind = record.data.record_type();
-        let name = parse_host(record.name.as_str(), "name").map_err(|error| flaw(&error))?;
-        let key = self.file.census.set(&name, kind);
-        let all = self.file.census.records.get(&key).map_or(1, |(count, _)| *count);
-        let (count, mut set) = self.begun.remove(&key).unwrap_or_else(|| {
+        let name = parse_host(record.name.as_str(), "name").map_err(|error| bad_request_from(&error))?;
+        let key = self.file.file_index.set(&name, kind);
+        let all = self.file.file_index.records.get(&key).map_or(1, |(count, _)| *count);
+        let (count, mut set) = self.partial.remove(&key).unwrap_or_else(|| {
             let ttl = record.ttl.filter(|ttl| ttl.seconds() > 0);
             (0, ImportedSet { name, kind, ttl, records: Vec::new() })
         });
         set.records.push(record.data.to_string());
         if count + 1 < all {
-            self.begun.insert(key, (count + 1, set));
+            self.partial.insert(key, (count + 1, set));
             return Ok(None);
         }
         if set.records.len() > 1 {
@@ -181,7 +183,7 @@ impl Sets {
     }
 }
 
-/// False for what the service makes itself, and for what is outside of the zone: name servers leave that out of such files, too.
+/// False for the SOA, the apex NS and out-of-zone records, which name servers also ignore in zone files.
 fn is_wanted(record: &ZoneRecord, origin: &Name) -> bool {
     let kind = record.data.record_type();
     kind != RecordType::Soa
@@ -189,13 +191,13 @@ fn is_wanted(record: &ZoneRecord, origin: &Name) -> bool {
         && record.name.is_within(origin)
 }
 
-/// The owner of a record that the API would take.
-fn admissible(record: &ZoneRecord, supported: &[RecordType]) -> Result<Name, Fault> {
+/// Validates a record as the API does and returns its owner name.
+fn validate_record(record: &ZoneRecord, supported: &[RecordType]) -> Result<Name, Fault> {
     let kind = record.data.record_type();
     if !supported.contains(&kind) {
         return Err(unsupported(&kind));
     }
-    let name = parse_host(record.name.as_str(), "name").map_err(|error| flaw(&error))?;
+    let name = parse_host(record.name.as_str(), "name").map_err(|error| bad_request_from(&error))?;
     check_owner(kind, &name).map_err(|error| placement::refused(&error))?;
     check_creatable(kind, &name).map_err(|error| placement::refused(&error))?;
     let text = record.data.to_string();
@@ -205,13 +207,13 @@ fn admissible(record: &ZoneRecord, supported: &[RecordType]) -> Result<Name, Fau
     Ok(name)
 }
 
-/// A file that cannot be read, in the words of the API.
-fn unreadable(error: &ZoneFileError) -> Fault {
+/// Converts a parse error to an API fault.
+fn parse_fault(error: &ZoneFileError) -> Fault {
     match &error.problem {
-        Problem::NoOrigin => said(NO_ORIGIN),
+        Problem::NoOrigin => file_error(NO_ORIGIN),
         Problem::Type { word } if is_other_type(word) => unsupported(&word.to_ascii_uppercase()),
-        Problem::Refused { directive } => said(&format!("{directive} is not allowed in a zone file.")),
-        _ => said("Malformed zonefile."),
+        Problem::Refused { directive } => file_error(&format!("{directive} is not allowed in a zone file.")),
+        _ => file_error("Malformed zonefile."),
     }
 }
 
@@ -219,11 +221,11 @@ fn unsupported(kind: &impl Display) -> Fault {
     refusals::bad_request(&format!("{kind} is not a supported record type"))
 }
 
-fn said(text: &str) -> Fault {
+fn file_error(text: &str) -> Fault {
     Fault::invalid("zone_file", text)
 }
 
-fn flaw(error: &impl ToString) -> Fault {
+fn bad_request_from(error: &impl ToString) -> Fault {
     refusals::bad_request(&error.to_string())
 }
 
@@ -236,27 +238,27 @@ mod tests {
         Arc::new(ImportFile::read(text.to_owned(), &supported, &AtomicBool::new(false)).unwrap())
     }
 
-    fn all(file: &Arc<ImportFile>, most: usize) -> Vec<ImportedSet> {
+    fn all(file: &Arc<ImportFile>, limit: usize) -> Vec<ImportedSet> {
         let (mut sets, mut all) = (Sets::of(Arc::clone(file)), Vec::new());
         loop {
-            let some = sets.next(most).unwrap();
-            assert!(some.len() <= most);
-            if some.is_empty() {
+            let batch = sets.next(limit).unwrap();
+            assert!(batch.len() <= limit);
+            if batch.is_empty() {
                 return all;
             }
-            all.extend(some);
+            all.extend(batch);
         }
     }
 
     #[test]
-    fn nobody_reads_on_when_it_is_over() {
+    fn cancellation_stops_reading() {
         let text = "$ORIGIN example.org.\n$GENERATE 1-1000000 h$ A 192.0.2.1\n".to_owned();
         let read = ImportFile::read(text, &[RecordType::A], &AtomicBool::new(true));
         assert_eq!(read.unwrap_err(), taken_over());
     }
 
     #[test]
-    fn what_is_wrong_with_a_file_is_said() {
+    fn invalid_files_report_the_cause() {
         const SOA: &str = "$ORIGIN example.org.\n@ SOA ns.a. host.a. 1 2 3 4 5\n";
         let refused = |text: &str| {
             ImportFile::read(format!("{SOA}{text}\n"), &[RecordType::A], &AtomicBool::new(false))
@@ -272,11 +274,11 @@ mod tests {
         ] {
             assert_eq!(refused(text), Err(Some(why.to_owned())), "{text}");
         }
-        assert_eq!(refused("@ SOA ns.a. host.a. 1 2 3 4 5"), Ok(()), "as a transfer ends");
+        assert_eq!(refused("@ SOA ns.a. host.a. 1 2 3 4 5"), Ok(()), "an AXFR dump repeats the SOA");
     }
 
     #[test]
-    fn each_recordset_comes_once_and_whole_however_its_records_are_spread() {
+    fn scattered_records_form_one_recordset() {
         let mut text =
             "$ORIGIN example.org.\n$TTL 300\n@ SOA ns.a. host.a. 1 2 3 4 5\n@ NS ns.a.\n".to_owned();
         for round in 0..3 {
@@ -294,11 +296,11 @@ mod tests {
         let file = read(&text);
         let sets = all(&file, 7);
         assert_eq!(sets, all(&file, 1000));
-        assert_eq!(sets, all(&read(&text), 1), "not by the key of the hashes");
+        assert_eq!(sets, all(&read(&text), 1), "order is independent of the hash key");
         assert_eq!(sets.len(), 51);
         let a = sets.iter().find(|set| set.name.as_str() == "h0.example.org.").unwrap();
         assert_eq!(a.records, ["192.0.2.0", "192.0.2.1"]);
-        assert_eq!(a.ttl.map(Ttl::seconds), Some(100), "that of its first record");
+        assert_eq!(a.ttl.map(Ttl::seconds), Some(100), "TTL of the first record");
         let text = sets.iter().find(|set| set.kind == RecordType::Txt).unwrap();
         assert_eq!(text.records.len(), 1);
         assert_eq!(file.neighbours(text), [RecordType::A]);

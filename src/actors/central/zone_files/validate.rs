@@ -1,4 +1,4 @@
-//! The recordsets of an imported zone, held to the rules and quotas that the API holds them to one by one.
+//! Checks an imported zone's recordsets against the same rules and quotas as the API.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,45 +22,48 @@ use crate::store::Tx;
 use crate::store::repo::admin::quotas;
 use crate::transport::Fault;
 
-/// Recordsets that are looked at together.
-const SOME: usize = 1000;
+/// Recordsets between two cancellation checks.
+const BATCH_SIZE: usize = 1000;
 
-/// How much there is in a file.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Weight {
+pub(crate) struct ImportSize {
     pub(crate) sets: u64,
     pub(crate) records: u64,
-    /// Most records of a recordset.
-    pub(crate) most: u64,
+    /// Record count of the largest recordset.
+    pub(crate) largest_set: u64,
 }
 
-/// Where the recordsets of a file are to be.
+/// The constraints that a file's recordsets must satisfy.
 #[derive(Debug, Clone)]
-pub(crate) struct Ground {
+pub(crate) struct ImportRules {
     pub(crate) children: Vec<Name>,
     pub(crate) min_ttl: u32,
     pub(crate) low_ttl: bool,
     pub(crate) max_name_len: usize,
 }
 
-impl Ground {
-    /// Holds every recordset of a file to the rules. It may take seconds.
-    pub(crate) fn weigh(&self, file: &Arc<ImportFile>, over: &AtomicBool) -> Result<Weight, CentralError> {
-        let (mut sets, mut weight) = (Sets::of(Arc::clone(file)), Weight::default());
+impl ImportRules {
+    /// Validates and counts all recordsets. May block for seconds.
+    pub(crate) fn validate_and_count(
+        &self,
+        file: &Arc<ImportFile>,
+        cancel: &AtomicBool,
+    ) -> Result<ImportSize, CentralError> {
+        let (mut sets, mut size) = (Sets::of(Arc::clone(file)), ImportSize::default());
         loop {
-            let some = sets.next(SOME)?;
-            if some.is_empty() {
-                return Ok(weight);
+            let batch = sets.next(BATCH_SIZE)?;
+            if batch.is_empty() {
+                return Ok(size);
             }
-            if over.load(Ordering::Relaxed) {
+            if cancel.load(Ordering::Relaxed) {
                 return Err(taken_over().into());
             }
-            for set in &some {
+            for set in &batch {
                 self.check(file, set)?;
                 let records = set.records.len() as u64;
-                weight.sets += 1;
-                weight.records += records;
-                weight.most = weight.most.max(records);
+                size.sets += 1;
+                size.records += records;
+                size.largest_set = size.largest_set.max(records);
             }
         }
     }
@@ -80,13 +83,13 @@ impl Ground {
     }
 }
 
-/// The names of the zones right below.
+/// Names of the direct child zones.
 pub(crate) fn children(admitted: &Admitted) -> Vec<Name> {
     admitted.children.iter().map(|child| child.name.clone()).collect()
 }
 
-/// Counts what was imported into its zone, if that has room for it and the recordsets are where they may be.
-pub(crate) async fn count_in(
+/// Adds the import to the zone's counters. Fails if it exceeds a quota or the child zones changed.
+pub(crate) async fn add_to_counts(
     tx: &mut dyn Tx,
     new: &NewZone,
     imported: &Imported,
@@ -95,29 +98,28 @@ pub(crate) async fn count_in(
 ) -> Result<(), CentralError> {
     let below: BTreeSet<String> = children(admitted).iter().map(Name::key).collect();
     if below != imported.children.iter().map(Name::key).collect() {
-        return Err(Fault::unavailable("tree_changed", "zones below it came or went meanwhile").into());
+        return Err(Fault::unavailable("tree_changed", "subzones changed during the import").into());
     }
-    zone.recordset_count += imported.weight.sets;
-    zone.record_count += imported.weight.records;
-    within_quota(tx, new, zone.recordset_count, imported.weight).await
+    zone.recordset_count += imported.size.sets;
+    zone.record_count += imported.size.records;
+    within_quota(tx, new, zone.recordset_count, imported.size).await
 }
 
-/// A zone with so many recordsets must be within the quotas.
 pub(crate) async fn within_quota(
     tx: &mut dyn Tx,
     new: &NewZone,
     recordsets: u64,
-    weight: Weight,
+    size: ImportSize,
 ) -> Result<(), CentralError> {
     let over = quotas::effective(tx, &new.project, new.limits.quotas).await?.exceeded(&[
         (Resource::ZoneRecordsets, recordsets),
-        (Resource::ZoneRecords, weight.records),
-        (Resource::RecordsetRecords, weight.most),
+        (Resource::ZoneRecords, size.records),
+        (Resource::RecordsetRecords, size.largest_set),
     ]);
     if over.is_empty() { Ok(()) } else { Err(refusals::over_quota(&over).into()) }
 }
 
-/// A recordset as it is written; it counts as old as its zone.
+/// Builds the database row, with the zone's creation time.
 pub(crate) fn row(set: ImportedSet, new: &NewZone, zone: &Zone, id: RecordsetId) -> Recordset {
     Recordset {
         id,

@@ -1,7 +1,7 @@
-//! May a zone of this name come into being?
+//! Admission checks for new zones.
 //!
-//! Invariants: the checks run in the order of the API's contract, so that of several mistakes always the same one is
-//! told; all of them read the transaction that inserts the zone.
+//! Invariants: checks run in the order that the API specifies, so a request with several errors always gets the same
+//! one. All checks read within the transaction that inserts the zone.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,14 +28,14 @@ use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::refusals;
 
-/// What the caller may do beyond the rules.
+/// Restrictions that policy lets the caller bypass.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub(crate) struct Privileges {
-    /// Names that a blacklist pattern matches.
+    /// May use blacklisted names.
     pub(crate) blacklisted_names: bool,
-    /// TTLs below the minimum.
+    /// May use TTLs below the minimum.
     pub(crate) low_ttl: bool,
-    /// To say which pool it is.
+    /// May choose the pool.
     #[serde(default)]
     pub(crate) named_pool: bool,
 }
@@ -51,51 +51,51 @@ pub(crate) struct Limits {
 }
 
 impl Limits {
-    /// The pool of every new zone, if they all go to the same.
+    /// The pool for all new zones, if the scheduler always picks the default.
     fn only_pool(&self) -> Option<PoolId> {
         matches!(*self.scheduler, [Filter::DefaultPool]).then_some(self.default_pool)
     }
 }
 
-/// Where an admitted zone goes.
+/// The placement of an admitted zone.
 #[derive(Debug)]
 pub(crate) struct Admitted {
     pub(crate) pool: Pool,
-    /// The nearest zone above it in the same pool.
+    /// The closest enclosing zone in the same pool.
     pub(crate) parent: Option<ZoneId>,
-    /// The zones that it now is the nearest one above.
+    /// Existing zones that become its direct children.
     pub(crate) children: Vec<Zone>,
-    /// The serial that the last zone of this name ended with there.
+    /// Final serial of the last deleted zone of this name.
     pub(crate) last: Option<Serial>,
 }
 
-/// Runs every check. With `holds` the answer stands for whoever creates the zone next in this transaction.
+/// Runs all checks. With `take_locks`, takes locks that keep the result valid until the transaction ends.
 pub(crate) async fn admit(
     tx: &mut dyn Tx,
     limits: &Limits,
     privileges: Privileges,
     project: &ProjectId,
     request: &CreateZone,
-    holds: bool,
+    take_locks: bool,
 ) -> Result<Admitted, CentralError> {
-    let mut found = survey(tx, limits, project, &[&request.name], holds).await?;
-    let plot = found.pop().ok_or_else(|| StoreError::corrupt("zone", "nothing was looked at"))?;
+    let mut found = load_admission_data(tx, limits, project, &[&request.name], take_locks).await?;
+    let plot = found.pop().ok_or_else(|| StoreError::corrupt("zone", "admission query returned no row"))?;
     decide(tx, limits, privileges, project, request, plot).await
 }
 
-/// What zones of these names would be decided on; none is another one or lies below it.
-pub(crate) async fn survey(
+/// Loads the admission data for `names`, which must be distinct and not nested.
+pub(crate) async fn load_admission_data(
     tx: &mut dyn Tx,
     limits: &Limits,
     project: &ProjectId,
     names: &[&Name],
-    holds: bool,
+    take_locks: bool,
 ) -> Result<Vec<Plot>, StoreError> {
     let wish = zones::Wish { project, names, pool: limits.only_pool(), rules: limits.quotas };
-    zones::plots(tx, wish, holds).await
+    zones::plots(tx, wish, take_locks).await
 }
 
-/// Runs every check on what [`survey`] found.
+/// Runs all checks on the data from [`load_admission_data`].
 pub(crate) async fn decide(
     tx: &mut dyn Tx,
     limits: &Limits,
@@ -105,7 +105,7 @@ pub(crate) async fn decide(
     plot: Plot,
 ) -> Result<Admitted, CentralError> {
     let name = &request.name;
-    room_for(&plot.quotas, plot.count, generated(request.kind))?;
+    check_zone_quota(&plot.quotas, plot.count, generated(request.kind))?;
     admissible_name(limits, privileges, name, &plot)?;
     admissible_ttl(limits.min_ttl, privileges.low_ttl, request.ttl)?;
     no_conflict(project, &plot.around)?;
@@ -124,7 +124,7 @@ pub(crate) async fn decide(
     Ok(Admitted { pool, parent, children, last })
 }
 
-/// The pool that the configured filters choose.
+/// The pool that the configured scheduler filters select.
 pub(crate) async fn pool_for(
     tx: &mut dyn Tx,
     limits: &Limits,
@@ -155,22 +155,22 @@ fn choose(
                 default_pool: limits.default_pool,
                 dice: rng::random(),
             };
-            scheduler::choose(&limits.scheduler, wish, &candidates).map_err(undecided)?
+            scheduler::choose(&limits.scheduler, wish, &candidates).map_err(scheduler_fault)?
         }
     };
     pools.into_iter().find(|pool| pool.id == chosen).ok_or_else(refusals::no_pool)
 }
 
-fn undecided(why: Undecided) -> Fault {
-    match why {
-        Undecided::NoFilters => Fault::internal("no_filters_configured", why.to_string()),
+fn scheduler_fault(error: Undecided) -> Fault {
+    match error {
+        Undecided::NoFilters => Fault::internal("no_filters_configured", error.to_string()),
         Undecided::NoPool => refusals::no_pool(),
-        Undecided::SeveralPools => Fault::internal("multiple_pools_found", why.to_string()),
+        Undecided::SeveralPools => Fault::internal("multiple_pools_found", error.to_string()),
         Undecided::Forbidden => refusals::forbidden(),
     }
 }
 
-/// Recordsets that a new zone has without being asked: SOA and, if it is ours, NS.
+/// Number of generated recordsets in a new zone: SOA, plus NS for a primary.
 const fn generated(kind: ZoneKind) -> u64 {
     match kind {
         ZoneKind::Primary => 2,
@@ -178,7 +178,7 @@ const fn generated(kind: ZoneKind) -> u64 {
     }
 }
 
-/// One more zone, with so many recordsets, must be within the project's quotas.
+/// Checks that the project's quotas allow one more zone with `recordsets` recordsets.
 pub(crate) async fn within_quota(
     tx: &mut dyn Tx,
     limits: &Limits,
@@ -188,14 +188,14 @@ pub(crate) async fn within_quota(
     let quotas = quotas::effective(tx, project, limits.quotas).await?;
     let count = match u32::try_from(quotas.zones) {
         Ok(limit) => zones::count_for_project(tx, project, limit).await?,
-        // Negative, or more than there will ever be.
+        // Negative (unlimited), or too large to reach.
         Err(_) => 0,
     };
-    Ok(room_for(&quotas, count, recordsets)?)
+    Ok(check_zone_quota(&quotas, count, recordsets)?)
 }
 
-/// One more than so many zones.
-fn room_for(quotas: &Quotas, zones: u64, recordsets: u64) -> Result<(), Fault> {
+/// Checks the quotas for adding a zone to the `zones` existing ones.
+fn check_zone_quota(quotas: &Quotas, zones: u64, recordsets: u64) -> Result<(), Fault> {
     let over = quotas.exceeded(&[(Resource::Zones, zones + 1), (Resource::ZoneRecordsets, recordsets)]);
     if over.is_empty() { Ok(()) } else { Err(refusals::over_quota(&over)) }
 }
@@ -218,7 +218,7 @@ fn admissible_name(limits: &Limits, privileges: Privileges, name: &Name, plot: &
     Ok(())
 }
 
-/// A TTL below the minimum needs a right of its own.
+/// Rejects a TTL below the minimum unless policy allows it.
 pub(crate) fn admissible_ttl(minimum: u32, may_be_low: bool, ttl: Option<Ttl>) -> Result<(), CentralError> {
     match ttl {
         Some(ttl) if ttl.seconds() < minimum && !may_be_low => Err(refusals::low_ttl(minimum).into()),
@@ -226,7 +226,7 @@ pub(crate) fn admissible_ttl(minimum: u32, may_be_low: bool, ttl: Option<Ttl>) -
     }
 }
 
-/// In every pool: nobody else's zone has the name, is the nearest above it, or lies below it.
+/// Fails if another project owns the same name, the closest enclosing zone or a subzone, in any pool.
 fn no_conflict(project: &ProjectId, around: &Around) -> Result<(), CentralError> {
     let foreign = |zone: &Zone| zone.project_id.as_ref() != Some(project);
     if around.same.iter().any(foreign) {
@@ -242,7 +242,7 @@ fn no_conflict(project: &ProjectId, around: &Around) -> Result<(), CentralError>
     Ok(())
 }
 
-/// The zones just above and just below the name in one pool.
+/// Returns the parent and direct children within `pool`.
 fn neighbours(pool: PoolId, around: Around) -> Result<(Option<ZoneId>, Vec<Zone>), CentralError> {
     let Around { same, above, below } = around;
     if same.iter().any(|z| z.pool_id == pool) {

@@ -1,11 +1,10 @@
-//! Zones of one project that are asked for at the same time come into being in one transaction.
+//! Batches a project's concurrent zone creations into one transaction.
 //!
-//! A project with a limit has its zones counted, so they come one after the other in any case; what they are decided on is
-//! looked at once for all of them.
+//! The zone quota serializes a project's creations anyway, so a batch loads their admission data only once.
 //!
-//! Invariants: a zone that has to do with one before it in the line, which it is, lies above or lies below, is decided on
-//! afterwards; so is one that is refused, which has written nothing; if anything else goes wrong none of them is there, and
-//! each is tried by itself.
+//! Invariants:
+//! - A zone that is rejected, or that equals or nests with an earlier one in the batch, is retried individually.
+//! - Any other failure rolls back the batch, and all its zones are retried individually.
 
 use std::sync::Arc;
 
@@ -28,7 +27,7 @@ use crate::domain::zone::Zone;
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Message as _};
 
-/// A zone that somebody asked for.
+/// A zone creation with its request context.
 #[derive(Debug)]
 pub(crate) struct Job {
     cx: Cx,
@@ -36,15 +35,15 @@ pub(crate) struct Job {
     span: Span,
 }
 
-/// A job in a line, and where its outcome goes.
-type Waiting = (Arc<Job>, oneshot::Sender<Result<Created, Fault>>);
+/// A queued job and its reply channel.
+type Queued = (Arc<Job>, oneshot::Sender<Result<Created, Fault>>);
 
-/// The line of those who want zones for a project.
+/// Key of a project's zone creation queue.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) struct For(ProjectId);
+pub(crate) struct CreateQueue(ProjectId);
 
-impl BatchKey for For {
-    type Item = Waiting;
+impl BatchKey for CreateQueue {
+    type Item = Queued;
 
     fn queues(central: &CentralService) -> &Queues<Self> {
         &central.new_zones
@@ -53,57 +52,57 @@ impl BatchKey for For {
     fn serve(
         self,
         central: &CentralService,
-        waiting: Vec<Waiting>,
+        batch: Vec<Queued>,
         guard: BatchGuard<Self>,
     ) -> BoxFuture<'_, ()> {
-        Box::pin(central.create_zones(self.0, waiting, guard))
+        Box::pin(central.create_zones(self.0, batch, guard))
     }
 }
 
 impl CentralService {
-    /// Creates a zone, with others if others of its project are asked for.
+    /// Creates a zone, batched with the project's concurrent creations.
     pub(crate) async fn create_zone(&self, cx: &Cx, new: NewZone) -> Result<Created, Fault> {
-        let line = For(new.project.clone());
+        let queue_key = CreateQueue(new.project.clone());
         let job = Arc::new(Job { cx: cx.clone(), new, span: Span::current() });
-        let (to, outcome) = oneshot::channel();
-        self.run_batched(line, (job, to)).await;
+        let (reply, outcome) = oneshot::channel();
+        self.run_batched(queue_key, (job, reply)).await;
         batching::outcome(outcome).await
     }
 
-    async fn create_zones(&self, project: ProjectId, waiting: Vec<Waiting>, guard: BatchGuard<For>) {
-        let jobs: Vec<_> = waiting.iter().map(|(job, _)| Arc::clone(job)).collect();
+    async fn create_zones(&self, project: ProjectId, batch: Vec<Queued>, guard: BatchGuard<CreateQueue>) {
+        let jobs: Vec<_> = batch.iter().map(|(job, _)| Arc::clone(job)).collect();
         let mut done = Vec::new();
         if jobs.len() > 1 {
             let all =
                 self.store.transact_within(guard, |tx| Box::pin(self.create_all(tx, &project, &jobs))).await;
-            done = batching::settled(all, jobs.iter().map(|job| &job.cx));
+            done = batching::split_results(all, jobs.iter().map(|job| &job.cx));
         }
         let mut done = done.into_iter();
-        for (job, to) in waiting {
+        for (job, reply) in batch {
             let outcome = match done.next() {
                 Some(Some(outcome)) => outcome,
                 _ if job.cx.is_expired() => Err(Fault::expired()),
-                _ => self.create_alone(&job).instrument(job.span.clone()).await,
+                _ => self.create_single(&job).instrument(job.span.clone()).await,
             };
-            // Whoever went away does not want it.
-            drop(to.send(outcome));
+            // The caller may have been cancelled.
+            drop(reply.send(outcome));
         }
     }
 
-    async fn create_alone(&self, job: &Job) -> Result<Created, Fault> {
+    async fn create_single(&self, job: &Job) -> Result<Created, Fault> {
         let Job { cx, new, .. } = job;
         self.once::<CreateZone, _, _>(cx, |tx| {
             Box::pin(async {
                 tx.expect_few();
                 let created = creation::create(tx, new).await?;
-                self.follow_up(tx, cx, &created.zone, new.now).await?;
+                self.after_create(tx, cx, &created.zone, new.now).await?;
                 Ok(created)
             })
         })
         .await
     }
 
-    /// Creates those that can be; `None` for the others.
+    /// Creates the admissible zones and returns `None` for the others.
     async fn create_all(
         &self,
         tx: &mut dyn Tx,
@@ -113,27 +112,27 @@ impl CentralService {
         tx.expect_few();
         let limits = self.limits();
         let mut names: Vec<&Name> = Vec::with_capacity(jobs.len());
-        let places: Vec<_> = jobs
+        let included: Vec<_> = jobs
             .iter()
             .map(|job| {
                 let name = &job.new.request.name;
-                let is_free = !job.cx.is_expired() && !names.iter().any(|other| has_to_do(name, other));
+                let is_free = !job.cx.is_expired() && !names.iter().any(|other| overlaps(name, other));
                 is_free.then(|| names.push(name))
             })
             .collect();
-        let mut plots = admission::survey(tx, &limits, project, &names, true).await?.into_iter();
-        let (mut drafts, mut more) = (Vec::with_capacity(jobs.len()), 0);
-        for (job, place) in jobs.iter().zip(places) {
-            let Some(mut plot) = place.and_then(|()| plots.next()) else {
+        let mut plots = admission::load_admission_data(tx, &limits, project, &names, true).await?.into_iter();
+        let (mut drafts, mut admitted_count) = (Vec::with_capacity(jobs.len()), 0);
+        for (job, is_included) in jobs.iter().zip(included) {
+            let Some(mut plot) = is_included.and_then(|()| plots.next()) else {
                 drafts.push(None);
                 continue;
             };
-            plot.count += more;
+            plot.count += admitted_count;
             let Job { new, span, .. } = &**job;
             let deciding = admission::decide(tx, &limits, new.privileges, project, &new.request, plot);
             match deciding.instrument(span.clone()).await {
                 Ok(admitted) => {
-                    more += 1;
+                    admitted_count += 1;
                     drafts.push(Some(Draft::new(new, &admitted)));
                 }
                 Err(CentralError::Refused(_)) => drafts.push(None),
@@ -145,27 +144,27 @@ impl CentralService {
         let mut outcomes = Outcomes::default();
         for (job, draft) in jobs.iter().zip(&drafts) {
             let Some(Draft { created, .. }) = draft else { continue };
-            self.follow_up(tx, &job.cx, &created.zone, now).await?;
+            self.after_create(tx, &job.cx, &created.zone, now).await?;
             outcomes.add(&job.cx, CreateZone::NAME, created)?;
         }
-        outcomes.keep(tx, now).await?;
+        outcomes.save(tx, now).await?;
         Ok(drafts.into_iter().map(|draft| Some(draft?.created)).collect())
     }
 
-    /// What else is written when there is a new zone.
-    async fn follow_up(
+    /// Schedules a secondary zone's first transfer and emits the creation event.
+    async fn after_create(
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
         zone: &Zone,
         now: Timestamp,
     ) -> Result<(), StoreError> {
-        self.first_transfer(tx, zone).await?;
+        self.schedule_first_transfer(tx, zone).await?;
         self.emit(tx, cx, Event::ZoneCreated(zone), now).await
     }
 }
 
-/// True if one of them is the other, or lies below it.
-fn has_to_do(one: &Name, other: &Name) -> bool {
+/// Whether the names are equal or one is below the other.
+fn overlaps(one: &Name, other: &Name) -> bool {
     one == other || one.is_below(other) || other.is_below(one)
 }

@@ -1,7 +1,9 @@
-//! What creating zones does to the database.
+//! Database writes for creating zones.
 //!
-//! Invariants: functions of one transaction, to be run again when it has to be; a zone comes with its SOA set, and with its NS set
-//! if it is ours, in its first generation and published; zones below it are its children from then on.
+//! Invariants:
+//! - Each function runs within one transaction and is safe to retry.
+//! - A new zone's first generation is already published and holds its SOA and, for a primary, its NS set.
+//! - Existing zones directly below it become its children.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::admission::{self, Admitted, Limits, Privileges};
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::error::CentralError;
-use crate::actors::central::zone_files::validate::{self, Weight};
+use crate::actors::central::zone_files::validate::{self, ImportSize};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
@@ -24,7 +26,7 @@ use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
 use crate::store::repo::{recordsets, versions, zones};
 use crate::store::{StoreError, Tx};
 
-/// Everything that creating a zone depends on.
+/// The inputs for creating a zone.
 #[derive(Debug, Clone)]
 pub(crate) struct NewZone {
     pub(crate) id: ZoneId,
@@ -36,22 +38,22 @@ pub(crate) struct NewZone {
     pub(crate) privileges: Privileges,
     pub(crate) now: Timestamp,
     pub(crate) request: CreateZone,
-    /// What a file says of it, if it is made of one.
+    /// Set if the zone comes from a zone file.
     pub(crate) imported: Option<Imported>,
 }
 
-/// What a file says of a zone whose recordsets are written already, hidden.
+/// An import whose recordsets are already written but hidden.
 #[derive(Debug, Clone)]
 pub(crate) struct Imported {
     pub(crate) serial: Serial,
-    pub(crate) weight: Weight,
-    /// The zones below, of which the recordsets keep clear.
+    pub(crate) size: ImportSize,
+    /// The child zones that the recordsets were validated against.
     pub(crate) children: Vec<Name>,
 }
 
 impl NewZone {
-    /// The time for zones of our own, or what follows the last serial of a zone of this name that is gone: a name server
-    /// may still have that. A secondary zone has nothing to show before its first transfer.
+    /// The imported serial or the current time, advanced past the last serial of a deleted zone of this name, which a
+    /// name server may still hold. A secondary zone uses 1 until its first transfer.
     fn first_serial(&self, last: Option<Serial>) -> Serial {
         let now = self.now.seconds();
         if let Some(Imported { serial, .. }) = &self.imported {
@@ -64,7 +66,7 @@ impl NewZone {
     }
 }
 
-/// A zone just created, and the zones that workers have to look at.
+/// A new zone, and all zones that need publishing as a result.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Created {
     pub(crate) zone: Zone,
@@ -75,9 +77,9 @@ pub(crate) struct Created {
 #[derive(Debug)]
 pub(crate) struct Draft {
     pub(crate) created: Created,
-    /// What it has without being asked.
+    /// The generated SOA and NS recordsets.
     sets: Vec<Recordset>,
-    /// Its row is there, with what was imported, but nobody sees it.
+    /// An import has already written the zone row, hidden.
     is_hidden: bool,
 }
 
@@ -116,18 +118,17 @@ pub(crate) async fn create(tx: &mut dyn Tx, new: &NewZone) -> Result<Created, Ce
         admission::admit(tx, &new.limits, new.privileges, &new.project, &new.request, true).await?;
     let mut draft = Draft::new(new, &admitted);
     if let Some(imported) = &new.imported {
-        validate::count_in(tx, new, imported, &mut draft.created.zone, &admitted).await?;
+        validate::add_to_counts(tx, new, imported, &mut draft.created.zone, &admitted).await?;
     }
     write(tx, &[&draft], new.now).await?;
     Ok(draft.created)
 }
 
-/// Inserts zones that were admitted in this transaction, with everything held that they depend on. None of them is another one,
-/// or lies below it.
+/// Inserts zones admitted under locks in this transaction. They must be distinct and not nested.
 pub(crate) async fn write(tx: &mut dyn Tx, drafts: &[&Draft], now: Timestamp) -> Result<(), StoreError> {
     for draft in drafts {
         for child in draft.children() {
-            // Held before it is changed: busy zones are never as they were read.
+            // Lock and reread: a busy zone may have changed since admission.
             let Some(mut child) = zones::lock(tx, child).await? else { continue };
             child.parent_id = Some(draft.created.zone.id);
             child.progress = child.progress.changed();
@@ -143,21 +144,21 @@ pub(crate) async fn write(tx: &mut dyn Tx, drafts: &[&Draft], now: Timestamp) ->
     }
     zones::add(tx, &fresh, now).await?;
     let zones = || drafts.iter().map(|draft| &draft.created.zone);
-    // Whoever removes a zone holds its name: by now it is gone, or it finds these zones among those that it leaves behind.
+    // Deletion locks the parent's name: either the parent is gone by now, or the deletion will see these children.
     let parents: BTreeSet<ZoneId> = zones().filter_map(|zone| zone.parent_id).collect();
     for parent in parents {
         if zones::get_any(tx, parent).await?.is_none() {
-            return Err(tx.stale("the zone above"));
+            return Err(tx.stale("parent zone"));
         }
     }
-    // New zones have none of them yet, nor have those that were imported.
+    // Neither new nor imported zones have the generated recordsets yet.
     let sets: Vec<&Recordset> = drafts.iter().flat_map(|draft| &draft.sets).collect();
     recordsets::add(tx, &sets).await?;
     let shown: Vec<_> = zones().map(|zone| (zone.id, zone.serial, zone.progress.generation)).collect();
     versions::record_all(tx, &shown, now).await
 }
 
-/// The row of a new zone with so many recordsets.
+/// Builds the zone row. `generated` is its initial recordset count.
 pub(crate) fn new_zone(new: &NewZone, admitted: &Admitted, serial: Serial, generated: usize) -> Zone {
     let request = &new.request;
     Zone {

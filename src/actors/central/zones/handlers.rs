@@ -1,4 +1,4 @@
-//! Zones: the messages of [`crate::actors::central::api::zones`].
+//! Handlers for [`crate::actors::central::api::zones`].
 
 use rand::Rng;
 
@@ -97,15 +97,15 @@ impl Handle<UpdateZone> for CentralService {
                     admission::admissible_ttl(self.config.min_ttl, low_ttl, m.changes.ttl)?;
                     let (before, now) = (zone.clone(), self.clock.now());
                     let changed = writes::update(tx, zone, &m.changes, now).await?;
-                    writes::sign(tx, &changed, now, &author(cx)).await?;
-                    self.change_of_masters(tx, &before, &changed).await?;
+                    writes::record_author(tx, &changed, now, &author(cx)).await?;
+                    self.refresh_if_masters_changed(tx, &before, &changed).await?;
                     self.emit(tx, cx, Event::ZoneUpdated(&before, &changed), now).await?;
                     Ok(changed)
                 })
             })
             .await?;
         self.nudge(cx, m.id).await;
-        self.nudge_after(cx, &changed, &m.changes).await;
+        self.nudge_if_masters_set(cx, &changed, &m.changes).await;
         Ok(changed)
     }
 }
@@ -150,11 +150,11 @@ impl Handle<PurgeZones> for CentralService {
     async fn handle(&self, cx: &Cx, m: PurgeZones) -> Result<u64, Fault> {
         self.allow(cx, Rule::PurgeZones, &Target::default())?;
         let now = self.clock.now();
-        while self.store.transact(|tx| Box::pin(writes::empty(tx, now, &m))).await? {
+        while self.store.transact(|tx| Box::pin(writes::purge_contents(tx, now, &m))).await? {
             if cx.remaining().is_zero() {
                 return Err(Fault::unavailable(
                     "purge_goes_on",
-                    "there is more of the zones than could be removed in time",
+                    "zone purge did not finish before the deadline",
                 ));
             }
         }
@@ -168,7 +168,7 @@ impl Handle<TrimJournals> for CentralService {
         self.allow(cx, Rule::PurgeZones, &Target::default())?;
         let now = self.clock.now();
         let keep = u64::from(self.config.journal_max_lines);
-        // Nobody waits for this look at many lines.
+        // This scans many entries, so run it outside the write transaction.
         let horizon = self
             .store
             .read(|tx| Box::pin(async move { Ok::<_, CentralError>(journal::horizon(tx, keep).await?) }));
@@ -195,13 +195,13 @@ impl Handle<GetQuotas> for CentralService {
     }
 }
 
-/// The zone, held until the transaction ends, if the caller may see it; otherwise it does not exist.
+/// Locks and returns the zone if it is visible to the caller, otherwise "not found".
 pub(crate) async fn lock_visible(tx: &mut dyn Tx, cx: &Cx, id: ZoneId) -> Result<Zone, CentralError> {
     let zone = zones::lock(tx, id).await?.ok_or_else(refusals::zone_not_found)?;
     visible(tx, cx, zone).await
 }
 
-/// The zone, if the caller may see it; otherwise it does not exist.
+/// Returns the zone if it is visible to the caller, otherwise "not found".
 pub(crate) async fn visible(tx: &mut dyn Tx, cx: &Cx, zone: Zone) -> Result<Zone, CentralError> {
     let id = zone.id;
     let Scope::Project(project) = scope(cx) else { return Ok(zone) };
@@ -215,12 +215,12 @@ pub(crate) async fn visible(tx: &mut dyn Tx, cx: &Cx, zone: Zone) -> Result<Zone
 }
 
 impl CentralService {
-    /// The zone, if the caller may see it; otherwise it does not exist.
+    /// Returns the zone if it is visible to the caller, otherwise "not found".
     pub(crate) async fn visible_zone(&self, cx: &Cx, id: ZoneId) -> Result<Zone, Fault> {
         let scope = scope(cx);
-        let zone = match self.look_at_zone(id).await? {
+        let zone = match self.lookup_zone(id).await? {
             Some(zone) if zones::is_own(&zone, &scope) => return Ok(zone),
-            // Of others' zones only those that are shared are looked up by whom they are shared with.
+            // Query the shares only if another project's zone has any.
             Some(zone) if zone.shared => zone,
             _ => return Err(refusals::zone_not_found()),
         };
@@ -255,7 +255,7 @@ impl CentralService {
         })
     }
 
-    /// The SOA timers of a new zone; refresh differs from zone to zone, so that secondaries do not all come at once.
+    /// SOA timers for a new zone. Refresh is randomized to spread the load from secondaries.
     pub(crate) fn timers(&self) -> SoaTimers {
         let soa = self.config.soa;
         let refresh = rng::here().random_range(soa.refresh_min..=soa.refresh_max.max(soa.refresh_min));

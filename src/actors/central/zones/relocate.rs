@@ -1,7 +1,7 @@
-//! Zones that leave: abandoned ones, and those that move to another pool.
+//! Handlers for abandoning a zone and for moving it to another pool.
 //!
-//! Invariants: an abandoned zone is gone at once and name servers are left as they are; a moved one is where it belongs
-//! among the zones of its new pool, with that pool's NS set.
+//! Invariants: an abandoned zone is deleted immediately, without touching name servers. A moved zone gets the new
+//! pool's NS set and is reparented within that pool.
 
 use super::handlers::lock_visible;
 use super::writes;
@@ -35,7 +35,7 @@ impl Handle<AbandonZone> for CentralService {
                 if zone.kind == ZoneKind::Catalog {
                     return Err(refusals::catalog_is_read_only().into());
                 }
-                writes::may_go(tx, &zone, cx.caller.flags).await?;
+                writes::check_deletable(tx, &zone, cx.caller.flags).await?;
                 let deleting = zone.progress.deleting();
                 let mut gone = Zone { progress: deleting, ..zone };
                 if let Verdict::Gone(progress) = deleting.reported(deleting.generation, Outcome::Propagated) {
@@ -56,7 +56,7 @@ impl Handle<MoveZone> for CentralService {
         self.once::<MoveZone, _, _>(cx, |tx| {
             Box::pin(async {
                 let named = zones::get_any(tx, m.id).await?.ok_or_else(refusals::zone_not_found)?;
-                // As for a new zone: nothing comes into being above or below it, and no pool goes, meanwhile.
+                // Take the creation locks, so that no related zone is created and no pool deleted concurrently.
                 if let Some(owner) = &named.project_id {
                     zones::hold_for_create(tx, Some(owner), &named.name).await?;
                 }
@@ -80,7 +80,7 @@ impl Handle<MoveZone> for CentralService {
 }
 
 impl CentralService {
-    /// Where a zone is to go: the named pool, or the default one, or the first other one that suits it and can have it.
+    /// Picks the requested pool, or else the default pool, or else the first other eligible one.
     async fn destination(
         &self,
         tx: &mut dyn Tx,
@@ -91,17 +91,17 @@ impl CentralService {
             return Err(refusals::bad_request("The zone is in this pool already").into());
         }
         let default = self.config.default_pool_id;
-        let mut fit: Vec<Pool> = pools::list(tx).await?;
-        fit.retain(|pool| match wanted {
+        let mut candidates: Vec<Pool> = pools::list(tx).await?;
+        candidates.retain(|pool| match wanted {
             Some(id) => pool.id == id,
             None => {
                 let suits = pool.id == default || scheduler::suits(&pool.attributes, &zone.attributes);
                 pool.id != zone.pool_id && suits
             }
         });
-        fit.sort_by_key(|pool| pool.id != default);
+        candidates.sort_by_key(|pool| pool.id != default);
         let mut refusal = refusals::bad_request("There is no such pool to move the zone to");
-        for pool in fit {
+        for pool in candidates {
             if pool.id != default && !tsig_keys::pool_has_one(tx, pool.id).await? {
                 refusal = refusals::pool_without_key();
             } else if pool.ns_records.is_empty() {
@@ -122,13 +122,13 @@ impl CentralService {
         now: Timestamp,
     ) -> Result<(), CentralError> {
         let before = zone.clone();
-        // The zones below lose the one above them, others may get it.
-        let near = |other: &Zone, pool: PoolId| other.pool_id == pool && other.id != before.id;
+        // Children in the old pool move up to the zone's former parent.
+        let in_pool = |other: &Zone, pool: PoolId| other.pool_id == pool && other.id != before.id;
         let below = zones::descendants(tx, &zone.name, usize::MAX).await?;
-        let left: Vec<_> = below.iter().filter(|z| z.parent_id == Some(zone.id)).map(|z| z.id).collect();
-        zones::reparent(tx, &left, zone.parent_id, now).await?;
+        let orphans: Vec<_> = below.iter().filter(|z| z.parent_id == Some(zone.id)).map(|z| z.id).collect();
+        zones::reparent(tx, &orphans, zone.parent_id, now).await?;
         let above = zones::ancestors(tx, &zone.name).await?;
-        let parent_id = above.into_iter().find(|z| near(z, pool.id)).map(|z| z.id);
+        let parent_id = above.into_iter().find(|z| in_pool(z, pool.id)).map(|z| z.id);
         let mut zone = Zone { pool_id: pool.id, parent_id, progress: zone.progress.changed(), ..zone };
         if zone.kind == ZoneKind::Primary {
             let (records, generation) = (soa::ns_records(pool), zone.progress.generation);
@@ -139,8 +139,8 @@ impl CentralService {
                 journal::append(tx, zone.id, &[made.line], now).await?;
             }
         }
-        // Before the feed moves, as when a zone is created.
-        let adopted = below.iter().filter(|z| near(z, pool.id) && z.parent_id == parent_id);
+        // Reparent before the change feed advances, in the same order as zone creation.
+        let adopted = below.iter().filter(|z| in_pool(z, pool.id) && z.parent_id == parent_id);
         let adopted: Vec<_> = adopted.map(|z| z.id).collect();
         zones::reparent(tx, &adopted, Some(zone.id), now).await?;
         zones::update(tx, &mut zone, now).await?;

@@ -1,11 +1,11 @@
-//! Secondary zones: having their masters asked.
+//! Schedules refreshes of secondary zones from their masters.
 //!
-//! Invariants: what is to be asked stands in the database before a worker is told; losing that word costs time only.
+//! Invariants: a refresh is stored before a worker is woken, so a lost wake-up only delays it.
 
 use super::handlers::lock_visible;
 use crate::actors::central::api::zones::XfrZone;
 use crate::actors::central::error::CentralError;
-use crate::actors::central::{CentralService, NUDGE_BUDGET, refusals};
+use crate::actors::central::{CentralService, NUDGE_TIMEOUT, refusals};
 use crate::actors::worker::api::RefreshZone;
 use crate::domain::auth::policy::Rule;
 use crate::domain::ids::ZoneId;
@@ -37,16 +37,20 @@ impl Handle<XfrZone> for CentralService {
 }
 
 impl CentralService {
-    /// Notes that a zone just created is to come from its masters, if it is of that kind.
-    pub(crate) async fn first_transfer(&self, tx: &mut dyn Tx, zone: &Zone) -> Result<(), StoreError> {
+    /// Schedules the first transfer of a new zone if it is a secondary.
+    pub(crate) async fn schedule_first_transfer(
+        &self,
+        tx: &mut dyn Tx,
+        zone: &Zone,
+    ) -> Result<(), StoreError> {
         if zone.kind == ZoneKind::Secondary {
             refreshes::ask(tx, zone.id, true, zone.created_at).await?;
         }
         Ok(())
     }
 
-    /// Notes that a zone is to come from other masters, if it has others now.
-    pub(crate) async fn change_of_masters(
+    /// Schedules a transfer if a secondary zone's masters changed.
+    pub(crate) async fn refresh_if_masters_changed(
         &self,
         tx: &mut dyn Tx,
         before: &Zone,
@@ -58,18 +62,18 @@ impl CentralService {
         Ok(())
     }
 
-    /// Tells a worker to look, if a change may have made that necessary.
-    pub(crate) async fn nudge_after(&self, cx: &Cx, zone: &Zone, changes: &ZoneChanges) {
+    /// Wakes a worker if the update set a secondary zone's masters.
+    pub(crate) async fn nudge_if_masters_set(&self, cx: &Cx, zone: &Zone, changes: &ZoneChanges) {
         if zone.kind == ZoneKind::Secondary && changes.masters.is_some() {
             self.nudge_refresh(cx, zone.id).await;
         }
     }
 
-    /// Tells a worker that the masters of a zone are to be asked.
+    /// Wakes a worker to refresh a secondary zone.
     pub(crate) async fn nudge_refresh(&self, cx: &Cx, zone: ZoneId) {
-        let cx = cx.detached(NUDGE_BUDGET);
+        let cx = cx.detached(NUDGE_TIMEOUT);
         if let Err(fault) = self.worker.cast(&cx, RefreshZone { zone, from: None }).await {
-            tracing::info!(%zone, %fault, "no worker took the word; the producer will find the zone");
+            tracing::info!(%zone, %fault, "failed to wake a worker; the producer will trigger the zone refresh");
         }
     }
 }

@@ -1,6 +1,6 @@
-//! What workers say about propagation becomes the status of zones. Reports that come at the same time share a transaction.
+//! Updates zone status from workers' propagation reports, batching concurrent ones.
 //!
-//! Invariants: a report is answered when what it says is kept; a zone that somebody holds keeps no report on another one waiting.
+//! Invariants: a report is acknowledged only after it is committed. A locked zone never delays reports on other zones.
 
 use std::collections::BTreeMap;
 
@@ -21,20 +21,19 @@ use crate::store::repo::{claims, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
-/// Whose line it is.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) enum On {
-    /// Reports on any zone, which come here first.
-    Any,
-    /// Those on a zone that somebody held, or that is to go.
+pub(crate) enum ReportQueue {
+    /// The queue that every report enters first.
+    Shared,
+    /// Reports on a zone that was locked or is being deleted.
     Zone(ZoneId),
 }
 
-/// A report, and where it is said that it is kept.
-type Waiting = (ReportZone, oneshot::Sender<Result<(), Fault>>);
+/// A queued report and its reply channel.
+type Queued = (ReportZone, oneshot::Sender<Result<(), Fault>>);
 
-impl BatchKey for On {
-    type Item = Waiting;
+impl BatchKey for ReportQueue {
+    type Item = Queued;
 
     fn queues(central: &CentralService) -> &Queues<Self> {
         &central.reports
@@ -43,12 +42,12 @@ impl BatchKey for On {
     fn serve(
         self,
         central: &CentralService,
-        waiting: Vec<Waiting>,
+        batch: Vec<Queued>,
         guard: BatchGuard<Self>,
     ) -> BoxFuture<'_, ()> {
         match self {
-            Self::Any => Box::pin(central.take_reports(waiting, guard)),
-            Self::Zone(_) => Box::pin(central.take_each(waiting, guard)),
+            Self::Shared => Box::pin(central.store_report_batch(batch, guard)),
+            Self::Zone(_) => Box::pin(central.store_zone_reports(batch, guard)),
         }
     }
 }
@@ -56,75 +55,76 @@ impl BatchKey for On {
 impl Handle<ReportZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: ReportZone) -> Result<(), Fault> {
         self.allow(cx, Rule::UpdateZone, &Target::default())?;
-        let (to, outcome) = oneshot::channel();
-        self.run_batched(On::Any, (m, to)).await;
+        let (reply, outcome) = oneshot::channel();
+        self.run_batched(ReportQueue::Shared, (m, reply)).await;
         batching::outcome(outcome).await
     }
 }
 
 impl CentralService {
-    /// Keeps what is said of zones that stay and that nobody holds. The others go on to the lines of their zones.
-    async fn take_reports(&self, waiting: Vec<Waiting>, guard: BatchGuard<On>) {
+    /// Stores the reports on unlocked zones that are not being deleted, and moves the rest to per-zone queues.
+    async fn store_report_batch(&self, batch: Vec<Queued>, guard: BatchGuard<ReportQueue>) {
         let mut first: BTreeMap<ZoneId, &ReportZone> = BTreeMap::new();
-        for (report, _) in &waiting {
+        for (report, _) in &batch {
             first.entry(report.zone_id).or_insert(report);
         }
         let (now, ids): (_, Vec<ZoneId>) = (self.clock.now(), first.keys().copied().collect());
-        let kept = self.store.transact_within(guard, |tx| {
+        let stored = self.store.transact_within(guard, |tx| {
             let (first, ids) = (&first, &ids);
             Box::pin(async move {
                 tx.expect_few();
                 let mut free = zones::lock_free(tx, ids).await?;
                 free.retain(|zone| !zone.progress.is_deleting());
-                let kept: Vec<ZoneId> = free.iter().map(|zone| zone.id).collect();
-                keep(tx, free, first, now).await?;
-                Ok::<_, StoreError>(kept)
+                let stored: Vec<ZoneId> = free.iter().map(|zone| zone.id).collect();
+                apply_reports(tx, free, first, now).await?;
+                Ok::<_, StoreError>(stored)
             })
         });
-        let mut kept = kept.await.unwrap_or_else(|error| {
-            tracing::debug!(%error, reports = waiting.len(), "each is kept by itself");
+        let mut stored = stored.await.unwrap_or_else(|error| {
+            tracing::debug!(%error, reports = batch.len(), "batch failed; storing zone reports individually");
             Vec::new()
         });
-        for (report, to) in waiting {
-            if let Some(at) = kept.iter().position(|id| *id == report.zone_id) {
-                kept.swap_remove(at);
-                // Whoever went away does not want it.
-                drop(to.send(Ok(())));
+        for (report, reply) in batch {
+            if let Some(at) = stored.iter().position(|id| *id == report.zone_id) {
+                stored.swap_remove(at);
+                // The caller may have been cancelled.
+                drop(reply.send(Ok(())));
             } else {
-                self.spawn_batched(On::Zone(report.zone_id), (report, to));
+                self.spawn_batched(ReportQueue::Zone(report.zone_id), (report, reply));
             }
         }
     }
 
-    /// Keeps what is said of one zone, however long that is held.
-    async fn take_each(&self, waiting: Vec<Waiting>, guard: BatchGuard<On>) {
-        for (report, to) in waiting {
+    /// Stores one zone's reports, waiting for its lock.
+    async fn store_zone_reports(&self, batch: Vec<Queued>, guard: BatchGuard<ReportQueue>) {
+        for (report, reply) in batch {
             let (now, id) = (self.clock.now(), report.zone_id);
             let reports = BTreeMap::from([(id, &report)]);
-            let kept: Result<(), StoreError> = self
+            let stored: Result<(), StoreError> = self
                 .store
                 .transact(|tx| {
                     let reports = &reports;
                     Box::pin(async move {
-                        // Whoever creates a zone below one that goes meanwhile waits for that, or it finds the new one.
-                        let going = zones::get_any(tx, id).await?.filter(|zone| zone.progress.is_deleting());
-                        if let Some(going) = going {
-                            zones::hold_for_delete(tx, &going.name).await?;
+                        // The name lock serializes the deletion with concurrent creations of subzones.
+                        let deleting =
+                            zones::get_any(tx, id).await?.filter(|zone| zone.progress.is_deleting());
+                        if let Some(deleting) = deleting {
+                            zones::hold_for_delete(tx, &deleting.name).await?;
                         }
-                        // A zone gone meanwhile has nothing left to report on.
+                        // The report is ignored if the zone no longer exists.
                         let zone = zones::lock(tx, id).await?;
-                        keep(tx, zone.into_iter().collect(), reports, now).await
+                        apply_reports(tx, zone.into_iter().collect(), reports, now).await
                     })
                 })
                 .await;
-            drop(to.send(kept.map_err(|error| CentralError::Store(error).into())));
+            drop(reply.send(stored.map_err(|error| CentralError::Store(error).into())));
         }
         drop(guard);
     }
 }
 
-/// Writes what is said of zones that are held.
-async fn keep(
+/// Applies the reports to zones that the caller has locked.
+async fn apply_reports(
     tx: &mut dyn Tx,
     zones: Vec<Zone>,
     reports: &BTreeMap<ZoneId, &ReportZone>,
@@ -137,17 +137,17 @@ async fn keep(
         report.answers.iter().map(move |answer| (report.zone_id, state(answer)))
     });
     nameserver_states::put(tx, &states.collect::<Vec<_>>()).await?;
-    let (mut standing, mut settled) = (Vec::with_capacity(reported.len()), Vec::new());
+    let (mut updated, mut settled) = (Vec::with_capacity(reported.len()), Vec::new());
     for (report, mut zone) in reported {
         match zone.progress.reported(report.generation, report.outcome) {
             Verdict::Unchanged => {}
             Verdict::Stands(progress) => {
                 zone.progress = progress;
                 if progress.propagated == progress.generation {
-                    // Nothing is left to do: whichever worker hears of the next change has it.
+                    // Fully propagated: release the claim so that any worker can take the next change.
                     settled.push(zone.id);
                 }
-                standing.push(zone);
+                updated.push(zone);
             }
             Verdict::Gone(progress) => {
                 zone.progress = progress;
@@ -155,6 +155,6 @@ async fn keep(
             }
         }
     }
-    zones::advance_all(tx, &mut standing, now).await?;
+    zones::advance_all(tx, &mut updated, now).await?;
     claims::release(tx, &settled, now).await
 }

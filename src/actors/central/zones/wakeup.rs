@@ -1,32 +1,30 @@
-//! How many changes of a zone wait to be published, and whether a worker has to be told of one more.
+//! Decides whether a change needs to wake a worker, from the zone's number of unpublished changes.
 //!
-//! Whoever was told of the first looks at the zone when it is due, and finds all that were made until then. So of those
-//! that follow only now and then one is told, in case that word was lost.
+//! A woken worker publishes all changes made until the zone is due, so later wake-ups only guard against a lost one.
 //!
-//! Invariants: the first change that waits is always told of; what is not known counts as the first.
+//! Invariants: the first unpublished change always wakes a worker, as does an unknown count.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::domain::zone::status::Progress;
 
-/// Of so many that wait one is told of.
-const ONE_OF: u64 = 16;
+/// After the first unpublished change, every 16th wakes a worker.
+const WAKE_EVERY: u64 = 16;
 
-/// The number of changes that wait, noted by the last run of a transaction.
+/// The number of unpublished changes, as recorded by a transaction's last attempt.
 #[derive(Debug, Default)]
 pub(crate) struct Lag(AtomicU64);
 
 impl Lag {
-    /// Notes how far the zone has come with the change.
+    /// Records the zone's progress after the change.
     pub(crate) fn note(&self, progress: Progress) {
-        let waiting = progress.generation.number().saturating_sub(progress.published.number());
-        self.0.store(waiting, Ordering::Relaxed);
+        let unpublished = progress.generation.number().saturating_sub(progress.published.number());
+        self.0.store(unpublished, Ordering::Relaxed);
     }
 
-    /// True if a worker has to be told.
-    pub(crate) fn is_worth_a_word(&self) -> bool {
-        let waiting = self.0.load(Ordering::Relaxed);
-        waiting <= 1 || waiting.is_multiple_of(ONE_OF)
+    pub(crate) fn should_wake_worker(&self) -> bool {
+        let unpublished = self.0.load(Ordering::Relaxed);
+        unpublished <= 1 || unpublished.is_multiple_of(WAKE_EVERY)
     }
 }
 
@@ -35,19 +33,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_change_that_waits_is_told_of_and_then_one_of_many() {
+    fn first_and_every_16th_change_wake_a_worker() {
         let lag = Lag::default();
-        assert!(lag.is_worth_a_word(), "nothing is known");
+        assert!(lag.should_wake_worker(), "an unknown count wakes a worker");
         let mut progress = Progress::created();
-        let told: Vec<u64> = (1..=40)
+        let wakeups: Vec<u64> = (1..=40)
             .filter(|_| {
                 progress = progress.changed();
                 lag.note(progress);
-                lag.is_worth_a_word()
+                lag.should_wake_worker()
             })
             .collect();
-        assert_eq!(told, [1, 16, 32]);
+        assert_eq!(wakeups, [1, 16, 32]);
         lag.note(progress.published().changed());
-        assert!(lag.is_worth_a_word());
+        assert!(lag.should_wake_worker());
     }
 }

@@ -1,7 +1,7 @@
-//! What changing and deleting a zone does to the database.
+//! Database writes for updating, deleting and purging zones.
 //!
-//! Invariants: functions of one transaction each, to be run again when it has to be; a change and its generation are
-//! written together; the zone row is locked before it is changed.
+//! Invariants: each function runs within one transaction and is safe to retry. The zone row is locked first, and a
+//! change commits with its generation.
 
 use std::time::Duration;
 
@@ -21,10 +21,10 @@ use crate::actors::central::api::zones::{PurgeZones, TrimJournals};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::refusals;
 
-/// Recordsets and journal lines of zones that are gone, removed at a time.
-const PIECE: u64 = 5000;
+/// Recordsets and journal entries deleted per purge transaction.
+const PURGE_BATCH: u64 = 5000;
 
-/// Changes a zone's own fields; what DNS shows of them changes with the next publish.
+/// Updates a zone's own fields. DNS reflects them after the next publish.
 pub(crate) async fn update(
     tx: &mut dyn Tx,
     zone: Zone,
@@ -45,25 +45,29 @@ pub(crate) async fn update(
     Ok(zone)
 }
 
-/// Tells the journal whose change this is. What DNS shows of it is written there with the next publish, of which nobody is the author.
-pub(crate) async fn sign(
+/// Journals the author of a zone update. The next publish journals its DNS effects, without an author.
+pub(crate) async fn record_author(
     tx: &mut dyn Tx,
     zone: &Zone,
     now: Timestamp,
     author: &Author,
 ) -> Result<(), CentralError> {
-    let nothing = JournalEntry {
+    let marker = JournalEntry {
         generation: zone.progress.generation,
         name: zone.name.clone(),
         kind: RecordType::Other(0),
         before: None,
         after: None,
     };
-    Ok(journal::append_by(tx, zone.id, &[nothing], now, author).await?)
+    Ok(journal::append_by(tx, zone.id, &[marker], now, author).await?)
 }
 
-/// Refuses to let go a zone that is shared or has others below it; its shares go with it if that was asked for.
-pub(crate) async fn may_go(tx: &mut dyn Tx, zone: &Zone, flags: CallerFlags) -> Result<(), CentralError> {
+/// Rejects deleting a zone that has subzones or shares. With `delete_shares`, removes the shares instead.
+pub(crate) async fn check_deletable(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    flags: CallerFlags,
+) -> Result<(), CentralError> {
     if flags.delete_shares {
         shares::delete_all(tx, zone.id).await?;
     } else if shares::has_any(tx, zone.id).await? {
@@ -75,14 +79,14 @@ pub(crate) async fn may_go(tx: &mut dyn Tx, zone: &Zone, flags: CallerFlags) -> 
     Ok(())
 }
 
-/// Marks a zone for deletion; the row goes when the name servers confirmed.
+/// Marks a zone for deletion, which completes once the name servers confirm it.
 pub(crate) async fn delete(
     tx: &mut dyn Tx,
     zone: Zone,
     flags: CallerFlags,
     now: Timestamp,
 ) -> Result<Zone, CentralError> {
-    may_go(tx, &zone, flags).await?;
+    check_deletable(tx, &zone, flags).await?;
     let mut zone = Zone {
         shared: zone.shared && !flags.delete_shares,
         progress: zone.progress.deleting(),
@@ -93,14 +97,18 @@ pub(crate) async fn delete(
     Ok(zone)
 }
 
-/// Removes some of what belongs to the zones that [`purge`] would remove next. True if there may be more: a large zone would
-/// otherwise keep everybody else waiting.
-pub(crate) async fn empty(tx: &mut dyn Tx, now: Timestamp, m: &PurgeZones) -> Result<bool, CentralError> {
+/// Deletes one batch of rows of the zones that [`purge`] will remove next, so that a large zone does not block other
+/// writers. Returns true if more may remain.
+pub(crate) async fn purge_contents(
+    tx: &mut dyn Tx,
+    now: Timestamp,
+    m: &PurgeZones,
+) -> Result<bool, CentralError> {
     let ranges: Vec<_> = m.leases.iter().map(ShardLease::range).collect();
     let before = now.minus(Duration::from_secs(m.older_than));
     let gone = zones::purgeable(tx, before, &ranges, m.limit).await?;
     fences::claim_shards(tx, &m.leases, gone.iter().map(|zone| Shard::of(*zone)).collect()).await?;
-    let mut left = PIECE;
+    let mut left = PURGE_BATCH;
     for zone in gone {
         left = left.saturating_sub(zones::empty(tx, zone, left).await?);
         if left == 0 {
@@ -110,8 +118,7 @@ pub(crate) async fn empty(tx: &mut dyn Tx, now: Timestamp, m: &PurgeZones) -> Re
     Ok(false)
 }
 
-/// Removes rows of zones that are gone for long enough, under the tokens of the shards they are in. Answers how many; an
-/// overtaken producer's tokens are refused by the database, and then nothing is removed, as when the tick was run before.
+/// Purges expired deleted zones and returns the count. Removes nothing if a token is stale or the tick already ran.
 pub(crate) async fn purge(tx: &mut dyn Tx, now: Timestamp, m: &PurgeZones) -> Result<u64, CentralError> {
     let ranges: Vec<_> = m.leases.iter().map(ShardLease::range).collect();
     let before = now.minus(Duration::from_secs(m.older_than));
@@ -129,7 +136,7 @@ pub(crate) async fn purge(tx: &mut dyn Tx, now: Timestamp, m: &PurgeZones) -> Re
     Ok(gone.len() as u64)
 }
 
-/// Forgets journal lines of changes published long enough ago, or before `horizon`. Answers of how many zones.
+/// Deletes journal entries published before the age limit or `horizon`. Returns the number of zones trimmed.
 pub(crate) async fn trim_journals(
     tx: &mut dyn Tx,
     now: Timestamp,
