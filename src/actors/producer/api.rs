@@ -1,11 +1,11 @@
-//! What can be said to the producer.
+//! Messages handled by the producer.
 
 use serde::{Deserialize, Serialize};
 
 use crate::rpcs;
 use crate::transport::Service;
 
-/// The producer, as callers name it.
+/// Marker type that addresses the producer service.
 #[derive(Debug, Clone, Copy)]
 pub struct Producer;
 
@@ -17,9 +17,9 @@ rpcs! { Producer;
     "run_task" RunTask => (), repeatable;
 }
 
-/// Runs a periodic task now instead of at its next tick. Answered once it is asked for.
+/// Triggers a periodic task before its next tick. Replies without waiting for the run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunTask {
-    /// Its name in the configuration, such as `recovery`.
+    /// Task name as in the configuration, such as `recovery`.
     pub task: String,
 }

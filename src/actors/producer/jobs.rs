@@ -1,10 +1,9 @@
-//! Work that waits for its time: imports, exports and changes of pools that nobody is at, since whoever accepted them may have
-//! died, and secondary zones whose masters are to be asked.
+//! Periodic tasks that resume interrupted imports, exports and pool updates, and refresh secondary zones.
 //!
-//! Invariants: as for every periodic task; a job is held by one central at a time, whatever happens here.
+//! Invariants: those of [`super::tasks`]. Independently of the producer, only one central holds a job at a time.
 
 use super::ownership::Ownership;
-use super::tasks::singletons;
+use super::tasks::singleton_token;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::pools::ResumePools;
 use crate::actors::central::api::tasks::RunTasks;
@@ -13,7 +12,7 @@ use crate::actors::worker::api::{RefreshShards, Worker};
 use crate::config::{RefreshConfig, ZoneTasksConfig};
 use crate::transport::{Cx, Fault, ServiceRef};
 
-/// Takes up imports and exports again.
+/// Resumes unclaimed imports and exports.
 #[derive(Debug)]
 pub(super) struct ZoneTasks {
     pub(super) ownership: Ownership,
@@ -25,18 +24,18 @@ impl Reconcile for ZoneTasks {
     const NAME: &'static str = "zone_tasks";
 
     async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let working = self.ownership.begin().await;
-        let Some(token) = singletons(&working) else { return Ok(()) };
+        let work = self.ownership.begin().await;
+        let Some(token) = singleton_token(&work) else { return Ok(()) };
         let message = RunTasks { token, limit: self.config.batch_size };
         while self.central.call(cx, message.clone()).await? > 0 && !cx.is_expired() {}
         Ok(())
     }
 }
 
-/// Transactions of one call: calls are short, so that each is fenced by a token that is fresh.
-const BATCHES: u32 = 10;
+/// Transactions per call. Short calls keep the fencing token fresh.
+const BATCHES_PER_CALL: u32 = 10;
 
-/// Goes on with changes of pools.
+/// Resumes interrupted pool updates.
 #[derive(Debug)]
 pub(super) struct PoolWork {
     pub(super) ownership: Ownership,
@@ -47,15 +46,15 @@ impl Reconcile for PoolWork {
     const NAME: &'static str = "pool_work";
 
     async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let working = self.ownership.begin().await;
-        let Some(token) = singletons(&working) else { return Ok(()) };
-        let message = ResumePools { token, batches: BATCHES };
+        let work = self.ownership.begin().await;
+        let Some(token) = singleton_token(&work) else { return Ok(()) };
+        let message = ResumePools { token, batches: BATCHES_PER_CALL };
         while self.central.call(cx, message.clone()).await? && !cx.is_expired() {}
         Ok(())
     }
 }
 
-/// Has the masters of secondary zones asked.
+/// Triggers the refresh of secondary zones that are due.
 #[derive(Debug)]
 pub(super) struct SecondaryRefresh {
     pub(super) ownership: Ownership,
@@ -67,14 +66,14 @@ impl Reconcile for SecondaryRefresh {
     const NAME: &'static str = "secondary_refresh";
 
     async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let working = self.ownership.begin().await;
-        let leases = working.leases().to_vec();
+        let work = self.ownership.begin().await;
+        let leases = work.leases().to_vec();
         if leases.is_empty() {
             return Ok(());
         }
-        let message = RefreshShards { leases, limit: self.config.batch_size, tick: working.tick(Self::NAME) };
+        let message = RefreshShards { leases, limit: self.config.batch_size, tick: work.tick(Self::NAME) };
         let found = self.worker.call(cx, message).await?;
-        tracing::debug!(zones = found.zones, "secondary zones are due");
+        tracing::debug!(zones = found.zones, "secondary zones due for refresh");
         Ok(())
     }
 }

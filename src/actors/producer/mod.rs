@@ -1,7 +1,7 @@
-//! The producer: does what has to be done from time to time, each part of it by one producer of the deployment.
+//! The producer service, which runs periodic tasks, sharded across the producers of a deployment.
 //!
-//! Invariants: what a producer does is safe to do twice and safe to leave to another; it works only on shards that it
-//! holds, and stops when it can no longer be sure of them.
+//! Invariants: tasks are idempotent and any producer can take them over. A producer works only on shards it holds, and
+//! stops when its lease may have expired.
 
 pub mod api;
 mod jobs;
@@ -33,50 +33,50 @@ use crate::config::{ProducerConfig, TaskName};
 use crate::health::Condition;
 use crate::transport::{Cx, Fault, Handle, ServiceRef};
 
-/// The group in which every instance of every service has a seat, called `service:instance`.
+/// The coordinator group that every service instance joins, as `service:instance`.
 pub const SERVICES: Group = Group::plain(GroupName::literal("services"));
-/// How often it is looked at whether a lease has ended.
-const LIVENESS: Duration = Duration::from_secs(1);
-/// How often it is looked at whether a period has ended that zones are to be told of.
-const TELLING: Duration = Duration::from_secs(60);
-/// The longest that one pass of a task may take.
+/// Interval between checks for expired leases.
+const LIVENESS_INTERVAL: Duration = Duration::from_secs(1);
+/// Maximum interval between checks for the end of an `exists` notification period.
+const EXISTS_POLL_INTERVAL: Duration = Duration::from_secs(60);
+/// Timeout for one pass of a task.
 const PASS_BUDGET: Duration = Duration::from_secs(60);
 
-/// The state of one producer: the way to each of its tasks.
+/// One producer instance, with a trigger for each of its tasks.
 #[derive(Debug)]
 pub struct ProducerService {
     tasks: BTreeMap<&'static str, Nudge>,
     ownership: Ownership,
 }
 
-/// Whom the tasks talk to.
+/// The dependencies of the periodic tasks.
 #[derive(Debug, Clone)]
 pub struct Peers {
-    /// Writes.
+    /// Performs the database writes.
     pub central: ServiceRef<Central>,
-    /// Propagates.
+    /// Propagates zones.
     pub worker: ServiceRef<Worker>,
-    /// Whether there is a seat among the producers.
+    /// Health condition for membership in the producer group.
     pub seat: Condition,
-    /// Wall time.
+    /// Wall clock.
     pub clock: Clock,
-    /// How notifications leave, if others are told anything.
+    /// Notification publishing; `None` if notifications are disabled.
     pub emission: Option<Emission>,
 }
 
-/// A producer at work: its state, its tasks, and the task that keeps its seat.
+/// Handles to a started producer.
 #[derive(Debug)]
 pub struct Running {
-    /// To be mounted.
+    /// The service to mount on a transport.
     pub service: Arc<ProducerService>,
     /// The enabled tasks.
     pub tasks: Vec<Reconciler>,
-    /// Ends after `stop`, once the seat is given up.
+    /// The group membership task. It ends after `stop`, once the producer has left the group.
     pub seat: JoinHandle<()>,
 }
 
 impl ProducerService {
-    /// Takes a seat among the producers as `me` and starts the enabled tasks; all of it ends with `stop`.
+    /// Joins the producer group as `me` and runs the enabled tasks until `stop` is cancelled.
     #[must_use]
     pub fn start(
         coordinator: Arc<dyn Coordinator>,
@@ -116,10 +116,10 @@ impl ProducerService {
                 TaskName::PeriodicExists => {
                     peers.emission.as_ref()?;
                     let (clock, config) = (peers.clock, config.periodic_exists);
-                    let told = Mutex::default();
-                    let task = tasks::PeriodicExists { ownership, central, clock, config, told };
-                    // Periods begin by the clock, and one pass may not get through all zones.
-                    reconciler(task, config.interval.min(TELLING), stop, runtime)
+                    let emitted = Mutex::default();
+                    let task = tasks::PeriodicExists { ownership, central, clock, config, emitted };
+                    // Periods follow the wall clock, and one pass may not cover all zones, so poll more often.
+                    reconciler(task, config.interval.min(EXISTS_POLL_INTERVAL), stop, runtime)
                 }
                 TaskName::InboxTrim => {
                     let task = tasks::InboxTrim { ownership, central, config: config.inbox_trim };
@@ -148,7 +148,7 @@ impl ProducerService {
             let (ownership, central) = (ownership.clone(), peers.central.clone());
             let coordinator = Arc::clone(&coordinator);
             let task = tasks::Liveness { ownership, central, coordinator, seen: Mutex::default() };
-            tasks.push(reconciler(task, LIVENESS, stop, runtime));
+            tasks.push(reconciler(task, LIVENESS_INTERVAL, stop, runtime));
         }
         if let Some(emission) = peers.emission.clone() {
             let (ownership, central, interval) =
@@ -157,12 +157,13 @@ impl ProducerService {
             tasks.push(reconciler(outbox, interval, stop, runtime));
         }
         let tell = tasks.iter().map(|task| task.nudge().clone()).collect();
-        let seat = ownership.keep(coordinator, me, tell, peers.seat.clone(), stop.clone(), runtime);
+        let seat =
+            ownership.maintain_membership(coordinator, me, tell, peers.seat.clone(), stop.clone(), runtime);
         let nudges = tasks.iter().map(|task| (task.name(), task.nudge().clone())).collect();
         Running { service: Arc::new(Self { tasks: nudges, ownership }), tasks, seat }
     }
 
-    /// What it tells of itself: its shards.
+    /// Shard statistics for the heartbeat.
     #[must_use]
     pub fn stats(&self) -> BTreeMap<String, String> {
         self.ownership.stats()

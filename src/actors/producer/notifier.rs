@@ -1,7 +1,7 @@
-//! The way of notifications out of the deployment.
+//! Publishes notifications from the outbox to AMQP or the log.
 //!
-//! Invariants: a notification is forgotten only after it was sent, so each is sent at least once; those of one zone are
-//! sent in order.
+//! Invariants: delivery is at least once, because a notification is deleted only after it was sent. A zone's
+//! notifications are sent in order.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use serde_json::json;
 use uuid::Uuid;
 
 use super::ownership::Ownership;
-use super::tasks::singletons;
+use super::tasks::singleton_token;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::outbox::{ForgetNotifications, Notification, Priority, TakeNotifications};
 use crate::actors::reconcile::Reconcile;
@@ -20,25 +20,25 @@ use crate::domain::ids::ZoneId;
 use crate::transport::amqp::{Notifier, Outgoing};
 use crate::transport::{Cx, Fault, ServiceRef};
 
-/// Sends notifications.
+/// A notification publisher.
 #[async_trait]
 pub trait Outlet: Send + Sync + Debug + 'static {
-    /// Sends them; answers the numbers of those that certainly were, and why the others were not.
+    /// Sends `notifications`. Returns the IDs confirmed as sent, and the error if any were not.
     async fn send(&self, notifications: Vec<Notification>) -> (Vec<i64>, Option<String>);
 }
 
-/// How notifications leave, and how often that is looked for.
+/// Settings for publishing the outbox.
 #[derive(Debug, Clone)]
 pub struct Emission {
-    /// Sends them.
+    /// The publisher.
     pub outlet: Arc<dyn Outlet>,
-    /// Time between two looks.
+    /// Interval between polls of the outbox.
     pub interval: Duration,
-    /// Sent at once.
+    /// Maximum notifications per priority in one batch.
     pub batch_size: u32,
 }
 
-/// Over AMQP.
+/// Publishes notifications over AMQP.
 #[derive(Debug)]
 pub struct AmqpOutlet {
     notifier: Notifier,
@@ -46,7 +46,7 @@ pub struct AmqpOutlet {
 }
 
 impl AmqpOutlet {
-    /// Sends with `notifier`, in an envelope of version 2.0 or without.
+    /// Publishes through `notifier`. `enveloped` wraps messages in the oslo.messaging 2.0 envelope.
     #[must_use]
     pub const fn new(notifier: Notifier, enveloped: bool) -> Self {
         Self { notifier, enveloped }
@@ -58,7 +58,7 @@ impl Outlet for AmqpOutlet {
     async fn send(&self, notifications: Vec<Notification>) -> (Vec<i64>, Option<String>) {
         let outgoing = |notification: Notification| Outgoing {
             id: notification.id,
-            // What failed does not wait for other failures.
+            // Errors need no ordering, so each gets its own key.
             lane: match notification.priority {
                 Priority::Info => notification.zone.map(ZoneId::uuid),
                 Priority::Error => Some(Uuid::from_u128(notification.id.unsigned_abs().into())),
@@ -75,7 +75,7 @@ fn enveloped(message: &str) -> String {
     json!({ "oslo.version": "2.0", "oslo.message": message }).to_string()
 }
 
-/// Into the log.
+/// Writes notifications to the log.
 #[derive(Debug)]
 pub struct LogOutlet;
 
@@ -89,7 +89,7 @@ impl Outlet for LogOutlet {
     }
 }
 
-/// Sends what waits in the outbox.
+/// The periodic task that drains the outbox.
 #[derive(Debug)]
 pub(super) struct Outbox {
     pub(super) ownership: Ownership,
@@ -101,8 +101,8 @@ impl Reconcile for Outbox {
     const NAME: &'static str = "outbox";
 
     async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let working = self.ownership.begin().await;
-        let Some(token) = singletons(&working) else { return Ok(()) };
+        let work = self.ownership.begin().await;
+        let Some(token) = singleton_token(&work) else { return Ok(()) };
         loop {
             let take = TakeNotifications { token, limit: self.emission.batch_size };
             let waiting = self.central.call(cx, take).await?;
@@ -115,10 +115,10 @@ impl Reconcile for Outbox {
             if has_sent {
                 self.central.call(cx, ForgetNotifications { token, ids }).await?;
             }
-            // While some leave, those that cannot do not keep others waiting.
+            // Continue while there is progress, so that failing notifications do not block the others.
             match failure {
                 Some(reason) if !has_sent || cx.is_expired() => {
-                    let message = format!("notifications wait: {reason}");
+                    let message = format!("failed to publish notifications: {reason}");
                     return Err(Fault::unavailable("notifications_wait", message));
                 }
                 None if cx.is_expired() => return Ok(()),

@@ -1,8 +1,9 @@
-//! Which shards this producer may work on.
+//! Tracks this producer's group membership and the shards it owns.
 //!
-//! Invariants: work begins only under a seat that is safe and holds its shards until it ends ([`Working`]), for a moment: shards
-//! are handed over when no work is under way, or when it takes too long, and then their next owner's token ends it. A lost seat
-//! is taken anew by itself, as a new session.
+//! Invariants:
+//! - Work starts only under a valid lease, and a [`WorkGuard`] guard delays the handover of its shards.
+//! - Handover waits for that work up to a timeout; after that, the next owner's fencing token stops it.
+//! - After losing its membership, the producer rejoins with a new session.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,39 +25,37 @@ use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::service::tick::Tick;
 use crate::health::Condition;
 
-/// The group of all producers of a deployment.
 const GROUP: Group = Group::sharded(GroupName::literal("producer"), Shard::COUNT);
-/// The pause before joining is tried again.
-const PAUSE: Duration = Duration::from_secs(1);
+const REJOIN_DELAY: Duration = Duration::from_secs(1);
 
-/// How long work under way may keep shards from their next owner. It may wait for a database that somebody blocks.
-const PATIENCE: Duration = Duration::from_millis(300);
+/// How long work in progress may delay a handover. It could be blocked on the database indefinitely.
+const HANDOVER_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// The present seat, shared between the one who keeps it and those who work under it; cheap to clone.
+/// The current membership, shared between the membership task and the periodic tasks. Cheap to clone.
 #[derive(Debug, Clone)]
 pub(super) struct Ownership {
-    seat: Arc<RwLock<Option<Arc<Membership>>>>,
-    at_work: Arc<tokio::sync::RwLock<()>>,
-    /// Runs of tasks so far.
+    membership: Arc<RwLock<Option<Arc<Membership>>>>,
+    work_lock: Arc<tokio::sync::RwLock<()>>,
+    /// Counter that makes each run's idempotency key unique.
     ticks: Arc<AtomicU64>,
 }
 
-/// Shards that work is being done on. While this exists they are handed over only if it takes long.
+/// Guard for work on the owned shards. Delays their handover by up to [`HANDOVER_TIMEOUT`].
 #[derive(Debug)]
-pub(super) struct Working {
+pub(super) struct WorkGuard {
     leases: Vec<ShardLease>,
     epoch: u64,
     ticks: Arc<AtomicU64>,
-    _at_work: OwnedRwLockReadGuard<()>,
+    _work_lock: OwnedRwLockReadGuard<()>,
 }
 
-impl Working {
-    /// The shards and their tokens; empty if this producer has none at present.
+impl WorkGuard {
+    /// The owned shards and their fencing tokens; may be empty.
     pub(super) fn leases(&self) -> &[ShardLease] {
         &self.leases
     }
 
-    /// A name for the next thing to be done once.
+    /// Returns a new idempotency key for `task`.
     pub(super) fn tick(&self, task: &str) -> Tick {
         let number = self.ticks.fetch_add(1, Ordering::Relaxed);
         Tick::new(task, &self.leases, self.epoch, number)
@@ -65,21 +64,21 @@ impl Working {
 
 impl Default for Ownership {
     fn default() -> Self {
-        // Runs of an earlier life are known by their numbers, too, and not only by tokens, which a coordinator without a folder
-        // gives out again.
+        // Start at a random number: a coordinator without a data directory reissues tokens after a restart, so tokens
+        // alone do not distinguish runs of different processes.
         let ticks = Arc::new(AtomicU64::new(u64::from(rng::random::<u32>()) << 31));
-        Self { seat: Arc::default(), at_work: Arc::default(), ticks }
+        Self { membership: Arc::default(), work_lock: Arc::default(), ticks }
     }
 }
 
 impl Ownership {
-    /// Joins the group and stays in it until `stop`, then leaves. Whenever the shards held may have changed, `tell` is
-    /// nudged; `condition` tells whether there is a seat.
-    pub(super) fn keep(
+    /// Maintains group membership until `stop`, and reports it to `condition`. Wakes the tasks in `wakers` whenever the
+    /// owned shards may have changed.
+    pub(super) fn maintain_membership(
         &self,
         coordinator: Arc<dyn Coordinator>,
         me: Member,
-        tell: Vec<Nudge>,
+        wakers: Vec<Nudge>,
         condition: Condition,
         stop: CancellationToken,
         runtime: &Handle,
@@ -88,30 +87,31 @@ impl Ownership {
         runtime.spawn(async move {
             while !stop.is_cancelled() {
                 match coordinator.join(&GROUP, me.clone()).await {
-                    Ok(seat) => {
+                    Ok(membership) => {
                         condition.fine();
-                        this.sit(seat, &tell, &stop).await;
+                        this.run_session(membership, &wakers, &stop).await;
                         if !stop.is_cancelled() {
-                            condition.wants("the seat among the producers was lost");
+                            condition.wants("lost membership in the producer group");
                         }
                     }
-                    Err(error) => condition.wants(format!("no seat among the producers: {error}")),
+                    Err(error) => condition.wants(format!("failed to join the producer group: {error}")),
                 }
                 tokio::select! {
                     biased;
-                    () = tokio::time::sleep(PAUSE) => {}
+                    () = tokio::time::sleep(REJOIN_DELAY) => {}
                     () = stop.cancelled() => {}
                 }
             }
         })
     }
 
-    /// Begins work on whatever shards are held now.
-    pub(super) async fn begin(&self) -> Working {
-        let at_work = Arc::clone(&self.at_work).read_owned().await;
-        let seat = self.seat.read().clone();
-        let epoch = seat.as_ref().map_or(0, |seat| seat.view().epoch.as_i64().unsigned_abs());
-        let holdings = seat.map(|seat| seat.holdings(Instant::now())).unwrap_or_default();
+    /// Starts work on the currently owned shards.
+    pub(super) async fn begin(&self) -> WorkGuard {
+        let work_lock = Arc::clone(&self.work_lock).read_owned().await;
+        let membership = self.membership.read().clone();
+        let epoch =
+            membership.as_ref().map_or(0, |membership| membership.view().epoch.as_i64().unsigned_abs());
+        let holdings = membership.map(|membership| membership.holdings(Instant::now())).unwrap_or_default();
         let leases = holdings
             .into_iter()
             .filter_map(|held| {
@@ -119,13 +119,13 @@ impl Ownership {
                 Some(ShardLease { first, last, token: held.token.as_i64().unsigned_abs() })
             })
             .collect();
-        Working { leases, epoch, ticks: Arc::clone(&self.ticks), _at_work: at_work }
+        WorkGuard { leases, epoch, ticks: Arc::clone(&self.ticks), _work_lock: work_lock }
     }
 
-    /// How many shards are held, which, and under which session.
+    /// The number and ranges of owned shards, and the session ID.
     pub(super) fn stats(&self) -> BTreeMap<String, String> {
-        let Some(seat) = self.seat.read().clone() else { return BTreeMap::new() };
-        let held = seat.holdings(Instant::now());
+        let Some(membership) = self.membership.read().clone() else { return BTreeMap::new() };
+        let held = membership.holdings(Instant::now());
         let count: usize = held.iter().map(|held| usize::from(held.last - held.first) + 1).sum();
         let mut ranges: Vec<(u16, u16)> = Vec::new();
         for held in held {
@@ -138,25 +138,25 @@ impl Ownership {
         BTreeMap::from([
             (String::from("shards"), count.to_string()),
             (String::from("shard_ranges"), ranges.join(" ")),
-            (String::from("session"), seat.session().to_string()),
+            (String::from("session"), membership.session().to_string()),
         ])
     }
 
-    /// Keeps one seat until it is lost or `stop`.
-    async fn sit(&self, seat: Membership, tell: &[Nudge], stop: &CancellationToken) {
-        let seat = Arc::new(seat);
-        *self.seat.write() = Some(Arc::clone(&seat));
-        let mut views = seat.watch();
+    /// Handles shard reassignments until the membership is lost or `stop` is cancelled.
+    async fn run_session(&self, membership: Membership, wakers: &[Nudge], stop: &CancellationToken) {
+        let membership = Arc::new(membership);
+        *self.membership.write() = Some(Arc::clone(&membership));
+        let mut views = membership.watch();
         loop {
-            let handed = self.hand_over(&seat).await;
+            let handed = self.hand_over(&membership).await;
             if let Err(error) = &handed {
-                tracing::warn!(%error, "shards could not be handed over");
+                tracing::warn!(%error, "failed to hand over shards");
             }
-            tell.iter().for_each(Nudge::nudge);
+            wakers.iter().for_each(Nudge::nudge);
             tokio::select! {
                 biased;
-                lost = seat.lost() => {
-                    tracing::info!(%lost, "the seat among the producers is lost and will be taken anew");
+                lost = membership.lost() => {
+                    tracing::info!(%lost, "lost membership in the producer group; rejoining");
                     break;
                 }
                 changed = views.changed() => {
@@ -165,33 +165,33 @@ impl Ownership {
                     }
                 }
                 () = stop.cancelled() => break,
-                // Nobody has these shards until it is said that they are free.
-                () = tokio::time::sleep(PATIENCE), if handed.is_err() => {}
+                // Retry, because the shards have no owner until the handover succeeds.
+                () = tokio::time::sleep(HANDOVER_TIMEOUT), if handed.is_err() => {}
             }
         }
-        *self.seat.write() = None;
+        *self.membership.write() = None;
         self.finish_work().await;
-        if let Ok(seat) = Arc::try_unwrap(seat)
-            && let Err(error) = seat.leave().await
+        if let Ok(membership) = Arc::try_unwrap(membership)
+            && let Err(error) = membership.leave().await
         {
-            tracing::debug!(%error, "the seat will expire by itself");
+            tracing::debug!(%error, "failed to leave the producer group; the lease will expire");
         }
     }
 
-    /// Waits for the work under way and says that what was asked for is free.
-    async fn hand_over(&self, seat: &Membership) -> Result<(), CoordError> {
-        let view = seat.view();
-        if !view.must_hand_over(seat.session()) {
+    /// Waits for work in progress, then releases the reassigned shards.
+    async fn hand_over(&self, membership: &Membership) -> Result<(), CoordError> {
+        let view = membership.view();
+        if !view.must_hand_over(membership.session()) {
             return Ok(());
         }
         self.finish_work().await;
-        seat.hand_over(view.epoch).await
+        membership.hand_over(view.epoch).await
     }
 
-    /// Waits for the work under way, but not for long.
+    /// Waits up to [`HANDOVER_TIMEOUT`] for work in progress.
     async fn finish_work(&self) {
-        if tokio::time::timeout(PATIENCE, self.at_work.write()).await.is_err() {
-            tracing::debug!("work under way is left to the tokens of its shards");
+        if tokio::time::timeout(HANDOVER_TIMEOUT, self.work_lock.write()).await.is_err() {
+            tracing::debug!("timed out waiting for running tasks; fencing will stop them");
         }
     }
 }

@@ -1,7 +1,7 @@
-//! The periodic tasks, each one pass of a reconciler.
+//! The producer's periodic tasks, each run by a reconciler.
 //!
-//! Invariants: a task works only on shards that this producer holds, and hands their tokens on to whoever writes; a task
-//! is idempotent besides, so that a brief overlap of two producers is waste, not damage.
+//! Invariants: a task works only on owned shards and passes their fencing tokens to the service that writes. Tasks are
+//! idempotent, so a brief overlap of two producers only wastes work.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::SERVICES;
-use super::ownership::{Ownership, Working};
+use super::ownership::{Ownership, WorkGuard};
 use crate::actors::central::api::Central;
 use crate::actors::central::api::inbox::ForgetOutcomes;
 use crate::actors::central::api::outbox::{EmitExists, OUTBOX_BUSY};
@@ -28,12 +28,12 @@ use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::transport::{Cx, Fault, ServiceRef};
 
-/// How often statuses are compared with leases while no lease comes or goes.
-const LOOK_AGAIN: Duration = Duration::from_secs(15);
-/// So long journals are trimmed at once: whoever is to have the shard waits for it.
-const TRIMMING: Duration = Duration::from_secs(10);
+/// Interval between comparisons of service statuses with leases while the membership is unchanged.
+const LIVENESS_RECHECK_INTERVAL: Duration = Duration::from_secs(15);
+/// Time limit for one journal trim pass, which delays a handover of the shard.
+const MAX_TRIM_TIME: Duration = Duration::from_secs(10);
 
-/// Nudges zones whose published or propagated generation lags, whatever message got lost.
+/// Restarts publishing and propagation of lagging zones, which makes up for lost messages.
 #[derive(Debug)]
 pub(super) struct Recovery {
     pub(super) ownership: Ownership,
@@ -45,21 +45,21 @@ impl Reconcile for Recovery {
     const NAME: &'static str = "recovery";
 
     async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let working = self.ownership.begin().await;
-        let leases = working.leases().to_vec();
+        let work = self.ownership.begin().await;
+        let leases = work.leases().to_vec();
         if leases.is_empty() {
             return Ok(());
         }
-        let message = RecoverShards { leases, limit: self.config.batch_size, tick: working.tick(Self::NAME) };
+        let message = RecoverShards { leases, limit: self.config.batch_size, tick: work.tick(Self::NAME) };
         let found = self.worker.call(cx, message).await?;
         if found.zones > 0 {
-            tracing::info!(zones = found.zones, "zones that lagged are taken up again");
+            tracing::info!(zones = found.zones, "recovery resumed lagging zones");
         }
         Ok(())
     }
 }
 
-/// Removes the rows of zones deleted long ago.
+/// Purges the rows of deleted zones after the retention time.
 #[derive(Debug)]
 pub(super) struct ZonePurge {
     pub(super) ownership: Ownership,
@@ -71,17 +71,17 @@ impl Reconcile for ZonePurge {
     const NAME: &'static str = "zone_purge";
 
     async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let working = self.ownership.begin().await;
+        let work = self.ownership.begin().await;
         let limit = self.config.batch_size;
         loop {
-            let leases = working.leases().to_vec();
+            let leases = work.leases().to_vec();
             if leases.is_empty() {
                 return Ok(());
             }
-            let (older_than, tick) = (self.config.time_threshold.as_secs(), working.tick(Self::NAME));
+            let (older_than, tick) = (self.config.time_threshold.as_secs(), work.tick(Self::NAME));
             let message = PurgeZones { leases, older_than, limit, tick };
             let purged = self.central.call(cx, message).await?;
-            tracing::debug!(purged, "rows of deleted zones are gone");
+            tracing::debug!(purged, "purged deleted zones");
             if purged < u64::from(limit) || cx.is_expired() {
                 return Ok(());
             }
@@ -89,7 +89,7 @@ impl Reconcile for ZonePurge {
     }
 }
 
-/// Marks services that fell silent as DOWN.
+/// Marks services without a recent heartbeat as DOWN.
 #[derive(Debug)]
 pub(super) struct ServiceStatusCheck {
     pub(super) ownership: Ownership,
@@ -101,16 +101,16 @@ impl Reconcile for ServiceStatusCheck {
     const NAME: &'static str = "service_status";
 
     async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let working = self.ownership.begin().await;
-        let Some(token) = singletons(&working) else { return Ok(()) };
+        let work = self.ownership.begin().await;
+        let Some(token) = singleton_token(&work) else { return Ok(()) };
         let down_after = Some(self.config.time_threshold.as_secs());
-        let tick = working.tick(Self::NAME);
+        let tick = work.tick(Self::NAME);
         let message = SweepServiceStatuses { down_after, remove_after: None, leased: None, token, tick };
         self.central.call(cx, message).await.map(drop)
     }
 }
 
-/// Removes the statuses of services that are gone for good.
+/// Deletes the statuses of stopped and long-dead services.
 #[derive(Debug)]
 pub(super) struct ServiceCleanup {
     pub(super) ownership: Ownership,
@@ -122,22 +122,22 @@ impl Reconcile for ServiceCleanup {
     const NAME: &'static str = "service_cleanup";
 
     async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let working = self.ownership.begin().await;
-        let Some(token) = singletons(&working) else { return Ok(()) };
+        let work = self.ownership.begin().await;
+        let Some(token) = singleton_token(&work) else { return Ok(()) };
         let remove_after = Some(self.config.time_threshold.as_secs());
-        let tick = working.tick(Self::NAME);
+        let tick = work.tick(Self::NAME);
         let message = SweepServiceStatuses { down_after: None, remove_after, leased: None, token, tick };
         self.central.call(cx, message).await.map(drop)
     }
 }
 
-/// Forgets old lines of the zones' journals.
+/// Deletes old journal entries.
 #[derive(Debug)]
 pub(super) struct JournalTrim {
     pub(super) ownership: Ownership,
     pub(super) central: ServiceRef<Central>,
     pub(super) config: TaskConfig,
-    /// There was more than one pass should take.
+    /// The last pass hit its time limit.
     pub(super) has_more: AtomicBool,
 }
 
@@ -145,14 +145,14 @@ impl Reconcile for JournalTrim {
     const NAME: &'static str = "journal_trim";
 
     async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let working = self.ownership.begin().await;
-        let Some(token) = singletons(&working) else { return Ok(()) };
+        let work = self.ownership.begin().await;
+        let Some(token) = singleton_token(&work) else { return Ok(()) };
         let (older_than, limit) = (self.config.time_threshold.as_secs(), self.config.batch_size);
-        let begun = Instant::now();
+        let started = Instant::now();
         loop {
-            let message = TrimJournals { token, older_than, limit, tick: working.tick(Self::NAME) };
+            let message = TrimJournals { token, older_than, limit, tick: work.tick(Self::NAME) };
             let is_done = self.central.call(cx, message).await? == 0;
-            if is_done || begun.elapsed() > TRIMMING {
+            if is_done || started.elapsed() > MAX_TRIM_TIME {
                 self.has_more.store(!is_done, Ordering::Relaxed);
                 return Ok(());
             }
@@ -164,13 +164,13 @@ impl Reconcile for JournalTrim {
     }
 }
 
-/// Marks services as DOWN whose leases have ended, seconds after they did.
+/// Marks services as DOWN within seconds of their lease ending.
 #[derive(Debug)]
 pub(super) struct Liveness {
     pub(super) ownership: Ownership,
     pub(super) central: ServiceRef<Central>,
     pub(super) coordinator: Arc<dyn Coordinator>,
-    /// The view that was acted upon last, and when.
+    /// Epoch of the last processed membership view, and when it was processed.
     pub(super) seen: Mutex<Option<(Epoch, Instant)>>,
 }
 
@@ -178,10 +178,11 @@ impl Reconcile for Liveness {
     const NAME: &'static str = "liveness";
 
     async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let working = self.ownership.begin().await;
-        let Some(token) = singletons(&working) else { return Ok(()) };
+        let work = self.ownership.begin().await;
+        let Some(token) = singleton_token(&work) else { return Ok(()) };
         let known = self.coordinator.cached(&SERVICES).view.epoch;
-        let fresh = |(epoch, at): (Epoch, Instant)| epoch == known && at.elapsed() < LOOK_AGAIN;
+        let fresh =
+            |(epoch, at): (Epoch, Instant)| epoch == known && at.elapsed() < LIVENESS_RECHECK_INTERVAL;
         if self.seen.lock().is_some_and(fresh) {
             return Ok(());
         }
@@ -192,7 +193,7 @@ impl Reconcile for Liveness {
         }
         let instance = |seat: &Seat| seat.member.id.as_str().rsplit_once(':')?.1.parse().ok();
         let leased = Some(view.members.iter().filter_map(instance).collect());
-        let tick = working.tick(Self::NAME);
+        let tick = work.tick(Self::NAME);
         let message = SweepServiceStatuses { down_after: None, remove_after: None, leased, token, tick };
         self.central.call(cx, message).await?;
         *self.seen.lock() = Some((view.epoch, Instant::now()));
@@ -200,7 +201,7 @@ impl Reconcile for Liveness {
     }
 }
 
-/// Forgets the outcomes of requests that nobody asks for any more.
+/// Deletes expired results of idempotent requests.
 #[derive(Debug)]
 pub(super) struct InboxTrim {
     pub(super) ownership: Ownership,
@@ -212,8 +213,8 @@ impl Reconcile for InboxTrim {
     const NAME: &'static str = "inbox_trim";
 
     async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let working = self.ownership.begin().await;
-        let Some(token) = singletons(&working) else { return Ok(()) };
+        let work = self.ownership.begin().await;
+        let Some(token) = singleton_token(&work) else { return Ok(()) };
         let older_than = self.config.time_threshold.as_secs();
         let message = ForgetOutcomes { token, older_than, limit: self.config.batch_size };
         while self.central.call(cx, message.clone()).await? > 0 && !cx.is_expired() {}
@@ -221,36 +222,36 @@ impl Reconcile for InboxTrim {
     }
 }
 
-/// Notifies, once in each period, that zones exist.
+/// Emits `dns.zone.exists` notifications once per period.
 #[derive(Debug)]
 pub(super) struct PeriodicExists {
     pub(super) ownership: Ownership,
     pub(super) central: ServiceRef<Central>,
     pub(super) clock: Clock,
     pub(super) config: ExistsConfig,
-    /// The end of the last period told of, by shard; the database knows it, too, and is not asked again.
-    pub(super) told: Mutex<HashMap<Shard, i64>>,
+    /// End of the last emitted period per shard. Caches the database's record to avoid repeated calls.
+    pub(super) emitted: Mutex<HashMap<Shard, i64>>,
 }
 
 impl Reconcile for PeriodicExists {
     const NAME: &'static str = "periodic_exists";
 
     async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
-        let working = self.ownership.begin().await;
+        let work = self.ownership.begin().await;
         let length = i64::try_from(self.config.interval.as_secs()).unwrap_or(i64::MAX).max(1);
         let end = self.clock.now().seconds().div_euclid(length).saturating_mul(length);
-        let leases = self.untold(&working, end);
+        let leases = self.pending_shards(&work, end);
         let (mut after, limit) = (None, self.config.batch_size);
         while !leases.is_empty() {
             let period = (end.saturating_sub(length), end);
             let message = EmitExists { leases: leases.clone(), after, period, limit };
             after = match self.central.call(cx, message).await {
                 Ok(next) => next,
-                // The next pass goes on.
+                // The next pass resumes here.
                 Err(fault) if fault.kind == OUTBOX_BUSY => return Ok(()),
                 Err(fault) => return Err(fault),
             };
-            self.note(&leases, after, end);
+            self.mark_emitted(&leases, after, end);
             if after.is_none() {
                 break;
             }
@@ -260,20 +261,21 @@ impl Reconcile for PeriodicExists {
 }
 
 impl PeriodicExists {
-    /// Notes what was told: all shards up to that of a zone, or all.
-    fn note(&self, leases: &[ShardLease], upto: Option<ZoneId>, end: i64) {
+    /// Marks the shards up to that of `upto` as emitted, or all of them for `None`.
+    fn mark_emitted(&self, leases: &[ShardLease], upto: Option<ZoneId>, end: i64) {
         let upto = upto.map_or(Shard::LAST, Shard::of);
-        let mut told = self.told.lock();
-        told.retain(|_, last| *last == end);
-        told.extend(leases.iter().flat_map(shards).filter(|shard| *shard <= upto).map(|shard| (shard, end)));
+        let mut emitted = self.emitted.lock();
+        emitted.retain(|_, last| *last == end);
+        emitted
+            .extend(leases.iter().flat_map(shards).filter(|shard| *shard <= upto).map(|shard| (shard, end)));
     }
 
-    /// The shards held whose zones this producer has not told of in the period that ended last.
-    fn untold(&self, working: &Working, end: i64) -> Vec<ShardLease> {
-        let told = self.told.lock();
+    /// The owned shards not yet emitted for the period that ends at `end`.
+    fn pending_shards(&self, work: &WorkGuard, end: i64) -> Vec<ShardLease> {
+        let emitted = self.emitted.lock();
         let mut leases: Vec<ShardLease> = Vec::new();
-        for held in working.leases() {
-            for shard in shards(held).filter(|shard| told.get(shard) != Some(&end)) {
+        for held in work.leases() {
+            for shard in shards(held).filter(|shard| emitted.get(shard) != Some(&end)) {
                 match leases.last_mut() {
                     Some(last) if last.token == held.token && last.last.number() + 1 == shard.number() => {
                         last.last = shard;
@@ -290,7 +292,7 @@ fn shards(lease: &ShardLease) -> impl Iterator<Item = Shard> + use<> {
     (lease.first.number()..=lease.last.number()).filter_map(|number| Shard::try_from(number).ok())
 }
 
-/// The token of what belongs to no shard, if this producer does it: it holds the first one.
-pub(super) fn singletons(working: &Working) -> Option<u64> {
-    working.leases().iter().find(|held| held.covers(Shard::FIRST)).map(|held| held.token)
+/// The fencing token for unsharded tasks, which the owner of the first shard runs.
+pub(super) fn singleton_token(work: &WorkGuard) -> Option<u64> {
+    work.leases().iter().find(|held| held.covers(Shard::FIRST)).map(|held| held.token)
 }

@@ -1,4 +1,4 @@
-//! Producers on a paused clock, their peers faked, the coordinator real.
+//! Producer tests with a paused clock, fake peers and a real coordinator.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,19 +25,18 @@ use crate::transport::{InProcess, run_paused};
 /// First and last shard of each range.
 type Ranges = Vec<(Shard, Shard)>;
 
-/// Everything a producer talks to.
-struct Around {
+struct Fixture {
     transport: InProcess,
     coordinator: Arc<dyn Coordinator>,
     worker: Faked,
     central: Faked,
-    /// The shards of each recovery, and who asked is not known: that is the point of shards.
-    asked: Arc<Mutex<Vec<Ranges>>>,
-    /// The names of the runs that purge.
+    /// The shard ranges of each recovery request, from any producer.
+    recoveries: Arc<Mutex<Vec<Ranges>>>,
+    /// The idempotency key of each purge request.
     purges: Arc<Mutex<Vec<String>>>,
 }
 
-/// A log that a producer can be cut off from.
+/// A coordinator log that can simulate a network partition.
 #[derive(Debug)]
 struct Log {
     ledger: Ledger,
@@ -72,11 +71,11 @@ impl Replica for Log {
     }
 }
 
-impl Around {
+impl Fixture {
     async fn new() -> Self {
         let transport = InProcess::through_codec();
-        let asked = Arc::new(Mutex::new(Vec::new()));
-        let seen = Arc::clone(&asked);
+        let recoveries = Arc::new(Mutex::new(Vec::new()));
+        let seen = Arc::clone(&recoveries);
         let worker = Fake::<Worker>::on(move |m: RecoverShards| {
             seen.lock().push(m.leases.iter().map(|held| (held.first, held.last)).collect());
             Ok(Recovered { zones: 0 })
@@ -90,7 +89,7 @@ impl Around {
         .and(|_: SweepServiceStatuses| Ok(0));
         let worker = worker.mount(&transport).await.unwrap();
         let central = central.mount(&transport).await.unwrap();
-        Self { transport, coordinator: Arc::new(Solo::ephemeral()), worker, central, asked, purges }
+        Self { transport, coordinator: Arc::new(Solo::ephemeral()), worker, central, recoveries, purges }
     }
 
     fn producer(&self, name: &str, stop: &CancellationToken) -> Running {
@@ -107,11 +106,11 @@ impl Around {
         ProducerService::start(coordinator, me, &peers, &config, stop, &Runtime::current())
     }
 
-    /// Waits until the latest recoveries satisfy `wanted`.
+    /// Waits until the recorded recovery requests satisfy `wanted`.
     async fn recovered(&self, wanted: impl Fn(&[Vec<(Shard, Shard)>]) -> bool) {
         let seen = self.worker.count::<RecoverShards>();
         for more in 1.. {
-            if wanted(&self.asked.lock()) {
+            if wanted(&self.recoveries.lock()) {
                 return;
             }
             self.worker.answered::<RecoverShards>(seen + more).await;
@@ -124,59 +123,61 @@ fn shards(ranges: &[(Shard, Shard)]) -> usize {
 }
 
 #[test]
-fn a_lone_producer_works_on_every_shard_as_soon_as_it_is_seated() {
+fn single_producer_covers_all_shards_after_joining() {
     run_paused(async {
-        let around = Around::new().await;
+        let fixture = Fixture::new().await;
         let started = Instant::now();
-        let running = around.producer("a", &CancellationToken::new());
-        around.recovered(|asked| asked.iter().any(|ranges| shards(ranges) == 4096)).await;
-        around.central.answered::<PurgeZones>(1).await;
-        around.central.answered::<SweepServiceStatuses>(2).await;
-        assert!(started.elapsed() < Duration::from_secs(1), "no task waits for its tick to begin");
+        let running = fixture.producer("a", &CancellationToken::new());
+        fixture.recovered(|recoveries| recoveries.iter().any(|ranges| shards(ranges) == 4096)).await;
+        fixture.central.answered::<PurgeZones>(1).await;
+        fixture.central.answered::<SweepServiceStatuses>(2).await;
+        assert!(started.elapsed() < Duration::from_secs(1), "tasks must start before their first tick");
         drop(running);
     });
 }
 
 #[test]
-fn two_producers_share_the_shards_and_the_survivor_takes_them_over() {
+fn shards_are_split_and_fail_over() {
     run_paused(async {
-        let around = Around::new().await;
+        let fixture = Fixture::new().await;
         let (first_stop, second_stop) = (CancellationToken::new(), CancellationToken::new());
-        let first = around.producer("a", &first_stop);
-        around.recovered(|asked| asked.iter().any(|ranges| shards(ranges) == 4096)).await;
-        let second = around.producer("b", &second_stop);
-        around.recovered(|asked| asked.iter().filter(|ranges| shards(ranges) == 2048).count() >= 2).await;
+        let first = fixture.producer("a", &first_stop);
+        fixture.recovered(|recoveries| recoveries.iter().any(|ranges| shards(ranges) == 4096)).await;
+        let second = fixture.producer("b", &second_stop);
+        fixture
+            .recovered(|recoveries| recoveries.iter().filter(|ranges| shards(ranges) == 2048).count() >= 2)
+            .await;
         first_stop.cancel();
         first.seat.await.unwrap();
-        around.asked.lock().clear();
-        around.recovered(|asked| asked.iter().any(|ranges| shards(ranges) == 4096)).await;
+        fixture.recoveries.lock().clear();
+        fixture.recovered(|recoveries| recoveries.iter().any(|ranges| shards(ranges) == 4096)).await;
         drop(second);
     });
 }
 
 #[test]
-fn a_stopped_producer_gives_its_seat_up() {
+fn stopped_producer_leaves_the_group() {
     run_paused(async {
-        let around = Around::new().await;
+        let fixture = Fixture::new().await;
         let stop = CancellationToken::new();
-        let running = around.producer("a", &stop);
-        around.recovered(|asked| !asked.is_empty()).await;
+        let running = fixture.producer("a", &stop);
+        fixture.recovered(|recoveries| !recoveries.is_empty()).await;
         stop.cancel();
         running.seat.await.unwrap();
         let group = Group::sharded(GroupName::literal("producer"), Shard::COUNT);
-        assert!(around.coordinator.read(&group).await.unwrap().view.members.is_empty());
+        assert!(fixture.coordinator.read(&group).await.unwrap().view.members.is_empty());
     });
 }
 
 #[test]
-fn a_task_runs_when_it_is_asked_for_and_an_unknown_one_is_refused() {
+fn run_task_triggers_known_tasks_only() {
     run_paused(async {
-        let around = Around::new().await;
-        let running = around.producer("a", &CancellationToken::new());
-        around.central.answered::<PurgeZones>(1).await;
+        let fixture = Fixture::new().await;
+        let running = fixture.producer("a", &CancellationToken::new());
+        fixture.central.answered::<PurgeZones>(1).await;
         let (cx, before) = (Cx::system(Duration::from_secs(5)), Instant::now());
         running.service.handle(&cx, RunTask { task: "zone_purge".into() }).await.unwrap();
-        around.central.answered::<PurgeZones>(2).await;
+        fixture.central.answered::<PurgeZones>(2).await;
         assert!(before.elapsed() < Duration::from_secs(1));
         let fault = running.service.handle(&cx, RunTask { task: "increment".into() }).await.unwrap_err();
         assert_eq!(fault.kind, "task_not_found");
@@ -184,18 +185,18 @@ fn a_task_runs_when_it_is_asked_for_and_an_unknown_one_is_refused() {
 }
 
 #[test]
-fn a_lost_lease_stops_the_work_until_there_is_a_new_session_with_newer_tokens() {
+fn lost_lease_stops_work_until_rejoin() {
     run_paused(async {
-        let mut around = Around::new().await;
+        let mut fixture = Fixture::new().await;
         let log = Arc::new(Log {
             ledger: Ledger::new(State::default()),
             last: Mutex::default(),
             cut: AtomicBool::new(false),
         });
-        around.coordinator = Arc::new(Client::new(log.clone()));
-        let running = around.producer("a", &CancellationToken::new());
-        let whole = |asked: &[Ranges]| asked.iter().any(|ranges| shards(ranges) == 4096);
-        around.recovered(whole).await;
+        fixture.coordinator = Arc::new(Client::new(log.clone()));
+        let running = fixture.producer("a", &CancellationToken::new());
+        let whole = |recoveries: &[Ranges]| recoveries.iter().any(|ranges| shards(ranges) == 4096);
+        fixture.recovered(whole).await;
         let group = GroupName::literal("producer");
         let seat = |log: &Log| log.ledger.look(|state| state.view(&group)).members.first().map(|m| m.session);
         let token = |log: &Log| log.ledger.look(|state| state.view(&group)).spans.first().map(|s| s.token);
@@ -203,22 +204,22 @@ fn a_lost_lease_stops_the_work_until_there_is_a_new_session_with_newer_tokens() 
         let session = |running: &Running| running.service.stats().get("session").cloned();
         assert_eq!(session(&running), first.map(|session: SessionId| session.to_string()));
 
-        // Renewals are not answered: within its ttl it stops, before anybody else can have the shards.
+        // Renewals fail, so the producer must stop within the TTL, before its shards can be reassigned.
         log.cut.store(true, Ordering::Relaxed);
         let cut = Instant::now();
         while session(&running).is_some() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
         assert!(cut.elapsed() < Member::new(MemberId::literal("a"), "here").ttl, "{:?}", cut.elapsed());
-        let before = around.worker.count::<RecoverShards>();
+        let before = fixture.worker.count::<RecoverShards>();
         tokio::time::sleep(Duration::from_secs(60)).await;
-        assert_eq!(around.worker.count::<RecoverShards>(), before, "work without a lease");
+        assert_eq!(fixture.worker.count::<RecoverShards>(), before, "work without a lease");
 
-        // The cluster has expired it meanwhile; it comes back by itself, as another.
+        // The cluster expires the session, and the producer rejoins with a new one.
         log.decide(&Command::Close { session: first.unwrap() });
-        around.asked.lock().clear();
+        fixture.recoveries.lock().clear();
         log.cut.store(false, Ordering::Relaxed);
-        around.recovered(whole).await;
+        fixture.recovered(whole).await;
         assert!(seat(&log).is_some() && seat(&log) != first);
         assert_eq!(session(&running), seat(&log).map(|session| session.to_string()));
         assert!(token(&log) > first_token);
@@ -226,44 +227,44 @@ fn a_lost_lease_stops_the_work_until_there_is_a_new_session_with_newer_tokens() 
 }
 
 #[test]
-fn a_run_of_another_life_is_not_taken_for_the_same() {
+fn idempotency_keys_differ_across_restarts() {
     run_paused(async {
-        // A coordinator that forgets begins with the same tokens and epochs again.
+        // An ephemeral coordinator reissues the same tokens and epochs after a restart.
         let mut runs = Vec::new();
         for _ in 0..2 {
-            let around = Around::new().await;
-            let running = around.producer("a", &CancellationToken::new());
-            around.central.answered::<PurgeZones>(1).await;
-            runs.push(around.purges.lock().first().cloned().unwrap());
+            let fixture = Fixture::new().await;
+            let running = fixture.producer("a", &CancellationToken::new());
+            fixture.central.answered::<PurgeZones>(1).await;
+            runs.push(fixture.purges.lock().first().cloned().unwrap());
             drop(running);
         }
         assert_ne!(runs[0], runs[1]);
     });
 }
 
-/// What waits in a central's outbox, and the newest token that it was shown.
+/// A fake outbox, with the highest fencing token it has seen.
 #[derive(Debug, Default)]
-struct Waiting {
+struct FakeOutbox {
     ids: BTreeSet<i64>,
     token: u64,
 }
 
-impl Waiting {
+impl FakeOutbox {
     fn claim(&mut self, token: u64) -> Result<(), Fault> {
         if token < self.token {
-            return Err(Fault::conflict("fenced", "a newer holder is at work"));
+            return Err(Fault::conflict("fenced", "stale fencing token"));
         }
         self.token = token;
         Ok(())
     }
 }
 
-/// Takes its time, and remembers everything that it sent.
+/// A slow publisher that records what it sent.
 #[derive(Debug, Default)]
-struct Slow(Mutex<Vec<i64>>);
+struct SlowOutlet(Mutex<Vec<i64>>);
 
 #[async_trait]
-impl Outlet for Slow {
+impl Outlet for SlowOutlet {
     async fn send(&self, notifications: Vec<Notification>) -> (Vec<i64>, Option<String>) {
         let ids: Vec<i64> = notifications.iter().map(|notification| notification.id).collect();
         tokio::time::sleep(Duration::from_millis(30)).await;
@@ -273,17 +274,17 @@ impl Outlet for Slow {
 }
 
 #[test]
-fn notifications_are_sent_once_while_producers_come_and_go_in_order() {
+fn graceful_handover_sends_notifications_once() {
     run_paused(async {
         let transport = InProcess::through_codec();
-        let (waiting, sent) = (Arc::new(Mutex::new(Waiting::default())), Arc::new(Slow::default()));
-        let (taken, forgotten) = (Arc::clone(&waiting), Arc::clone(&waiting));
+        let (queue, sent) = (Arc::new(Mutex::new(FakeOutbox::default())), Arc::new(SlowOutlet::default()));
+        let (taken, forgotten) = (Arc::clone(&queue), Arc::clone(&queue));
         let worker = Fake::<Worker>::on(|_: RecoverShards| Ok(Recovered { zones: 0 }));
         let central = Fake::<Central>::on(|_: PurgeZones| Ok(0))
             .and(|_: SweepServiceStatuses| Ok(0))
             .and(move |m: TakeNotifications| {
-                let mut waiting = taken.lock();
-                waiting.claim(m.token)?;
+                let mut queue = taken.lock();
+                queue.claim(m.token)?;
                 let limit = usize::try_from(m.limit).unwrap();
                 let notification = |id: &i64| Notification {
                     id: *id,
@@ -291,12 +292,12 @@ fn notifications_are_sent_once_while_producers_come_and_go_in_order() {
                     priority: Priority::Info,
                     body: "{}".into(),
                 };
-                Ok(waiting.ids.iter().take(limit).map(notification).collect())
+                Ok(queue.ids.iter().take(limit).map(notification).collect())
             })
             .and(move |m: ForgetNotifications| {
-                let mut waiting = forgotten.lock();
-                waiting.claim(m.token)?;
-                Ok(m.ids.iter().filter(|id| waiting.ids.remove(id)).count() as u64)
+                let mut queue = forgotten.lock();
+                queue.claim(m.token)?;
+                Ok(m.ids.iter().filter(|id| queue.ids.remove(id)).count() as u64)
             });
         let _peers = (worker.mount(&transport).await.unwrap(), central.mount(&transport).await.unwrap());
         let coordinator: Arc<dyn Coordinator> = Arc::new(Solo::ephemeral());
@@ -318,11 +319,11 @@ fn notifications_are_sent_once_while_producers_come_and_go_in_order() {
             ProducerService::start(Arc::clone(&coordinator), me, &peers, &config, stop, &Runtime::current())
         };
         let all_sent = |count: i64| {
-            let waiting = Arc::clone(&waiting);
+            let queue = Arc::clone(&queue);
             let first = sent.0.lock().len() as i64;
-            waiting.lock().ids.extend(first..count);
+            queue.lock().ids.extend(first..count);
             async move {
-                while !waiting.lock().ids.is_empty() {
+                while !queue.lock().ids.is_empty() {
                     tokio::time::sleep(Duration::from_millis(10)).await;
                 }
             }
@@ -330,13 +331,13 @@ fn notifications_are_sent_once_while_producers_come_and_go_in_order() {
         let (stop_a, stop_b) = (CancellationToken::new(), CancellationToken::new());
         let a = producer("a", &stop_a);
         all_sent(100).await;
-        // Another one comes while the first is at work.
+        // A second producer joins while the first is sending.
         let coming = all_sent(400);
         let b = producer("b", &stop_b);
         coming.await;
         tokio::time::sleep(Duration::from_secs(60)).await;
         all_sent(600).await;
-        // The first goes; whoever is left has the first shard.
+        // The first producer leaves, so the second owns the first shard.
         stop_a.cancel();
         a.seat.await.unwrap();
         all_sent(800).await;
