@@ -1,7 +1,7 @@
-//! What can be said to an API, and how its actor sees the HTTP server that it stands for.
+//! Control messages for an API instance, and the interface to its HTTP server.
 //!
-//! Invariants: every message concerns the one instance it is addressed to; an API that is withdrawn goes on serving whoever
-//! comes, it only asks them to come no more.
+//! Invariants: each message affects only the addressed instance. A withdrawn instance still serves every request; it
+//! only signals clients to go elsewhere.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::rpcs;
 use crate::transport::Service;
 
-/// The API, as callers name it.
+/// Marker type that addresses the API service.
 #[derive(Debug, Clone, Copy)]
 pub struct Api;
 
@@ -24,34 +24,34 @@ rpcs! { Api;
     "readmit"  Readmit  => Traffic, repeatable;
 }
 
-/// How much it has to do: what its service status shows.
+/// Returns the traffic statistics shown in the instance's service status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Describe;
 
-/// Says to load balancers (`/healthcheck` answers 503) and to kept connections (`Connection: close`) that clients should
-/// go elsewhere. What comes nevertheless is served.
+/// Drains the instance: `/healthcheck` returns 503 and responses carry `Connection: close`. Requests that still arrive
+/// are served.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Withdraw;
 
-/// Takes [`Withdraw`] back.
+/// Undoes [`Withdraw`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Readmit;
 
-/// What goes through one API.
+/// Traffic statistics of one API instance.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Traffic {
-    /// Clients are asked to go elsewhere.
+    /// Whether the instance is draining.
     pub withdrawn: bool,
     /// Open connections.
     pub connections: u64,
-    /// Requests being served.
+    /// Requests in flight.
     pub under_way: u64,
-    /// Requests answered since the start.
+    /// Requests completed since start-up.
     pub answered: u64,
 }
 
 impl Traffic {
-    /// As the numbers that a service tells of itself.
+    /// Formats the statistics for a heartbeat.
     #[must_use]
     pub fn stats(&self) -> BTreeMap<String, String> {
         let Self { withdrawn, connections, under_way, answered } = self;
@@ -66,11 +66,11 @@ impl Traffic {
     }
 }
 
-/// The HTTP server, as its actor sees it.
+/// The HTTP front end that the actor controls.
 pub trait Front: std::fmt::Debug + Send + Sync + 'static {
-    /// What goes through it at the moment.
+    /// Returns the current traffic statistics.
     fn traffic(&self) -> Traffic;
 
-    /// Whether clients are welcome, or asked to go elsewhere.
+    /// Starts draining (`false`) or resumes normal service (`true`).
     fn admit(&self, welcome: bool);
 }

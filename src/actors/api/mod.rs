@@ -1,12 +1,12 @@
-//! The API's actor: what other services and operators can ask of one running API, and tell it.
+//! The actor through which operators and other services monitor and drain an API instance.
 //!
-//! Requests do not come this way: [`crate::http`] serves them, which this actor knows as a [`Front`] and nothing more.
+//! Client requests bypass it: [`crate::http`] serves them, and the actor sees that server only as a [`Front`].
 //!
-//! Invariants: nothing here waits, so that an API that does not answer here is one that is not well.
+//! Invariants: handlers never block, so a missing reply means the instance is unhealthy.
 
 #[expect(
     clippy::module_inception,
-    reason = "every service's contract is the module `api` in it; this service is the API"
+    reason = "every service keeps its messages in an `api` module, including the API service"
 )]
 pub mod api;
 
@@ -15,14 +15,14 @@ use std::sync::Arc;
 use self::api::{Describe, Front, Readmit, Traffic, Withdraw};
 use crate::transport::{Cx, Fault, Handle};
 
-/// The state of one API's actor.
+/// The actor of one API instance.
 #[derive(Debug)]
 pub struct ApiService {
     front: Arc<dyn Front>,
 }
 
 impl ApiService {
-    /// The actor of the API that `front` serves.
+    /// Creates the actor that controls `front`.
     #[must_use]
     pub const fn new(front: Arc<dyn Front>) -> Self {
         Self { front }
@@ -30,7 +30,7 @@ impl ApiService {
 
     fn withdraw(&self) {
         self.front.admit(false);
-        tracing::info!("the API is withdrawn: clients are asked to go elsewhere");
+        tracing::info!("API instance withdrawn; draining clients");
     }
 }
 
@@ -50,7 +50,7 @@ impl Handle<Withdraw> for ApiService {
 impl Handle<Readmit> for ApiService {
     async fn handle(&self, _cx: &Cx, _: Readmit) -> Result<Traffic, Fault> {
         self.front.admit(true);
-        tracing::info!("the API is readmitted");
+        tracing::info!("API instance readmitted");
         Ok(self.front.traffic())
     }
 }
