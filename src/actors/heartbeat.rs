@@ -1,8 +1,9 @@
-//! A service's signs of life.
+//! Sends a service instance's heartbeats to central.
 //!
-//! Invariants: a heartbeat never waits behind a service's own work; a service says itself that it stops; an instance has
-//! a row of its own, so that one that stops says nothing of its neighbours. An API whose actor does not answer beats on,
-//! as WARNING.
+//! Invariants:
+//! - Heartbeats never queue behind the service's own work.
+//! - Each instance has its own status row and reports its own shutdown.
+//! - If an API's actor does not respond, heartbeats continue with status WARNING.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -22,10 +23,10 @@ use crate::domain::service::status::{Health, LEASE};
 use crate::health::Condition;
 use crate::transport::{Cx, Fault, RetryPolicy, ServiceRef};
 
-/// How long an actor may take to say how it fares.
-const ASKING: Duration = Duration::from_secs(1);
+/// Timeout for fetching the API actor's statistics.
+const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Tells central of one instance.
+/// The heartbeat sender of one instance.
 #[derive(Debug, Clone)]
 pub struct Heartbeat {
     central: ServiceRef<Central>,
@@ -34,18 +35,17 @@ pub struct Heartbeat {
     instance: InstanceId,
     api: Option<ServiceRef<Api>>,
     leased: Arc<AtomicBool>,
-    tell: Option<Tell>,
+    stats_source: Option<Tell>,
     reached: Option<Condition>,
 }
 
-/// What an instance tells of itself with every beat.
+/// A callback that supplies the statistics for each heartbeat.
 #[derive(Clone)]
 pub struct Tell(Arc<dyn Fn() -> BTreeMap<String, String> + Send + Sync>);
 
 impl Tell {
-    /// Told by this function.
-    pub fn new(tell: impl Fn() -> BTreeMap<String, String> + Send + Sync + 'static) -> Self {
-        Self(Arc::new(tell))
+    pub fn new(stats_source: impl Fn() -> BTreeMap<String, String> + Send + Sync + 'static) -> Self {
+        Self(Arc::new(stats_source))
     }
 }
 
@@ -56,7 +56,6 @@ impl fmt::Debug for Tell {
 }
 
 impl Heartbeat {
-    /// The heart of an instance of `service` on `hostname`.
     #[must_use]
     pub fn new(
         central: ServiceRef<Central>,
@@ -64,56 +63,56 @@ impl Heartbeat {
         hostname: String,
         instance: InstanceId,
     ) -> Self {
-        let (leased, tell, reached) = (Arc::default(), None, None);
-        Self { central, service, hostname, instance, api: None, leased, tell, reached }
+        let (leased, stats_source, reached) = (Arc::default(), None, None);
+        Self { central, service, hostname, instance, api: None, leased, stats_source, reached }
     }
 
-    /// The same, telling with every beat what the instance says of its traffic; `api` is the way to any API.
+    /// Includes the instance's API traffic statistics in each heartbeat. `api` need not be bound to an instance.
     #[must_use]
     pub fn describing(self, api: &ServiceRef<Api>) -> Self {
         let own = api.at(self.instance).retrying(RetryPolicy::NEVER);
         Self { api: Some(own), ..self }
     }
 
-    /// The same, telling this with every beat.
+    /// Includes the statistics from `stats_source` in each heartbeat.
     #[must_use]
-    pub fn telling(self, tell: Tell) -> Self {
-        Self { tell: Some(tell), ..self }
+    pub fn telling(self, stats_source: Tell) -> Self {
+        Self { stats_source: Some(stats_source), ..self }
     }
 
-    /// Whether the instance holds a lease; told with every beat.
+    /// The flag, sent with each heartbeat, for whether the instance holds a lease.
     #[must_use]
     pub fn leased(&self) -> Arc<AtomicBool> {
         Arc::clone(&self.leased)
     }
 
-    /// Who it is of: service and instance.
+    /// The service name and instance ID.
     #[must_use]
     pub const fn instance(&self) -> (&'static str, InstanceId) {
         (self.service, self.instance)
     }
 
-    /// The same; `reached` tells whether central hears it.
+    /// Reports to `reached` whether heartbeats reach central.
     #[must_use]
     pub fn reaching(self, reached: Condition) -> Self {
         Self { reached: Some(reached), ..self }
     }
 
-    /// Beats every `interval` until `stop`.
+    /// Sends a heartbeat every `interval` until `stop` is cancelled.
     pub fn start(&self, interval: Duration, stop: &CancellationToken, runtime: &Handle) -> Reconciler {
         let cadence = Cadence { budget: interval.max(Duration::from_secs(1)), ..Cadence::every(interval) };
         Reconciler::start(Arc::new(self.clone()), cadence, stop, runtime)
     }
 
-    /// Says goodbye.
+    /// Reports the instance as STOPPED.
     ///
     /// # Errors
-    /// If central cannot be told; the silence will tell it.
+    /// If central is unreachable. The instance is then marked DOWN once its heartbeats time out.
     pub async fn stopped(&self, cx: &Cx) -> Result<(), Fault> {
-        self.say(cx, Health::Stopped, BTreeMap::new()).await
+        self.send(cx, Health::Stopped, BTreeMap::new()).await
     }
 
-    async fn say(&self, cx: &Cx, health: Health, stats: BTreeMap<String, String>) -> Result<(), Fault> {
+    async fn send(&self, cx: &Cx, health: Health, stats: BTreeMap<String, String>) -> Result<(), Fault> {
         let beat = Beat {
             service_name: self.service.to_owned(),
             hostname: self.hostname.clone(),
@@ -126,13 +125,13 @@ impl Heartbeat {
                 BTreeMap::new()
             },
         };
-        let heard = self.central.call(cx, beat).await;
-        match (&self.reached, &heard) {
+        let result = self.central.call(cx, beat).await;
+        match (&self.reached, &result) {
             (Some(reached), Ok(())) => reached.fine(),
             (Some(reached), Err(fault)) => reached.wants(fault.to_string()),
             (None, _) => {}
         }
-        heard
+        result
     }
 }
 
@@ -141,14 +140,14 @@ impl Reconcile for Heartbeat {
 
     async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
         let Some(api) = &self.api else {
-            let stats = self.tell.as_ref().map(|tell| (tell.0)()).unwrap_or_default();
-            return self.say(cx, Health::Up, stats).await;
+            let stats = self.stats_source.as_ref().map(|stats_source| (stats_source.0)()).unwrap_or_default();
+            return self.send(cx, Health::Up, stats).await;
         };
-        match api.call(&Cx::system(ASKING), Describe).await {
-            Ok(traffic) => self.say(cx, Health::Up, traffic.stats()).await,
+        match api.call(&Cx::system(DESCRIBE_TIMEOUT), Describe).await {
+            Ok(traffic) => self.send(cx, Health::Up, traffic.stats()).await,
             Err(fault) => {
-                tracing::warn!(%fault, "the API's actor does not answer");
-                self.say(cx, Health::Warning, BTreeMap::new()).await
+                tracing::warn!(%fault, "API actor is not responding");
+                self.send(cx, Health::Warning, BTreeMap::new()).await
             }
         }
     }

@@ -1,8 +1,8 @@
-//! What runs in a process, and the order in which it ends.
+//! Tracks the components of a process and shuts them down in order.
 //!
-//! Invariants: parts of a higher tier end first, and within a tier the latest, so that whoever is called outlives its
-//! callers in whatever order they came; a drain ends at its deadline, and a part that is quick leaves its share of the
-//! time to the others.
+//! Invariants:
+//! - Higher tiers stop first, and within a tier the last added, so a service outlives its callers.
+//! - A drain ends by its deadline. Time that one component does not use goes to the rest.
 
 use std::time::Duration;
 
@@ -14,29 +14,29 @@ use crate::transport::{Drained, Serving};
 
 use super::reconcile::Reconciler;
 
-/// The parts of a process, in the reverse of the order in which they end.
+/// The components of a process, in reverse shutdown order.
 #[derive(Debug, Default)]
 pub struct Lifecycle {
     stop: CancellationToken,
     parts: Vec<(Tier, &'static str, Part)>,
 }
 
-/// Who calls whom: the higher ends first.
+/// Shutdown order: higher tiers call lower ones and stop first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Tier {
-    /// What everything else stands on.
+    /// Infrastructure that all services depend on.
     Ground,
     /// Called by all services.
     Central,
-    /// Asked by name servers that the worker waits for.
+    /// Queried by the name servers that the worker waits for.
     Mdns,
     /// Called by central and the producer.
     Worker,
-    /// Called by nobody.
+    /// Not called by other services.
     Producer,
-    /// Called from outside.
+    /// Called by clients.
     Api,
-    /// Signs of life, which tell of the end before it comes.
+    /// Heartbeats, which stop first to announce the shutdown.
     Hearts,
 }
 
@@ -47,49 +47,45 @@ enum Part {
     Task { stop: CancellationToken, task: JoinHandle<()> },
 }
 
-/// How one part ended.
+/// The shutdown result of one component.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Ended {
-    /// Its name.
     pub part: &'static str,
-    /// False if it had to be cut off.
+    /// False if it was aborted at its deadline.
     pub complete: bool,
 }
 
 impl Lifecycle {
-    /// Nothing yet.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Cancelled at the start of a drain. For whatever should end with the first, such as membership in groups.
+    /// Cancelled when a drain starts, for things that should end first, such as group memberships.
     #[must_use]
     pub const fn draining(&self) -> &CancellationToken {
         &self.stop
     }
 
-    /// Adds a mounted service.
     pub fn serve(&mut self, tier: Tier, part: &'static str, serving: Serving) {
         self.add(tier, part, Part::Serving(serving));
     }
 
-    /// Adds a reconciler.
     pub fn reconcile(&mut self, tier: Tier, reconciler: Reconciler) {
         self.add(tier, reconciler.name(), Part::Reconciler(reconciler));
     }
 
-    /// Adds a task that ends by itself soon after `stop` is cancelled.
+    /// Adds a task that exits soon after `stop` is cancelled.
     pub fn task(&mut self, tier: Tier, part: &'static str, stop: CancellationToken, task: JoinHandle<()>) {
         self.add(tier, part, Part::Task { stop, task });
     }
 
     fn add(&mut self, tier: Tier, name: &'static str, part: Part) {
-        let place = self.parts.partition_point(|(other, ..)| *other <= tier);
-        self.parts.insert(place, (tier, name, part));
+        let index = self.parts.partition_point(|(other, ..)| *other <= tier);
+        self.parts.insert(index, (tier, name, part));
     }
 
-    /// Ends all parts within `budget`.
+    /// Stops all components within `budget`.
     pub async fn drain(mut self, budget: Duration) -> Vec<Ended> {
         self.stop.cancel();
         let deadline = Instant::now() + budget;
@@ -97,10 +93,10 @@ impl Lifecycle {
         while let Some((tier, name, part)) = self.parts.pop() {
             let left = deadline.saturating_duration_since(Instant::now());
             let sharing = u32::try_from(self.parts.len() + 1).unwrap_or(u32::MAX);
-            // Requests from outside may take half of it: when they are over, little is left to do.
+            // Client requests may use half the remaining time, since little work is left after them.
             let sharing = if tier == Tier::Api { sharing.min(2) } else { sharing };
             let complete = part.end(Instant::now() + left / sharing).await;
-            tracing::info!(part = name, complete, "ended");
+            tracing::info!(part = name, complete, "component stopped");
             ended.push(Ended { part: name, complete });
         }
         ended
@@ -108,7 +104,7 @@ impl Lifecycle {
 }
 
 impl Drop for Lifecycle {
-    /// Without a drain everything ends where it stands.
+    /// Without a drain, tasks are aborted immediately.
     fn drop(&mut self) {
         self.stop.cancel();
         for (.., part) in &self.parts {
@@ -145,7 +141,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn callers_end_first_and_the_slow_leaves_time_for_the_rest() {
+    async fn drain_stops_callers_first_and_shares_the_budget() {
         let order = Arc::new(Mutex::new(Vec::new()));
         let mut lifecycle = Lifecycle::new();
         let parts = [

@@ -1,6 +1,6 @@
-//! The services, each plain state whose messages a generic host delivers.
+//! The services. Each is a plain struct to which a generic host delivers messages.
 //!
-//! Invariants: an actor knows the others by their `api` only.
+//! Invariants: a service depends on another only through its `api` module.
 
 pub mod api;
 pub mod central;

@@ -1,11 +1,12 @@
-//! The loop that keeps something as it should be, whatever message got lost.
+//! A level-triggered reconciliation loop, which tolerates lost messages.
 //!
-//! A reconciler looks at the whole truth (the database) on every pass, so a pass takes no input; it runs on a tick and
-//! on a nudge, both the same way. The other way, work queued per change, would need durable queues and lose what a
-//! crash loses.
+//! Each pass reads the full state from the database, so it takes no input, and a timer tick and a wake-up ("nudge") are
+//! equivalent. Queuing work per change would need durable queues to survive a crash.
 //!
-//! Invariants: one pass at a time; any number of nudges during a pass lead to one more pass; a pass that fails or panics
-//! is not retried but followed by the next; a pause between passes bounds what a storm of nudges costs.
+//! Invariants:
+//! - One pass runs at a time, and wake-ups during a pass coalesce into one more pass.
+//! - A pass that fails or panics is not retried; the next one runs as scheduled.
+//! - A minimum pause between passes bounds the cost of a burst of wake-ups.
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -23,35 +24,35 @@ use crate::domain::rng;
 use crate::health::Complaint;
 use crate::transport::{Cx, Fault, FaultCode};
 
-/// Something that can bring the world closer to how it should be.
+/// A task that moves the actual state towards the desired state.
 pub trait Reconcile: Send + Sync + 'static {
-    /// Its name in logs.
+    /// Name used in logs.
     const NAME: &'static str;
 
-    /// Looks at the truth and does what is missing. Must be idempotent, and must not retry: the next pass does.
+    /// Runs one pass. Must be idempotent and must leave retries to the next pass.
     fn pass(&self, cx: &Cx) -> impl Future<Output = Result<(), Fault>> + Send;
 
-    /// True if the last pass left something because it had taken long enough: the next one does not wait for a tick.
+    /// Whether the last pass stopped early with work left. If so, the next does not wait for a tick.
     fn has_more(&self) -> bool {
         false
     }
 }
 
-/// When passes happen.
+/// The schedule of a reconciler.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Cadence {
-    /// From the end of a pass to the next tick.
+    /// Interval from the end of a pass to the next tick.
     pub every: Duration,
-    /// The tick is late by up to this share of `every`, so that instances do not tick together.
+    /// Maximum random delay as a fraction of `every`, so that instances do not tick together.
     pub jitter: f64,
-    /// The least pause between two passes, nudges or not.
+    /// Minimum pause between passes, even after a wake-up.
     pub pause: Duration,
-    /// A pass that takes longer is given up.
+    /// Timeout for one pass.
     pub budget: Duration,
 }
 
 impl Cadence {
-    /// A tick every so often, late by up to a tenth; ten milliseconds between passes; a minute for each.
+    /// Ticks at the given interval with 10% jitter, a 10 ms minimum pause and a 60 s timeout.
     #[must_use]
     pub const fn every(every: Duration) -> Self {
         Self { every, jitter: 0.1, pause: Duration::from_millis(10), budget: Duration::from_secs(60) }
@@ -62,29 +63,27 @@ impl Cadence {
     }
 }
 
-/// Asks for a pass soon; cheap to clone. Nudges that nobody has taken yet count as one.
+/// A handle that wakes a reconciler. Cheap to clone; pending wake-ups coalesce.
 #[derive(Debug, Clone, Default)]
 pub struct Nudge(Arc<Notify>);
 
 impl Nudge {
-    /// Asks for a pass that begins after now.
+    /// Requests a pass that starts after this call.
     pub fn nudge(&self) {
         self.0.notify_one();
     }
 }
 
-/// How many passes there were.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Passes {
-    /// Begun.
     pub begun: u64,
-    /// Ended, however.
+    /// Passes finished, with any result.
     pub ended: u64,
-    /// Of those, failed, given up or panicked.
+    /// Passes that failed, timed out or panicked.
     pub failed: u64,
 }
 
-/// A running reconciler. Dropping it stops it after the pass under way.
+/// A running reconciler. Dropping it stops it after the current pass.
 #[derive(Debug)]
 #[must_use = "dropping it stops the reconciler"]
 pub struct Reconciler {
@@ -96,7 +95,7 @@ pub struct Reconciler {
 }
 
 impl Reconciler {
-    /// Starts `reconcile` on `runtime`, with a pass at once. It stops when `stop` is cancelled, after the pass under way.
+    /// Spawns `reconcile` and runs a pass immediately. Cancelling `stop` ends it after the current pass.
     pub fn start<R: Reconcile>(
         reconcile: Arc<R>,
         cadence: Cadence,
@@ -110,25 +109,23 @@ impl Reconciler {
         Self { name: R::NAME, nudge, passes, stop, task: Some(task) }
     }
 
-    /// Its name.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         self.name
     }
 
-    /// The way to ask for a pass.
+    /// The handle that requests a pass.
     #[must_use]
     pub const fn nudge(&self) -> &Nudge {
         &self.nudge
     }
 
-    /// How many passes there were so far.
     #[must_use]
     pub fn passes(&self) -> Passes {
         *self.passes.borrow()
     }
 
-    /// Nudges, and resolves when a pass that began afterwards has ended, or at once if the reconciler has stopped.
+    /// Requests a pass and waits for it to finish. Returns immediately if the reconciler has stopped.
     pub async fn settle(&self) {
         let mut passes = self.passes.clone();
         let begun = passes.borrow().begun;
@@ -137,7 +134,7 @@ impl Reconciler {
         drop(passes.wait_for(|now| now.ended > begun).await);
     }
 
-    /// Stops after the pass under way, or in the midst of it at `deadline`. True if it ended by itself.
+    /// Stops after the current pass, or aborts it at `deadline`. Returns false if it was aborted.
     pub async fn stop(mut self, deadline: Instant) -> bool {
         self.stop.cancel();
         let Some(mut task) = self.task.take() else { return true };
@@ -175,7 +172,7 @@ async fn run<R: Reconcile>(
             if succeeded && reconcile.has_more() {
                 return;
             }
-            // A tick or a nudge: the pass that follows is the same.
+            // A tick and a wake-up start the same pass.
             drop(tokio::time::timeout(cadence.tick(), nudge.0.notified()).await);
         };
         tokio::select! {
@@ -186,7 +183,7 @@ async fn run<R: Reconcile>(
     }
 }
 
-/// One pass, contained. True if it succeeded. What fails pass after pass is told as a complaint is.
+/// Runs one pass, catching panics, and returns whether it succeeded. `complaint` rate-limits failure logs.
 async fn pass<R: Reconcile>(reconcile: &R, budget: Duration, complaint: &mut Complaint) -> bool {
     let cx = Cx::system(budget);
     let span = tracing::info_span!("reconcile", of = R::NAME, request_id = %cx.request);
@@ -195,24 +192,24 @@ async fn pass<R: Reconcile>(reconcile: &R, budget: Duration, complaint: &mut Com
         let contained = AssertUnwindSafe(async { reconcile.pass(&cx).await }).catch_unwind();
         match tokio::time::timeout(budget, contained).await {
             Ok(Ok(Ok(()))) => {
-                tracing::debug!(took_us = begun.elapsed().as_micros(), "a pass is over");
+                tracing::debug!(took_us = begun.elapsed().as_micros(), "reconcile pass finished");
                 if let Some(lasted) = complaint.settled() {
-                    tracing::info!(after = ?lasted, "passes succeed again");
+                    tracing::info!(after = ?lasted, "reconcile pass recovered");
                 }
                 return true;
             }
             Ok(Ok(Err(fault))) => match complaint.about(&fault.to_string()) {
-                // Whoever is asked may only be about to start, or this process to find its broker.
+                // The callee may still be starting, or this process may still be connecting to the broker.
                 Some(Duration::ZERO)
                     if fault.code == FaultCode::Unreachable || fault.kind == Fault::BROKER_AWAY =>
                 {
-                    tracing::info!(%fault, "a pass failed");
+                    tracing::info!(%fault, "reconcile pass failed");
                 }
-                Some(since) => tracing::warn!(%fault, ?since, "a pass failed"),
-                None => tracing::debug!(%fault, "a pass failed"),
+                Some(since) => tracing::warn!(%fault, ?since, "reconcile pass failed"),
+                None => tracing::debug!(%fault, "reconcile pass failed"),
             },
-            Ok(Err(_panic)) => tracing::error!("a pass panicked"),
-            Err(_elapsed) => tracing::error!("a pass was given up"),
+            Ok(Err(_panic)) => tracing::error!("reconcile pass panicked"),
+            Err(_elapsed) => tracing::error!("reconcile pass timed out"),
         }
         false
     }
@@ -227,7 +224,7 @@ mod tests {
 
     use super::*;
 
-    /// Passes through a gate; notes when it began; does what it is told.
+    /// Records each pass's start time, waits for a permit from `gate`, then returns the result of `act`.
     struct Counting {
         gate: Semaphore,
         begun: Mutex<Vec<Duration>>,
@@ -273,7 +270,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn it_passes_at_once_then_on_every_tick() {
+    async fn runs_immediately_then_on_every_tick() {
         let counting = Counting::new(100, |_| Ok(()));
         let (reconciler, _stop) = start(&counting, EXACT);
         ended(&reconciler, 3).await;
@@ -281,7 +278,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn nudges_during_a_pass_become_one_pass_after_it() {
+    async fn nudges_during_a_pass_coalesce() {
         let counting = Counting::new(0, |_| Ok(()));
         let (reconciler, _stop) = start(&counting, EXACT);
         while counting.begun.lock().is_empty() {
@@ -292,13 +289,13 @@ mod tests {
         }
         counting.gate.add_permits(100);
         ended(&reconciler, 3).await;
-        // The third one is the tick.
+        // The third pass comes from the timer.
         let tick = counting.begun.lock()[2];
         assert_eq!((counting.begun.lock().len(), tick >= Duration::from_secs(60)), (3, true));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn settling_waits_for_a_pass_that_began_later() {
+    async fn settle_waits_for_a_new_pass() {
         let counting = Counting::new(100, |_| Ok(()));
         let (reconciler, stop) = start(&counting, EXACT);
         for _ in 0..3 {
@@ -312,7 +309,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn faults_panics_and_hangs_are_followed_by_the_next_pass() {
+    async fn loop_survives_faults_panics_and_hangs() {
         let counting = Counting::new(3, |number| match number {
             1 => Err(Fault::unavailable("database_away", "not now")),
             2 => panic!("a defect"),
@@ -320,11 +317,11 @@ mod tests {
         });
         let (reconciler, _stop) = start(&counting, EXACT);
         let passes = ended(&reconciler, 4).await;
-        assert_eq!((passes.ended, passes.failed), (4, 3), "the fourth had no gate to pass");
+        assert_eq!((passes.ended, passes.failed), (4, 3), "the fourth pass times out at the gate");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn it_stops_when_told_and_at_the_deadline_in_the_midst_of_a_pass() {
+    async fn stop_aborts_a_hung_pass_at_the_deadline() {
         let counting = Counting::new(1, |_| Ok(()));
         let (reconciler, stop) = start(&counting, EXACT);
         ended(&reconciler, 1).await;
@@ -340,7 +337,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tick_is_late_by_its_jitter_at_most() {
+    fn tick_delay_is_bounded_by_jitter() {
         let cadence = Cadence { jitter: 0.5, ..EXACT };
         for _ in 0..100 {
             let tick = cadence.tick();
