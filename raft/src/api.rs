@@ -1,7 +1,8 @@
-//! [`Coordinator`], the only thing the rest of a deployment needs to hold.
+//! The [`Coordinator`] trait: the interface that services use for groups and locks.
 //!
-//! **Invariants**: the trait is object-safe. Each of its futures may be dropped at any point: what it had begun is undone
-//! in the background or expires. Whatever returns a [`Token`] was decided by the log before it returns.
+//! Invariants:
+//! - The trait is object-safe, and its futures are cancel-safe: partial work is undone in the background or expires.
+//! - A [`Token`] is committed to the log before it is returned.
 use std::{fmt, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
@@ -10,92 +11,93 @@ use tokio::sync::watch;
 
 use crate::{CoordError, Group, Index, Lease, LockName, MemberId, Membership, SessionId, Token, View};
 
-/// How long a session lives without a renewal, unless the caller says otherwise.
+/// Default time a session lives without a renewal.
 pub(crate) const DEFAULT_TTL: Duration = Duration::from_secs(9);
 
-/// Knows who is in a group, who owns which of its shards, and who holds a lock.
+/// Tracks group membership, shard ownership and lock holders.
 #[async_trait]
 pub trait Coordinator: fmt::Debug + Send + Sync + 'static {
-    /// Takes a seat in a group under a session of its own. The seat is given up when the [`Membership`] is dropped.
+    /// Joins a group under a new session. Dropping the [`Membership`] leaves the group.
     ///
     /// # Errors
-    /// [`CoordError::Refused`] if the group has another number of shards or the ttl is out of range;
-    /// [`CoordError::Unavailable`], [`CoordError::Unknown`] or [`CoordError::Counter`] if nobody could decide.
+    /// [`CoordError::Refused`] if the group has a different shard count or the TTL is out of range;
+    /// [`CoordError::Unavailable`], [`CoordError::Unknown`] or [`CoordError::Counter`] if the command was not
+    /// confirmed.
     async fn join(&self, group: &Group, me: Member) -> Result<Membership, CoordError>;
 
-    /// Follows the group as this process knows it. Epochs come in order; intermediate ones may be skipped, the last never.
+    /// Watches the local view of a group. Epochs arrive in order; any but the latest may be skipped.
     fn watch(&self, group: &Group) -> watch::Receiver<Arc<View>>;
 
-    /// The group as this process knows it, labelled with the log index of that knowledge. It may be behind.
+    /// Returns the local view of a group and its log index. It may be stale.
     fn cached(&self, group: &Group) -> Read;
 
-    /// The group as it stands at some moment between call and return.
+    /// Linearizable read of a group.
     ///
     /// # Errors
-    /// [`CoordError::Unavailable`] or [`CoordError::Unknown`] if nobody could say.
+    /// [`CoordError::Unavailable`] or [`CoordError::Unknown`] if the read was not confirmed.
     async fn read(&self, group: &Group) -> Result<Read, CoordError>;
 
-    /// Takes a lock, in order of asking, under a session of its own. It is released when the [`Lease`] is dropped.
+    /// Acquires a lock under a new session, in FIFO order. Dropping the [`Lease`] releases it.
     ///
     /// # Errors
-    /// [`CoordError::NotGranted`] if `terms.wait` passed first; the others as with [`Self::join`].
+    /// [`CoordError::NotGranted`] if `terms.wait` elapsed first; otherwise as [`Self::join`].
     async fn acquire(&self, lock: &LockName, terms: Terms) -> Result<Lease, CoordError>;
 
-    /// Who holds a lock and how many wait, at some moment between call and return.
+    /// Linearizable read of a lock's holder and queue length.
     ///
     /// # Errors
     /// As [`Self::read`].
     async fn inspect(&self, lock: &LockName) -> Result<LockStatus, CoordError>;
 }
 
-/// Who takes a seat in a group.
+/// A member of a group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Its own name for itself.
+    /// Id chosen by the member.
     pub id: MemberId,
-    /// Where it runs, for humans.
+    /// Host it runs on, for display only.
     pub node: String,
-    /// How long it stays a member without a sign of life.
+    /// How long the membership lasts without a renewal.
     pub ttl: Duration,
 }
 
 impl Member {
-    /// A member with a ttl of nine seconds.
+    /// Creates a member with a TTL of 9 s.
     #[must_use]
     pub fn new(id: MemberId, node: impl Into<String>) -> Self {
         Self { id, node: node.into(), ttl: DEFAULT_TTL }
     }
 
-    /// The same with another ttl, between 100 milliseconds and one hour.
+    /// Sets the TTL, which must be between 100 ms and 1 h.
     #[must_use]
     pub fn with_ttl(self, ttl: Duration) -> Self {
         Self { ttl, ..self }
     }
 }
 
-/// On what terms a lock is wanted.
+/// Options for acquiring a lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Terms {
-    /// How long the lock outlives its holder's last sign of life.
+    /// How long the lock stays held after the last renewal.
     pub ttl: Duration,
-    /// How long to queue; zero takes the lock only if it is free.
+    /// How long to wait in the queue. Zero acquires the lock only if it is free.
     pub wait: Duration,
 }
 
 impl Terms {
-    /// Takes the lock if it is free, for a ttl of nine seconds that is renewed as long as the lease is held.
+    /// Acquires the lock only if it is free. The TTL is 9 s, renewed while the lease is held.
     #[must_use]
     pub const fn at_once() -> Self {
         Self { ttl: DEFAULT_TTL, wait: Duration::ZERO }
     }
 
-    /// Queues for up to `wait`.
+    /// Waits in the queue for up to `wait`.
     #[must_use]
     pub const fn waiting(wait: Duration) -> Self {
         Self { ttl: DEFAULT_TTL, wait }
     }
 
-    /// The same with another ttl, between 100 milliseconds and one hour.
+    /// Sets the TTL, which must be between 100 ms and 1 h.
     #[must_use]
     pub const fn with_ttl(self, ttl: Duration) -> Self {
         Self { ttl, wait: self.wait }
@@ -105,19 +107,19 @@ impl Terms {
 /// A view and the log index it was read at.
 #[derive(Debug, Clone)]
 pub struct Read {
-    /// Everything up to here is in the view.
+    /// The view reflects all commands up to this index.
     pub index: Index,
-    /// The group.
+    /// State of the group.
     pub view: Arc<View>,
 }
 
-/// A lock as it stood at an index.
+/// State of a lock at one log index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LockStatus {
-    /// Where in the log this was true.
+    /// Log index of the read.
     pub index: Index,
-    /// Who holds it, by which token.
+    /// The holder and its fencing token.
     pub holder: Option<(SessionId, Token)>,
-    /// How many are queued.
+    /// Number of queued sessions.
     pub waiting: usize,
 }

@@ -1,10 +1,9 @@
-//! How fast the clock of a process goes.
+//! Clock rate of a process. Only simulations use a skewed rate, to test the lease guarantees.
 //!
-//! **Invariant**: all that is timed for the sake of leases is timed by it: by the holder, and by whoever lets them expire. Only
-//! a simulation has clocks that go wrong, so that what is promised about them can be put to the test.
+//! Invariant: all lease timing goes through it, both in the holder and in the leader that expires sessions.
 use std::time::Duration;
 
-/// The rate of a clock: so many thousandths of what a true one shows.
+/// Clock rate, in thousandths of real time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Pace(u32);
 
@@ -15,13 +14,13 @@ impl Default for Pace {
 }
 
 impl Pace {
-    /// A clock that shows so many milliseconds in a second; at least one.
+    /// A clock that advances `millis` ms per real second (at least 1).
     #[must_use]
     pub const fn millis_in_a_second(millis: u32) -> Self {
         Self(if millis == 0 { 1 } else { millis })
     }
 
-    /// How long it really takes until this clock shows that `duration` has passed.
+    /// Real time that passes while this clock advances by `duration`.
     #[must_use]
     pub fn lasts(self, duration: Duration) -> Duration {
         if self == Self::default() { duration } else { duration.saturating_mul(1000) / self.0 }
@@ -33,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fast_clock_is_done_sooner() {
+    fn durations_scale_with_clock_rate() {
         let second = Duration::from_secs(1);
         assert_eq!(Pace::default().lasts(second), second);
         assert_eq!(Pace::millis_in_a_second(1250).lasts(second), Duration::from_millis(800));

@@ -1,27 +1,27 @@
-//! What is written to the log, and what applying it answers.
+//! Commands stored in the log, and the replies and events that applying them produces.
 //!
-//! **Invariants**: every command may be repeated: the client chooses the session id, and a second copy finds its work
-//! done. Shapes change only together with [`SCHEMA`]; a variant is appended, never moved or removed.
+//! Invariants:
+//! - Every command is idempotent: the client chooses the session id, so a duplicate finds its work already done.
+//! - A format change requires a new [`SCHEMA`]. Variants are only appended, never moved or removed.
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Epoch, Group, GroupName, Index, LockName, Member, SessionId, Token};
 
-/// Number of the newest shape of [`Command`] and [`Reply`]; one more with every change. The one before is read as well.
+/// Newest format version of [`Command`] and [`Reply`]. Increment it with every change; the previous one stays readable.
 pub const SCHEMA: u16 = 2;
-/// Shortest and longest time that a session may live without being renewed.
+/// Allowed session TTLs.
 pub const TTL_RANGE: std::ops::RangeInclusive<Duration> =
     Duration::from_millis(100)..=Duration::from_secs(3600);
-/// Sessions that may wait for one lock.
+/// Maximum sessions queued for one lock.
 pub const MAX_WAITING: usize = 16_384;
 
 /// A log entry: a command and the schema it was written with.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// [`Command::schema`], so that whoever reads the oldest shape that will do can read it.
+    /// [`Command::schema`]: the oldest version that can represent the command, so that older builds can read it.
     pub schema: u16,
-    /// What to do.
     pub command: Command,
 }
 
@@ -31,79 +31,66 @@ impl From<Command> for Entry {
     }
 }
 
-/// A session to be opened unless it is open already.
+/// A session to open, unless it is already open.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Opening {
-    /// Its id, never used before.
+    /// A new, unique id.
     pub session: SessionId,
-    /// How long it lives without a renewal.
+    /// How long the session lives without a renewal.
     pub ttl: Duration,
 }
 
-/// Everything that can be decided.
+/// A state machine command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
-    /// Takes a seat in a group. Answers [`Reply::Joined`].
+    /// Joins a group. Returns [`Reply::Joined`].
     Join {
-        /// Whose seat.
         opening: Opening,
-        /// The group, made by its first member.
+        /// The group, which its first member creates.
         group: Group,
-        /// Who sits there; boxed, since every command in the log takes as much memory as the largest kind.
+        /// Boxed, because the largest variant sets the size of every command in the log.
         member: Box<Member>,
     },
-    /// Says that the session does no more work on what it was asked to release up to an epoch. Answers [`Reply::Done`].
+    /// Confirms that the session has stopped work on the shards it had to release. Returns [`Reply::Done`].
     HandOver {
-        /// The owner so far.
+        /// The current owner.
         session: SessionId,
-        /// Where.
         group: GroupName,
-        /// The newest view that the owner has acted upon.
+        /// The newest view that the owner has acted on. Only releases requested up to this epoch complete.
         epoch: Epoch,
     },
-    /// Takes a lock or, if `queue`, a place in its queue. Answers [`Reply::Granted`], [`Reply::Waiting`] or [`Reply::Busy`].
+    /// Acquires a lock or queues for it. Returns [`Reply::Granted`], [`Reply::Waiting`] or [`Reply::Busy`].
     Acquire {
-        /// Who wants it.
         opening: Opening,
-        /// Which.
         lock: LockName,
-        /// Whether to wait for it.
+        /// Whether to queue if the lock is held.
         queue: bool,
     },
-    /// Proves that sessions live. Answers [`Reply::Renewed`].
-    Renew {
-        /// Which.
-        sessions: Vec<SessionId>,
-    },
-    /// Ends a session and with it every seat, lock and place in a queue. Answers [`Reply::Done`], also if it is over already.
-    Close {
-        /// Which.
-        session: SessionId,
-    },
-    /// Ends a session that was silent for its ttl, unless it was renewed after `seen_renewal`. Answers [`Reply::Done`].
+    /// Restarts the TTL of sessions. Returns [`Reply::Renewed`].
+    Renew { sessions: Vec<SessionId> },
+    /// Ends a session with its memberships, locks and queue entries. Returns [`Reply::Done`], even if it had ended.
+    Close { session: SessionId },
+    /// Ends a session whose TTL elapsed, unless it was renewed after `seen_renewal`. Returns [`Reply::Done`].
     Expire {
-        /// Which.
         session: SessionId,
         /// Index of the last renewal that the proposer has applied.
         seen_renewal: Index,
     },
-    /// Starts a newer incarnation, after a restore from backup: sessions from before cannot be renewed any more, and expire.
-    /// Answers [`Reply::Done`].
+    /// Starts a new incarnation after a restore. Existing sessions can no longer be renewed. Returns [`Reply::Done`].
     Incarnate {
-        /// Its number; one that is not newer changes nothing.
+        /// Ignored unless it is greater than the current incarnation.
         incarnation: u16,
     },
-    /// Every member reads these shapes: from now on they may be written. What is older than what was written before changes
-    /// nothing. Answers [`Reply::Done`]. From shape 2 on.
+    /// Enables format versions that all members support; never downgrades. Since schema 2. Returns [`Reply::Done`].
     Speak(Spoken),
 }
 
-/// The newest shapes that all members of a cluster read.
+/// Format versions that a cluster writes: the newest that all its members support.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spoken {
-    /// Of entries: [`SCHEMA`] at most.
+    /// Log entry version, at most [`SCHEMA`].
     pub entries: u16,
-    /// Of states: [`crate::machine::SCHEMA`] at most.
+    /// Snapshot version, at most [`crate::machine::SCHEMA`].
     pub states: u16,
 }
 
@@ -114,7 +101,7 @@ impl Default for Spoken {
 }
 
 impl Spoken {
-    /// The newer of both, each for itself.
+    /// Field-wise maximum.
     #[must_use]
     pub fn max_of(self, other: Self) -> Self {
         Self { entries: self.entries.max(other.entries), states: self.states.max(other.states) }
@@ -122,7 +109,7 @@ impl Spoken {
 }
 
 impl Command {
-    /// The oldest shape that it can be written in.
+    /// The oldest format version that can represent this command.
     #[must_use]
     pub const fn schema(&self) -> u16 {
         match self {
@@ -137,7 +124,7 @@ impl Command {
         }
     }
 
-    /// Its name, for logs and errors.
+    /// Name for logs and errors.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         match self {
@@ -153,56 +140,53 @@ impl Command {
     }
 }
 
-/// The answer to a command.
+/// The result of a command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
-    /// Done, or there was nothing to do.
+    /// The command succeeded or had nothing to do.
     Done,
-    /// A member since this epoch.
+    /// The session has been a member since this epoch.
     Joined(Epoch),
-    /// Holds the lock.
+    /// The session holds the lock, with this fencing token.
     Granted(Token),
-    /// Queued for the lock, behind this many others.
+    /// The session is queued behind this many waiters.
     Waiting(u32),
-    /// Somebody else has the lock and the caller did not want to wait.
+    /// The lock is held and the caller chose not to queue.
     Busy,
-    /// Renewed, except these, which do not exist.
-    Renewed {
-        /// Sessions that are over.
-        unknown: Vec<SessionId>,
-    },
-    /// Refused; nothing changed.
+    /// All sessions were renewed except `unknown`, which have ended.
+    Renewed { unknown: Vec<SessionId> },
+    /// The command was rejected and changed nothing.
     Refused(Refusal),
 }
 
 /// Why a command was refused.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
-    /// The session does not exist, or no longer.
+    /// The session never existed or has ended.
     #[error("unknown session {0}")]
     UnknownSession(SessionId),
-    /// The members of a group must agree on its shards.
+    /// The group already exists with this different shard count.
     #[error("the group has {0} shards")]
     ShardsDiffer(u16),
     /// See [`TTL_RANGE`].
-    #[error("a session must live between 100 milliseconds and one hour")]
+    #[error("session TTL must be between 100 milliseconds and one hour")]
     TtlOutOfRange,
     /// See [`MAX_WAITING`].
-    #[error("too many sessions wait for this lock")]
+    #[error("too many sessions are waiting for this lock")]
     QueueFull,
     /// The index is not greater than the last applied one.
-    #[error("the log stands at {0} already")]
+    #[error("the log is already applied up to index {0}")]
     OutOfOrder(Index),
 }
 
-/// What changed, for whoever watches the copy that applied the command. Never stored.
+/// A state change, published to watchers of the replica that applied the command. Never stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
-    /// A session was opened or renewed and has its full ttl again.
+    /// A session was opened or renewed, which restarts its TTL.
     Renewed(SessionId, Duration),
-    /// A session got a lock.
+    /// A session acquired a lock.
     Granted(SessionId, Token),
-    /// A session is over.
+    /// A session ended.
     Ended(SessionId, Ending),
     /// A group has a new view.
     GroupChanged(GroupName),
@@ -217,7 +201,7 @@ pub enum Ending {
     Expired,
 }
 
-/// All that follows from one command.
+/// Result of applying one command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outcome {
     /// For the caller.

@@ -1,9 +1,10 @@
-//! The file that makes the tokens of a single process grow over restarts.
+//! Counter file that keeps a single process's tokens increasing across restarts.
 //!
-//! It holds one line: a magic word, a schema number, the last stamp that may have been used, and a checksum.
+//! The file has one line: a magic word, a schema version, the highest reserved token and a checksum.
 //!
-//! **Invariants**: a stamp is given out only after the file that covers it is on disk (written aside, synced, renamed,
-//! directory synced). A file that does not check is refused, never replaced. One process at a time has it open.
+//! Invariants:
+//! - A token is issued only after its reservation is durable (temporary file, fsync, rename, directory fsync).
+//! - A corrupt file is rejected, never overwritten. One process at a time has the file open.
 use std::{
     fs::{File, OpenOptions, TryLockError},
     io::{self, Write as _},
@@ -15,39 +16,24 @@ use crate::Token;
 const MAGIC: &str = "coordinator-counter";
 const SCHEMA: u16 = 1;
 
-/// The counter file cannot be used.
+/// The counter file is unusable.
 #[derive(Debug, thiserror::Error)]
 pub enum CounterError {
-    /// Another process has it open.
+    /// Another process has locked the file.
     #[error("{} is in use by another process", path.display())]
-    InUse {
-        /// The file.
-        path: PathBuf,
-    },
-    /// It does not say what this crate wrote, so tokens could repeat.
-    #[error("{} is damaged ({reason}); restore it, or remove it and name a token above all that were used", path.display())]
-    Corrupt {
-        /// The file.
-        path: PathBuf,
-        /// What is wrong with it.
-        reason: &'static str,
-    },
-    /// It cannot be read or written.
-    #[error("cannot {action} {}", path.display())]
-    Io {
-        /// The file.
-        path: PathBuf,
-        /// What was tried.
-        action: &'static str,
-        /// What the system said.
-        source: io::Error,
-    },
+    InUse { path: PathBuf },
+    /// The file is corrupt, so tokens could repeat.
+    #[error("{} is corrupt ({reason}); restore it, or remove it and give a token above all issued ones", path.display())]
+    Corrupt { path: PathBuf, reason: &'static str },
+    /// An I/O operation failed.
+    #[error("failed to {action} {}", path.display())]
+    Io { path: PathBuf, action: &'static str, source: io::Error },
 }
 
-/// The last token that a process may have given out by a file of its own; none if there is no file. Blocks.
+/// Returns the highest token reserved in a counter file, or `None` if the file does not exist. Blocking.
 ///
 /// # Errors
-/// [`CounterError`] if the file is damaged, in use by another process, or cannot be read.
+/// [`CounterError`] if the file is corrupt, locked by another process, or unreadable.
 pub fn last_token(path: &Path) -> Result<Option<Token>, CounterError> {
     if !path.exists() {
         return Ok(None);
@@ -55,7 +41,7 @@ pub fn last_token(path: &Path) -> Result<Option<Token>, CounterError> {
     Counter::open(path).map(|(_, last)| Some(last))
 }
 
-/// The open file; locked against other processes.
+/// The counter file, locked against other processes.
 #[derive(Debug)]
 pub(crate) struct Counter {
     path: PathBuf,
@@ -63,10 +49,10 @@ pub(crate) struct Counter {
 }
 
 impl Counter {
-    /// Opens or begins the file; says the last stamp that may have been used. Blocks.
+    /// Locks the file and returns the highest reserved token, zero if the file does not exist. Blocking.
     pub(crate) fn open(path: &Path) -> Result<(Self, Token), CounterError> {
         let failed = |action| move |source| CounterError::Io { path: path.to_owned(), action, source };
-        let lock_path = beside(path, ".lock");
+        let lock_path = with_suffix(path, ".lock");
         let mut options = OpenOptions::new();
         let lock =
             options.create(true).write(true).truncate(false).open(lock_path).map_err(failed("lock"))?;
@@ -85,24 +71,24 @@ impl Counter {
         Ok((Self { path: path.to_owned(), _lock: lock }, last))
     }
 
-    /// Makes it known, durably, that stamps up to `last` may be used. Blocks.
+    /// Durably reserves all tokens up to `last`. Blocking.
     pub(crate) fn reserve(&self, last: Token) -> Result<(), CounterError> {
         let failed = |action| move |source| CounterError::Io { path: self.path.clone(), action, source };
-        let aside = beside(&self.path, ".new");
+        let temporary = with_suffix(&self.path, ".new");
         let write = || -> io::Result<()> {
-            let mut file = File::create(&aside)?;
+            let mut file = File::create(&temporary)?;
             file.write_all(line(last).as_bytes())?;
             file.sync_all()
         };
         write().map_err(failed("write"))?;
-        std::fs::rename(&aside, &self.path).map_err(failed("replace"))?;
+        std::fs::rename(&temporary, &self.path).map_err(failed("replace"))?;
         let folder = self.path.parent().filter(|folder| !folder.as_os_str().is_empty());
         let folder = File::open(folder.unwrap_or(Path::new("."))).map_err(failed("sync"))?;
         folder.sync_all().map_err(failed("sync"))
     }
 }
 
-fn beside(path: &Path, suffix: &str) -> PathBuf {
+fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     name.into()
@@ -115,22 +101,22 @@ fn line(last: Token) -> String {
 
 fn parse(bytes: &[u8]) -> Result<Token, &'static str> {
     let text = std::str::from_utf8(bytes).ok().and_then(|text| text.strip_suffix('\n'));
-    let (body, sum) = text.and_then(|text| text.rsplit_once(' ')).ok_or("not a whole line")?;
+    let (body, sum) = text.and_then(|text| text.rsplit_once(' ')).ok_or("incomplete line")?;
     if u64::from_str_radix(sum, 16) != Ok(checksum(body)) {
-        return Err("the checksum does not fit");
+        return Err("checksum mismatch");
     }
     let mut words = body.split(' ');
     if words.next() != Some(MAGIC) {
-        return Err("it is some other file");
+        return Err("not a counter file");
     }
     if words.next().and_then(|schema| schema.parse().ok()) != Some(SCHEMA) {
-        return Err("it was written by another version");
+        return Err("unsupported schema version");
     }
-    let last = words.next().and_then(|last| last.parse().ok()).ok_or("no number")?;
+    let last = words.next().and_then(|last| last.parse().ok()).ok_or("missing token")?;
     Ok(Token::from_i64(last))
 }
 
-/// FNV-1a: enough to notice a torn or edited line.
+/// FNV-1a, which is enough to detect a torn or edited line.
 fn checksum(body: &str) -> u64 {
     body.bytes()
         .fold(0xcbf2_9ce4_8422_2325, |sum, byte| (sum ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3))
@@ -142,7 +128,7 @@ mod tests {
     use crate::Index;
 
     #[test]
-    fn what_was_reserved_is_read_back() {
+    fn reservation_persists() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("counter");
         let (counter, last) = Counter::open(&path).unwrap();
@@ -154,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn no_damaged_file_is_believed() {
+    fn corrupt_file_is_rejected() {
         let good = line(Token::new(0, Index(4000)));
         assert_eq!(parse(good.as_bytes()), Ok(Token::new(0, Index(4000))));
         for at in 0..good.len() {
@@ -166,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_or_missing_disk_is_an_error() {
+    fn write_failure_is_reported() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("counter");
         let (counter, _) = Counter::open(&path).unwrap();

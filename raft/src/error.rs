@@ -1,19 +1,19 @@
-//! What may go wrong between a caller and the coordinator.
+//! Errors returned by the coordinator.
 //!
-//! **Invariant**: who leads the cluster is never the caller's business; an error says whether the command may have been
-//! carried out ([`CoordError::Unknown`]) or certainly was not.
+//! Invariant: errors never expose leader changes. They say whether the command may have been applied
+//! ([`CoordError::Unknown`]) or definitely was not.
 use crate::{CounterError, LockName, command::Refusal};
 
-/// Why a session is over for its holder.
+/// Why a holder lost its session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Lost {
-    /// The log says that the session expired.
+    /// The leader expired the session.
     #[error("the session expired")]
     Expired,
-    /// No renewal was acknowledged in time, so that it may be expired by now.
+    /// No renewal was acknowledged in time, so the session may have expired.
     #[error("the session could not be renewed in time")]
     Lapsed,
-    /// It was closed, by its holder or by an operator.
+    /// The session was closed by its holder or by an operator.
     #[error("the session was closed")]
     Closed,
 }
@@ -21,48 +21,33 @@ pub enum Lost {
 /// A failed request to the coordinator.
 #[derive(Debug, thiserror::Error)]
 pub enum CoordError {
-    /// The lock was not granted within the time the caller was ready to wait; the caller is not queued any more.
+    /// The wait for the lock timed out. The caller is no longer queued.
     #[error("lock {lock} was not granted in time")]
-    NotGranted {
-        /// The lock.
-        lock: LockName,
-    },
-    /// The command was carried out and refused.
-    #[error("the coordinator refused: {refusal}")]
+    NotGranted { lock: LockName },
+    /// The state machine rejected the command.
+    #[error("the coordinator rejected the command: {refusal}")]
     Refused {
-        /// Why.
         #[from]
         refusal: Refusal,
     },
-    /// The session ended before the request was through.
-    #[error("the session is lost: {lost}")]
+    /// The session ended before the request completed.
+    #[error("session lost: {lost}")]
     SessionLost {
-        /// How it ended.
         #[from]
         lost: Lost,
     },
-    /// Nobody can decide at present; nothing was done.
+    /// No leader or quorum is available. The command was not applied.
     #[error("the coordinator is unavailable: {reason}")]
-    Unavailable {
-        /// What is missing.
-        reason: String,
-    },
-    /// The answer did not come in time; the command may still be, or have been, carried out.
-    #[error("the outcome is unknown: {reason}")]
-    Unknown {
-        /// What was waited for.
-        reason: String,
-    },
-    /// The replica answered something that does not fit the command.
-    #[error("the coordinator answered {command} with something else")]
-    Mismatch {
-        /// The command that was sent.
-        command: &'static str,
-    },
-    /// The persisted counter cannot be trusted or written.
-    #[error("the index counter failed")]
+    Unavailable { reason: String },
+    /// No reply arrived in time. The command may have been applied, or may still be.
+    #[error("outcome unknown: {reason}")]
+    Unknown { reason: String },
+    /// The reply does not match the command.
+    #[error("unexpected coordinator reply to {command}")]
+    Mismatch { command: &'static str },
+    /// The counter file is corrupt or not writable.
+    #[error("failed to use the token counter file")]
     Counter {
-        /// How.
         #[from]
         source: CounterError,
     },

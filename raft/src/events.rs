@@ -1,7 +1,7 @@
-//! What a process without a log has to hear of what was decided.
+//! Watch events sent to processes without a log.
 //!
-//! **Invariants**: it hears of groups, of locks that were waited for, and of sessions that ran out. What is told to whoever
-//! asked for it anyway (a lock that was free, a session that was closed) is no news: most commands make none.
+//! Invariant: events cover group changes, grants to queued waiters and session expiry. Results that the caller gets in
+//! its reply (an immediate grant, a close) are omitted, so most commands produce no event.
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -9,32 +9,34 @@ use crate::{
     command::{Ending, Event, Outcome, Reply},
 };
 
-/// Something that changed.
+/// A watch event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum News {
-    /// A session that was queued for a lock has it.
+    /// A queued session acquired its lock.
     Granted(SessionId, Token),
-    /// A session ran out.
+    /// A session expired.
     Expired(SessionId),
-    /// A group changed: how it is by now.
+    /// A group changed. Carries its current view.
     Changed(Box<View>),
 }
 
-/// News as they are kept: a group is looked at when they are told.
+/// A buffered watch event. A group's view is looked up when the event is sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Kept {
+pub(crate) enum BufferedEvent {
     Granted(SessionId, Token),
     Expired(SessionId),
     Changed(GroupName),
 }
 
-/// The news in what a command came to.
-pub(crate) fn of(outcome: &Outcome) -> impl Iterator<Item = Kept> + '_ {
-    let at_once = matches!(outcome.reply, Reply::Granted(_));
+/// Extracts the watch events from a command's outcome.
+pub(crate) fn of(outcome: &Outcome) -> impl Iterator<Item = BufferedEvent> + '_ {
+    let granted_immediately = matches!(outcome.reply, Reply::Granted(_));
     outcome.events.iter().filter_map(move |event| match event {
-        Event::Granted(session, token) if !at_once => Some(Kept::Granted(*session, *token)),
-        Event::Ended(session, Ending::Expired) => Some(Kept::Expired(*session)),
-        Event::GroupChanged(group) => Some(Kept::Changed(group.clone())),
+        Event::Granted(session, token) if !granted_immediately => {
+            Some(BufferedEvent::Granted(*session, *token))
+        }
+        Event::Ended(session, Ending::Expired) => Some(BufferedEvent::Expired(*session)),
+        Event::GroupChanged(group) => Some(BufferedEvent::Changed(group.clone())),
         Event::Granted(..) | Event::Ended(_, Ending::Closed) | Event::Renewed(..) => None,
     })
 }

@@ -1,7 +1,8 @@
-//! When a silent session is to be expired: the leader's side of the clock.
+//! Session expiry timers on the leader.
 //!
-//! **Invariants**: a session's time starts anew when this copy applies its renewal, and in full when this copy begins to
-//! lead. Running out only *proposes* [`Command::Expire`]; the log decides, and a later renewal in it wins.
+//! Invariants:
+//! - A session's timer restarts when this replica applies its renewal, and when this replica becomes the leader.
+//! - A timer only *proposes* [`Command::Expire`]. A renewal that commits first wins.
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Weak,
@@ -17,36 +18,35 @@ use crate::{
     machine::State,
 };
 
-/// How long to wait after a proposal failed.
-const RETRY: Duration = Duration::from_millis(200);
-/// Sessions expired at once.
-const AT_ONCE: usize = 256;
+/// Delay after a failed proposal.
+const RETRY_DELAY: Duration = Duration::from_millis(200);
+/// Maximum concurrent `Expire` proposals.
+const MAX_EXPIRE_BATCH: usize = 256;
 
-/// The sessions by when they run out. Not replicated, and kept only where somebody acts on it.
+/// Session deadlines. They are not replicated, and only the leader maintains them.
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
     order: BTreeSet<(Instant, SessionId)>,
     entries: BTreeMap<SessionId, (Instant, Index)>,
     pace: Pace,
-    kept: bool,
+    enabled: bool,
 }
 
 impl Timers {
     pub(crate) fn restarted(state: &State, now: Instant, pace: Pace) -> Self {
-        let mut timers = Self { pace, kept: true, ..Self::default() };
+        let mut timers = Self { pace, enabled: true, ..Self::default() };
         for (session, ttl, renewed) in state.sessions() {
             timers.set(session, now + pace.lasts(ttl), renewed);
         }
         timers
     }
 
-    /// Whether sessions are timed here at all.
-    pub(crate) const fn are_kept(&self) -> bool {
-        self.kept
+    pub(crate) const fn is_enabled(&self) -> bool {
+        self.enabled
     }
 
     pub(crate) fn note(&mut self, event: &Event, index: Index, now: Instant) {
-        if !self.kept {
+        if !self.enabled {
             return;
         }
         match event {
@@ -56,12 +56,12 @@ impl Timers {
         }
     }
 
-    /// When the first session runs out.
+    /// The earliest deadline.
     pub(crate) fn next(&self) -> Option<Instant> {
         self.order.first().map(|(at, _)| *at)
     }
 
-    /// Proposals for all that has run out.
+    /// Returns an `Expire` command for each overdue session.
     pub(crate) fn overdue(&self, now: Instant) -> Vec<Command> {
         let overdue = self.order.iter().take_while(|(at, _)| *at <= now);
         overdue
@@ -70,7 +70,7 @@ impl Timers {
             .collect()
     }
 
-    /// Moves all timers, as if they were of a clock that was set.
+    /// Shifts all deadlines to simulate a clock step.
     #[cfg(feature = "testing")]
     pub(crate) fn set_clock(&mut self, seconds: i64) {
         let by = Duration::from_secs(seconds.unsigned_abs());
@@ -93,21 +93,21 @@ impl Timers {
     }
 }
 
-/// Expires what runs out on a replica that leads, until the replica is gone or this future is dropped.
+/// Expires overdue sessions on the leader, until the replica or this future is dropped.
 pub(crate) async fn run<R: Replica>(replica: Weak<R>) {
     loop {
         let Some(strong) = replica.upgrade() else { return };
         let ledger = strong.ledger().clone();
-        // Together, so that a replica can decide them together.
-        let overdue = ledger.overdue(Instant::now()).into_iter().take(AT_ONCE);
-        let decided = join_all(overdue.map(|command| strong.submit(command))).await;
-        let failure = decided.into_iter().find_map(Result::err);
+        // Submit concurrently, so that the replica can batch them.
+        let overdue = ledger.overdue(Instant::now()).into_iter().take(MAX_EXPIRE_BATCH);
+        let results = join_all(overdue.map(|command| strong.submit(command))).await;
+        let failure = results.into_iter().find_map(Result::err);
         if let Some(error) = &failure {
-            tracing::warn!(%error, "cannot expire sessions");
+            tracing::warn!(%error, "failed to expire sessions");
         }
         drop(strong);
         if failure.is_some() {
-            tokio::time::sleep(RETRY).await;
+            tokio::time::sleep(RETRY_DELAY).await;
             continue;
         }
         match ledger.next_deadline() {

@@ -1,6 +1,6 @@
-//! Waiting for an index to be reached.
+//! Lets tasks wait for a monotonic index to reach a value.
 //!
-//! **Invariant**: who waits is woken in the order of indexes, then of asking, so that a simulation always goes the same way.
+//! Invariant: waiters are woken by index, then in FIFO order, which keeps simulations deterministic.
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -14,27 +14,27 @@ use crate::Index;
 struct Inner {
     reached: Index,
     waiting: BTreeMap<(Index, u64), oneshot::Sender<()>>,
-    asked: u64,
+    last_waiter_id: u64,
 }
 
-/// How far something has got; clones share it.
+/// Shared handle to a monotonic index and its waiters.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Milestones(Arc<Mutex<Inner>>);
+pub(crate) struct IndexWaiters(Arc<Mutex<Inner>>);
 
-/// A place in the queue, given up when dropped.
-struct Place<'a> {
-    milestones: &'a Milestones,
+/// Guard that unregisters a waiter.
+struct Registration<'a> {
+    waiters: &'a IndexWaiters,
     at: (Index, u64),
 }
 
-impl Drop for Place<'_> {
+impl Drop for Registration<'_> {
     fn drop(&mut self) {
-        self.milestones.lock().waiting.remove(&self.at);
+        self.waiters.lock().waiting.remove(&self.at);
     }
 }
 
-impl Milestones {
-    /// It has got this far; it never goes back.
+impl IndexWaiters {
+    /// Advances the index. A lower value is ignored.
     pub(crate) fn set(&self, reached: Index) {
         let mut inner = self.lock();
         if reached <= inner.reached {
@@ -45,28 +45,28 @@ impl Milestones {
             return;
         }
         let later = inner.waiting.split_off(&(Index(reached.0.saturating_add(1)), 0));
-        let told = std::mem::replace(&mut inner.waiting, later);
+        let ready = std::mem::replace(&mut inner.waiting, later);
         drop(inner);
-        for waiter in told.into_values() {
-            // Whoever waited may have given up.
+        for waiter in ready.into_values() {
+            // The waiter may have cancelled.
             let _ = waiter.send(());
         }
     }
 
-    /// Resolves once it has got to `index`.
+    /// Resolves once `index` is reached.
     pub(crate) async fn reached(&self, index: Index) {
-        let (told, reached) = oneshot::channel();
-        let _place = {
+        let (sender, reached) = oneshot::channel();
+        let _registration = {
             let mut inner = self.lock();
             if inner.reached >= index {
                 return;
             }
-            inner.asked += 1;
-            let at = (index, inner.asked);
-            inner.waiting.insert(at, told);
-            Place { milestones: self, at }
+            inner.last_waiter_id += 1;
+            let at = (index, inner.last_waiter_id);
+            inner.waiting.insert(at, sender);
+            Registration { waiters: self, at }
         };
-        // The sender stays in the queue until then, so waiting cannot fail.
+        // Cannot fail: the sender stays registered until it fires.
         drop(reached.await);
     }
 

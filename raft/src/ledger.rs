@@ -1,9 +1,8 @@
-//! One process's copy of the state, and everybody who watches it.
+//! A process's copy of the state machine, and its local watchers.
 //!
-//! A process without a log has a mirror: it hears what changed for it, and keeps the views of groups and nothing else.
+//! A process without a log has a *mirror*: it receives watch events and stores only group views.
 //!
-//! **Invariants**: commands are applied and published under one lock, in the order of the log; no lock is held across an
-//! await.
+//! Invariants: commands are applied and published under one lock, in log order. No lock is held across an await.
 use std::{
     collections::BTreeMap,
     fmt,
@@ -18,29 +17,29 @@ use tokio::{
 use crate::command::{Command, Ending, Entry, Event, Outcome, Reply};
 use crate::events::News;
 use crate::expiry::Timers;
-use crate::index_waiters::Milestones;
+use crate::index_waiters::IndexWaiters;
 use crate::machine::{self, State};
-use crate::watchers::{Fate, Hub};
+use crate::watchers::{SessionStatus, Watchers};
 use crate::{GroupName, Index, Pace, Read, SessionId, View};
 
 #[derive(Debug, Default)]
 struct Inner {
     state: State,
-    hub: Hub,
+    watchers: Watchers,
     timers: Timers,
-    #[cfg_attr(not(feature = "testing"), expect(dead_code, reason = "only tests look at it"))]
+    #[cfg_attr(not(feature = "testing"), expect(dead_code, reason = "only read by tests"))]
     mirror: bool,
-    /// Of a mirror: the groups that it has heard of.
+    /// Mirror only: the latest view of each known group.
     views: BTreeMap<GroupName, Arc<View>>,
 }
 
 impl Inner {
     fn apply(&mut self, index: Index, command: &Command, now: Instant) -> Outcome {
-        let Self { state, hub, timers, .. } = self;
+        let Self { state, watchers, timers, .. } = self;
         let outcome = machine::apply(state, index, command);
         for event in &outcome.events {
             timers.note(event, index, now);
-            hub.publish(state, event);
+            watchers.publish(state, event);
         }
         outcome
     }
@@ -49,48 +48,48 @@ impl Inner {
         self.views.get(group).cloned().unwrap_or_else(|| Arc::new(self.state.view(group)))
     }
 
-    /// Takes in a view unless it is known already.
-    fn show(&mut self, view: View) {
+    /// Stores and publishes `view` if it is newer than the known one.
+    fn publish_view(&mut self, view: View) {
         if self.views.get(&view.group).is_none_or(|known| known.epoch < view.epoch) {
             let view = Arc::new(view);
-            self.hub.show(&view);
+            self.watchers.publish_view(&view);
             self.views.insert(view.group.clone(), view);
         }
     }
 }
 
-/// The local copy; a [`Replica`](crate::Replica) applies what was committed to it. Clones share it.
+/// Shared handle to the local state, to which a [`Replica`](crate::Replica) applies committed commands.
 #[derive(Clone)]
 pub struct Ledger {
     inner: Arc<Mutex<Inner>>,
-    applied: Milestones,
-    earlier: Arc<Notify>,
+    applied: IndexWaiters,
+    deadline_moved: Arc<Notify>,
     pace: Pace,
 }
 
 impl Ledger {
-    /// A copy that stands where `state` stands.
+    /// Creates a ledger that starts from `state`.
     #[must_use]
     pub fn new(state: State) -> Self {
         Self::paced(state, Pace::default())
     }
 
-    /// The same in a process whose clock is not quite right.
+    /// Like [`Self::new`], with a skewed clock rate.
     #[must_use]
     pub fn paced(state: State, pace: Pace) -> Self {
         let timers = Timers::restarted(&state, Instant::now(), pace);
         Self::of(Inner { state, timers, ..Inner::default() }, pace)
     }
 
-    /// What a process without a log knows: nothing yet. It times no session.
+    /// Creates an empty mirror. It runs no session timers.
     pub(crate) fn mirror(pace: Pace) -> Self {
         Self::of(Inner { mirror: true, ..Inner::default() }, pace)
     }
 
     fn of(inner: Inner, pace: Pace) -> Self {
-        let applied = Milestones::default();
+        let applied = IndexWaiters::default();
         applied.set(inner.state.applied());
-        Self { inner: Arc::new(Mutex::new(inner)), applied, earlier: Arc::default(), pace }
+        Self { inner: Arc::new(Mutex::new(inner)), applied, deadline_moved: Arc::default(), pace }
     }
 
     /// Applies the committed command at `index`.
@@ -102,7 +101,7 @@ impl Ledger {
         outcome.reply
     }
 
-    /// Applies committed commands at the indexes that follow. Says the first of them, and what they came to.
+    /// Applies committed commands at the next indexes. Returns the first index and the outcomes.
     pub fn apply_next(&self, entries: &[Entry]) -> (Index, Vec<Outcome>) {
         let (mut inner, now) = (self.lock(), Instant::now());
         let before = inner.timers.next();
@@ -114,8 +113,8 @@ impl Ledger {
         (first, outcomes)
     }
 
-    /// Takes in what a mirror has to hear of everything up to an index; what is known already does nothing.
-    pub(crate) fn hear(&self, upto: Index, incarnation: u16, news: Vec<News>) {
+    /// Applies watch events to a mirror and advances it to `upto`. Stale updates are ignored.
+    pub(crate) fn apply_events(&self, upto: Index, incarnation: u16, news: Vec<News>) {
         let mut inner = self.lock();
         if upto <= inner.state.applied() {
             return;
@@ -124,28 +123,28 @@ impl Ledger {
         for one in news {
             match one {
                 News::Granted(session, token) => {
-                    let Inner { state, hub, .. } = &mut *inner;
-                    hub.publish(state, &Event::Granted(session, token));
+                    let Inner { state, watchers, .. } = &mut *inner;
+                    watchers.publish(state, &Event::Granted(session, token));
                 }
                 News::Expired(session) => {
-                    let Inner { state, hub, .. } = &mut *inner;
-                    hub.publish(state, &Event::Ended(session, Ending::Expired));
+                    let Inner { state, watchers, .. } = &mut *inner;
+                    watchers.publish(state, &Event::Ended(session, Ending::Expired));
                 }
-                News::Changed(view) => inner.show(*view),
+                News::Changed(view) => inner.publish_view(*view),
             }
         }
         self.applied(inner, None);
     }
 
-    /// Takes in all of a mirror that has missed too much; an older one is ignored.
-    pub(crate) fn overlook(&self, all: &State) {
+    /// Resynchronizes a lagging mirror from the full state. An older state is ignored.
+    pub(crate) fn resync(&self, all: &State) {
         let mut inner = self.lock();
         if all.applied() <= inner.state.applied() {
             return;
         }
-        inner.hub.refresh(all);
+        inner.watchers.refresh(all);
         for group in all.groups() {
-            inner.show(all.view(group));
+            inner.publish_view(all.view(group));
         }
         inner.state = State::at(all.applied(), all.incarnation());
         self.applied(inner, None);
@@ -155,7 +154,7 @@ impl Ledger {
         let (next, applied) = (inner.timers.next(), inner.state.applied());
         drop(inner);
         if next.is_some_and(|next| before.is_none_or(|before| next < before)) {
-            self.earlier.notify_one();
+            self.deadline_moved.notify_one();
         }
         self.applied.set(applied);
     }
@@ -165,91 +164,90 @@ impl Ledger {
         self.applied.reached(index).await;
     }
 
-    /// Replaces the copy by a newer snapshot; an older one is ignored.
+    /// Replaces the state with a snapshot. An older snapshot is ignored.
     pub fn install(&self, state: State) {
         let mut inner = self.lock();
         if state.applied() <= inner.state.applied() {
             return;
         }
         inner.state = state;
-        let Inner { state, hub, timers, .. } = &mut *inner;
-        if timers.are_kept() {
+        let Inner { state, watchers, timers, .. } = &mut *inner;
+        if timers.is_enabled() {
             *timers = Timers::restarted(state, Instant::now(), self.pace);
         }
-        hub.refresh(state);
-        self.earlier.notify_one();
+        watchers.refresh(state);
+        self.deadline_moved.notify_one();
         self.applied(inner, None);
     }
 
-    /// Gives every session its full ttl again: for a replica that begins to lead.
+    /// Restarts every session's timer with its full TTL. Called on becoming the leader.
     pub fn restart_timers(&self) {
         let mut inner = self.lock();
         inner.timers = Timers::restarted(&inner.state, Instant::now(), self.pace);
-        self.earlier.notify_one();
+        self.deadline_moved.notify_one();
     }
 
-    /// Times no session any more, for a replica that does not lead.
+    /// Stops all session timers. Called when this replica is not the leader.
     pub fn stop_timers(&self) {
         self.lock().timers = Timers::default();
     }
 
-    /// Moves all timers, as if they were of a clock that was set.
+    /// Shifts all deadlines to simulate a clock step.
     #[cfg(feature = "testing")]
     pub(crate) fn set_clock(&self, seconds: i64) {
         self.lock().timers.set_clock(seconds);
-        self.earlier.notify_one();
+        self.deadline_moved.notify_one();
     }
 
-    /// The clock of this process.
+    /// The clock rate of this process.
     #[must_use]
     pub const fn pace(&self) -> Pace {
         self.pace
     }
 
-    /// Looks at the state; `look` must be short.
+    /// Runs `look` on the state. It holds the lock, so it must be quick.
     pub fn look<T>(&self, look: impl FnOnce(&State) -> T) -> T {
         look(&self.lock().state)
     }
 
-    /// The group as this copy has it.
+    /// Returns the local view of a group.
     #[must_use]
     pub fn read(&self, group: &GroupName) -> Read {
         let inner = self.lock();
         Read { index: inner.state.applied(), view: inner.view(group) }
     }
 
-    /// Follows a group.
+    /// Watches the local view of a group.
     #[must_use]
     pub fn watch(&self, group: &GroupName) -> watch::Receiver<Arc<View>> {
         let mut inner = self.lock();
-        let Inner { state, hub, views, .. } = &mut *inner;
-        hub.watch(group, || views.get(group).cloned().unwrap_or_else(|| Arc::new(state.view(group))))
+        let Inner { state, watchers, views, .. } = &mut *inner;
+        watchers.watch(group, || views.get(group).cloned().unwrap_or_else(|| Arc::new(state.view(group))))
     }
 
-    /// Whether it keeps nothing but the views of groups.
     #[cfg(feature = "testing")]
     pub(crate) fn is_mirror(&self) -> bool {
         self.lock().mirror
     }
 
-    /// Whether it shows what it has to of this state: all of it, or the groups of a mirror.
+    /// Whether this ledger matches `expected`. For a mirror, only group views are compared.
     #[cfg(feature = "testing")]
-    pub(crate) fn agrees_with(&self, truth: &State) -> bool {
+    pub(crate) fn agrees_with(&self, expected: &State) -> bool {
         let inner = self.lock();
         match inner.mirror {
-            true => truth.groups().all(|group| *inner.view(group) == truth.view(group)),
-            false => inner.state == *truth,
+            true => expected.groups().all(|group| *inner.view(group) == expected.view(group)),
+            false => inner.state == *expected,
         }
     }
 
-    pub(crate) fn follow(&self, session: SessionId) -> watch::Receiver<Fate> {
+    pub(crate) fn follow(&self, session: SessionId) -> watch::Receiver<SessionStatus> {
         let mut inner = self.lock();
-        let Inner { state, hub, .. } = &mut *inner;
-        hub.follow(state, session)
+        let Inner { state, watchers, .. } = &mut *inner;
+        watchers.follow(state, session)
     }
 
     pub(crate) fn unfollow(&self, session: SessionId) {
-        self.lock().hub.unfollow(session);
+        self.lock().watchers.unfollow(session);
     }
 
     pub(crate) fn overdue(&self, now: Instant) -> Vec<Command> {
@@ -260,9 +258,9 @@ impl Ledger {
         self.lock().timers.next()
     }
 
-    /// Resolves when [`Self::next_deadline`] has moved to an earlier time.
+    /// Resolves when [`Self::next_deadline`] moves earlier.
     pub(crate) async fn deadline_set(&self) {
-        self.earlier.notified().await;
+        self.deadline_moved.notified().await;
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {

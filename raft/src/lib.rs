@@ -1,17 +1,17 @@
-//! Groups, leases and fencing tokens for members that may die at any moment.
+//! Group membership, leases and fencing tokens for processes that may crash at any time.
 //!
-//! A [`Coordinator`] answers three questions: who is in a group right now, which of its shards belong to whom, and who
-//! holds a lock. Every answer carries a number that only grows, so that storage can refuse whoever was overtaken.
+//! A [`Coordinator`] tracks the members of each group, the owner of each shard and the holder of each lock. Ownership
+//! comes with an increasing fencing token, so that storage can reject writes from a former owner.
 //!
-//! **Invariants**
-//! - At every log index a lock has at most one holder and a shard exactly one owner while its group has a member.
-//! - The tokens of a lock, and of a shard, strictly increase for the life of the cluster, restarts included.
-//! - A session ends by a logged command. [`machine`] reads no clock, does no IO and iterates in a fixed order, so that
-//!   every copy that applies the same log holds the same state.
-//! - A holder stops trusting its lease before anybody else can be given it, provided clock *rates* agree.
+//! Invariants:
+//! - At every log index a lock has at most one holder, and each shard of a non-empty group has exactly one owner.
+//! - The tokens of a lock or shard strictly increase for the life of the cluster, across restarts.
+//! - A session ends only through a logged command. [`machine`] is deterministic (no clock, no I/O, ordered iteration),
+//!   so replicas that apply the same log have the same state.
+//! - A holder stops relying on its lease before it can be granted to another, provided clock *rates* agree.
 //!
-//! From the bottom: [`machine`] decides, [`Ledger`] publishes what was decided to local watchers, a [`Replica`] gets
-//! commands committed (alone in [`Solo`]), and [`Client`] keeps sessions alive on top of any replica.
+//! Layers, bottom up: [`machine`] applies commands, [`Ledger`] publishes the results to local watchers, a [`Replica`]
+//! commits commands (without a cluster in [`Solo`]), and [`Client`] keeps sessions alive on any replica.
 #![forbid(unsafe_code)]
 
 mod api;

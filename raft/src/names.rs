@@ -1,7 +1,8 @@
-//! The words of the crate: validated names, and numbers that only grow.
+//! Validated names, ids, fencing tokens and epochs.
 //!
-//! **Invariants**: a name is 1 to 255 bytes without control characters, also when it was read from a log or a peer. A
-//! [`Token`] or [`Epoch`] orders by incarnation of the cluster first, by log index second, and fits a signed 64-bit column.
+//! Invariants:
+//! - A name is 1 to 255 bytes without control characters, even when it comes from the log or a peer.
+//! - A [`Token`] or [`Epoch`] orders by incarnation, then by log index, and fits a signed 64-bit column.
 use std::{cmp::Ordering, fmt};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
@@ -16,7 +17,7 @@ const MAX_INCARNATION: u16 = i16::MAX as u16;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("a coordinator name must be 1 to 255 bytes without control characters, got {length} bytes")]
 pub struct NameError {
-    /// Bytes in the refused name.
+    /// Length of the rejected name in bytes.
     pub length: usize,
 }
 
@@ -34,7 +35,7 @@ const fn is_valid(name: &str) -> bool {
     true
 }
 
-/// One name is in several places of a state: a short one lies in each, a long one is shared.
+/// Validates a name. `SmolStr` keeps the state's many clones cheap: short names are inline, long ones shared.
 fn checked(name: SmolStr) -> Result<SmolStr, NameError> {
     if is_valid(&name) { Ok(name) } else { Err(NameError { length: name.len() }) }
 }
@@ -58,7 +59,7 @@ macro_rules! name {
         }
 
         impl $type {
-            /// Checks a name that is known only at run time.
+            /// Validates a name at run time.
             ///
             /// # Errors
             /// [`NameError`] unless it has 1 to 255 bytes and no control character.
@@ -66,10 +67,10 @@ macro_rules! name {
                 checked(SmolStr::new(name)).map(Self)
             }
 
-            /// A name written in the source; meant for constants, where a bad one fails the build.
+            /// Creates a name from a literal. In a constant, an invalid name fails the build.
             ///
             /// # Panics
-            /// When the name is not valid and the call is not evaluated at compile time.
+            /// If the name is invalid and the call is evaluated at run time.
             #[must_use]
             pub const fn literal(name: &'static str) -> Self {
                 assert!(is_valid(name), "not a valid coordinator name");
@@ -106,19 +107,19 @@ macro_rules! name {
 }
 
 name!(
-    /// Names a group of members.
+    /// Name of a group.
     GroupName
 );
 name!(
-    /// Names a lock.
+    /// Name of a lock.
     LockName
 );
 name!(
-    /// What a member calls itself; should differ for every start of a process.
+    /// Id chosen by a member. It should differ for every process start.
     MemberId
 );
 
-/// A group and how many shards it divides among its members.
+/// A group's name and shard count.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Group {
     name: GroupName,
@@ -126,36 +127,36 @@ pub struct Group {
 }
 
 impl Group {
-    /// A group that owns shards `0..shards` together.
+    /// A group that divides shards `0..shards` among its members.
     #[must_use]
     pub const fn sharded(name: GroupName, shards: u16) -> Self {
         Self { name, shards }
     }
 
-    /// A group that only knows who is alive.
+    /// A group without shards, which only tracks membership.
     #[must_use]
     pub const fn plain(name: GroupName) -> Self {
         Self { name, shards: 0 }
     }
 
-    /// Its name.
+    /// Name of the group.
     #[must_use]
     pub const fn name(&self) -> &GroupName {
         &self.name
     }
 
-    /// How many shards there are; 0 for a plain group.
+    /// Number of shards, 0 for a plain group.
     #[must_use]
     pub const fn shards(&self) -> u16 {
         self.shards
     }
 }
 
-/// One life of a member or lock holder. Chosen by the client, so that repeating a command is harmless.
+/// Id of a member's or lock holder's session. The client chooses it, which makes commands idempotent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct SessionId(pub Uuid);
 
-/// The order of its bytes, found by comparing two numbers: every command looks sessions up.
+/// Byte order, computed as one `u128` comparison because every command looks up sessions.
 impl Ord for SessionId {
     fn cmp(&self, other: &Self) -> Ordering {
         self.0.as_u128().cmp(&other.0.as_u128())
@@ -174,7 +175,7 @@ impl fmt::Display for SessionId {
     }
 }
 
-/// Position of a command in the log, from 1.
+/// Position of a command in the log, starting at 1.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Index(pub u64);
 
@@ -191,29 +192,29 @@ macro_rules! stamp {
         pub struct $type(u64);
 
         impl $type {
-            /// Older than everything that is ever given out.
+            /// Less than every value that is issued.
             pub const ZERO: Self = Self(0);
 
-            /// The stamp of what was decided at `index` of an incarnation (at most 32767) of the cluster.
+            /// The value for the command at `index` in an incarnation of the cluster (at most 32767).
             #[must_use]
             pub const fn new(incarnation: u16, index: Index) -> Self {
                 let incarnation = if incarnation > MAX_INCARNATION { MAX_INCARNATION } else { incarnation };
                 Self((incarnation as u64) << INDEX_BITS | (index.0 & ((1 << INDEX_BITS) - 1)))
             }
 
-            /// As a signed integer, for a database column; never negative, same order.
+            /// Converts to a non-negative integer with the same order, for a database column.
             #[must_use]
             pub const fn as_i64(self) -> i64 {
                 (self.0 & i64::MAX as u64) as i64
             }
 
-            /// Reads back [`Self::as_i64`]; a negative number counts as [`Self::ZERO`].
+            /// Inverse of [`Self::as_i64`]. A negative number becomes [`Self::ZERO`].
             #[must_use]
             pub const fn from_i64(stored: i64) -> Self {
                 Self(if stored < 0 { 0 } else { stored as u64 })
             }
 
-            /// How often the cluster had been restored from a backup.
+            /// The cluster's incarnation number, raised by each restore.
             #[must_use]
             pub const fn incarnation(self) -> u16 {
                 (self.0 >> INDEX_BITS) as u16
@@ -235,11 +236,11 @@ macro_rules! stamp {
 }
 
 stamp!(
-    /// Fencing token: a guarded write carries it, and storage refuses one smaller than it has seen.
+    /// Fencing token. Each guarded write carries one, and storage rejects a token lower than one it has seen.
     Token
 );
 stamp!(
-    /// Version of a group: the stamp of the last command that changed its members or its assignment.
+    /// Version of a group: identifies the last command that changed its members or shard assignment.
     Epoch
 );
 
@@ -248,7 +249,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_checked_wherever_they_come_from() {
+    fn invalid_names_are_rejected() {
         assert!(GroupName::new("producer").is_ok());
         assert!(GroupName::new("").is_err());
         assert!(GroupName::new("a\nb").is_err());
@@ -257,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_incarnation_outranks_any_index() {
+    fn tokens_order_by_incarnation_first() {
         let old = Token::new(0, Index((1 << 48) - 1));
         let new = Token::new(1, Index(1));
         assert!(old < new && old.as_i64() < new.as_i64());

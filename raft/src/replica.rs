@@ -1,7 +1,7 @@
-//! How commands get decided: the seam between one process and many.
+//! The [`Replica`] trait, which abstracts over committing commands in one process or in a cluster.
 //!
-//! **Invariants**: a command is applied at one index or not at all; an `Ok` means that it survives whatever the replica
-//! promises to survive, and that the local ledger shows it if it shows anything of its kind.
+//! Invariants: a command is applied at one index or not at all. `Ok` means that it is as durable as the replica
+//! guarantees, and that the local ledger reflects whatever part of it the ledger tracks.
 use std::fmt;
 
 use async_trait::async_trait;
@@ -11,32 +11,32 @@ use crate::{
     command::{Command, Reply},
 };
 
-/// A command that was decided.
+/// A committed and applied command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Applied {
-    /// Where in the log.
+    /// Its log index.
     pub index: Index,
-    /// What it came to.
+    /// Its result.
     pub reply: Reply,
 }
 
-/// One process's end of the log.
+/// A process's access to the log.
 #[async_trait]
 pub trait Replica: fmt::Debug + Send + Sync + 'static {
-    /// Gets a command decided, and whatever of it shows in the local copy applied there.
+    /// Commits a command and waits until the local ledger reflects it.
     ///
     /// # Errors
     /// [`CoordError::Unknown`] if it may have been, or may still be, applied; [`CoordError::Unavailable`] or
     /// [`CoordError::Counter`] if it was not and will not be.
     async fn submit(&self, command: Command) -> Result<Applied, CoordError>;
 
-    /// Returns once the ledger has everything that was decided before the call.
+    /// Waits until the ledger reflects every command committed before the call.
     ///
     /// # Errors
-    /// [`CoordError::Unavailable`] if nobody could say what that is.
+    /// [`CoordError::Unavailable`] if the commit index could not be confirmed.
     async fn catch_up(&self) -> Result<(), CoordError>;
 
-    /// A lock as it stands at some moment between call and return. A replica whose copy has no locks asks one that has.
+    /// Linearizable read of a lock. A replica whose ledger does not track locks queries the leader.
     ///
     /// # Errors
     /// As [`Self::catch_up`].
@@ -45,6 +45,6 @@ pub trait Replica: fmt::Debug + Send + Sync + 'static {
         Ok(self.ledger().look(|state| state.lock(lock)))
     }
 
-    /// The local copy.
+    /// The local copy of the state.
     fn ledger(&self) -> &Ledger;
 }

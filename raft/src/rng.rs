@@ -1,10 +1,10 @@
-//! Where randomness comes from: ids, time-outs, nonces.
+//! Randomness for ids, timeouts and nonces.
 //!
-//! **Invariant**: the system's generator, unless a simulation gave this thread a seed.
+//! Invariant: it comes from the thread RNG, unless a simulation has seeded this thread.
 use rand08::{RngCore, rngs::ThreadRng};
 use uuid::Uuid;
 
-/// A generator for one use on this thread.
+/// Short-lived handle to the current thread's RNG.
 #[derive(Debug)]
 pub struct Chance(Source);
 
@@ -16,7 +16,7 @@ enum Source {
 }
 
 impl Chance {
-    /// The generator of this thread.
+    /// Returns the current thread's RNG.
     #[must_use]
     pub fn here() -> Self {
         #[cfg(feature = "testing")]
@@ -27,25 +27,24 @@ impl Chance {
     }
 }
 
-/// A random id.
 pub(crate) fn uuid() -> Uuid {
     uuid::Builder::from_random_bytes(bytes()).into_uuid()
 }
 
-/// A random number, for a turn among few.
+/// A random 16-bit number, for picking among a few options.
 pub(crate) fn number() -> usize {
     usize::from(u16::from_le_bytes(bytes()))
 }
 
-/// Random bytes that nobody can guess.
+/// Cryptographically secure random bytes.
 pub(crate) fn bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
     Chance::here().fill_bytes(&mut bytes);
     bytes
 }
 
-/// A random part of one, one excluded.
-pub(crate) fn part() -> f64 {
+/// A random number in `[0, 1)`.
+pub(crate) fn fraction() -> f64 {
     f64::from(Chance::here().next_u32()) / (f64::from(u32::MAX) + 1.0)
 }
 
@@ -80,7 +79,7 @@ impl RngCore for Chance {
     }
 }
 
-/// The seed of a simulation, which runs on one thread.
+/// Seeded RNG for simulations, which are single-threaded.
 #[cfg(feature = "testing")]
 pub(crate) mod seeded {
     use std::cell::RefCell;
@@ -99,7 +98,7 @@ pub(crate) mod seeded {
         SEEDED.with_borrow_mut(|rng| draw(rng.get_or_insert_with(|| StdRng::seed_from_u64(0))))
     }
 
-    /// Fixes everything that is random on this thread from now on; without a seed it is random again.
+    /// Makes all randomness on this thread deterministic. `None` restores the thread RNG.
     pub fn seed(seed: Option<u64>) {
         SEEDED.set(seed.map(StdRng::seed_from_u64));
     }

@@ -1,10 +1,11 @@
-//! The coordinator of a deployment that is one process: the same machine, without a cluster.
+//! Single-process coordinator: the same state machine without Raft.
 //!
-//! Sessions die with the process, so nothing but the log index is kept on disk. Indexes are reserved in blocks: a grant
-//! waits for the disk once in a thousand commands.
+//! Sessions end with the process, so only the log index is persisted. It is reserved in blocks, so one command in 1000
+//! waits for the disk.
 //!
-//! **Invariants**: a command is applied only at an index that was reserved before; indexes never repeat, restarts
-//! included. With a disk that cannot be written nothing is granted or renewed any more, and every lease lapses.
+//! Invariants:
+//! - A command is applied only at a reserved index. Indexes never repeat, even across restarts.
+//! - If the disk is not writable, grants and renewals stop and every lease lapses.
 use std::{
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
@@ -22,8 +23,8 @@ use crate::{
     expiry, machine::State,
 };
 
-/// Indexes reserved at once.
-const BLOCK: u64 = 1000;
+/// Indexes reserved per disk write.
+const BLOCK_SIZE: u64 = 1000;
 
 /// A coordinator for one process.
 #[derive(Debug)]
@@ -33,15 +34,16 @@ pub struct Solo {
 }
 
 impl Solo {
-    /// A coordinator whose tokens continue after those of every earlier run on this file.
+    /// Opens a coordinator whose tokens exceed those of every earlier run with this counter file.
     ///
     /// # Errors
-    /// [`CounterError`] if the file is damaged, in use by another process, or cannot be read or written.
+    /// [`CounterError`] if the file is corrupt, locked by another process, or cannot be read or written.
     pub async fn open(path: impl Into<PathBuf>) -> Result<Self, CounterError> {
         Self::open_after(path, Token::ZERO).await
     }
 
-    /// The same, with tokens also greater than `floor`: for a file that was lost, or tokens that came from elsewhere.
+    /// Like [`Self::open`], but tokens also exceed `floor`. Use it if the file was lost or tokens were issued
+    /// elsewhere.
     ///
     /// # Errors
     /// As [`Self::open`].
@@ -59,19 +61,19 @@ impl Solo {
         Ok(solo)
     }
 
-    /// A coordinator that forgets its tokens with the process: for tests. Must be made within a tokio runtime.
+    /// Creates a coordinator that does not persist its tokens, for tests. Requires a tokio runtime.
     #[must_use]
     pub fn ephemeral() -> Self {
         Self::ephemeral_after(Token::ZERO)
     }
 
-    /// The same, with tokens greater than `floor`. Must be made within a tokio runtime.
+    /// Like [`Self::ephemeral`], with tokens above `floor`.
     #[must_use]
     pub fn ephemeral_after(floor: Token) -> Self {
         Self::start(floor, Sequence { last: floor.index(), reserved: Index(u64::MAX) }, None)
     }
 
-    /// The log that decides here, for clients of their own.
+    /// The underlying replica, for creating more clients.
     #[must_use]
     pub fn replica(&self) -> Arc<dyn Replica> {
         self.replica.clone()
@@ -93,7 +95,7 @@ impl Solo {
     }
 }
 
-/// The log of one process: a counter and the copy it numbers commands for.
+/// Assigns indexes from a counter and applies commands directly.
 #[derive(Debug)]
 struct SoloReplica {
     ledger: Ledger,
@@ -108,7 +110,7 @@ struct CounterFile {
     path: PathBuf,
 }
 
-/// The last index that was used, and the last that may be.
+/// The last used and the last reserved index.
 #[derive(Debug, Clone, Copy)]
 struct Sequence {
     last: Index,
@@ -116,7 +118,7 @@ struct Sequence {
 }
 
 impl SoloReplica {
-    /// Applies the command if an index is left for it.
+    /// Applies the command. Returns `None` if the reserved indexes are used up.
     fn apply(&self, command: &Command) -> Option<Applied> {
         let mut sequence = lock(&self.sequence);
         if sequence.last >= sequence.reserved {
@@ -127,7 +129,7 @@ impl SoloReplica {
         Some(Applied { index, reply: self.ledger.apply(index, command) })
     }
 
-    /// Reserves the next block, unless somebody else just did. Goes on in the background when the caller gives up.
+    /// Reserves the next block, unless another task just did. The write continues if the caller cancels.
     async fn reserve(&self) -> Result<(), CounterError> {
         let Some(file) = &self.file else { return Ok(()) };
         let counter = file.counter.clone().lock_owned().await;
@@ -136,7 +138,7 @@ impl SoloReplica {
             return Ok(());
         }
         let incarnation = self.ledger.look(State::incarnation);
-        let (sequence, next) = (self.sequence.clone(), Index(last.0 + BLOCK));
+        let (sequence, next) = (self.sequence.clone(), Index(last.0 + BLOCK_SIZE));
         let written = spawn_blocking(move || {
             counter.reserve(Token::new(incarnation, next))?;
             lock(&sequence).reserved = next;
@@ -178,7 +180,7 @@ fn lock(sequence: &Mutex<Sequence>) -> MutexGuard<'_, Sequence> {
     sequence.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The result of work on the blocking pool.
+/// Awaits a blocking task, mapping a join failure to a [`CounterError`].
 async fn finish<T>(work: JoinHandle<Result<T, CounterError>>, path: &Path) -> Result<T, CounterError> {
     work.await.unwrap_or_else(|stopped| {
         Err(CounterError::Io { path: path.to_owned(), action: "wait for", source: stopped.into() })

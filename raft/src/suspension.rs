@@ -1,12 +1,12 @@
-//! How long this machine was suspended: tokio's clock stands still meanwhile, those of the other machines go on.
+//! Measures system suspend time, during which tokio's clock stops while other machines' clocks keep running.
 //!
-//! **Invariants**: what is told only grows, but for a few microseconds between two looks at the system's clocks.
+//! Invariant: the result is monotonic, apart from a few microseconds of jitter between reading the two system clocks.
 use std::time::Duration;
 
-/// Less than this may be the time between two looks, in microseconds.
-const LEAST: i64 = 10_000;
+/// Smaller differences are treated as jitter between the two clock reads.
+const MIN_SUSPEND_MICROS: i64 = 10_000;
 
-/// How long it was suspended since it was started, in microseconds.
+/// Total suspend time since boot, in microseconds.
 #[cfg(target_os = "linux")]
 fn total() -> i64 {
     use nix::time::{ClockId, clock_gettime};
@@ -21,27 +21,27 @@ const fn total() -> i64 {
     0
 }
 
-/// A moment from which suspensions count.
+/// A point from which suspend time is measured.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Since(i64);
 
 impl Since {
-    /// From now on.
     pub(crate) fn now() -> Self {
         Self(total())
     }
 
-    /// How long the machine was suspended since.
+    /// Suspend time since this point.
     pub(crate) fn suspended(self) -> Duration {
         self.until(total())
     }
 
     fn until(self, total: i64) -> Duration {
-        let suspended = Some(total.saturating_sub(self.0)).filter(|suspended| *suspended >= LEAST);
+        let suspended =
+            Some(total.saturating_sub(self.0)).filter(|suspended| *suspended >= MIN_SUSPEND_MICROS);
         Duration::from_micros(suspended.unwrap_or_default().unsigned_abs())
     }
 
-    /// As if the machine had been suspended for ten minutes after this moment.
+    /// Simulates a ten-minute suspend after this point.
     #[cfg(test)]
     pub(crate) const fn and_suspended(self) -> Self {
         Self(self.0 - 600_000_000)
@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn two_looks_are_no_suspension() {
+    fn clock_jitter_is_not_a_suspend() {
         assert_eq!(Since::now().suspended(), Duration::ZERO);
         let since = Since(5_000_000);
         assert_eq!(since.until(5_000_900), Duration::ZERO);

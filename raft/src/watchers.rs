@@ -1,7 +1,8 @@
-//! Tells local watchers what the state machine decided.
+//! Publishes state machine events to local watchers.
 //!
-//! **Invariants**: it is called under the lock of the [`Ledger`](crate::Ledger), so that watchers see decisions in the order
-//! of the log. It keeps an entry only for what somebody asked about: groups that were watched, sessions being followed.
+//! Invariants:
+//! - All calls are made under the [`Ledger`](crate::Ledger)'s lock, so watchers see events in log order.
+//! - Entries exist only for groups that have been watched and sessions that are being followed.
 use std::{collections::BTreeMap, sync::Arc};
 
 use tokio::sync::watch;
@@ -12,27 +13,26 @@ use crate::{
     machine::State,
 };
 
-/// What has become of a session, as far as this copy knows.
+/// Status of a session, as known to this replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum SessionStatus {
     /// Not opened yet.
-    Unborn,
-    /// Alive; holds no lock.
+    Pending,
+    /// Open, holding no lock.
     Open,
-    /// Alive; holds its lock.
+    /// Open, holding its lock.
     Granted(Token),
-    /// Over.
     Ended(Lost),
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Hub {
+pub(crate) struct Watchers {
     groups: BTreeMap<GroupName, watch::Sender<Arc<View>>>,
-    sessions: BTreeMap<SessionId, watch::Sender<Fate>>,
+    sessions: BTreeMap<SessionId, watch::Sender<SessionStatus>>,
 }
 
-impl Hub {
-    /// Follows a group, of which `view` says how it is now.
+impl Watchers {
+    /// Subscribes to a group. `view` supplies the initial value for the first subscriber.
     pub(crate) fn watch(
         &mut self,
         group: &GroupName,
@@ -44,16 +44,16 @@ impl Hub {
         self.groups.entry(group.clone()).or_insert_with(|| watch::Sender::new(view())).subscribe()
     }
 
-    /// Shows a group as it is now.
-    pub(crate) fn show(&self, view: &Arc<View>) {
+    /// Publishes a group's current view.
+    pub(crate) fn publish_view(&self, view: &Arc<View>) {
         if let Some(sender) = self.groups.get(&view.group) {
             sender.send_replace(view.clone());
         }
     }
 
-    pub(crate) fn follow(&mut self, state: &State, session: SessionId) -> watch::Receiver<Fate> {
-        let fate = fate(state, session).unwrap_or(Fate::Unborn);
-        self.sessions.entry(session).or_insert_with(|| watch::Sender::new(fate)).subscribe()
+    pub(crate) fn follow(&mut self, state: &State, session: SessionId) -> watch::Receiver<SessionStatus> {
+        let status = status(state, session).unwrap_or(SessionStatus::Pending);
+        self.sessions.entry(session).or_insert_with(|| watch::Sender::new(status)).subscribe()
     }
 
     pub(crate) fn unfollow(&mut self, session: SessionId) {
@@ -62,13 +62,17 @@ impl Hub {
 
     pub(crate) fn publish(&mut self, state: &State, event: &Event) {
         match event {
-            Event::Renewed(session, _) => self.tell(*session, |fate| match fate {
-                Fate::Unborn => Fate::Open,
+            Event::Renewed(session, _) => self.update(*session, |status| match status {
+                SessionStatus::Pending => SessionStatus::Open,
                 known => known,
             }),
-            Event::Granted(session, token) => self.tell(*session, |_| Fate::Granted(*token)),
-            Event::Ended(session, Ending::Closed) => self.tell(*session, |_| Fate::Ended(Lost::Closed)),
-            Event::Ended(session, Ending::Expired) => self.tell(*session, |_| Fate::Ended(Lost::Expired)),
+            Event::Granted(session, token) => self.update(*session, |_| SessionStatus::Granted(*token)),
+            Event::Ended(session, Ending::Closed) => {
+                self.update(*session, |_| SessionStatus::Ended(Lost::Closed))
+            }
+            Event::Ended(session, Ending::Expired) => {
+                self.update(*session, |_| SessionStatus::Ended(Lost::Expired))
+            }
             Event::GroupChanged(group) => {
                 if let Some(sender) = self.groups.get(group) {
                     sender.send_replace(Arc::new(state.view(group)));
@@ -77,7 +81,7 @@ impl Hub {
         }
     }
 
-    /// Catches up after the whole state was replaced by a newer one.
+    /// Updates all watchers after the state was replaced by a snapshot.
     pub(crate) fn refresh(&mut self, state: &State) {
         for (group, sender) in &self.groups {
             let view = state.view(group);
@@ -91,27 +95,27 @@ impl Hub {
         }
         for (&session, sender) in &self.sessions {
             sender.send_if_modified(|old| {
-                let new = match (*old, fate(state, session)) {
-                    (known, Some(Fate::Open)) if known != Fate::Unborn => known,
-                    (_, Some(fate)) => fate,
-                    (known @ (Fate::Unborn | Fate::Ended(_)), None) => known,
-                    (_, None) => Fate::Ended(Lost::Expired),
+                let new = match (*old, status(state, session)) {
+                    (known, Some(SessionStatus::Open)) if known != SessionStatus::Pending => known,
+                    (_, Some(status)) => status,
+                    (known @ (SessionStatus::Pending | SessionStatus::Ended(_)), None) => known,
+                    (_, None) => SessionStatus::Ended(Lost::Expired),
                 };
                 std::mem::replace(old, new) != new
             });
         }
     }
 
-    fn tell(&self, session: SessionId, next: impl FnOnce(Fate) -> Fate) {
+    fn update(&self, session: SessionId, next: impl FnOnce(SessionStatus) -> SessionStatus) {
         if let Some(sender) = self.sessions.get(&session) {
-            sender.send_if_modified(|fate| {
-                let new = next(*fate);
-                std::mem::replace(fate, new) != new
+            sender.send_if_modified(|status| {
+                let new = next(*status);
+                std::mem::replace(status, new) != new
             });
         }
     }
 }
 
-fn fate(state: &State, session: SessionId) -> Option<Fate> {
-    state.is_open(session).then(|| state.grant(session).map_or(Fate::Open, Fate::Granted))
+fn status(state: &State, session: SessionId) -> Option<SessionStatus> {
+    state.is_open(session).then(|| state.grant(session).map_or(SessionStatus::Open, SessionStatus::Granted))
 }

@@ -1,8 +1,10 @@
-//! Renews the sessions of this process and closes those that were dropped.
+//! Background task that renews this process's sessions and closes dropped ones.
 //!
-//! **Invariants**: one task for all sessions of a [`Client`](crate::Client); what is due is renewed by one command. A
-//! session is due a third of its ttl after it was last renewed. A session whose trust ran out is given up before anything
-//! is renewed. The task ends when the client and all its sessions are gone.
+//! Invariants:
+//! - One task serves all sessions of a [`Client`](crate::Client) and renews those that are due with one command.
+//! - A session is due a third of its TTL after its last renewal.
+//! - Lapsed sessions are invalidated before any renewal is sent.
+//! - The task ends when the client and all its sessions are dropped.
 use std::{
     collections::BTreeMap,
     sync::{
@@ -17,116 +19,117 @@ use tokio::{
     time::{Instant, sleep_until, timeout},
 };
 
-use crate::client::session::{Sent, Trust};
+use crate::client::session::{Sent, Validity};
 use crate::command::{Command, Reply};
 use crate::{Lost, Replica, SessionId};
 
-/// Sessions renewed by one command.
-const BATCH: usize = 1024;
-/// How long to wait for a renewal or a close to be decided.
-const LIMIT: Duration = Duration::from_secs(5);
+/// Maximum sessions per `Renew` command.
+const MAX_RENEW_BATCH: usize = 1024;
+/// Timeout for committing a renewal or a close.
+const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Where sessions are signed on and off.
+/// Handle for registering sessions with the keepalive task.
 #[derive(Debug)]
-pub(crate) struct Keeper(Arc<Shared>);
+pub(crate) struct Keepalive(Arc<Shared>);
 
 #[derive(Debug, Default)]
 struct Shared {
-    roll: Mutex<Roll>,
+    registry: Mutex<Registry>,
     changed: Notify,
-    /// The last session could not be closed, which is said once.
-    fails: AtomicBool,
+    /// The last close failed. Only the first of consecutive failures is logged as a warning.
+    close_failed: AtomicBool,
 }
 
 #[derive(Debug, Default)]
-struct Roll {
-    kept: BTreeMap<SessionId, Kept>,
+struct Registry {
+    tracked: BTreeMap<SessionId, Tracked>,
     dropped: Vec<SessionId>,
-    over: bool,
-    /// When the task looks again by itself.
-    wakes: Option<Instant>,
+    stopping: bool,
+    /// When the task's timer next fires.
+    next_wakeup: Option<Instant>,
 }
 
 #[derive(Debug)]
-struct Kept {
-    trust: Arc<Trust>,
+struct Tracked {
+    validity: Arc<Validity>,
     due: Instant,
 }
 
-/// What the task has to do now.
+/// Work for one iteration of the task.
 #[derive(Debug, Default)]
 struct Plan {
     close: Vec<SessionId>,
-    renew: Vec<(SessionId, Arc<Trust>)>,
-    over: bool,
+    renew: Vec<(SessionId, Arc<Validity>)>,
+    stopping: bool,
 }
 
-impl Keeper {
-    /// Starts the task; must be called within a tokio runtime.
+impl Keepalive {
+    /// Spawns the task. Requires a tokio runtime.
     pub(crate) fn start(replica: Arc<dyn Replica>) -> Self {
         let shared = Arc::new(Shared::default());
         tokio::spawn(run(shared.clone(), replica));
         Self(shared)
     }
 
-    pub(crate) fn keep(&self, session: SessionId, trust: &Arc<Trust>) {
-        // What was granted late is due at once.
-        let due = trust.renewed() + trust.pace.lasts(trust.ttl / 3);
-        let mut roll = self.0.roll();
-        roll.kept.insert(session, Kept { trust: trust.clone(), due });
-        if roll.wakes.is_none_or(|wakes| due < wakes) {
-            drop(roll);
+    pub(crate) fn keep_alive(&self, session: SessionId, validity: &Arc<Validity>) {
+        // A session that was granted late may already be due.
+        let due = validity.renewed() + validity.pace.lasts(validity.ttl / 3);
+        let mut registry = self.0.registry();
+        registry.tracked.insert(session, Tracked { validity: validity.clone(), due });
+        if registry.next_wakeup.is_none_or(|next_wakeup| due < next_wakeup) {
+            drop(registry);
             self.0.changed.notify_one();
         }
     }
 
-    /// Trusts sessions as if their last renewal had been sent now.
+    /// Extends the sessions as if a renewal sent now had been acknowledged.
     #[cfg(feature = "testing")]
-    pub(crate) fn trust_anew(&self, sessions: &[SessionId]) {
-        let roll = self.0.roll();
-        for kept in sessions.iter().filter_map(|session| roll.kept.get(session)) {
-            kept.trust.extend(Sent::now());
+    pub(crate) fn assume_renewed(&self, sessions: &[SessionId]) {
+        let registry = self.0.registry();
+        for tracked in sessions.iter().filter_map(|session| registry.tracked.get(session)) {
+            tracked.validity.extend(Sent::now());
         }
     }
 
     pub(crate) fn forget(&self, session: SessionId, close: bool) {
-        let mut roll = self.0.roll();
-        roll.kept.remove(&session);
+        let mut registry = self.0.registry();
+        registry.tracked.remove(&session);
         if close {
-            roll.dropped.push(session);
-            drop(roll);
+            registry.dropped.push(session);
+            drop(registry);
             self.0.changed.notify_one();
         }
     }
 }
 
-impl Drop for Keeper {
+impl Drop for Keepalive {
     fn drop(&mut self) {
-        self.0.roll().over = true;
+        self.0.registry().stopping = true;
         self.0.changed.notify_one();
     }
 }
 
 impl Shared {
-    fn roll(&self) -> MutexGuard<'_, Roll> {
-        self.roll.lock().unwrap_or_else(PoisonError::into_inner)
+    fn registry(&self) -> MutexGuard<'_, Registry> {
+        self.registry.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Roll {
+impl Registry {
     fn plan(&mut self, now: Instant) -> Plan {
-        let mut plan = Plan { close: std::mem::take(&mut self.dropped), over: self.over, ..Plan::default() };
-        self.kept.retain(|session, kept| {
-            let trusted = !kept.trust.is_over(now);
-            if !trusted {
-                kept.trust.give_up(Lost::Lapsed);
+        let mut plan =
+            Plan { close: std::mem::take(&mut self.dropped), stopping: self.stopping, ..Plan::default() };
+        self.tracked.retain(|session, tracked| {
+            let valid = !tracked.validity.is_over(now);
+            if !valid {
+                tracked.validity.invalidate(Lost::Lapsed);
                 plan.close.push(*session);
-            } else if kept.due <= now + kept.trust.ttl / 12 && plan.renew.len() < BATCH {
-                plan.renew.push((*session, kept.trust.clone()));
+            } else if tracked.due <= now + tracked.validity.ttl / 12 && plan.renew.len() < MAX_RENEW_BATCH {
+                plan.renew.push((*session, tracked.validity.clone()));
             }
-            trusted
+            valid
         });
-        // Waking up for a session that is nearly due is what gathers renewals; waking up for nobody would be waste.
+        // Sessions that are nearly due are only renewed together with one that is due.
         if !self.is_due(now) {
             plan.renew.clear();
         }
@@ -134,33 +137,34 @@ impl Roll {
     }
 
     fn is_due(&self, now: Instant) -> bool {
-        self.kept.values().any(|kept| kept.due <= now)
+        self.tracked.values().any(|tracked| tracked.due <= now)
     }
 
-    /// When there is something to do next.
+    /// Computes and records the next wake-up time.
     fn next(&mut self) -> Option<Instant> {
-        self.wakes = self.kept.values().map(|kept| kept.due.min(kept.trust.safe_until())).min();
-        self.wakes
+        self.next_wakeup =
+            self.tracked.values().map(|tracked| tracked.due.min(tracked.validity.safe_until())).min();
+        self.next_wakeup
     }
 
     fn postpone(&mut self, session: SessionId, due: Instant) {
-        if let Some(kept) = self.kept.get_mut(&session) {
-            kept.due = due;
+        if let Some(tracked) = self.tracked.get_mut(&session) {
+            tracked.due = due;
         }
     }
 }
 
 async fn run(shared: Arc<Shared>, replica: Arc<dyn Replica>) {
     loop {
-        let plan = shared.roll().plan(Instant::now());
+        let plan = shared.registry().plan(Instant::now());
         for session in plan.close {
             tokio::spawn(close(shared.clone(), replica.clone(), session));
         }
         renew(&shared, &*replica, &plan.renew).await;
-        if plan.over {
+        if plan.stopping {
             return;
         }
-        let next = shared.roll().next();
+        let next = shared.registry().next();
         match next {
             Some(at) => tokio::select! {
                 biased;
@@ -173,41 +177,41 @@ async fn run(shared: Arc<Shared>, replica: Arc<dyn Replica>) {
 }
 
 async fn close(shared: Arc<Shared>, replica: Arc<dyn Replica>, session: SessionId) {
-    let error = match timeout(LIMIT, replica.submit(Command::Close { session })).await {
-        Ok(Ok(_)) => return shared.fails.store(false, Ordering::Relaxed),
+    let error = match timeout(COMMIT_TIMEOUT, replica.submit(Command::Close { session })).await {
+        Ok(Ok(_)) => return shared.close_failed.store(false, Ordering::Relaxed),
         Ok(Err(error)) => error.to_string(),
-        Err(_) => "no answer in time".to_owned(),
+        Err(_) => "timed out".to_owned(),
     };
-    if shared.fails.swap(true, Ordering::Relaxed) {
-        tracing::debug!(%session, %error, "cannot close a session either, it will expire");
+    if shared.close_failed.swap(true, Ordering::Relaxed) {
+        tracing::debug!(%session, %error, "failed to close another session; it will expire");
     } else {
-        tracing::warn!(%session, %error, "cannot close a session, it will expire");
+        tracing::warn!(%session, %error, "failed to close session; it will expire");
     }
 }
 
-async fn renew(shared: &Shared, replica: &dyn Replica, due: &[(SessionId, Arc<Trust>)]) {
-    let Some(shortest) = due.iter().map(|(_, trust)| trust.ttl).min() else { return };
+async fn renew(shared: &Shared, replica: &dyn Replica, due: &[(SessionId, Arc<Validity>)]) {
+    let Some(shortest) = due.iter().map(|(_, validity)| validity.ttl).min() else { return };
     let sessions = due.iter().map(|(session, _)| *session).collect();
     let sent = Sent::now();
-    let answer = timeout(LIMIT.min(shortest / 4), replica.submit(Command::Renew { sessions })).await;
+    let answer = timeout(COMMIT_TIMEOUT.min(shortest / 4), replica.submit(Command::Renew { sessions })).await;
     match answer.map(|answer| answer.map(|applied| applied.reply)) {
         Ok(Ok(Reply::Renewed { unknown })) => {
-            for (session, trust) in due {
+            for (session, validity) in due {
                 if unknown.contains(session) {
-                    trust.give_up(Lost::Expired);
-                    shared.roll().kept.remove(session);
+                    validity.invalidate(Lost::Expired);
+                    shared.registry().tracked.remove(session);
                 } else {
-                    trust.extend(sent);
-                    shared.roll().postpone(*session, sent.at + trust.pace.lasts(trust.ttl / 3));
+                    validity.extend(sent);
+                    shared.registry().postpone(*session, sent.at + validity.pace.lasts(validity.ttl / 3));
                 }
             }
             return;
         }
-        Ok(Ok(reply)) => tracing::error!(?reply, "a renewal was answered with something else"),
-        Ok(Err(error)) => tracing::warn!(%error, sessions = due.len(), "cannot renew"),
-        Err(_) => tracing::warn!(sessions = due.len(), "cannot renew in time"),
+        Ok(Ok(reply)) => tracing::error!(?reply, "unexpected reply to session renewal"),
+        Ok(Err(error)) => tracing::warn!(%error, sessions = due.len(), "failed to renew sessions"),
+        Err(_) => tracing::warn!(sessions = due.len(), "session renewal timed out"),
     }
-    for (session, trust) in due {
-        shared.roll().postpone(*session, Instant::now() + trust.ttl / 12);
+    for (session, validity) in due {
+        shared.registry().postpone(*session, Instant::now() + validity.ttl / 12);
     }
 }

@@ -1,7 +1,9 @@
-//! A lock that is held.
+//! A held lock.
 //!
-//! **Invariants**: it is renewed as long as it exists. Guarded work starts only while [`Lease::is_safe`], stops on
-//! [`Lease::lost`], and claims [`Lease::token`] in the transaction of each write: that is what holds when all clocks fail.
+//! Invariants:
+//! - The lease is renewed for as long as it exists.
+//! - Guarded work starts only while [`Lease::is_safe`] and stops on [`Lease::lost`].
+//! - Every guarded write checks [`Lease::token`] in its transaction. This fencing does not depend on clocks.
 use tokio::time::Instant;
 
 use crate::client::session::Session;
@@ -18,48 +20,48 @@ pub struct Lease {
 
 impl Lease {
     pub(crate) fn new(session: Session, lock: &LockName, token: Token) -> Self {
-        session.keep();
+        session.keep_alive();
         Self { session, lock: lock.clone(), token }
     }
 
-    /// The lock.
+    /// Name of the lock.
     #[must_use]
     pub const fn lock(&self) -> &LockName {
         &self.lock
     }
 
-    /// Greater than the token of every earlier holder of this lock.
+    /// Fencing token, greater than that of every earlier holder of this lock.
     #[must_use]
     pub const fn token(&self) -> Token {
         self.token
     }
 
-    /// The session that holds it.
+    /// The session that holds the lock.
     #[must_use]
     pub const fn session(&self) -> SessionId {
         self.session.id()
     }
 
-    /// Whether nobody else can hold the lock at `now`.
+    /// Whether the lock is guaranteed to have no other holder at `now`.
     #[must_use]
     pub fn is_safe(&self, now: Instant) -> bool {
         self.session.is_safe(now)
     }
 
-    /// Resolves once the lock is, or may be, somebody else's.
+    /// Resolves once another session holds, or may hold, the lock.
     pub async fn lost(&self) -> Lost {
         self.session.lost().await
     }
 
-    /// Releases it; on return the next in line holds it.
+    /// Releases the lock. On return the next waiter holds it.
     ///
     /// # Errors
-    /// If the release could not be decided; it is then retried in the background, or the lease expires.
+    /// If the release was not confirmed. It is then retried in the background, or the lease expires.
     pub async fn release(self) -> Result<(), CoordError> {
         self.session.close().await
     }
 
-    /// Stops renewing, as if the holder were cut off from the coordinator.
+    /// Stops renewing, to simulate a partition from the coordinator.
     #[cfg(feature = "testing")]
     pub fn silence(&self) {
         self.session.silence();

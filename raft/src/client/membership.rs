@@ -1,8 +1,9 @@
-//! A seat in a group.
+//! Membership of a group.
 //!
-//! **Invariants**: it is renewed as long as it exists. A member works only on what [`Membership::holdings`] names, and
-//! claims each holding's token in the transaction of every guarded write. When asked to release shards it first stops
-//! working on them and then says so with [`Membership::hand_over`]. A lost seat stays lost: the member joins anew.
+//! Invariants:
+//! - The membership is renewed for as long as it exists. Once lost it is never regained; the member must rejoin.
+//! - A member works only on its [`Membership::holdings`] and checks the holding's token in every guarded write.
+//! - To release shards, a member first stops working on them and then calls [`Membership::hand_over`].
 use std::sync::Arc;
 
 use tokio::{sync::watch, time::Instant};
@@ -12,7 +13,7 @@ use crate::client::submit;
 use crate::command::{Command, Reply};
 use crate::{CoordError, Epoch, Group, Holding, Lost, Member, SessionId, View};
 
-/// A seat held until it is left, dropped or lost.
+/// A group membership, held until it is left, dropped or lost.
 #[derive(Debug)]
 #[must_use = "a membership ends when it is dropped"]
 pub struct Membership {
@@ -25,57 +26,57 @@ pub struct Membership {
 
 impl Membership {
     pub(crate) fn new(session: Session, group: &Group, member: Member, since: Epoch) -> Self {
-        session.keep();
+        session.keep_alive();
         let view = session.replica().ledger().watch(group.name());
         Self { session, group: group.clone(), member, since, view }
     }
 
-    /// The group.
+    /// The group that was joined.
     #[must_use]
     pub const fn group(&self) -> &Group {
         &self.group
     }
 
-    /// Who sits here.
+    /// The member that joined.
     #[must_use]
     pub const fn member(&self) -> &Member {
         &self.member
     }
 
-    /// The session of the seat, by which views name this member.
+    /// The session that identifies this member in views.
     #[must_use]
     pub const fn session(&self) -> SessionId {
         self.session.id()
     }
 
-    /// The first epoch with this seat.
+    /// The first epoch that includes this member.
     #[must_use]
     pub const fn since(&self) -> Epoch {
         self.since
     }
 
-    /// Follows the group.
+    /// Watches the group's view.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<Arc<View>> {
         self.view.clone()
     }
 
-    /// The newest view known here.
+    /// The latest local view.
     #[must_use]
     pub fn view(&self) -> Arc<View> {
         self.view.borrow().clone()
     }
 
-    /// The shards that this member may begin to work on at `now`: none unless the seat is safe.
+    /// The shards on which this member may start work at `now`. Empty unless [`Self::is_safe`].
     #[must_use]
     pub fn holdings(&self, now: Instant) -> Vec<Holding> {
         if self.is_safe(now) { self.view.borrow().holdings(self.session()) } else { Vec::new() }
     }
 
-    /// Says that this member does no more work on what views up to `epoch` asked it to release.
+    /// Confirms that work has stopped on the shards that views up to `epoch` marked for release.
     ///
     /// # Errors
-    /// [`CoordError::Refused`] if the session is over; others if it could not be decided, and then it may be repeated.
+    /// [`CoordError::Refused`] if the session has ended. After any other error the call can be retried.
     pub async fn hand_over(&self, epoch: Epoch) -> Result<(), CoordError> {
         let (session, group) = (self.session(), self.group.name().clone());
         let command = Command::HandOver { session, group, epoch };
@@ -86,26 +87,26 @@ impl Membership {
         }
     }
 
-    /// Whether nobody else can have this member's shards at `now`.
+    /// Whether this member's shards are guaranteed to have no other owner at `now`.
     #[must_use]
     pub fn is_safe(&self, now: Instant) -> bool {
         self.session.is_safe(now)
     }
 
-    /// Resolves once the seat is, or may be, gone.
+    /// Resolves once the membership has, or may have, ended.
     pub async fn lost(&self) -> Lost {
         self.session.lost().await
     }
 
-    /// Leaves; on return the shards belong to the other members. All work on them must have stopped.
+    /// Leaves the group. Stop all work on the shards first: on return they belong to the other members.
     ///
     /// # Errors
-    /// If it could not be decided; it is then retried in the background, or the seat expires.
+    /// If the leave was not confirmed. It is then retried in the background, or the session expires.
     pub async fn leave(self) -> Result<(), CoordError> {
         self.session.close().await
     }
 
-    /// Stops renewing, as if the member were cut off from the coordinator.
+    /// Stops renewing, to simulate a partition from the coordinator.
     #[cfg(feature = "testing")]
     pub fn silence(&self) {
         self.session.silence();

@@ -1,7 +1,8 @@
-//! [`Coordinator`] on top of any [`Replica`].
+//! Implements [`Coordinator`] on top of any [`Replica`].
 //!
-//! **Invariants**: each seat and each lock has a session of its own, so that losing one leaves the others alone. A session
-//! that was not decided in time is closed in the background. Must be made within a tokio runtime.
+//! Invariants:
+//! - Each membership and each lease has its own session, so losing one does not affect the others.
+//! - A session whose opening command timed out is closed in the background.
 pub(crate) mod keepalive;
 pub(crate) mod lease;
 pub(crate) mod membership;
@@ -15,7 +16,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use crate::client::keepalive::Keeper;
+use crate::client::keepalive::Keepalive;
 use crate::client::session::Session;
 use crate::command::{Command, Reply};
 use crate::{
@@ -23,29 +24,29 @@ use crate::{
     View,
 };
 
-/// How long to wait for a decision.
-const DECISION_LIMIT: Duration = Duration::from_secs(10);
+/// Timeout for a command or a linearizable read.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A coordinator over a replica.
+/// A [`Coordinator`] backed by a [`Replica`].
 #[derive(Debug)]
 pub struct Client {
     replica: Arc<dyn Replica>,
-    keeper: Arc<Keeper>,
+    keepalive: Arc<Keepalive>,
 }
 
 impl Client {
-    /// Starts keeping sessions on a replica.
+    /// Creates a client and spawns its keepalive task. Requires a tokio runtime.
     #[must_use]
     pub fn new(replica: Arc<dyn Replica>) -> Self {
-        let keeper = Arc::new(Keeper::start(replica.clone()));
-        Self { replica, keeper }
+        let keepalive = Arc::new(Keepalive::start(replica.clone()));
+        Self { replica, keepalive }
     }
 
     fn session(&self, ttl: Duration) -> Session {
-        Session::new(ttl, self.replica.clone(), self.keeper.clone())
+        Session::new(ttl, self.replica.clone(), self.keepalive.clone())
     }
 
-    /// Has a session opened by a command. One that certainly was not is forgotten.
+    /// Submits the command that opens `session`. If it was definitely not applied, no `Close` is sent.
     async fn open(&self, session: Session, command: Command) -> Result<(Session, Reply), CoordError> {
         match submit(&*self.replica, command).await {
             Ok(reply) => Ok((session, reply)),
@@ -58,26 +59,25 @@ impl Client {
         }
     }
 
-    /// Trusts sessions as if their last renewal had been sent now.
+    /// Extends the sessions as if a renewal sent now had been acknowledged.
     #[cfg(feature = "testing")]
-    pub(crate) fn trust_anew(&self, sessions: &[crate::SessionId]) {
-        self.keeper.trust_anew(sessions);
+    pub(crate) fn assume_renewed(&self, sessions: &[crate::SessionId]) {
+        self.keepalive.assume_renewed(sessions);
     }
 }
 
-/// Reads, within a limit.
-async fn in_time<T>(read: impl Future<Output = Result<T, CoordError>>) -> Result<T, CoordError> {
-    timeout(DECISION_LIMIT, read)
+async fn read_with_timeout<T>(read: impl Future<Output = Result<T, CoordError>>) -> Result<T, CoordError> {
+    timeout(REQUEST_TIMEOUT, read)
         .await
-        .unwrap_or_else(|_| Err(CoordError::Unavailable { reason: "no answer in time".to_owned() }))
+        .unwrap_or_else(|_| Err(CoordError::Unavailable { reason: "read timed out".to_owned() }))
 }
 
-/// Gets a command decided, within a limit.
+/// Submits a command, with a timeout.
 pub(crate) async fn submit(replica: &dyn Replica, command: Command) -> Result<Reply, CoordError> {
     let name = command.name();
-    match timeout(DECISION_LIMIT, replica.submit(command)).await {
+    match timeout(REQUEST_TIMEOUT, replica.submit(command)).await {
         Ok(applied) => Ok(applied?.reply),
-        Err(_) => Err(CoordError::Unknown { reason: format!("{name} was not decided in time") }),
+        Err(_) => Err(CoordError::Unknown { reason: format!("timed out waiting for {name} to commit") }),
     }
 }
 
@@ -107,12 +107,12 @@ impl Coordinator for Client {
     }
 
     async fn read(&self, group: &Group) -> Result<Read, CoordError> {
-        in_time(self.replica.catch_up()).await?;
+        read_with_timeout(self.replica.catch_up()).await?;
         Ok(self.cached(group))
     }
 
     async fn acquire(&self, lock: &LockName, terms: Terms) -> Result<Lease, CoordError> {
-        let asked = Instant::now();
+        let started = Instant::now();
         let session = self.session(terms.ttl);
         let (opening, queue) = (session.opening(), !terms.wait.is_zero());
         let acquire = Command::Acquire { opening, lock: lock.clone(), queue };
@@ -120,8 +120,8 @@ impl Coordinator for Client {
         match reply {
             Reply::Granted(token) => Ok(Lease::new(session, lock, token)),
             Reply::Waiting(_) => {
-                session.keep();
-                match timeout(terms.wait.saturating_sub(asked.elapsed()), session.granted()).await {
+                session.keep_alive();
+                match timeout(terms.wait.saturating_sub(started.elapsed()), session.granted()).await {
                     Ok(token) => Ok(Lease::new(session, lock, token?)),
                     Err(_) => {
                         session.close().await?;
@@ -142,6 +142,6 @@ impl Coordinator for Client {
     }
 
     async fn inspect(&self, lock: &LockName) -> Result<LockStatus, CoordError> {
-        in_time(self.replica.inspect(lock)).await
+        read_with_timeout(self.replica.inspect(lock)).await
     }
 }

@@ -1,9 +1,9 @@
-//! A session from its holder's side: how long it may be trusted, and how it ends.
+//! Client side of a session: how long it stays valid, and how it ends.
 //!
-//! **Invariants**
-//! - It is trusted until `ttl·(1 − ρ) − margin` after the *sending* of the last renewal that was acknowledged, so always
-//!   less long than the log keeps it, provided clock rates differ by no more than ρ. Time that the machine was suspended counts.
-//! - Once it was given up it is never trusted again. Dropping it closes it in the background.
+//! Invariants:
+//! - A session is valid until `ttl·(1 − ρ) − margin` after the last acknowledged renewal was *sent*. It therefore
+//!   lapses before the leader expires it, provided clock rates differ by at most ρ. System suspend time counts.
+//! - An invalidated session never becomes valid again. Dropping a session closes it in the background.
 use std::{sync::Arc, time::Duration};
 
 use tokio::{
@@ -11,41 +11,41 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-use crate::client::keepalive::Keeper;
+use crate::client::keepalive::Keepalive;
 use crate::command::{Command, Opening};
 use crate::suspension::Since;
-use crate::watchers::Fate;
+use crate::watchers::SessionStatus;
 use crate::{CoordError, Lost, Pace, Replica, SessionId, rng};
 
-/// Two clocks may drift apart by this part of the time that passes, in percent.
-const RATE_PERCENT: u32 = 5;
+/// Maximum tolerated difference in clock rates (ρ), in percent.
+const MAX_DRIFT_PERCENT: u32 = 5;
 const MAX_MARGIN: Duration = Duration::from_secs(1);
-/// How often whoever waits for the end looks whether the machine was suspended.
-const LOOK: Duration = Duration::from_secs(1);
+/// Interval at which [`Session::lost`] checks for a system suspend.
+const SUSPEND_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long after the sending of a renewal a session may be trusted.
-pub(crate) fn trusted_for(ttl: Duration) -> Duration {
+/// How long a session is valid after a renewal was sent.
+pub(crate) fn valid_for(ttl: Duration) -> Duration {
     let margin = (ttl / 9).min(MAX_MARGIN);
-    (ttl / 100 * (100 - RATE_PERCENT)).saturating_sub(margin)
+    (ttl / 100 * (100 - MAX_DRIFT_PERCENT)).saturating_sub(margin)
 }
 
-/// How long a session is trusted; shared between its holder and the keeper.
+/// Validity period of a session, shared between its holder and the keepalive task.
 #[derive(Debug)]
-pub(crate) struct Trust {
+pub(crate) struct Validity {
     pub(crate) ttl: Duration,
     pub(crate) pace: Pace,
-    until: watch::Sender<Until>,
+    until: watch::Sender<Deadline>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Until {
+struct Deadline {
     safe: Instant,
-    /// Suspensions after this shorten it.
+    /// Suspend time after this point shortens the validity period.
     since: Since,
-    given_up: Option<Lost>,
+    invalidated: Option<Lost>,
 }
 
-impl Until {
+impl Deadline {
     fn is_past(&self, now: Instant) -> bool {
         now + self.since.suspended() >= self.safe
     }
@@ -59,22 +59,23 @@ pub(crate) struct Sent {
 }
 
 impl Sent {
-    /// It is about to be.
+    /// Call immediately before sending.
     pub(crate) fn now() -> Self {
         Self { since: Since::now(), at: Instant::now() }
     }
 }
 
-impl Trust {
+impl Validity {
     fn new(ttl: Duration, pace: Pace, sent: Sent) -> Self {
-        let until = Until { safe: sent.at + pace.lasts(trusted_for(ttl)), since: sent.since, given_up: None };
+        let until =
+            Deadline { safe: sent.at + pace.lasts(valid_for(ttl)), since: sent.since, invalidated: None };
         Self { ttl, pace, until: watch::Sender::new(until) }
     }
 
-    /// A renewal sent at `sent` was acknowledged.
+    /// Records that the renewal sent at `sent` was acknowledged.
     pub(crate) fn extend(&self, sent: Sent) {
         self.until.send_if_modified(|until| {
-            let safe = sent.at + self.pace.lasts(trusted_for(self.ttl));
+            let safe = sent.at + self.pace.lasts(valid_for(self.ttl));
             let later = safe > until.safe;
             if later {
                 (until.safe, until.since) = (safe, sent.since);
@@ -83,11 +84,11 @@ impl Trust {
         });
     }
 
-    /// It is over; the first reason stays.
-    pub(crate) fn give_up(&self, lost: Lost) {
+    /// Marks the session as lost. The first reason wins.
+    pub(crate) fn invalidate(&self, lost: Lost) {
         self.until.send_if_modified(|until| {
-            let first = until.given_up.is_none();
-            until.given_up.get_or_insert(lost);
+            let first = until.invalidated.is_none();
+            until.invalidated.get_or_insert(lost);
             first
         });
     }
@@ -100,10 +101,10 @@ impl Trust {
         self.until.borrow().safe
     }
 
-    /// When the last renewal that was acknowledged was sent, or the opening.
+    /// Send time of the last acknowledged renewal, or of the opening command.
     pub(crate) fn renewed(&self) -> Instant {
         let safe = self.safe_until();
-        safe.checked_sub(self.pace.lasts(trusted_for(self.ttl))).unwrap_or(safe)
+        safe.checked_sub(self.pace.lasts(valid_for(self.ttl))).unwrap_or(safe)
     }
 }
 
@@ -111,20 +112,20 @@ impl Trust {
 #[derive(Debug)]
 pub(crate) struct Session {
     id: SessionId,
-    trust: Arc<Trust>,
-    fate: watch::Receiver<Fate>,
+    validity: Arc<Validity>,
+    status: watch::Receiver<SessionStatus>,
     replica: Arc<dyn Replica>,
-    keeper: Arc<Keeper>,
-    closes: bool,
+    keepalive: Arc<Keepalive>,
+    close_on_drop: bool,
 }
 
 impl Session {
-    /// A session whose opening command is about to be sent. It is not renewed before [`Self::keep`].
-    pub(crate) fn new(ttl: Duration, replica: Arc<dyn Replica>, keeper: Arc<Keeper>) -> Self {
+    /// Creates a session before its opening command is sent. Renewal starts with [`Self::keep_alive`].
+    pub(crate) fn new(ttl: Duration, replica: Arc<dyn Replica>, keepalive: Arc<Keepalive>) -> Self {
         let id = SessionId(rng::uuid());
-        let fate = replica.ledger().follow(id);
-        let trust = Arc::new(Trust::new(ttl, replica.ledger().pace(), Sent::now()));
-        Self { id, trust, fate, replica, keeper, closes: true }
+        let status = replica.ledger().follow(id);
+        let validity = Arc::new(Validity::new(ttl, replica.ledger().pace(), Sent::now()));
+        Self { id, validity, status, replica, keepalive, close_on_drop: true }
     }
 
     pub(crate) const fn id(&self) -> SessionId {
@@ -132,60 +133,62 @@ impl Session {
     }
 
     pub(crate) fn opening(&self) -> Opening {
-        Opening { session: self.id, ttl: self.trust.ttl }
+        Opening { session: self.id, ttl: self.validity.ttl }
     }
 
     pub(crate) const fn replica(&self) -> &Arc<dyn Replica> {
         &self.replica
     }
 
-    /// Has it renewed from now on.
-    pub(crate) fn keep(&self) {
-        self.keeper.keep(self.id, &self.trust);
+    /// Registers the session for renewal.
+    pub(crate) fn keep_alive(&self) {
+        self.keepalive.keep_alive(self.id, &self.validity);
     }
 
     pub(crate) fn is_safe(&self, now: Instant) -> bool {
-        let until = *self.trust.until.borrow();
-        until.given_up.is_none() && !until.is_past(now) && !matches!(*self.fate.borrow(), Fate::Ended(_))
+        let until = *self.validity.until.borrow();
+        until.invalidated.is_none()
+            && !until.is_past(now)
+            && !matches!(*self.status.borrow(), SessionStatus::Ended(_))
     }
 
-    /// Resolves when the session is over, or can no longer be trusted.
+    /// Resolves when the session ends or lapses.
     pub(crate) async fn lost(&self) -> Lost {
-        let mut until = self.trust.until.subscribe();
-        let mut fate = self.fate.clone();
+        let mut until = self.validity.until.subscribe();
+        let mut status = self.status.clone();
         loop {
             let latest = *until.borrow_and_update();
-            if let Fate::Ended(lost) = *fate.borrow_and_update() {
+            if let SessionStatus::Ended(lost) = *status.borrow_and_update() {
                 return lost;
             }
-            if let Some(lost) = latest.given_up {
+            if let Some(lost) = latest.invalidated {
                 return lost;
             }
             let now = Instant::now();
             if latest.is_past(now) {
-                self.trust.give_up(Lost::Lapsed);
+                self.validity.invalidate(Lost::Lapsed);
                 return Lost::Lapsed;
             }
             tokio::select! {
                 biased;
                 _ = until.changed() => {}
-                changed = fate.changed() => if changed.is_err() { return Lost::Closed },
-                () = sleep_until(latest.safe.min(now + LOOK)) => {}
+                changed = status.changed() => if changed.is_err() { return Lost::Closed },
+                () = sleep_until(latest.safe.min(now + SUSPEND_CHECK_INTERVAL)) => {}
             }
         }
     }
 
     /// Waits for the lock that this session is queued for.
     pub(crate) async fn granted(&self) -> Result<crate::Token, Lost> {
-        let mut fate = self.fate.clone();
+        let mut status = self.status.clone();
         let granted = async {
             loop {
-                match *fate.borrow_and_update() {
-                    Fate::Granted(token) => return Ok(token),
-                    Fate::Ended(lost) => return Err(lost),
-                    Fate::Unborn | Fate::Open => {}
+                match *status.borrow_and_update() {
+                    SessionStatus::Granted(token) => return Ok(token),
+                    SessionStatus::Ended(lost) => return Err(lost),
+                    SessionStatus::Pending | SessionStatus::Open => {}
                 }
-                if fate.changed().await.is_err() {
+                if status.changed().await.is_err() {
                     return Err(Lost::Closed);
                 }
             }
@@ -197,30 +200,30 @@ impl Session {
         }
     }
 
-    /// Closes it and waits until that is decided.
+    /// Closes the session and waits for the commit.
     pub(crate) async fn close(mut self) -> Result<(), CoordError> {
         self.replica.submit(Command::Close { session: self.id }).await?;
-        self.closes = false;
+        self.close_on_drop = false;
         Ok(())
     }
 
-    /// Forgets a session that was never opened.
+    /// Drops a session that was never opened, without sending `Close`.
     pub(crate) fn abandon(mut self) {
-        self.closes = false;
+        self.close_on_drop = false;
     }
 
     /// Stops renewing.
     #[cfg(feature = "testing")]
     pub(crate) fn silence(&self) {
-        self.keeper.forget(self.id, false);
+        self.keepalive.forget(self.id, false);
     }
 }
 
 impl Drop for Session {
     fn drop(&mut self) {
-        // Nobody waits to hear of it: whoever did would have borrowed it.
+        // No task is waiting on the session: it would hold a borrow.
         self.replica.ledger().unfollow(self.id);
-        self.keeper.forget(self.id, self.closes);
+        self.keepalive.forget(self.id, self.close_on_drop);
     }
 }
 
@@ -229,17 +232,17 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_machine_that_was_suspended_trusts_no_lease_from_before() {
+    async fn suspend_invalidates_earlier_renewals() {
         let ttl = Duration::from_secs(9);
         let sent = Sent::now();
-        let trust = Trust::new(ttl, Pace::default(), sent);
-        assert!(!trust.is_over(Instant::now()));
+        let validity = Validity::new(ttl, Pace::default(), sent);
+        assert!(!validity.is_over(Instant::now()));
         let slept = Sent { since: sent.since.and_suspended(), ..sent };
-        assert!(Trust::new(ttl, Pace::default(), slept).is_over(Instant::now()));
-        // A renewal that is sent afterwards counts from then on.
-        let trust = Trust::new(ttl, Pace::default(), slept);
+        assert!(Validity::new(ttl, Pace::default(), slept).is_over(Instant::now()));
+        // Only suspend time after the latest renewal counts.
+        let validity = Validity::new(ttl, Pace::default(), slept);
         tokio::time::advance(Duration::from_millis(1)).await;
-        trust.extend(Sent::now());
-        assert!(!trust.is_over(Instant::now()));
+        validity.extend(Sent::now());
+        assert!(!validity.is_over(Instant::now()));
     }
 }

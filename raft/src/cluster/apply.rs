@@ -1,7 +1,9 @@
-//! The state machine as openraft sees it: a [`Ledger`] in memory, made durable by snapshots and the log behind them.
+//! openraft's state machine: an in-memory [`Ledger`], recovered from the snapshot and the log.
 //!
-//! **Invariants**: an entry is applied once, in order. A command's index is its place among all commands, whatever entry it
-//! came in, so tokens do not depend on how commands were gathered. Nothing is applied before it is durable here. A snapshot that was received is on disk before it counts.
+//! Invariants:
+//! - Each entry is applied once, in order, and only after it is durable on this node.
+//! - A command's index counts commands, not entries, so tokens do not depend on batching.
+//! - A received snapshot is written to disk before it is installed.
 use std::{
     io::{self, Cursor},
     sync::{
@@ -20,28 +22,28 @@ use super::storage::log::Log;
 use super::storage::snapshot::{self, Meta, SnapshotFile, Stored};
 use super::storage::wal::{JournalError, LogEntry};
 use super::types::{Answer, LogId, NodeId, Peer, TypeConfig};
-use crate::index_waiters::Milestones;
+use crate::index_waiters::IndexWaiters;
 use crate::machine::State;
 use crate::{Index, Ledger, Pace};
 
-/// Applies what was committed.
+/// Applies committed entries.
 #[derive(Debug)]
 pub(crate) struct Machine {
     ledger: Ledger,
     file: SnapshotFile,
     applied: Option<LogId>,
-    /// The same for those who wait for it.
-    entries: Milestones,
+    /// Publishes the index of `applied` to waiters.
+    entries: IndexWaiters,
     membership: StoredMembership<NodeId, Peer>,
     /// Commands applied since the last snapshot.
     since: Arc<AtomicUsize>,
     feed: Feed,
-    /// Where the entries are from, if from a log.
+    /// The log whose durability gates applying. `None` in openraft's test suite.
     log: Option<Log>,
 }
 
 impl Machine {
-    /// Continues from the snapshot, if there is one. Blocks.
+    /// Restores the state from the snapshot, if any. Blocking.
     pub(crate) fn open(file: SnapshotFile, pace: Pace) -> Result<Self, JournalError> {
         let (mut applied, mut membership, mut state) = (None, StoredMembership::default(), State::default());
         if let Some(stored) = file.read()? {
@@ -54,49 +56,47 @@ impl Machine {
             ledger: Ledger::paced(state, pace),
             file,
             applied,
-            entries: Milestones::default(),
+            entries: IndexWaiters::default(),
             membership,
             since: Arc::default(),
             feed,
             log: None,
         };
-        machine.tell();
+        machine.notify_applied();
         Ok(machine)
     }
 
-    /// Applies only what is durable in this log.
-    pub(crate) fn behind(self, log: &Log) -> Self {
+    /// Makes `apply` wait until entries are durable in `log`.
+    pub(crate) fn with_log(self, log: &Log) -> Self {
         Self { log: Some(log.clone()), ..self }
     }
 
-    /// Wakes those who wait for what is applied by now.
-    fn tell(&self) {
+    /// Wakes tasks waiting for entries that are now applied.
+    fn notify_applied(&self) {
         if let Some(last) = self.applied {
             self.entries.set(Index(last.index));
         }
     }
 
-    /// The copy that is applied to.
     pub(crate) const fn ledger(&self) -> &Ledger {
         &self.ledger
     }
 
-    /// The entry that the snapshot ends with.
+    /// The last applied entry; after `open`, the last one in the snapshot.
     pub(crate) const fn applied(&self) -> Option<LogId> {
         self.applied
     }
 
-    /// What was applied last.
     pub(crate) fn feed(&self) -> Feed {
         self.feed.clone()
     }
 
-    /// The index of the last entry that was applied.
-    pub(crate) fn entries(&self) -> Milestones {
+    /// Tracks the index of the last applied entry.
+    pub(crate) fn entries(&self) -> IndexWaiters {
         self.entries.clone()
     }
 
-    /// How many commands were applied since the last snapshot was begun.
+    /// Number of commands applied since the last snapshot was started.
     pub(crate) fn since_snapshot(&self) -> Arc<AtomicUsize> {
         self.since.clone()
     }
@@ -126,11 +126,11 @@ impl RaftStateMachine<TypeConfig> for Machine {
         }
         let mut answers = Vec::with_capacity(entries.len());
         for entry in entries {
-            // A command's index is its place, so one that is missing would shift all that follow: better no node than
-            // another truth. Without a log beside it (the engine's own suite) entries come as they please.
+            // A missing entry would shift the index of every later command, so stop rather than diverge. openraft's
+            // test suite, which has no log, applies entries with gaps.
             let follows = |last: LogId| entry.log_id.index == last.index + 1;
             if self.log.is_some() && !self.applied.is_none_or(follows) {
-                let gap = io::Error::other("entries before it are missing");
+                let gap = io::Error::other("preceding log entries are missing");
                 return Err(StorageIOError::apply(entry.log_id, &gap).into());
             }
             self.applied = Some(entry.log_id);
@@ -149,7 +149,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
                 }
             });
         }
-        self.tell();
+        self.notify_applied();
         Ok(answers)
     }
 
@@ -182,7 +182,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         self.ledger.install(state);
         self.feed.begin(applied);
         (self.applied, self.membership) = (meta.last_log_id, meta.last_membership.clone());
-        self.tell();
+        self.notify_applied();
         Ok(())
     }
 
@@ -192,7 +192,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
     }
 }
 
-/// Writes one snapshot while entries go on being applied.
+/// Writes a snapshot while entries continue to be applied.
 #[derive(Debug)]
 pub(crate) struct Builder {
     file: SnapshotFile,

@@ -1,12 +1,12 @@
-//! Elections that somebody asked for: a leader that goes, or one that is gone.
+//! Triggered elections: leadership transfer, and fast failover when the leader's process has exited.
 //!
-//! A voter that has heard from a leader within a lease refuses to elect another. Who wants to lead because the
-//! leader asks for it, or because the leader's process is gone, therefore votes for itself, shows that vote to all voters
-//! ([`Request::Yield`]), which ends their trust in the leader, and then stands for election once more.
+//! A voter rejects candidates while the leader lease is valid. The candidate therefore votes for itself, sends that
+//! vote to all voters ([`Request::Yield`]) to end their leases, and then starts a second election.
 //!
-//! **Invariants**: nothing here decides an election, it only makes one happen sooner. A leader proposes nothing more before
-//! it lets go, and its successor has all of its log by then. Nobody sees a vote for a node that the node has not cast itself, as
-//! the engine takes whoever is named in its vote for somebody who stands.
+//! Invariants:
+//! - This module only starts elections early; Raft decides them.
+//! - A leader stops proposing before a transfer, and waits until its successor has the whole log.
+//! - A vote is only sent by the node that cast it, because openraft treats the node named in a vote as a candidate.
 use std::{sync::Arc, sync::atomic::Ordering, time::Duration};
 
 use futures::{
@@ -26,50 +26,50 @@ use super::peer::{LinkError, Request, Response};
 use super::storage::snapshot::Meta;
 use super::types::{NodeId, Peer, Vote};
 
-/// How long a successor may take to get the last entries.
-const LAST_ENTRIES: Duration = Duration::from_secs(2);
-/// How long to wait for voters to yield, and for a leader that may be gone.
-const PROMPT: Duration = Duration::from_millis(500);
-/// For how long it is asked whether the leader is still there: one that dies may be reached a moment longer than it answers, and
-/// after a failed attempt there is a pause.
-const PROBING: Duration = Duration::from_millis(1000);
-/// How often it is tried to have a leader that is gone replaced, before that is left to timers.
-const ATTEMPTS: usize = 4;
+/// Timeout for the successor to replicate the last entries.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+/// Timeout for a `Yield`, a probe, or this node's own vote.
+const STEP_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long to probe a suspect leader. An exiting process may briefly accept connections, and a failed connection
+/// attempt is followed by a backoff.
+const PROBE_PERIOD: Duration = Duration::from_millis(1000);
+/// Failover attempts before falling back to the election timeout.
+const FAILOVER_ATTEMPTS: usize = 4;
 
-/// Takes back that a leader is leaving, however the attempt ends.
-struct Leaving<'a>(&'a Node);
+/// Guard that clears the `leaving` flag however a transfer ends.
+struct TransferGuard<'a>(&'a Node);
 
-impl Drop for Leaving<'_> {
+impl Drop for TransferGuard<'_> {
     fn drop(&mut self) {
         self.0.leaving.store(false, Ordering::Relaxed);
     }
 }
 
 impl Node {
-    /// Has another voter lead; of those that answer, the one that has most of the log if none is named. Says which.
+    /// Transfers leadership to `to`, by default the most up-to-date reachable voter. Returns the new leader.
     ///
     /// # Errors
-    /// If this node does not lead, or nobody else could.
+    /// If this node is not the leader, or no other voter could take over.
     pub async fn transfer(&self, to: Option<NodeId>) -> Result<NodeId, OperateError> {
         if to == Some(self.id) {
             return Ok(self.id);
         }
         let (to, peer) = self.successor(to).await?;
         self.leaving.store(true, Ordering::Relaxed);
-        let _leaving = Leaving(self);
-        self.caught_up(to, 0, LAST_ENTRIES).await?;
-        self.voice
-            .ask(Some(to), &peer, Request::Campaign, self.timing.limit)
+        let _leaving = TransferGuard(self);
+        self.caught_up(to, 0, CATCH_UP_TIMEOUT).await?;
+        self.rpc_client
+            .send(Some(to), &peer, Request::Campaign, self.timing.limit)
             .await
             .map_err(|error| failed(format!("{peer} does not want to lead: {error}")))?;
-        let elected = self.standing.once(|now| now.current_leader == Some(to));
+        let elected = self.node_state.wait_for(|now| now.current_leader == Some(to));
         match timeout(self.timing.lease() * 3, elected).await {
             Ok(Some(_)) => Ok(to),
             _ => Err(failed("it was not elected in time")),
         }
     }
 
-    /// Who is to lead next. One that is not named has to answer: a voter that is dead may have as much of the log as any.
+    /// Picks the successor. Unless one is named, voters are probed: a dead voter's log may be fully up to date.
     async fn successor(&self, to: Option<NodeId>) -> Result<(NodeId, Peer), OperateError> {
         let voters = self.other_voters()?;
         if let Some(node) = to {
@@ -79,21 +79,21 @@ impl Node {
         if voters.is_empty() {
             return Err(failed("there is no other voter"));
         }
-        let asked = voters.into_iter().map(async |(id, peer)| {
-            let answer = self.voice.ask(Some(id), &peer, Request::Identify, PROMPT).await;
+        let requests = voters.into_iter().map(async |(id, peer)| {
+            let answer = self.rpc_client.send(Some(id), &peer, Request::Identify, STEP_TIMEOUT).await;
             answer.map(|_| (id, peer))
         });
-        let mut answers = asked.collect::<FuturesOrdered<_>>();
+        let mut answers = requests.collect::<FuturesOrdered<_>>();
         while let Some(answer) = answers.next().await {
             match answer {
                 Ok(successor) => return Ok(successor),
-                Err(error) => tracing::debug!(%error, "a voter cannot lead"),
+                Err(error) => tracing::debug!(%error, "leadership transfer: skipping unreachable voter"),
             }
         }
         Err(failed("no other voter answers"))
     }
 
-    /// The voters but for this node, who has most of the log first.
+    /// The other voters, by descending match index.
     fn other_voters(&self) -> Result<Vec<(NodeId, Peer)>, OperateError> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow();
@@ -106,52 +106,52 @@ impl Node {
         Ok(others)
     }
 
-    /// Stands for election because the leader asks for it.
+    /// Starts an election at the leader's request.
     pub(super) fn campaign(&self) -> Response {
         if let Some(node) = self.this.upgrade() {
-            tokio::spawn(node.stand());
+            tokio::spawn(node.run_election());
         }
         Response::Done
     }
 
-    async fn stand(self: Arc<Self>) {
-        let Some(vote) = self.candidacy().await else { return };
-        let metrics = self.standing.now();
+    async fn run_election(self: Arc<Self>) {
+        let Some(vote) = self.become_candidate().await else { return };
+        let metrics = self.node_state.now();
         let membership = metrics.membership_config.membership();
         let others = membership.voter_ids().filter(|id| *id != self.id);
-        let asked = others.filter_map(|id| {
+        let requests = others.filter_map(|id| {
             let peer = membership.get_node(&id)?;
-            Some(self.voice.ask(Some(id), peer, Request::Yield(vote), PROMPT))
+            Some(self.rpc_client.send(Some(id), peer, Request::Yield(vote), STEP_TIMEOUT))
         });
         let (mut answers, mut missing) =
-            (asked.collect::<FuturesUnordered<_>>(), membership.voter_ids().count() / 2);
+            (requests.collect::<FuturesUnordered<_>>(), membership.voter_ids().count() / 2);
         while missing > 0
             && let Some(answer) = answers.next().await
         {
             match answer {
                 Ok(_) => missing -= 1,
-                Err(error) => tracing::debug!(%error, "a voter does not yield"),
+                Err(error) => tracing::debug!(%error, "yield request to voter failed"),
             }
         }
-        // Whoever stands with a greater vote, or was elected by now, would be unseated by a newer term.
-        if self.standing.now().vote == vote {
-            self.candidacy().await;
+        // If the vote has changed, a new term would disrupt a better candidate or a new leader.
+        if self.node_state.now().vote == vote {
+            self.become_candidate().await;
         }
     }
 
-    /// Stands for election. Says its vote, which is durable; none if it leads already, or is not to.
-    async fn candidacy(&self) -> Option<Vote> {
-        let before = self.standing.now().vote;
+    /// Triggers an election and returns this node's durable vote, or `None` if it did not become a candidate.
+    async fn become_candidate(&self) -> Option<Vote> {
+        let before = self.node_state.now().vote;
         if let Err(error) = self.raft.trigger().elect().await {
-            tracing::warn!(%error, "cannot stand for election");
+            tracing::warn!(%error, "failed to trigger election");
             return None;
         }
-        let cast = self.standing.once(|now| now.vote != before || now.state == ServerState::Leader);
-        let vote = timeout(PROMPT, cast).await.ok()??.vote;
+        let cast = self.node_state.wait_for(|now| now.vote != before || now.state == ServerState::Leader);
+        let vote = timeout(STEP_TIMEOUT, cast).await.ok()??.vote;
         (!vote.is_committed() && vote.leader_id().voted_for() == Some(self.id)).then_some(vote)
     }
 
-    /// Stops trusting the leader, for a voter that stands because the leader goes or is gone.
+    /// Ends the leader lease in favour of a candidate, during a transfer or failover.
     pub(super) async fn yield_to(&self, from: Option<NodeId>, vote: Vote) -> Response {
         let (voters, _) = self.members();
         let candidate = vote.leader_id().voted_for();
@@ -163,13 +163,13 @@ impl Node {
             let reason = "this is nobody's vote".to_owned();
             return Response::Refused(super::peer::Refusal::Unavailable { reason });
         }
-        // A snapshot of nothing carries a vote past the lease. It is older than what is here and not installed, and it does
-        // not grant the vote: that takes a request, for which logs are compared.
-        let nothing = Snapshot { meta: Meta::default(), snapshot: Box::default() };
-        match self.raft.install_full_snapshot(vote, nothing).await {
+        // An empty snapshot carries the vote past the lease check. It is older than the local state, so it is not
+        // installed. Nor does it grant the vote: that still takes a vote request, which compares logs.
+        let empty = Snapshot { meta: Meta::default(), snapshot: Box::default() };
+        match self.raft.install_full_snapshot(vote, empty).await {
             Ok(_) => {
                 if let Some(node) = self.this.upgrade() {
-                    tokio::spawn(node.stand_in(vote));
+                    tokio::spawn(node.campaign_as_fallback(vote));
                 }
                 Response::Done
             }
@@ -177,26 +177,26 @@ impl Node {
         }
     }
 
-    /// Stands for election if the one that was yielded to is not elected: its log may be behind.
-    async fn stand_in(self: Arc<Self>, vote: Vote) {
-        let Ok(_checking) = self.checking.try_lock() else { return };
+    /// Campaigns if the candidate this node yielded to does not win, for example because its log is behind.
+    async fn campaign_as_fallback(self: Arc<Self>, vote: Vote) {
+        let Ok(_guard) = self.failover_lock.try_lock() else { return };
         let elected = self
-            .standing
-            .once(|now| now.vote.is_committed() && now.vote.leader_id().term >= vote.leader_id().term);
+            .node_state
+            .wait_for(|now| now.vote.is_committed() && now.vote.leader_id().term >= vote.leader_id().term);
         if timeout(self.timing.heartbeat * 2 / 3, elected).await.is_err() {
-            self.clone().stand().await;
+            self.clone().run_election().await;
         }
     }
 
-    /// Whether nothing listens any more where a node was.
+    /// Whether the process that was the leader at `peer` has exited.
     async fn is_gone(&self, id: NodeId, peer: &Peer) -> bool {
-        let until = Instant::now() + PROBING;
+        let until = Instant::now() + PROBE_PERIOD;
         while Instant::now() < until {
-            match self.voice.ask(Some(id), peer, Request::Identify, PROMPT).await {
+            match self.rpc_client.send(Some(id), peer, Request::Identify, STEP_TIMEOUT).await {
                 Err(CallError::Link(LinkError::Gone { .. })) => return true,
-                // The question may have gone out on a connection that died with the process.
+                // The request may have used a connection that died with the process.
                 Err(CallError::Link(_)) => sleep(self.timing.heartbeat / 8).await,
-                // Another process of it may have been started by now.
+                // A restarted process responds, but knows no leader.
                 Ok(Response::Identity(now)) => return now.leader.is_none(),
                 _ => return false,
             }
@@ -204,55 +204,54 @@ impl Node {
         false
     }
 
-    /// Has the leader replaced at once if its process is gone.
+    /// Starts an election immediately if the leader's process has exited.
     pub(super) async fn check_on_leader(self: Arc<Self>, leader: NodeId) {
-        // Connections in both directions end at the same time.
-        let Ok(_checking) = self.checking.try_lock() else { return };
+        // The inbound and outbound connections close together; run only one check.
+        let Ok(_guard) = self.failover_lock.try_lock() else { return };
         let Some((id, peer)) = self.leader().filter(|(id, _)| *id == leader) else { return };
-        let lost = self.standing.now().vote.leader_id().term;
+        let lost = self.node_state.now().vote.leader_id().term;
         if !self.is_gone(id, &peer).await {
             return;
         }
         let is_replaced = |now: &Metrics| now.current_leader.is_some() && now.vote.leader_id().term > lost;
-        tracing::info!(%peer, "the leader is gone");
-        for attempt in 0..ATTEMPTS {
-            let better = self.better_choices(leader).await;
-            if is_replaced(&self.standing.now()) {
+        tracing::info!(%peer, "leader process has exited; starting failover");
+        for attempt in 0..FAILOVER_ATTEMPTS {
+            let better = self.count_better_candidates(leader).await;
+            if is_replaced(&self.node_state.now()) {
                 return;
             }
-            // Two that stand at the same time unseat each other.
+            // Stagger the candidates by rank, because concurrent ones disrupt each other.
             if better.is_some_and(|better| better <= attempt) {
-                self.clone().stand().await;
+                self.clone().run_election().await;
             }
-            let led = self.standing.once(is_replaced);
-            if timeout(self.timing.heartbeat * 2 / 3, led).await.is_ok() {
+            let replaced = self.node_state.wait_for(is_replaced);
+            if timeout(self.timing.heartbeat * 2 / 3, replaced).await.is_ok() {
                 return;
             }
         }
     }
 
-    /// How many voters are to be preferred to this one: those that answer and have more of the log, or as much and a greater id. None
-    /// if this is no voter.
-    async fn better_choices(&self, gone: NodeId) -> Option<usize> {
-        let metrics = self.standing.now();
+    /// Counts the reachable voters that rank above this one by last log id, then node id. `None` on a non-voter.
+    async fn count_better_candidates(&self, gone: NodeId) -> Option<usize> {
+        let metrics = self.node_state.now();
         let membership = metrics.membership_config.membership();
         if !membership.voter_ids().any(|id| id == self.id) {
             return None;
         }
         let own = (self.log.summary().last, self.id);
         let others = membership.voter_ids().filter(|id| *id != self.id && *id != gone);
-        let asked = others.filter_map(|id| {
+        let requests = others.filter_map(|id| {
             let peer = membership.get_node(&id)?;
-            // Nobody grants this vote, and the answer says how far a log goes.
+            // This vote is always rejected, but the response carries the peer's last log id.
             let request = Request::Vote(VoteRequest::new(Vote::default(), None));
             Some(async move {
-                match self.voice.ask(Some(id), peer, request, self.timing.heartbeat).await {
+                match self.rpc_client.send(Some(id), peer, request, self.timing.heartbeat).await {
                     Ok(Response::Vote(Ok(answer))) => (answer.last_log_id, id) > own,
                     _ => false,
                 }
             })
         });
-        Some(join_all(asked).await.into_iter().filter(|better| *better).count())
+        Some(join_all(requests).await.into_iter().filter(|better| *better).count())
     }
 }
 
@@ -270,7 +269,7 @@ mod tests {
     };
 
     #[tokio::test]
-    async fn one_that_still_takes_connections_while_it_dies_is_gone_in_the_end() {
+    async fn exiting_peer_that_still_accepts_is_detected_as_gone() {
         let secret = Secret::new(b"the secret of this test");
         let network = Network::new("c".into(), "n".into(), Security { secret, tls: None }).await.unwrap();
         let me = Peer { name: "me".into(), address: "127.0.0.1:1".into() };
@@ -279,7 +278,7 @@ mod tests {
         let dying = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let peer = Peer { name: "dying".into(), address: dying.local_addr().unwrap().to_string() };
         let dies = tokio::spawn(async move {
-            // What connects is let in by the system and finds nobody.
+            // The kernel accepts the connection, but it is never served.
             drop(dying.accept().await.unwrap());
         });
         assert!(node.is_gone(9, &peer).await);

@@ -1,7 +1,8 @@
-//! What was decided last, for processes that follow the cluster without a log.
+//! Feed of recent watch events, for clients that follow the cluster without a log.
 //!
-//! **Invariants**: what is kept ends with the last command that was applied and has no gap. Whoever is told how far news go
-//! has been told all news up to there.
+//! Invariants:
+//! - The buffer is contiguous and ends with the last applied command.
+//! - A response that covers an index includes every event up to that index.
 use std::{
     collections::{BTreeSet, VecDeque},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -16,57 +17,56 @@ use super::{
     peer::{Refusal, Response},
 };
 use crate::command::Outcome;
-use crate::events::{self, Kept};
-use crate::index_waiters::Milestones;
+use crate::events::{self, BufferedEvent};
+use crate::index_waiters::IndexWaiters;
 use crate::machine::{Snapshot, State};
 use crate::{Index, News};
 
-/// News kept.
-const KEPT: usize = 4096;
-/// How long an answer may be waited for.
-const LONGEST_WAIT: Duration = Duration::from_secs(10);
+const MAX_EVENTS: usize = 4096;
+/// Maximum duration of a long poll.
+const MAX_WAIT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 struct Recent {
-    /// Everything that was news after this index is kept.
+    /// All events after this index are buffered.
     since: u64,
-    /// Index of the last command.
+    /// Index of the last applied command.
     upto: u64,
-    /// Each with the index of its command.
-    news: VecDeque<(u64, Kept)>,
+    /// Each event with the index of its command.
+    news: VecDeque<(u64, BufferedEvent)>,
 }
 
-/// What was applied last; clones share it.
+/// Shared handle to the feed.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Feed {
     pub(crate) commands: Commands,
     recent: Arc<Mutex<Recent>>,
-    /// Index of the last command that was news.
-    told: Milestones,
-    /// Index of the last command.
-    covered: Milestones,
+    /// Index of the last command that produced an event.
+    last_event: IndexWaiters,
+    /// Index of the last applied command.
+    covered: IndexWaiters,
 }
 
-/// What is told to somebody who knows everything up to an index.
+/// The events after a client's index, complete up to `upto`.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Told {
+pub(crate) struct Delta {
     upto: Index,
-    news: Vec<Kept>,
+    news: Vec<BufferedEvent>,
 }
 
 impl Feed {
-    /// What came before is in the state, and not told apart.
+    /// Restarts the feed at `applied`. Earlier events are only available as part of the full state.
     pub(crate) fn begin(&self, applied: Index) {
         let mut recent = self.lock();
         recent.news.clear();
         (recent.since, recent.upto) = (applied.0, applied.0);
         drop(recent);
         self.covered.set(applied);
-        // Whoever knows less is told all at once.
-        self.told.set(applied);
+        // Wake clients that are further behind, so they get the full state.
+        self.last_event.set(applied);
     }
 
-    /// Adds what commands from `first` on came to.
+    /// Appends the events of the commands starting at index `first`.
     pub(crate) fn add(&self, first: Index, outcomes: &[Outcome]) {
         let mut recent = self.lock();
         if recent.upto + 1 != first.0 {
@@ -77,20 +77,20 @@ impl Feed {
             recent.upto = at;
             recent.news.extend(events::of(outcome).map(|one| (at, one)));
         }
-        while recent.news.len() > KEPT {
-            // The news of a command are told together or not at all.
+        while recent.news.len() > MAX_EVENTS {
+            // Advance `since` past the whole command: its events are delivered together or not at all.
             recent.since = recent.news.pop_front().map_or(recent.since, |(at, _)| at);
         }
         let (upto, last) = (recent.upto, recent.news.back().map(|(at, _)| *at));
         drop(recent);
         self.covered.set(Index(upto));
         if let Some(last) = last {
-            self.told.set(Index(last));
+            self.last_event.set(Index(last));
         }
     }
 
-    /// What is news after an index; none if not all of it is kept any more.
-    pub(crate) fn after(&self, index: Index) -> Option<Told> {
+    /// Returns the events after `index`, or `None` if some have been evicted.
+    pub(crate) fn after(&self, index: Index) -> Option<Delta> {
         let recent = self.lock();
         if index.0 < recent.since {
             return None;
@@ -98,20 +98,20 @@ impl Feed {
         let from = recent.news.partition_point(|(at, _)| *at <= index.0);
         let (mut news, mut groups) = (Vec::new(), BTreeSet::new());
         for (_, one) in recent.news.iter().skip(from) {
-            // However often a group changed, it is shown as it is.
-            if !matches!(one, Kept::Changed(group) if !groups.insert(group.clone())) {
+            // Report each group once, since the response carries its current view.
+            if !matches!(one, BufferedEvent::Changed(group) if !groups.insert(group.clone())) {
                 news.push(one.clone());
             }
         }
-        Some(Told { upto: Index(recent.upto.max(index.0)), news })
+        Some(Delta { upto: Index(recent.upto.max(index.0)), news })
     }
 
-    /// Resolves once something after an index is news.
-    async fn news_after(&self, index: Index) {
-        self.told.reached(Index(index.0.saturating_add(1))).await;
+    /// Resolves once there is an event after `index`.
+    async fn wait_for_event(&self, index: Index) {
+        self.last_event.reached(Index(index.0.saturating_add(1))).await;
     }
 
-    /// Resolves once everything up to an index is covered.
+    /// Resolves once the feed is complete up to `index`.
     async fn covers(&self, index: Index) {
         self.covered.reached(index).await;
     }
@@ -122,60 +122,60 @@ impl Feed {
 }
 
 impl Node {
-    /// Tells what was decided after an index.
+    /// Long-polls for the commands after an index.
     pub(super) async fn follow(&self, after: Index, wait: Duration) -> Response {
         let first = Index(after.0.saturating_add(1));
-        if timeout(wait.min(LONGEST_WAIT), self.ledger.reached(first)).await.is_err() {
+        if timeout(wait.min(MAX_WAIT), self.ledger.reached(first)).await.is_err() {
             return Response::Commands { first, commands: Vec::new() };
         }
         match self.feed.commands.after(after) {
-            // Whoever asks this reads the first shape.
+            // Clients that send `Follow` only read schema 1.
             Some(commands) if commands.iter().all(|entry| entry.schema == 1) => {
                 Response::Commands { first, commands }
             }
-            _ => self.everything(),
+            _ => self.full_state(),
         }
     }
 
-    /// Tells what is news after an index.
-    pub(super) async fn tell(&self, after: Index, wait: Duration) -> Response {
-        // Without news it is told in the end how far there were none.
-        let _ = timeout(wait.min(LONGEST_WAIT), self.feed.news_after(after)).await;
+    /// Long-polls for the events after an index.
+    pub(super) async fn poll_events(&self, after: Index, wait: Duration) -> Response {
+        // On timeout, the empty response still advances the client's index.
+        let _ = timeout(wait.min(MAX_WAIT), self.feed.wait_for_event(after)).await;
         self.news(after)
     }
 
-    /// Tells at once what is news after an index, up to at least what was decided before the question; by the leader alone.
+    /// Linearizable read of the events after an index. Leader only.
     pub(super) async fn read(&self, after: Index) -> Response {
         let index = match self.read_index().await {
             Ok(index) => index,
             Err(refusal) => return Response::Refused(refusal),
         };
-        // Whoever applies adds to the feed right afterwards. What came with a snapshot is not in it.
+        // The feed is updated just after the ledger, but lacks whatever arrived in a snapshot.
         if timeout(self.timing.limit, self.feed.covers(index)).await.is_err() {
-            return self.everything();
+            return self.full_state();
         }
         self.news(after)
     }
 
-    /// A lock at some moment between question and answer; by the leader alone.
+    /// Linearizable read of a lock. Leader only.
     pub(super) async fn inspected(&self, lock: &crate::LockName) -> Result<crate::LockStatus, Refusal> {
         self.read_index().await?;
         Ok(self.ledger.look(|state| state.lock(lock)))
     }
 
     fn news(&self, after: Index) -> Response {
-        let Some(Told { upto, news }) = self.feed.after(after) else { return self.everything() };
+        let Some(Delta { upto, news }) = self.feed.after(after) else { return self.full_state() };
         self.ledger.look(|state| {
             let news = news.into_iter().map(|one| match one {
-                Kept::Granted(session, token) => News::Granted(session, token),
-                Kept::Expired(session) => News::Expired(session),
-                Kept::Changed(group) => News::Changed(Box::new(state.view(&group))),
+                BufferedEvent::Granted(session, token) => News::Granted(session, token),
+                BufferedEvent::Expired(session) => News::Expired(session),
+                BufferedEvent::Changed(group) => News::Changed(Box::new(state.view(&group))),
             });
             Response::News { upto, incarnation: state.incarnation(), news: news.collect() }
         })
     }
 
-    fn everything(&self) -> Response {
+    fn full_state(&self) -> Response {
         Response::State(Box::new(Snapshot::for_anybody(self.ledger.look(State::clone))))
     }
 }
@@ -208,37 +208,37 @@ mod tests {
         Outcome { reply, events: vec![Event::Granted(session(number), Token::ZERO)] }
     }
 
-    fn told(upto: u64, news: &[Kept]) -> Option<Told> {
-        Some(Told { upto: Index(upto), news: news.to_vec() })
+    fn delta(upto: u64, news: &[BufferedEvent]) -> Option<Delta> {
+        Some(Delta { upto: Index(upto), news: news.to_vec() })
     }
 
     #[test]
-    fn what_is_told_has_no_gap() {
-        let (feed, group) = (Feed::default(), Kept::Changed(crate::GroupName::literal("group")));
-        assert_eq!(feed.after(Index(0)), told(0, &[]));
+    fn feed_is_contiguous() {
+        let (feed, group) = (Feed::default(), BufferedEvent::Changed(crate::GroupName::literal("group")));
+        assert_eq!(feed.after(Index(0)), delta(0, &[]));
         feed.add(Index(1), &[nothing(), expired(1)]);
         feed.add(Index(3), &[changed(), changed()]);
-        assert_eq!(feed.after(Index(0)), told(4, &[Kept::Expired(session(1)), group.clone()]));
-        assert_eq!(feed.after(Index(2)), told(4, &[group]));
-        assert_eq!(feed.after(Index(4)), told(4, &[]));
-        assert_eq!(feed.after(Index(9)), told(9, &[]), "this copy is behind");
+        assert_eq!(feed.after(Index(0)), delta(4, &[BufferedEvent::Expired(session(1)), group.clone()]));
+        assert_eq!(feed.after(Index(2)), delta(4, &[group]));
+        assert_eq!(feed.after(Index(4)), delta(4, &[]));
+        assert_eq!(feed.after(Index(9)), delta(9, &[]), "this node lags behind the client");
         feed.add(Index(10), &[expired(2)]);
         assert_eq!(feed.after(Index(4)), None, "a snapshot came in between");
-        assert_eq!(feed.after(Index(9)), told(10, &[Kept::Expired(session(2))]));
-        for at in 11..11 + KEPT as u64 {
+        assert_eq!(feed.after(Index(9)), delta(10, &[BufferedEvent::Expired(session(2))]));
+        for at in 11..11 + MAX_EVENTS as u64 {
             feed.add(Index(at), &[expired(3)]);
         }
         assert_eq!(feed.after(Index(9)), None);
-        assert_eq!(feed.after(Index(10)).map(|told| told.news.len()), Some(KEPT));
+        assert_eq!(feed.after(Index(10)).map(|delta| delta.news.len()), Some(MAX_EVENTS));
     }
 
     #[test]
-    fn who_was_answered_is_not_told() {
+    fn immediate_grant_produces_no_event() {
         let feed = Feed::default();
         feed.add(Index(1), &[granted(1, Reply::Granted(Token::ZERO)), granted(2, Reply::Done)]);
-        assert_eq!(feed.after(Index(0)), told(2, &[Kept::Granted(session(2), Token::ZERO)]));
+        assert_eq!(feed.after(Index(0)), delta(2, &[BufferedEvent::Granted(session(2), Token::ZERO)]));
         let quiet: Vec<Outcome> = (0..10_000).map(|_| nothing()).collect();
         feed.add(Index(3), &quiet);
-        assert_eq!(feed.after(Index(2)), told(10_002, &[]), "nothing happened, however much was decided");
+        assert_eq!(feed.after(Index(2)), delta(10_002, &[]), "commands without events evict nothing");
     }
 }

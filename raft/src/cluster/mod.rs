@@ -1,6 +1,6 @@
-//! A cluster of processes that agree on one log.
+//! Raft cluster: replicates the coordinator's log across processes.
 //!
-//! **Invariants**: nothing outside this folder knows openraft. The network is behind [`Link`] and [`Serve`].
+//! Invariants: openraft is confined to this module. The network is abstracted by [`Link`] and [`Serve`].
 pub mod admin;
 mod apply;
 mod batch;

@@ -1,8 +1,9 @@
-//! The network as openraft sees it, over any [`Link`].
+//! Implements openraft's network traits over any [`Link`].
 //!
-//! **Invariants**: all clients of a peer share what the link keeps for it. Whatever fails is reported as unreachable, so that
-//! the engine waits before it tries again. Entries are sent and taken without a gap, or not at all. A follower that entries
-//! wait for is asked at once.
+//! Invariants:
+//! - All clients of a peer share the link's connection to it.
+//! - Every failure is reported as unreachable, so that openraft backs off before retrying.
+//! - Entries are sent and accepted only if contiguous. Entries that need a follower's acknowledgement are not delayed.
 use std::{sync::Arc, time::Duration};
 
 use openraft::{
@@ -23,54 +24,52 @@ use super::storage::wal::LogEntry;
 use super::types::{NodeId, Peer, TypeConfig};
 use crate::backoff::Backoff;
 
-/// The first wait after a peer could not be reached, and the longest.
+/// Backoff after a peer was unreachable.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(500));
 
-/// A write that takes longer is one that may never end.
-const STUCK: Duration = Duration::from_millis(500);
+/// A log write that takes longer than this is treated as hung.
+const WRITE_STALL_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// For how long a follower is left alone whose answer was not needed while there is much to do. It writes more at a time then, and
-/// the disk and the leader have less to do for each command.
-const REST: Duration = Duration::from_millis(10);
-/// So many commands at a time are much to do. Of fewer each follower hears at once: somebody there may wait to see them.
-const MANY: usize = 16;
+/// Under load, the delay before sending more to a follower that was not needed for the quorum. It then gets larger
+/// batches, which costs its disk and the leader less per command.
+const FOLLOWER_THROTTLE: Duration = Duration::from_millis(10);
+/// Minimum commands per request for that delay. Below it, a client on the follower may be waiting to see them.
+const MIN_THROTTLED_COMMANDS: usize = 16;
 
-/// Speaks for one node.
+/// Sends RPCs on behalf of this node.
 #[derive(Debug, Clone)]
-pub(crate) struct Voice {
+pub(crate) struct RpcClient {
     log: Log,
     link: Arc<dyn Link>,
 }
 
-/// Why there is no good answer.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CallError {
     #[error(transparent)]
     Link(#[from] LinkError),
     #[error(transparent)]
     Refused(#[from] Refusal),
-    #[error("the outcome is unknown: {0}")]
+    #[error("outcome unknown: {0}")]
     Unknown(String),
-    #[error("the peer answered something else")]
+    #[error("unexpected response from peer")]
     Mismatch,
-    #[error("this node cannot write its log")]
+    #[error("the local Raft log is not writable")]
     CannotWrite,
-    #[error("entries that would come first are purged here")]
+    #[error("preceding log entries have been purged")]
     Purged,
 }
 
-impl Voice {
+impl RpcClient {
     pub(crate) const fn new(log: Log, link: Arc<dyn Link>) -> Self {
         Self { log, link }
     }
 
-    /// The way out.
     pub(super) fn link(&self) -> &dyn Link {
         &*self.link
     }
 
-    /// Asks a peer; anything but the hoped-for kind of answer is an error.
-    pub(crate) async fn ask(
+    /// Sends a request. `Refused` and `Unknown` responses become errors.
+    pub(crate) async fn send(
         &self,
         to: Option<NodeId>,
         peer: &Peer,
@@ -87,56 +86,55 @@ impl Voice {
     }
 }
 
-/// Whether the entries follow what they claim to follow, and each other.
+/// Whether the entries are contiguous, starting right after `prev_log_id`.
 ///
-/// The engine reads what it sends a moment after it has decided to: what was purged in between is missing then, and a
-/// follower that took the rest would have a gap for good.
-pub(super) fn is_unbroken(rpc: &AppendEntriesRequest<TypeConfig>) -> bool {
+/// openraft reads entries some time after choosing the range, so a purge in between can remove the first ones. A
+/// follower that accepted the rest would have a permanent gap.
+pub(super) fn is_contiguous(rpc: &AppendEntriesRequest<TypeConfig>) -> bool {
     let first = rpc.prev_log_id.map_or(0, |prev| prev.index.saturating_add(1));
     (first..).zip(&rpc.entries).all(|(index, entry)| entry.log_id.index == index)
 }
 
-/// The last of these entries if they are many commands of this leadership. What an earlier one left behind a follower has to take
-/// before it can be of any use.
-fn last_of_many(rpc: &AppendEntriesRequest<TypeConfig>) -> Option<u64> {
+/// Index of the last entry, if it is from the current leader and the request has many commands. A follower that is
+/// still catching up on earlier terms must not be throttled.
+fn last_of_large_request(rpc: &AppendEntriesRequest<TypeConfig>) -> Option<u64> {
     let commands = |entry: &LogEntry| match &entry.payload {
         EntryPayload::Normal(batch) => batch.entries().len(),
         EntryPayload::Blank | EntryPayload::Membership(_) => 0,
     };
     let last = rpc.entries.last().filter(|last| last.log_id.leader_id == *rpc.vote.leader_id())?;
-    (rpc.entries.iter().map(commands).sum::<usize>() >= MANY).then_some(last.log_id.index)
+    (rpc.entries.iter().map(commands).sum::<usize>() >= MIN_THROTTLED_COMMANDS).then_some(last.log_id.index)
 }
 
-/// Makes clients of peers.
 #[derive(Debug)]
-pub(crate) struct Network(pub(crate) Voice);
+pub(crate) struct Network(pub(crate) RpcClient);
 
 impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = PeerClient;
 
     async fn new_client(&mut self, target: NodeId, node: &Peer) -> PeerClient {
-        PeerClient { target, peer: node.clone(), voice: self.0.clone() }
+        PeerClient { target, peer: node.clone(), rpc_client: self.0.clone() }
     }
 }
 
-/// Speaks to one peer.
+/// openraft's client for one peer.
 #[derive(Debug)]
 pub(crate) struct PeerClient {
     target: NodeId,
     peer: Peer,
-    voice: Voice,
+    rpc_client: RpcClient,
 }
 
 type RpcError<E> = RPCError<NodeId, Peer, E>;
 
 impl PeerClient {
-    async fn ask<T, E: std::error::Error + 'static>(
+    async fn send<T, E: std::error::Error + 'static>(
         &self,
         request: Request,
         limit: Duration,
         pick: impl FnOnce(Response) -> Option<Result<T, E>>,
     ) -> Result<T, RpcError<E>> {
-        let answer = match self.voice.ask(Some(self.target), &self.peer, request, limit).await {
+        let answer = match self.rpc_client.send(Some(self.target), &self.peer, request, limit).await {
             Ok(response) => pick(response).ok_or(CallError::Mismatch),
             Err(error) => Err(error),
         };
@@ -144,7 +142,7 @@ impl PeerClient {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(error)) => Err(RemoteError::new(self.target, error).into()),
             Err(error) => {
-                tracing::debug!(peer = %self.peer, %error, "a peer cannot be asked");
+                tracing::debug!(peer = %self.peer, %error, "Raft RPC to peer failed");
                 Err(Unreachable::new(&error).into())
             }
         }
@@ -152,19 +150,19 @@ impl PeerClient {
 }
 
 impl PeerClient {
-    /// Keeps a follower from acting on what is not durable here: it hears of what is committed and durable. A leader that
-    /// cannot write is silent, so that another is elected.
-    async fn only_durable(
+    /// Withholds the commit index until it is durable here, so that no follower applies an entry the leader could lose.
+    /// A leader that cannot write sends nothing, which triggers an election.
+    async fn withhold_undurable_commit(
         &self,
         rpc: &mut AppendEntriesRequest<TypeConfig>,
         limit: Duration,
     ) -> Result<(), CallError> {
-        let log = &self.voice.log;
-        if log.trouble().is_some() || log.durable().busy_for() > STUCK {
+        let log = &self.rpc_client.log;
+        if log.disk_error().is_some() || log.durable().busy_for() > WRITE_STALL_TIMEOUT {
             return Err(CallError::CannotWrite);
         }
         let Some(committed) = rpc.leader_commit.map(|last| last.index) else { return Ok(()) };
-        // Without entries there is nothing else to hurry for.
+        // A heartbeat has no entries to delay, so it can wait for the fsync.
         if !log.durable().is(committed)
             && (!rpc.entries.is_empty()
                 || !matches!(timeout(limit / 2, log.reached(committed)).await, Ok(Ok(()))))
@@ -181,22 +179,26 @@ impl RaftNetwork<TypeConfig> for PeerClient {
         mut rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<NodeId>, RpcError<RaftError<NodeId>>> {
-        if !is_unbroken(&rpc) {
+        if !is_contiguous(&rpc) {
             return Err(Unreachable::new(&CallError::Purged).into());
         }
         if !rpc.entries.is_empty() {
-            // This disk writes them while the follower's does.
-            self.voice.log.hurry();
+            // Write locally in parallel with the follower.
+            self.rpc_client.log.flush();
         }
-        self.only_durable(&mut rpc, option.hard_ttl()).await.map_err(|error| Unreachable::new(&error))?;
-        let many = last_of_many(&rpc);
-        let answer = self.ask(Request::Append(rpc), option.hard_ttl(), |response| match response {
+        self.withhold_undurable_commit(&mut rpc, option.hard_ttl())
+            .await
+            .map_err(|error| Unreachable::new(&error))?;
+        let throttle_index = last_of_large_request(&rpc);
+        let answer = self.send(Request::Append(rpc), option.hard_ttl(), |response| match response {
             Response::Append(answer) => Some(answer),
             _ => None,
         });
         let answer = answer.await;
-        if many.is_some_and(|last| self.voice.log.summary().committed.map(|upto| upto.index) >= Some(last)) {
-            sleep(REST).await;
+        if throttle_index
+            .is_some_and(|last| self.rpc_client.log.summary().committed.map(|upto| upto.index) >= Some(last))
+        {
+            sleep(FOLLOWER_THROTTLE).await;
         }
         answer
     }
@@ -206,7 +208,7 @@ impl RaftNetwork<TypeConfig> for PeerClient {
         rpc: InstallSnapshotRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<InstallSnapshotResponse<NodeId>, RpcError<RaftError<NodeId, InstallSnapshotError>>> {
-        self.ask(Request::Snapshot(rpc), option.hard_ttl(), |response| match response {
+        self.send(Request::Snapshot(rpc), option.hard_ttl(), |response| match response {
             Response::Snapshot(answer) => Some(answer),
             _ => None,
         })
@@ -218,7 +220,7 @@ impl RaftNetwork<TypeConfig> for PeerClient {
         rpc: VoteRequest<NodeId>,
         option: RPCOption,
     ) -> Result<VoteResponse<NodeId>, RpcError<RaftError<NodeId>>> {
-        self.ask(Request::Vote(rpc), option.hard_ttl(), |response| match response {
+        self.send(Request::Vote(rpc), option.hard_ttl(), |response| match response {
             Response::Vote(answer) => Some(answer),
             _ => None,
         })

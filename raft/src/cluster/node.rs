@@ -1,7 +1,9 @@
-//! One node of a cluster: its log, its copy of the state, and its part in deciding.
+//! A Raft node: its log, state machine and background tasks.
 //!
-//! **Invariants**: a node decides nothing while its disk is in trouble or no quorum has answered for longer than a lease. Its
-//! id belongs to its disk: an empty disk is a new node, which has never voted.
+//! Invariants:
+//! - A node proposes nothing while its disk is failing, or when no quorum has responded for longer than the leader
+//!   lease.
+//! - The node id is stored on disk, so an empty disk is a new node that has never voted.
 use std::{
     io,
     sync::{
@@ -20,11 +22,11 @@ use tokio::{
 
 use super::admin::members;
 use super::apply::Machine;
-use super::batch::{self, Gathering};
-use super::bootstrap::record::FoundingFile;
+use super::batch::{self, Batcher};
+use super::bootstrap::record::BootstrapFile;
 use super::feed::Feed;
-use super::network::{Network, Voice};
-use super::node_state::Standing;
+use super::network::{Network, RpcClient};
+use super::node_state::NodeState;
 use super::peer::{Identity, Link, Refusal, Request, Response};
 use super::storage::disk::Disk;
 use super::storage::log::Log;
@@ -34,70 +36,64 @@ use super::timing::Timing;
 use super::types::{self, NodeId, Peer};
 use super::version_upgrade;
 use crate::command::{Command, Entry};
-use crate::index_waiters::Milestones;
+use crate::index_waiters::IndexWaiters;
 use crate::machine::State;
 use crate::{Applied, Client, CoordError, Index, Ledger, Replica, Token, expiry, rng};
 
-/// How often it is checked whether a snapshot is due.
-const SNAPSHOT_CHECK: Duration = Duration::from_millis(500);
+const SNAPSHOT_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A node cannot be opened.
+/// Why a node failed to start.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// Its disk cannot be used.
+    /// The log or snapshot is unreadable or corrupt.
     #[error(transparent)]
     Disk(#[from] JournalError),
-    /// The log does not reach back to the snapshot, or one of them is missing.
-    #[error(
-        "the log and the snapshot do not fit together; the node must be replaced by one with an empty disk"
-    )]
+    /// Entries between the snapshot and the start of the log are missing.
+    #[error("gap between the snapshot and the Raft log; replace the node with one that has an empty disk")]
     Gap,
-    /// The time-outs make no sense, or the engine did not start.
-    #[error("cannot start the node")]
-    Start {
-        /// Why.
-        source: io::Error,
-    },
+    /// The timing is invalid, or openraft failed to start.
+    #[error("failed to start Raft node")]
+    Start { source: io::Error },
 }
 
-/// A node of a cluster, or one that waits to become one.
+/// A cluster member, or a node waiting to join a cluster.
 pub struct Node {
     pub(super) id: NodeId,
     pub(super) me: Peer,
     pub(super) raft: types::Raft,
-    pub(super) standing: Standing,
+    pub(super) node_state: NodeState,
     pub(super) log: Log,
-    pub(super) voice: Voice,
+    pub(super) rpc_client: RpcClient,
     pub(super) timing: Timing,
     pub(crate) ledger: Ledger,
-    /// The greatest token from before there was a cluster, as [`Token::as_i64`].
+    /// Highest token issued before the cluster existed, as [`Token::as_i64`].
     floor: AtomicI64,
-    /// Leadership is being handed over: nothing more is proposed here.
+    /// Set during a leadership transfer, to stop new proposals.
     pub(super) leaving: AtomicBool,
-    /// Held while this node changes its cluster.
-    pub(super) claiming: tokio::sync::Mutex<()>,
-    /// Held while this node makes a cluster.
-    pub(super) founding: tokio::sync::Mutex<()>,
-    pub(super) founding_file: FoundingFile,
-    /// Held while members are added, or newer shapes are agreed on.
-    pub(super) shaping: tokio::sync::Mutex<()>,
-    /// Held while a change of members is decided.
-    pub(super) changing: tokio::sync::Mutex<()>,
-    /// Held while it is found out whether the leader is gone.
-    pub(super) checking: tokio::sync::Mutex<()>,
+    /// Held while this node's cluster id changes.
+    pub(super) claim_lock: tokio::sync::Mutex<()>,
+    /// Held during bootstrap.
+    pub(super) bootstrap_lock: tokio::sync::Mutex<()>,
+    pub(super) bootstrap_file: BootstrapFile,
+    /// Serializes adding members with format upgrades.
+    pub(super) upgrade_lock: tokio::sync::Mutex<()>,
+    /// Held while a membership change commits.
+    pub(super) membership_lock: tokio::sync::Mutex<()>,
+    /// Held while checking whether the leader has exited.
+    pub(super) failover_lock: tokio::sync::Mutex<()>,
     pub(crate) feed: Feed,
-    /// The last entry of the log that is applied here.
-    entries: Milestones,
-    gathering: Gathering,
+    /// Index of the last applied log entry.
+    entries: IndexWaiters,
+    batcher: Batcher,
     tasks: OnceLock<Vec<JoinHandle<()>>>,
     pub(super) this: Weak<Self>,
 }
 
 impl Node {
-    /// Opens a node on a disk that nobody else uses. What it was a member of, it goes on with.
+    /// Starts a node on a disk that it has exclusive use of, resuming any earlier membership.
     ///
     /// # Errors
-    /// [`OpenError`] if the disk is damaged or cannot be used.
+    /// [`OpenError`] if the disk is corrupt or unusable.
     pub async fn open(
         disk: Arc<dyn Disk>,
         me: Peer,
@@ -107,53 +103,53 @@ impl Node {
         let failed = |source| OpenError::Start { source };
         let config = Arc::new(timing.config().map_err(failed)?);
         let file = SnapshotFile::new(disk.clone());
-        let founding_file = FoundingFile::open(disk.clone())?;
-        let log = Log::open(&disk, fresh_id())?.beside(&file);
-        let machine = Machine::open(file, timing.pace)?.behind(&log);
+        let bootstrap_file = BootstrapFile::open(disk.clone())?;
+        let log = Log::open(&disk, random_node_id())?.with_snapshot(&file);
+        let machine = Machine::open(file, timing.pace)?.with_log(&log);
         let summary = log.summary();
         if summary.purged > machine.applied() {
             return Err(OpenError::Gap);
         }
         let (id, ledger, since) = (log.node(), machine.ledger().clone(), machine.since_snapshot());
-        // Until it leads, if ever.
+        // Only the leader runs session timers.
         ledger.stop_timers();
         let (feed, entries) = (machine.feed(), machine.entries());
-        let voice = Voice::new(log.clone(), link);
-        let raft = Raft::new(id, config, Network(voice.clone()), log.clone(), machine)
+        let rpc_client = RpcClient::new(log.clone(), link);
+        let raft = Raft::new(id, config, Network(rpc_client.clone()), log.clone(), machine)
             .await
             .map_err(|error| failed(io::Error::other(error)))?;
-        let (gathering, gathered) = batch::queue();
-        let standing = Standing::of(&raft);
+        let (batcher, receiver) = batch::queue();
+        let node_state = NodeState::of(&raft);
         let node = Arc::new_cyclic(|this| Self {
             id,
             me,
             raft,
-            standing: standing.clone(),
+            node_state: node_state.clone(),
             log,
-            voice,
+            rpc_client,
             timing,
             ledger,
             floor: AtomicI64::default(),
             leaving: AtomicBool::new(false),
-            claiming: tokio::sync::Mutex::default(),
-            founding: tokio::sync::Mutex::default(),
-            founding_file,
-            shaping: tokio::sync::Mutex::default(),
-            changing: tokio::sync::Mutex::default(),
-            checking: tokio::sync::Mutex::default(),
+            claim_lock: tokio::sync::Mutex::default(),
+            bootstrap_lock: tokio::sync::Mutex::default(),
+            bootstrap_file,
+            upgrade_lock: tokio::sync::Mutex::default(),
+            membership_lock: tokio::sync::Mutex::default(),
+            failover_lock: tokio::sync::Mutex::default(),
             feed,
             entries,
-            gathering,
+            batcher,
             tasks: OnceLock::new(),
             this: this.clone(),
         });
         let weak = Arc::downgrade(&node);
         node.tasks.get_or_init(|| {
             vec![
-                tokio::spawn(batch::run(weak.clone(), gathered)),
-                tokio::spawn(standing.clone().tell()),
-                tokio::spawn(lead(weak.clone(), standing.clone())),
-                tokio::spawn(members::run(weak.clone(), standing)),
+                tokio::spawn(batch::run(weak.clone(), receiver)),
+                tokio::spawn(node_state.clone().notify_waiters()),
+                tokio::spawn(expire_sessions_as_leader(weak.clone(), node_state.clone())),
+                tokio::spawn(members::run(weak.clone(), node_state)),
                 tokio::spawn(version_upgrade::run(weak.clone())),
                 tokio::spawn(make_snapshots(weak, since)),
             ]
@@ -161,87 +157,88 @@ impl Node {
         Ok(node)
     }
 
-    /// Its id.
+    /// The node id.
     #[must_use]
     pub const fn id(&self) -> NodeId {
         self.id
     }
 
-    /// What a service holds: sessions on this node.
+    /// Creates a coordinator client backed by this node.
     #[must_use]
     pub fn coordinator(self: &Arc<Self>) -> Client {
         Client::new(self.clone())
     }
 
-    /// Whom this node takes for the leader.
+    /// The current leader, as known to this node.
     #[must_use]
     pub fn leader(&self) -> Option<(NodeId, Peer)> {
-        // An engine that has ended hears nothing new.
+        // Once openraft has stopped, its metrics are stale.
         if self.raft.metrics().borrow().running_state.is_err() {
             return None;
         }
-        let metrics = self.standing.now();
+        let metrics = self.node_state.now();
         let id = metrics.current_leader?;
         let peer = metrics.membership_config.membership().get_node(&id)?.clone();
         Some((id, peer))
     }
 
-    /// Who this is.
+    /// This node's id, address, cluster and known leader.
     #[must_use]
     pub fn identity(&self) -> Identity {
         let summary = self.log.summary();
         Identity { node: self.id, peer: self.me.clone(), cluster: summary.cluster, leader: self.leader() }
     }
 
-    /// Gives out nothing but greater tokens than this while it leads, whatever was given out before there was a cluster.
+    /// Ensures that, as leader, this node only issues tokens above `floor`, such as one from before the cluster
+    /// existed.
     pub fn outrank(&self, floor: Token) {
         self.floor.fetch_max(floor.as_i64(), Ordering::Relaxed);
     }
 
-    /// The incarnation that has to begin before anything is given out here.
+    /// The incarnation that must start before tokens are issued, if they are still below the floor.
     pub(super) fn overdue_incarnation(&self) -> Option<u16> {
         let floor = Token::from_i64(self.floor.load(Ordering::Relaxed));
         let next = floor.incarnation().saturating_add(1);
         (floor > Token::ZERO && self.ledger.look(State::last_token) < floor).then_some(next)
     }
 
-    /// Stops taking part; the disk is free once this returns and the node is dropped.
+    /// Shuts the node down. The disk is released once this returns and the node is dropped.
     pub async fn stop(&self) {
         for task in self.tasks.get().into_iter().flatten() {
             task.abort();
         }
         match timeout(self.timing.limit, self.raft.shutdown()).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::warn!(%error, "a node did not stop in order"),
-            // The engine hears of nothing while it writes, and a full disk is waited for.
-            Err(_) => tracing::warn!("a node did not stop in time: its disk does not answer"),
+            Ok(Err(error)) => tracing::warn!(%error, "Raft node did not shut down cleanly"),
+            // openraft ignores the shutdown during a write, and a write blocks while the disk is full.
+            Err(_) => tracing::warn!("Raft node shutdown timed out: disk is not responding"),
         }
     }
 
-    /// Whether what is proposed here has a chance; `Err` says why not.
-    pub(super) fn may_grant(&self) -> Result<(), String> {
-        if let Some(trouble) = self.log.trouble() {
-            return Err(trouble);
+    /// Checks whether a proposal could commit. `Err` holds the reason why not.
+    pub(super) fn check_can_propose(&self) -> Result<(), String> {
+        if let Some(disk_error) = self.log.disk_error() {
+            return Err(disk_error);
         }
         if self.leaving.load(Ordering::Relaxed) {
             return Err("leadership is being handed over".to_owned());
         }
-        let silence = self.raft.data_metrics().borrow().millis_since_quorum_ack;
-        if silence.is_some_and(|millis| Duration::from_millis(millis) > self.timing.lease()) {
+        let since_quorum_ack = self.raft.data_metrics().borrow().millis_since_quorum_ack;
+        if since_quorum_ack.is_some_and(|millis| Duration::from_millis(millis) > self.timing.lease()) {
             return Err("no quorum answers".to_owned());
         }
         Ok(())
     }
 
-    /// Gets commands decided together.
+    /// Commits `commands` in one batch.
     pub(super) async fn submit_all(&self, commands: Vec<Entry>) -> Result<types::Answer, CoordError> {
-        self.gathering.submit(commands, Instant::now() + self.timing.limit).await
+        self.batcher.submit(commands, Instant::now() + self.timing.limit).await
     }
 
-    /// What has been decided by now, if this node leads: confirmed by a quorum, and applied here.
+    /// Raft's ReadIndex: confirms leadership with a quorum and returns the applied index. Leader only.
     pub(super) async fn read_index(&self) -> Result<Index, Refusal> {
         let unavailable = |reason: String| Refusal::Unavailable { reason };
-        if self.standing.now().state != ServerState::Leader {
+        if self.node_state.now().state != ServerState::Leader {
             return Err(Refusal::NotLeader { leader: self.leader() });
         }
         match timeout(self.timing.limit, self.confirm()).await {
@@ -251,10 +248,10 @@ impl Node {
         }
     }
 
-    /// Returns once a quorum has said that this node leads, and all that was decided before is applied here.
+    /// Waits until a quorum has confirmed leadership and all earlier commits are applied.
     async fn confirm(&self) -> Result<(), String> {
-        let (decided, _) = self.raft.get_read_log_id().await.map_err(|error| error.to_string())?;
-        if let Some(last) = decided {
+        let (committed, _) = self.raft.get_read_log_id().await.map_err(|error| error.to_string())?;
+        if let Some(last) = committed {
             self.entries.reached(Index(last.index)).await;
         }
         Ok(())
@@ -264,13 +261,13 @@ impl Node {
         match self.leader() {
             Some((id, _)) if id == self.id => self.read_index().await.map_err(|refusal| refusal.to_string()),
             Some((id, peer)) => {
-                match self.voice.ask(Some(id), &peer, Request::ReadIndex, self.timing.limit).await {
+                match self.rpc_client.send(Some(id), &peer, Request::ReadIndex, self.timing.limit).await {
                     Ok(Response::Index(index)) => Ok(index),
-                    Ok(_) => Err("the leader answered something else".to_owned()),
+                    Ok(_) => Err("unexpected response from the leader".to_owned()),
                     Err(error) => Err(error.to_string()),
                 }
             }
-            None => Err("no leader is known".to_owned()),
+            None => Err("no known leader".to_owned()),
         }
     }
 }
@@ -278,11 +275,11 @@ impl Node {
 #[async_trait]
 impl Replica for Node {
     async fn submit(&self, command: Command) -> Result<Applied, CoordError> {
-        batch::submit(self, &self.gathering, command, Instant::now() + self.timing.limit).await
+        batch::submit(self, &self.batcher, command, Instant::now() + self.timing.limit).await
     }
 
     async fn catch_up(&self) -> Result<(), CoordError> {
-        let mut reason = "nobody answered in time".to_owned();
+        let mut reason = "timed out waiting for the read index".to_owned();
         let reached = async {
             loop {
                 match self.read_index_anywhere().await {
@@ -317,23 +314,23 @@ impl Drop for Node {
     }
 }
 
-/// An id that no other disk has.
-fn fresh_id() -> NodeId {
+/// Generates a random node id.
+fn random_node_id() -> NodeId {
     let (high, low) = rng::uuid().as_u64_pair();
-    // 53 bits, which every reader of JSON takes for what they are, and never 0.
+    // 53 bits, which every JSON parser represents exactly, and never 0.
     ((high ^ low) >> 11).max(1)
 }
 
-/// Expires sessions while this node leads.
-async fn lead(node: Weak<Node>, standing: Standing) {
-    while standing.once(|now| now.state == ServerState::Leader).await.is_some() {
+/// Expires sessions while this node is the leader.
+async fn expire_sessions_as_leader(node: Weak<Node>, node_state: NodeState) {
+    while node_state.wait_for(|now| now.state == ServerState::Leader).await.is_some() {
         let Some(ledger) = node.upgrade().map(|node| node.ledger.clone()) else { return };
         ledger.restart_timers();
         tokio::select! {
             biased;
             () = expiry::run(node.clone()) => return,
-            deposed = standing.once(|now| now.state != ServerState::Leader) => {
-                // Of an engine that has ended the last word may be that it leads.
+            deposed = node_state.wait_for(|now| now.state != ServerState::Leader) => {
+                // openraft has stopped, though its last metrics may still report this node as leader.
                 if deposed.is_none() {
                     return ledger.stop_timers();
                 }
@@ -343,15 +340,15 @@ async fn lead(node: Weak<Node>, standing: Standing) {
     }
 }
 
-/// Makes a snapshot whenever enough was applied since the last.
+/// Triggers a snapshot after every `snapshot_after` applied commands.
 async fn make_snapshots(node: Weak<Node>, since: Arc<AtomicUsize>) {
     loop {
-        sleep(SNAPSHOT_CHECK).await;
+        sleep(SNAPSHOT_CHECK_INTERVAL).await;
         let Some(node) = node.upgrade() else { return };
         if since.load(Ordering::Relaxed) >= node.timing.snapshot_after
             && let Err(error) = node.raft.trigger().snapshot().await
         {
-            tracing::warn!(%error, "cannot make a snapshot");
+            tracing::warn!(%error, "failed to trigger snapshot");
         }
     }
 }

@@ -1,6 +1,6 @@
-//! What the engine says of this node's place in the cluster, for any number who wait for a change.
+//! Lets any number of tasks wait for changes in this node's Raft role, vote or membership.
 //!
-//! **Invariant**: who waits is woken in the order of asking, so that a simulation always goes the same way.
+//! Invariant: waiters are woken in FIFO order, which keeps simulations deterministic.
 use std::sync::Arc;
 
 use openraft::metrics::RaftServerMetrics;
@@ -8,33 +8,32 @@ use tokio::sync::{Notify, watch};
 
 use super::types::{NodeId, Peer, Raft};
 
-/// Who leads, by which vote, and who belongs to the cluster.
+/// The current leader, vote and membership.
 pub(super) type Metrics = RaftServerMetrics<NodeId, Peer>;
 
-/// The engine's word and those who wait for it; clones share both.
+/// Shared handle to openraft's server metrics.
 #[derive(Debug, Clone)]
-pub(super) struct Standing {
+pub(super) struct NodeState {
     metrics: watch::Receiver<Metrics>,
     changed: Arc<Notify>,
 }
 
-impl Standing {
+impl NodeState {
     pub(super) fn of(raft: &Raft) -> Self {
         Self { metrics: raft.server_metrics(), changed: Arc::default() }
     }
 
-    /// As it is now.
     pub(super) fn now(&self) -> Metrics {
         self.metrics.borrow().clone()
     }
 
-    /// Resolves once it is like this. None if the engine has ended before.
-    pub(super) async fn once(&self, is: impl Fn(&Metrics) -> bool) -> Option<Metrics> {
+    /// Resolves once the metrics satisfy `predicate`. Returns `None` if openraft stops first.
+    pub(super) async fn wait_for(&self, predicate: impl Fn(&Metrics) -> bool) -> Option<Metrics> {
         loop {
-            // Told of every change from here on.
+            // Subscribe before checking, so that no change is missed.
             let changed = self.changed.notified();
             let now = self.now();
-            if is(&now) {
+            if predicate(&now) {
                 return Some(now);
             }
             if self.metrics.has_changed().is_err() {
@@ -44,8 +43,8 @@ impl Standing {
         }
     }
 
-    /// Wakes those who wait, until the engine ends.
-    pub(super) async fn tell(self) {
+    /// Forwards metrics changes to waiters until openraft stops.
+    pub(super) async fn notify_waiters(self) {
         let mut metrics = self.metrics.clone();
         while metrics.changed().await.is_ok() {
             self.changed.notify_waiters();

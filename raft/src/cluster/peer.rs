@@ -1,9 +1,11 @@
-//! What nodes say to each other, and the two traits by which a network carries it.
+//! The peer protocol's messages, and the traits that a transport implements and calls.
 //!
-//! A network implements [`Link`] for what a node asks, and brings what arrives to the node's [`Serve`].
+//! A transport implements [`Link`] for outbound requests and passes inbound ones to the node's [`Serve`].
 //!
-//! **Invariants**: every request names the cluster and the node it is meant for, and is refused by any other. A request
-//! that may have arrived is reported as [`LinkError::Lost`], never as unreachable. Shapes change with [`super::types::SCHEMA`].
+//! Invariants:
+//! - A request that names a cluster or node is rejected by any other.
+//! - A request that may have been delivered fails with [`LinkError::Lost`], never as unreachable.
+//! - A format change requires a new [`super::types::SCHEMA`].
 use std::{fmt, time::Duration};
 
 use async_trait::async_trait;
@@ -24,79 +26,75 @@ use crate::{
     command::{Entry, Spoken},
 };
 
-/// One question from one node or client to another node.
+/// An addressed request from a node or client to a node.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Call {
-    /// The cluster of the caller; none if it belongs to none yet.
+    /// The caller's cluster, if it has one.
     pub cluster: Option<ClusterId>,
-    /// The caller; none if it is a client without a log.
+    /// The calling node. `None` for a client.
     pub from: Option<NodeId>,
-    /// Whom it is meant for; none if whoever answers at the address will do.
+    /// The target node. `None` accepts any node at the address.
     pub to: Option<NodeId>,
-    /// What is asked.
     pub request: Request,
 }
 
-/// What can be asked.
+/// A peer protocol request.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Request {
-    /// Log entries, or a heartbeat. Answers [`Response::Append`].
+    /// Raft AppendEntries, also used as heartbeat. Returns [`Response::Append`].
     Append(AppendEntriesRequest<TypeConfig>),
-    /// A candidate asks for a vote. Answers [`Response::Vote`].
+    /// Raft RequestVote. Returns [`Response::Vote`].
     Vote(VoteRequest<NodeId>),
-    /// A piece of a snapshot. Answers [`Response::Snapshot`].
+    /// One chunk of a Raft InstallSnapshot. Returns [`Response::Snapshot`].
     Snapshot(InstallSnapshotRequest<TypeConfig>),
-    /// Commands to be decided, by the leader alone. Answers [`Response::Decided`].
+    /// Commits commands. Leader only. Returns [`Response::Decided`].
     Submit(Batch),
-    /// What has been decided by now, confirmed by a quorum; by the leader alone. Answers [`Response::Index`].
+    /// Fetches the applied index, confirmed by a quorum. Leader only. Returns [`Response::Index`].
     ReadIndex,
-    /// What was decided after an index, waiting for it if there is nothing yet. Answers [`Response::Commands`] or
-    /// [`Response::State`]. Asked by schema 1.
+    /// Long-polls for commands. Sent by schema 1 clients. Returns [`Response::Commands`] or [`Response::State`].
     Follow {
-        /// The last index that the caller knows.
+        /// The last index that the caller has seen.
         after: Index,
-        /// How long to wait.
+        /// Long-poll timeout.
         wait: Duration,
     },
-    /// Who is there, and what it knows. Answers [`Response::Identity`].
+    /// Fetches the receiver's identity. Returns [`Response::Identity`].
     Identify,
-    /// Joins a fresh node to a cluster; for one that is in it already nothing changes. Answers [`Response::Done`].
+    /// Assigns a new node to a cluster. Idempotent. Returns [`Response::Done`].
     Claim(ClusterId),
-    /// Takes a claim back from a node that has seen nothing of the cluster yet. Answers [`Response::Done`].
+    /// Releases the claim on a node that has no vote or log entries yet. Returns [`Response::Done`].
     Unclaim(ClusterId),
-    /// The leader wants the receiver to lead. Answers [`Response::Done`] once it tries.
+    /// Leadership transfer: the receiver should start an election. Returns [`Response::Done`] without awaiting it.
     Campaign,
-    /// The leader steps down for the node in this vote: the receiver need not wait for the lease to end. Answers
-    /// [`Response::Done`].
+    /// Ends the receiver's leader lease in favour of the candidate in this vote. Returns [`Response::Done`].
     Yield(Vote),
-    /// Asks for something that only an operator does. Answers [`Response::Operated`].
+    /// Runs an operator command. Returns [`Response::Operated`].
     Operate(Operation),
-    /// What is news after an index, waiting for it if there is nothing yet. Answers [`Response::News`] or
-    /// [`Response::State`]. From schema 2 on, as what follows.
+    /// Long-polls for watch events. Returns [`Response::News`] or [`Response::State`]. This and the following variants
+    /// exist since schema 2.
     News {
-        /// The last index that the caller knows.
+        /// The last index that the caller has seen.
         after: Index,
-        /// How long to wait.
+        /// Long-poll timeout.
         wait: Duration,
     },
-    /// What is news after an index, at once and with all that was decided before the question, confirmed by a quorum; by the
-    /// leader alone. Answers as [`Request::News`].
+    /// Linearizable read of the watch events after an index. Leader only. Returns the same as [`Request::News`].
     Read {
-        /// The last index that the caller knows.
+        /// The last index that the caller has seen.
         after: Index,
     },
-    /// A lock, confirmed by a quorum; by the leader alone. Answers [`Response::Lock`].
+    /// Linearizable read of a lock. Leader only. Returns [`Response::Lock`].
     Inspect(LockName),
 }
 
 impl Request {
-    /// Whether only a member of the cluster may ask it.
+    /// Whether only cluster members may send this request.
     #[must_use]
     pub const fn is_for_members(&self) -> bool {
         matches!(self, Self::Append(_) | Self::Vote(_) | Self::Snapshot(_) | Self::Campaign | Self::Yield(_))
     }
 
-    /// Its name, for logs and counters.
+    /// Name for logs and counters.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         match self {
@@ -119,7 +117,7 @@ impl Request {
     }
 }
 
-/// What can be answered.
+/// A peer protocol response.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Response {
     /// To [`Request::Append`].
@@ -132,48 +130,47 @@ pub enum Response {
     Decided(Answer),
     /// To [`Request::ReadIndex`].
     Index(Index),
-    /// To [`Request::Follow`]: what came next; nothing if the wait was over first.
+    /// To [`Request::Follow`]: the next commands, or none if the long poll timed out.
     Commands {
-        /// Index of the first.
+        /// Index of the first command.
         first: Index,
-        /// In order, without a gap.
+        /// Contiguous and in log order.
         commands: Vec<Entry>,
     },
-    /// To [`Request::Follow`] and the like: the caller is too far behind, this is everything.
+    /// The full state, for a caller that is too far behind for an incremental update.
     State(Box<crate::machine::Snapshot>),
     /// To [`Request::Identify`].
     Identity(Identity),
-    /// It is done.
+    /// The request succeeded.
     Done,
     /// To [`Request::Operate`].
     Operated(Result<Operated, OperateError>),
-    /// It was not done and will not be.
+    /// The request was not executed and never will be.
     Refused(Refusal),
-    /// It may have been done, or may be done yet.
+    /// The request may have been executed, or may still be.
     Unknown(String),
     /// To [`Request::News`] and [`Request::Read`].
     News {
-        /// All news up to here are told.
+        /// The events are complete up to this index.
         upto: Index,
-        /// How often the cluster was restored.
+        /// Incarnation number, raised by each restore.
         incarnation: u16,
-        /// In order.
+        /// Watch events in log order.
         news: Vec<News>,
     },
     /// To [`Request::Inspect`].
     Lock(LockStatus),
 }
 
-/// Who answers at an address.
+/// Identity of the node at an address.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
-    /// Its id.
     pub node: NodeId,
-    /// What it calls itself, and where it says that it is found.
+    /// Its name and advertised address.
     pub peer: Peer,
     /// The cluster it belongs to, if any.
     pub cluster: Option<ClusterId>,
-    /// Whom it takes for the leader.
+    /// The leader, as known to this node.
     pub leader: Option<(NodeId, Peer)>,
 }
 
@@ -183,103 +180,79 @@ pub enum Refusal {
     /// The caller belongs to another cluster.
     #[error("this node belongs to {}", cluster.map_or("no cluster".to_owned(), |id| format!("cluster {id}")))]
     OtherCluster {
-        /// Of the one who refuses.
+        /// The responding node's cluster.
         cluster: Option<ClusterId>,
     },
-    /// Another node is found at this address.
+    /// The address belongs to a different node.
     #[error("this is node {node}")]
-    OtherNode {
-        /// Who it is.
-        node: NodeId,
-    },
-    /// Only the leader can do this.
+    OtherNode { node: NodeId },
+    /// Only the leader serves this request.
     #[error("not the leader")]
     NotLeader {
-        /// Who is, as far as known.
+        /// The current leader, if known.
         leader: Option<(NodeId, Peer)>,
     },
-    /// Not at present.
+    /// The node is temporarily unable to serve the request.
     #[error("unavailable: {reason}")]
-    Unavailable {
-        /// Why.
-        reason: String,
-    },
+    Unavailable { reason: String },
 }
 
-/// Why there is no answer.
+/// Why a request got no response.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LinkError {
-    /// Nothing listens there: the process is gone. The request did not arrive.
-    #[error("{peer} does not listen")]
-    Gone {
-        /// Who.
-        peer: Peer,
-    },
-    /// No connection could be made, or the queue to it is full. The request did not arrive.
-    #[error("{peer} cannot be reached: {reason}")]
-    Unreachable {
-        /// Who.
-        peer: Peer,
-        /// What failed.
-        reason: String,
-    },
-    /// It does not read what is written here, or the other way round. The request did not arrive.
-    #[error("{peer} is of another build: {why}")]
-    Incompatible {
-        /// Who.
-        peer: Peer,
-        /// What is read and written.
-        why: Incompatible,
-    },
-    /// The request was sent, but no answer came.
-    #[error("{peer} did not answer: {reason}")]
-    Lost {
-        /// Who.
-        peer: Peer,
-        /// What failed.
-        reason: String,
-    },
+    /// Connection refused: the process has exited. The request was not delivered.
+    #[error("{peer} refused the connection")]
+    Gone { peer: Peer },
+    /// Connecting failed, or the send queue is full. The request was not delivered.
+    #[error("{peer} is unreachable: {reason}")]
+    Unreachable { peer: Peer, reason: String },
+    /// The two sides' format versions are incompatible. The request was not delivered.
+    #[error("{peer} runs an incompatible version: {why}")]
+    Incompatible { peer: Peer, why: Incompatible },
+    /// The request was sent, but no response arrived.
+    #[error("no response from {peer}: {reason}")]
+    Lost { peer: Peer, reason: String },
 }
 
-/// The way out: brings requests to other nodes.
+/// Outbound side of a transport.
 #[async_trait]
 pub trait Link: fmt::Debug + Send + Sync + 'static {
-    /// Asks whoever listens at the peer's address, and waits for the answer up to `limit`.
+    /// Sends a request to the peer's address and waits up to `limit` for the response.
     ///
-    /// Requests to one peer share a connection that is kept; they may overtake each other.
+    /// Requests to one peer share a persistent connection and may be reordered.
     ///
     /// # Errors
-    /// [`LinkError`] if no answer came.
+    /// [`LinkError`] if no response arrived.
     async fn call(&self, peer: &Peer, call: Call, limit: Duration) -> Result<Response, LinkError>;
 
-    /// What this process reads; none if it does not say so to others.
+    /// Format versions that this process advertises, if it advertises any.
     fn own_shapes(&self) -> Option<Shapes> {
         None
     }
 
-    /// What a node has said that it reads.
+    /// Format versions that a node has advertised.
     fn shapes(&self, _: NodeId) -> Option<Shapes> {
         None
     }
 }
 
-/// The way in: answers what other nodes ask.
+/// Inbound side of a transport: handles requests from peers.
 #[async_trait]
 pub trait Serve: fmt::Debug + Send + Sync + 'static {
-    /// Whether a caller of this cluster may ask the node `to` here at all; for the start of a connection.
+    /// Checks, when a connection opens, whether a caller from `cluster` may address node `to` here.
     ///
     /// # Errors
     /// [`Refusal::OtherCluster`] or [`Refusal::OtherNode`].
     fn admit(&self, cluster: Option<ClusterId>, to: Option<NodeId>) -> Result<(), Refusal>;
 
-    /// Answers. Checks what [`Self::admit`] checks. The future may be dropped when nobody waits for the answer any more.
+    /// Handles a request, repeating the checks of [`Self::admit`]. The future may be dropped if the caller cancels.
     async fn serve(&self, call: Call) -> Response;
 
-    /// The newest shapes that are written here: who keeps a log must read them.
+    /// Format versions that the cluster writes, which every node with a log must support.
     fn spoken(&self) -> Spoken {
         Spoken::default()
     }
 
-    /// An established connection to or from this node was closed by the other side: it may be gone.
+    /// Called when `peer` closes an established connection in either direction, which may mean that it has exited.
     fn closed(&self, peer: NodeId);
 }

@@ -1,12 +1,12 @@
-//! Gets a batch decided: here if this node leads, otherwise by the leader.
+//! Commits a batch, locally on the leader and by forwarding on any other node.
 //!
-//! **Invariant**: a batch is sent again only if no earlier copy of it can be decided after the last.
+//! Invariant: a batch is retried only if no earlier attempt can commit after the retry.
 use std::time::Duration;
 
 use openraft::error::{ClientWriteError, RaftError};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::batch::{Decide, unavailable, unknown};
+use super::batch::{Commit, unavailable, unknown};
 use super::network::CallError;
 use super::node::Node;
 use super::peer::{LinkError, Refusal, Request, Response};
@@ -14,38 +14,38 @@ use super::types::{Answer, Batch, NodeId, Peer};
 use crate::backoff::Backoff;
 use crate::{CoordError, Ledger, command::Command};
 
-/// How long to wait for a leader to be known.
-const PAUSE: Duration = Duration::from_millis(10);
-/// Delays after the leader refuses a batch.
-const BACKOFF: Backoff = Backoff::new(PAUSE, Duration::from_millis(500));
+/// Retry interval while there is no usable leader.
+const RETRY_INTERVAL: Duration = Duration::from_millis(10);
+/// Backoff after the leader rejects a batch.
+const BACKOFF: Backoff = Backoff::new(RETRY_INTERVAL, Duration::from_millis(500));
 
-/// How one attempt ended.
+/// Outcome of one attempt.
 enum Attempt {
     Done(Answer),
-    /// Not decided so far; perhaps next time.
-    Again(String),
-    /// The leader cannot at present; it may take long until it can.
-    Later(String),
+    /// Not committed; retry shortly.
+    Retry(String),
+    /// The leader is unavailable, possibly for long; retry with backoff.
+    BackOff(String),
     Failed(CoordError),
 }
 
-impl Decide for Node {
-    async fn decide(&self, batch: Batch, deadline: Instant) -> Result<Answer, CoordError> {
+impl Commit for Node {
+    async fn commit(&self, batch: Batch, deadline: Instant) -> Result<Answer, CoordError> {
         let mut backoff = BACKOFF;
         loop {
             let attempt = match self.leader() {
-                Some((id, _)) if id == self.id => self.decide_here(batch.clone(), deadline).await,
-                Some((id, peer)) => self.decide_there(id, &peer, batch.clone(), deadline).await,
-                None => Attempt::Again("no leader is known".to_owned()),
+                Some((id, _)) if id == self.id => self.commit_locally(batch.clone(), deadline).await,
+                Some((id, peer)) => self.forward_to_leader(id, &peer, batch.clone(), deadline).await,
+                None => Attempt::Retry("no leader is known".to_owned()),
             };
             match attempt {
                 Attempt::Done(answer) => return Ok(answer),
                 Attempt::Failed(error) => return Err(error),
-                Attempt::Again(reason) if Instant::now() + PAUSE >= deadline => {
+                Attempt::Retry(reason) if Instant::now() + RETRY_INTERVAL >= deadline => {
                     return Err(unavailable(reason));
                 }
-                Attempt::Again(_) => sleep(PAUSE).await,
-                Attempt::Later(reason) => {
+                Attempt::Retry(_) => sleep(RETRY_INTERVAL).await,
+                Attempt::BackOff(reason) => {
                     let delay = backoff.next_delay();
                     if Instant::now() + delay >= deadline {
                         return Err(unavailable(reason));
@@ -56,52 +56,52 @@ impl Decide for Node {
         }
     }
 
-    fn copy(&self) -> &Ledger {
+    fn local_ledger(&self) -> &Ledger {
         &self.ledger
     }
 
     fn leads(&self) -> bool {
-        self.standing.now().current_leader == Some(self.id)
+        self.node_state.now().current_leader == Some(self.id)
     }
 }
 
 impl Node {
-    async fn decide_here(&self, batch: Batch, deadline: Instant) -> Attempt {
-        if let Err(reason) = self.may_grant() {
-            return Attempt::Again(reason);
+    async fn commit_locally(&self, batch: Batch, deadline: Instant) -> Attempt {
+        if let Err(reason) = self.check_can_propose() {
+            return Attempt::Retry(reason);
         }
         if let Some(incarnation) = self.overdue_incarnation() {
             let first = Batch::from_iter([Command::Incarnate { incarnation }.into()]);
             if !matches!(timeout_at(deadline, self.raft.client_write(first)).await, Ok(Ok(_))) {
-                return Attempt::Again("tokens cannot be raised yet".to_owned());
+                return Attempt::Retry("tokens cannot be raised yet".to_owned());
             }
         }
         match timeout_at(deadline, self.raft.client_write(batch)).await {
             Ok(Ok(written)) => Attempt::Done(written.data),
-            // It was refused, or overruled by a new leader. In the second case it may be decided yet, but then before its
-            // repetition: both are entries of one log, and the caller hears of the later one only.
+            // The entry was rejected, or superseded by a new leader. In the second case it may still commit, but only
+            // before the retry: both are in one log, and the caller sees only the later reply.
             Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
-                Attempt::Again("not the leader".to_owned())
+                Attempt::Retry("not the leader".to_owned())
             }
             Ok(Err(error)) => Attempt::Failed(unknown(error.to_string())),
             Err(_) => Attempt::Failed(unknown("not decided in time")),
         }
     }
 
-    async fn decide_there(&self, id: NodeId, peer: &Peer, batch: Batch, deadline: Instant) -> Attempt {
+    async fn forward_to_leader(&self, id: NodeId, peer: &Peer, batch: Batch, deadline: Instant) -> Attempt {
         let limit = deadline.saturating_duration_since(Instant::now());
-        match self.voice.ask(Some(id), peer, Request::Submit(batch), limit).await {
+        match self.rpc_client.send(Some(id), peer, Request::Submit(batch), limit).await {
             Ok(Response::Decided(answer)) => Attempt::Done(answer),
             Ok(_) => Attempt::Failed(unknown("the leader answered something else")),
             Err(CallError::Refused(Refusal::NotLeader { .. })) => {
-                Attempt::Again("the leader does not lead any more".to_owned())
+                Attempt::Retry("the leader does not lead any more".to_owned())
             }
-            Err(CallError::Refused(Refusal::Unavailable { reason })) => Attempt::Later(reason),
+            Err(CallError::Refused(Refusal::Unavailable { reason })) => Attempt::BackOff(reason),
             Err(CallError::Link(
                 error @ (LinkError::Gone { .. }
                 | LinkError::Unreachable { .. }
                 | LinkError::Incompatible { .. }),
-            )) => Attempt::Again(error.to_string()),
+            )) => Attempt::Retry(error.to_string()),
             Err(CallError::Refused(refusal)) => Attempt::Failed(unavailable(refusal.to_string())),
             Err(error) => Attempt::Failed(unknown(error.to_string())),
         }

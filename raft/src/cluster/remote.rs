@@ -1,8 +1,9 @@
-//! A process without a log: asks the leader, and hears the news.
+//! Replica for a process without a log: forwards commands to the leader and mirrors watch events.
 //!
-//! **Invariants**: what a caller is answered about a group is in the local mirror. A command is sent again only if it
-//! certainly was not taken: a copy that is decided late would open again what was closed meanwhile. Wherever the leader
-//! goes, it is found by asking those who are configured, and whom they name.
+//! Invariants:
+//! - A reply that concerns a group is returned only after the local mirror reflects it.
+//! - A command is resent only if it was definitely not accepted, since a late duplicate could reopen a closed session.
+//! - The leader is discovered through the configured peers and their redirects.
 use std::{
     collections::HashSet,
     sync::{
@@ -15,7 +16,7 @@ use std::{
 use async_trait::async_trait;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::batch::{self, Decide, Gathering, unknown};
+use super::batch::{self, Batcher, Commit, unknown};
 use super::types::Answer;
 use super::{Batch, Call, ClusterId, Identity, Link, LinkError, Peer, Refusal, Request, Response};
 use crate::backoff::Backoff;
@@ -23,54 +24,54 @@ use crate::command::Command;
 use crate::machine::State;
 use crate::{Applied, CoordError, Ledger, LockName, LockStatus, Pace, Replica, SessionId, rng};
 
-/// How long a command or a read may take.
-const LIMIT: Duration = Duration::from_secs(8);
-/// How long one node is given to answer.
-const ATTEMPT: Duration = Duration::from_secs(2);
-/// The pause before somebody is asked again who had no leader to name: the first, and the longest.
+/// Overall timeout of a command or read.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
+/// Timeout of a read on one node.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Backoff between attempts while no leader is known.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_millis(50));
-/// How long a node holds the line when there is nothing new.
-const WAIT: Duration = Duration::from_secs(2);
+/// Long-poll timeout for watch events.
+const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A replica that keeps no log.
+/// A replica without a log that acts as a client of the cluster.
 #[derive(Debug)]
 pub struct Remote {
     link: Arc<dyn Link>,
     peers: Vec<Peer>,
-    /// The cluster, once somebody has named it. This process never turns to another.
+    /// The cluster id, pinned on first contact.
     cluster: OnceLock<ClusterId>,
-    /// Who led when it was last asked.
+    /// The last known leader.
     leader: Mutex<Option<Peer>>,
-    /// Who of those configured is asked next: another than the last, and another first one in each process.
-    turn: AtomicUsize,
+    /// Round-robin position in `peers`. It starts at random, to spread processes over the nodes.
+    next_peer: AtomicUsize,
     ledger: Ledger,
-    gathering: Gathering,
-    /// The sessions that sit in a group: what becomes of them shows.
-    seated: Mutex<HashSet<SessionId>>,
+    batcher: Batcher,
+    /// Sessions that joined a group. Closing one changes the mirror.
+    group_sessions: Mutex<HashSet<SessionId>>,
 }
 
 impl Remote {
-    /// A replica that finds the cluster at any of these addresses. Must be made within a tokio runtime.
+    /// Creates a replica that discovers the cluster through `peers`. Requires a tokio runtime.
     #[must_use]
     pub fn start(link: Arc<dyn Link>, peers: Vec<Peer>) -> Arc<Self> {
         Self::paced(link, peers, Pace::default())
     }
 
-    /// The same in a process whose clock is not quite right.
+    /// Like [`Self::start`], with a skewed clock rate.
     #[must_use]
     pub fn paced(link: Arc<dyn Link>, peers: Vec<Peer>, pace: Pace) -> Arc<Self> {
-        let (gathering, gathered) = batch::queue();
+        let (batcher, receiver) = batch::queue();
         let this = Arc::new(Self {
             link,
             peers,
             cluster: OnceLock::new(),
             leader: Mutex::default(),
-            turn: AtomicUsize::new(rng::number()),
+            next_peer: AtomicUsize::new(rng::number()),
             ledger: Ledger::mirror(pace),
-            gathering,
-            seated: Mutex::default(),
+            batcher,
+            group_sessions: Mutex::default(),
         });
-        tokio::spawn(batch::run(Arc::downgrade(&this), gathered));
+        tokio::spawn(batch::run(Arc::downgrade(&this), receiver));
         tokio::spawn(follow(Arc::downgrade(&this)));
         this
     }
@@ -79,19 +80,19 @@ impl Remote {
         self.leader.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    fn lead_by(&self, leader: Option<Peer>) {
+    fn set_leader(&self, leader: Option<Peer>) {
         *self.leader.lock().unwrap_or_else(PoisonError::into_inner) = leader;
     }
 
-    /// Whom to ask: the leader as far as known, or the configured ones in turn.
+    /// Picks the node to call: the known leader, or else the next configured peer.
     fn next(&self) -> Option<Peer> {
         self.leader().or_else(|| {
-            let turn = self.turn.fetch_add(1, Ordering::Relaxed);
-            self.peers.get(turn.checked_rem(self.peers.len())?).cloned()
+            let next_peer = self.next_peer.fetch_add(1, Ordering::Relaxed);
+            self.peers.get(next_peer.checked_rem(self.peers.len())?).cloned()
         })
     }
 
-    /// Asks one node, which must be of the cluster.
+    /// Calls one node, which must belong to the pinned cluster.
     async fn call(&self, peer: &Peer, request: Request, limit: Duration) -> Result<Response, LinkError> {
         let cluster = match self.cluster.get() {
             Some(cluster) => *cluster,
@@ -102,7 +103,7 @@ impl Remote {
                         *self.cluster.get_or_init(|| cluster)
                     }
                     Response::Identity(_) => {
-                        let reason = "it belongs to no cluster yet".to_owned();
+                        let reason = "the node does not belong to a cluster yet".to_owned();
                         return Ok(Response::Refused(Refusal::Unavailable { reason }));
                     }
                     other => return Ok(other),
@@ -113,11 +114,11 @@ impl Remote {
         self.link.call(peer, call, limit).await
     }
 
-    /// Asks the leader until it answers or the time is over.
-    async fn ask(&self, request: Request, until: Instant) -> Result<Response, CoordError> {
-        let mut last = "no node is configured".to_owned();
-        let once = matches!(request, Request::Submit(_));
-        let attempt = if once { LIMIT } else { ATTEMPT };
+    /// Calls the leader, with retries until the deadline.
+    async fn call_leader(&self, request: Request, until: Instant) -> Result<Response, CoordError> {
+        let mut last = "no cluster nodes are configured".to_owned();
+        let at_most_once = matches!(request, Request::Submit(_));
+        let attempt = if at_most_once { REQUEST_TIMEOUT } else { ATTEMPT_TIMEOUT };
         let mut backoff = BACKOFF;
         while let Some(peer) = self.next() {
             let now = Instant::now();
@@ -129,16 +130,16 @@ impl Remote {
                 Ok(Response::Refused(Refusal::NotLeader { leader: Some((_, leader)) }))
                     if leader.address != peer.address =>
                 {
-                    self.lead_by(Some(leader));
+                    self.set_leader(Some(leader));
                     Duration::ZERO
                 }
                 Ok(Response::Refused(refusal)) => {
                     last = refusal.to_string();
-                    self.lead_by(None);
+                    self.set_leader(None);
                     backoff.next_delay()
                 }
-                Ok(Response::Unknown(reason)) if once => {
-                    self.lead_by(None);
+                Ok(Response::Unknown(reason)) if at_most_once => {
+                    self.set_leader(None);
                     return Err(CoordError::Unknown { reason });
                 }
                 Ok(Response::Unknown(reason)) => {
@@ -146,13 +147,13 @@ impl Remote {
                     backoff.next_delay()
                 }
                 Ok(response) => {
-                    self.lead_by(Some(peer));
+                    self.set_leader(Some(peer));
                     return Ok(response);
                 }
                 Err(error) => {
-                    self.lead_by(None);
+                    self.set_leader(None);
                     last = error.to_string();
-                    if once && matches!(error, LinkError::Lost { .. }) {
+                    if at_most_once && matches!(error, LinkError::Lost { .. }) {
                         return Err(CoordError::Unknown { reason: last });
                     }
                     backoff.next_delay()
@@ -165,36 +166,36 @@ impl Remote {
         Err(CoordError::Unavailable { reason: last })
     }
 
-    /// Takes in what a node says is news; false if it is not what was asked for.
-    fn take_in(&self, response: Response) -> bool {
+    /// Applies events or a full state to the mirror. Returns `false` for any other response.
+    fn update_mirror(&self, response: Response) -> bool {
         match response {
-            Response::News { upto, incarnation, news } => self.ledger.hear(upto, incarnation, news),
-            Response::State(snapshot) => self.ledger.overlook(&snapshot.state),
+            Response::News { upto, incarnation, news } => self.ledger.apply_events(upto, incarnation, news),
+            Response::State(snapshot) => self.ledger.resync(&snapshot.state),
             _ => return false,
         }
         true
     }
 
-    fn seated(&self) -> MutexGuard<'_, HashSet<SessionId>> {
-        self.seated.lock().unwrap_or_else(PoisonError::into_inner)
+    fn group_sessions(&self) -> MutexGuard<'_, HashSet<SessionId>> {
+        self.group_sessions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Keeps the ledger of a replica up with the cluster until the replica is gone.
+/// Keeps the mirror up to date until the replica is dropped.
 async fn follow(replica: Weak<Remote>) {
     let mut backoff = BACKOFF;
     loop {
         let Some(this) = replica.upgrade() else { return };
         let after = this.ledger.look(State::applied);
-        let request = Request::News { after, wait: WAIT };
+        let request = Request::News { after, wait: POLL_TIMEOUT };
         let Some(peer) = this.next() else { return };
-        // The replica lives on for at most one answer after it was dropped.
-        let answer = this.call(&peer, request, WAIT + ATTEMPT).await;
-        if answer.is_ok_and(|response| this.take_in(response)) {
+        // This strong reference keeps a dropped replica alive for at most one call.
+        let answer = this.call(&peer, request, POLL_TIMEOUT + ATTEMPT_TIMEOUT).await;
+        if answer.is_ok_and(|response| this.update_mirror(response)) {
             backoff = BACKOFF;
         } else {
             if this.leader().as_ref() == Some(&peer) {
-                this.lead_by(None);
+                this.set_leader(None);
             }
             drop(this);
             sleep(backoff.next_delay()).await;
@@ -202,31 +203,31 @@ async fn follow(replica: Weak<Remote>) {
     }
 }
 
-impl Decide for Remote {
-    async fn decide(&self, batch: Batch, deadline: Instant) -> Result<Answer, CoordError> {
-        match self.ask(Request::Submit(batch), deadline).await? {
+impl Commit for Remote {
+    async fn commit(&self, batch: Batch, deadline: Instant) -> Result<Answer, CoordError> {
+        match self.call_leader(Request::Submit(batch), deadline).await? {
             Response::Decided(answer) => Ok(answer),
-            _ => Err(unknown("the leader answered something else")),
+            _ => Err(unknown("unexpected response from the leader")),
         }
     }
 
-    fn copy(&self) -> &Ledger {
+    fn local_ledger(&self) -> &Ledger {
         &self.ledger
     }
 
-    fn shows(&self, batch: &Batch) -> bool {
-        let mut seated = self.seated();
-        batch.entries().iter().fold(false, |shows, entry| match &entry.command {
+    fn affects_ledger(&self, batch: &Batch) -> bool {
+        let mut group_sessions = self.group_sessions();
+        batch.entries().iter().fold(false, |affects_ledger, entry| match &entry.command {
             Command::Join { opening, .. } => {
-                seated.insert(opening.session);
+                group_sessions.insert(opening.session);
                 true
             }
-            Command::Close { session } => seated.remove(session) || shows,
+            Command::Close { session } => group_sessions.remove(session) || affects_ledger,
             Command::HandOver { .. }
             | Command::Expire { .. }
             | Command::Incarnate { .. }
             | Command::Speak(_) => true,
-            Command::Acquire { .. } | Command::Renew { .. } => shows,
+            Command::Acquire { .. } | Command::Renew { .. } => affects_ledger,
         })
     }
 }
@@ -234,17 +235,17 @@ impl Decide for Remote {
 #[async_trait]
 impl Replica for Remote {
     async fn submit(&self, command: Command) -> Result<Applied, CoordError> {
-        batch::submit(self, &self.gathering, command, Instant::now() + LIMIT).await
+        batch::submit(self, &self.batcher, command, Instant::now() + REQUEST_TIMEOUT).await
     }
 
     async fn catch_up(&self) -> Result<(), CoordError> {
         let after = self.ledger.look(State::applied);
-        let answer = self.ask(Request::Read { after }, Instant::now() + LIMIT).await?;
-        if self.take_in(answer) { Ok(()) } else { Err(CoordError::Mismatch { command: "read" }) }
+        let answer = self.call_leader(Request::Read { after }, Instant::now() + REQUEST_TIMEOUT).await?;
+        if self.update_mirror(answer) { Ok(()) } else { Err(CoordError::Mismatch { command: "read" }) }
     }
 
     async fn inspect(&self, lock: &LockName) -> Result<LockStatus, CoordError> {
-        match self.ask(Request::Inspect(lock.clone()), Instant::now() + LIMIT).await? {
+        match self.call_leader(Request::Inspect(lock.clone()), Instant::now() + REQUEST_TIMEOUT).await? {
             Response::Lock(status) => Ok(status),
             _ => Err(CoordError::Mismatch { command: "inspect" }),
         }

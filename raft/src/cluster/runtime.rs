@@ -1,13 +1,13 @@
-//! The runtime that openraft runs on: tokio's, with randomness that a simulation can fix.
+//! openraft's async runtime: tokio with an RNG that simulations can seed.
 //!
-//! **Invariant**: it differs from tokio's in nothing but the generator.
+//! Invariant: everything except the RNG is delegated to `TokioRuntime`.
 use std::{future::Future, time::Duration};
 
 use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
 
 use crate::rng::Chance;
 
-/// Tokio, but for the generator.
+/// `TokioRuntime` with a seedable RNG.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Runtime;
 

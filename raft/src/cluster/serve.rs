@@ -1,13 +1,12 @@
-//! What a node answers to others.
+//! Handles a node's inbound peer requests.
 //!
-//! **Invariants**: a caller of another cluster, or one that wants another node, is refused before anything else. Only a member of
-//! the same cluster may append or vote.
+//! Invariants: a request for another cluster or node is rejected first. Only nodes of this cluster may append or vote.
 
 use async_trait::async_trait;
 use tokio::time::timeout;
 
 use super::{
-    network::is_unbroken,
+    network::is_contiguous,
     node::Node,
     peer::{Call, Refusal, Request, Response, Serve},
     types::{Batch, ClusterId, NodeId, Peer},
@@ -36,23 +35,23 @@ impl Serve for Node {
             return Response::Refused(refusal);
         }
         let own = self.log.summary().cluster;
-        // A client knows no cluster but the one it is configured for; members must say theirs.
+        // A client may omit the cluster id, but a member must send it.
         let of_cluster = own.is_some() && (call.cluster.is_some() || !call.request.is_for_members());
-        // The engine waits for a disk in trouble: what it were given now would only pile up.
-        let trouble = self.log.trouble();
+        // openraft blocks on a failing disk, so further requests would only pile up.
+        let disk_error = self.log.disk_error();
         let refusal = if of_cluster {
-            trouble.map(|reason| Refusal::Unavailable { reason })
+            disk_error.map(|reason| Refusal::Unavailable { reason })
         } else {
             Some(Refusal::OtherCluster { cluster: own })
         };
-        // What is seldom asked is boxed: every request takes as much room as the largest that is not.
+        // Rare requests are boxed, because the largest unboxed future sets the size for every request.
         match (call.request, refusal) {
             (Request::Identify, _) => Response::Identity(self.identity()),
             (Request::Operate(operation), _) => Response::Operated(Box::pin(self.operate(operation)).await),
             (Request::Claim(cluster), _) => Box::pin(self.claim(cluster)).await,
             (Request::Unclaim(cluster), _) => Box::pin(self.unclaim(cluster)).await,
             (_, Some(refusal)) => Response::Refused(refusal),
-            (Request::Append(rpc), None) if !is_unbroken(&rpc) => {
+            (Request::Append(rpc), None) if !is_contiguous(&rpc) => {
                 let reason = "entries are missing before those that were sent".to_owned();
                 Response::Refused(Refusal::Unavailable { reason })
             }
@@ -61,14 +60,14 @@ impl Serve for Node {
             (Request::Snapshot(rpc), None) => {
                 Response::Snapshot(Box::pin(self.raft.install_snapshot(rpc)).await)
             }
-            (Request::Submit(batch), None) => self.submitted(call.from, batch).await,
+            (Request::Submit(batch), None) => self.handle_submit(call.from, batch).await,
             (Request::ReadIndex, None) => {
                 self.read_index().await.map_or_else(Response::Refused, Response::Index)
             }
             (Request::Campaign, None) => self.campaign(),
             (Request::Yield(vote), None) => Box::pin(self.yield_to(call.from, vote)).await,
             (Request::Follow { after, wait }, None) => self.follow(after, wait).await,
-            (Request::News { after, wait }, None) => self.tell(after, wait).await,
+            (Request::News { after, wait }, None) => self.poll_events(after, wait).await,
             (Request::Read { after }, None) => self.read(after).await,
             (Request::Inspect(lock), None) => {
                 self.inspected(&lock).await.map_or_else(Response::Refused, Response::Lock)
@@ -91,32 +90,33 @@ impl Serve for Node {
 
 impl Node {
     fn has_member(&self, node: NodeId) -> bool {
-        self.standing.now().membership_config.membership().get_node(&node).is_some()
+        self.node_state.now().membership_config.membership().get_node(&node).is_some()
     }
 
-    /// Who leads. While nobody does it waits a little: an election is soon over, and whoever is sent away asks again and again.
+    /// Returns the leader. If there is none, waits up to one heartbeat: elections are short, and a rejected client
+    /// would only retry.
     async fn next_leader(&self) -> Option<(NodeId, Peer)> {
-        let led = self.standing.once(|now| now.current_leader.is_some());
-        // Whoever asks is told, in the end, that there is none.
-        drop(timeout(self.timing.heartbeat, led).await);
+        let elected = self.node_state.wait_for(|now| now.current_leader.is_some());
+        // On timeout the caller gets `None`.
+        drop(timeout(self.timing.heartbeat, elected).await);
         self.leader()
     }
 
-    /// Decides for another node, if this one leads.
-    async fn submitted(&self, from: Option<NodeId>, batch: Batch) -> Response {
+    /// Commits a batch forwarded by another node or a client. Leader only.
+    async fn handle_submit(&self, from: Option<NodeId>, batch: Batch) -> Response {
         match self.next_leader().await {
             Some((leader, _)) if leader == self.id => {}
             leader => return Response::Refused(Refusal::NotLeader { leader }),
         }
-        // A node that keeps a log but is not sent any more would never see what it was given.
+        // A removed node no longer receives entries, so it would never see the result.
         if from.is_some_and(|node| !self.has_member(node)) {
             let reason = "this node was removed from the cluster, and has to be added again".to_owned();
             return Response::Refused(Refusal::Unavailable { reason });
         }
-        // What is written in newer shapes than all read is for the leader alone to begin with.
+        // Only the leader itself may propose a command in a schema newer than the cluster's current one.
         let spoken = self.spoken().entries;
-        let is_early = |entry: &Entry| entry.schema > spoken || entry.schema != entry.command.schema();
-        if batch.entries().iter().any(is_early) {
+        let is_too_new = |entry: &Entry| entry.schema > spoken || entry.schema != entry.command.schema();
+        if batch.entries().iter().any(is_too_new) {
             let reason = "not every member reads such a command".to_owned();
             return Response::Refused(Refusal::Unavailable { reason });
         }

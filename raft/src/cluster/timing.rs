@@ -1,26 +1,26 @@
-//! How long things take in a cluster.
+//! Raft timeouts and snapshot settings.
 //!
-//! **Invariants**: the shortest election time-out is several heartbeats, so that one lost heartbeat elects nobody.
+//! Invariant: the minimum election timeout spans several heartbeats, so one lost heartbeat does not cause an election.
 use std::{io, time::Duration};
 
 use openraft::{Config, SnapshotPolicy};
 
 use crate::Pace;
 
-/// Time-outs and sizes.
+/// Timeouts and snapshot settings of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Timing {
-    /// Between two signs of life of the leader.
+    /// Interval between the leader's heartbeats.
     pub heartbeat: Duration,
-    /// Without a sign of the leader for so long, a voter stands for election.
+    /// Minimum and maximum election timeout.
     pub election: (Duration, Duration),
-    /// How long one write or read may take.
+    /// Timeout of one write or read.
     pub limit: Duration,
-    /// Commands after which a snapshot is made.
+    /// Number of commands between snapshots.
     pub snapshot_after: usize,
-    /// Entries that stay in the log behind a snapshot, for followers that are a little behind.
+    /// Entries retained after a snapshot, so that slightly lagging followers can catch up from the log.
     pub keep: u64,
-    /// The clock that leases are timed by.
+    /// Clock rate used for session leases.
     pub pace: Pace,
 }
 
@@ -38,7 +38,7 @@ impl Default for Timing {
 }
 
 impl Timing {
-    /// How long a voter trusts that the leader leads.
+    /// The leader lease: how long a voter rejects other candidates after hearing from the leader.
     #[must_use]
     pub const fn lease(&self) -> Duration {
         self.election.1
@@ -54,7 +54,7 @@ impl Timing {
             install_snapshot_timeout: millis(self.limit),
             max_payload_entries: 64,
             replication_lag_threshold: self.keep.saturating_add(self.snapshot_after as u64 * 2),
-            // Made when enough commands have piled up, which entries do not tell.
+            // The node triggers snapshots by command count; openraft can only count entries.
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: self.keep,
             ..Config::default()

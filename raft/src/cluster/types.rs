@@ -1,7 +1,7 @@
-//! The types that consensus is made over.
+//! Types that parameterize openraft.
 //!
-//! **Invariants**: cloning a [`Batch`] shares its commands. Shapes are written to disk and sent to peers as bincode, so a
-//! field is added only together with [`SCHEMA`].
+//! Invariants: cloning a [`Batch`] shares its commands. These types are stored and sent as bincode, so adding a field
+//! requires a new [`SCHEMA`].
 use std::{fmt, io::Cursor, sync::Arc};
 
 use openraft::{OptionalSend, RaftTypeConfig, impls::OneshotResponder};
@@ -14,19 +14,19 @@ use crate::{
     command::{Entry, Reply},
 };
 
-/// Number of the shapes of this module; one more with every change.
+/// Format version of this module's types. Increment it with every change.
 pub const SCHEMA: u16 = 1;
 
-/// One life of a disk: drawn at random when it is first used, never reused.
+/// Id of a node. Generated at random when its disk is first used, and never reused.
 pub type NodeId = u64;
 /// openraft's log id with our node ids.
 pub type LogId = openraft::LogId<NodeId>;
 /// openraft's vote with our node ids.
 pub type Vote = openraft::Vote<NodeId>;
-/// The handle of the consensus engine.
+/// Handle to the openraft instance.
 pub type Raft = openraft::Raft<TypeConfig>;
 
-/// The cluster that a node belongs to; drawn when the cluster is made.
+/// Id of a cluster, generated at random during bootstrap.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ClusterId(pub Uuid);
 
@@ -36,12 +36,12 @@ impl fmt::Display for ClusterId {
     }
 }
 
-/// Where a node is found.
+/// Name and address of a node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Peer {
-    /// What people call it.
+    /// Display name.
     pub name: String,
-    /// Host name or address, and port; resolved anew for each connection.
+    /// `host:port`. The host is resolved for each connection.
     pub address: String,
 }
 
@@ -51,7 +51,7 @@ impl fmt::Display for Peer {
     }
 }
 
-/// The types given to openraft.
+/// openraft's type configuration.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TypeConfig;
 
@@ -66,12 +66,12 @@ impl RaftTypeConfig for TypeConfig {
     type Responder = OneshotResponder<Self>;
 }
 
-/// Commands that are decided together, in this order.
+/// Commands that commit as one log entry and are applied in order.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Batch(Arc<[Entry]>);
 
 impl Batch {
-    /// The commands.
+    /// The commands, in order.
     #[must_use]
     pub fn entries(&self) -> &[Entry] {
         &self.0
@@ -108,16 +108,16 @@ impl<'de> Deserialize<'de> for Batch {
     }
 }
 
-/// What a [`Batch`] came to: a reply for each command, or none for an entry that held no commands.
+/// Result of applying a [`Batch`]: one reply per command. Empty for a blank or membership entry.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answer {
-    /// Index of the first command; the others follow without a gap.
+    /// Index of the first command. The others follow consecutively.
     pub first: Index,
     /// In the order of the commands.
     pub replies: Vec<Reply>,
 }
 
-/// What every value of this module must be for openraft.
+/// Compile-time check of the bounds that openraft requires.
 const _: () = {
     const fn check<T: OptionalSend + Sync + 'static>() {}
     check::<Batch>();

@@ -1,8 +1,9 @@
-//! Newer shapes, once every member reads them.
+//! Switches the cluster to newer format versions once every member supports them.
 //!
-//! **Invariants**: only the leader says so, of what it has heard from each member itself, and holds that back while a member is
-//! added: nobody is taken in who does not read what is written by then. A link that does not tell what others read leaves
-//! everything at the first shapes.
+//! Invariants:
+//! - Only the leader proposes an upgrade, based on what each member advertised to it directly.
+//! - Upgrades and adding a member exclude each other, so a new member always supports the formats in use.
+//! - With a link that does not report peer versions, the cluster stays on the first formats.
 use std::{
     collections::BTreeMap,
     sync::{Arc, Weak},
@@ -14,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use super::admin::execute::failed;
 use super::admin::operation::OperateError;
-use super::batch::Decide as _;
+use super::batch::Commit as _;
 use super::node::Node;
 use super::types::{Batch, NodeId, Peer};
 use super::versions::{self, Incompatible, Shapes};
@@ -24,54 +25,51 @@ use crate::{
     machine::State,
 };
 
-/// How often it is looked whether all read more by now.
-const LOOK: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Looks now and then whether newer shapes may be written.
+/// Periodically checks whether the formats can be upgraded.
 pub(super) async fn run(node: Weak<Node>) {
     loop {
-        sleep(LOOK).await;
+        sleep(CHECK_INTERVAL).await;
         let Some(node) = node.upgrade() else { return };
-        node.speak().await;
+        node.try_upgrade().await;
     }
 }
 
 impl Node {
-    /// Has newer shapes written if this node leads and every member reads them.
-    async fn speak(self: &Arc<Self>) {
-        let Some(own) = self.voice.link().own_shapes() else { return };
-        if self.standing.now().state != ServerState::Leader {
+    /// On the leader, commits an upgrade if every member supports newer formats.
+    async fn try_upgrade(self: &Arc<Self>) {
+        let Some(own) = self.rpc_client.link().own_shapes() else { return };
+        if self.node_state.now().state != ServerState::Leader {
             return;
         }
-        let _no_one_joins = self.shaping.lock().await;
+        let _guard = self.upgrade_lock.lock().await;
         let (voters, learners) = self.members();
         let others = voters.union(&learners).filter(|id| **id != self.id);
-        let said = others.map(|id| self.voice.link().shapes(*id));
-        let Some(next) = versions::next(self.ledger.look(State::spoken), own, said) else { return };
+        let advertised = others.map(|id| self.rpc_client.link().shapes(*id));
+        let Some(next) = versions::next(self.ledger.look(State::spoken), own, advertised) else { return };
         let batch = Batch::from_iter([Command::Speak(next).into()]);
         let Spoken { entries, states } = next;
-        match self.decide(batch, Instant::now() + self.timing.limit).await {
-            Ok(_) => tracing::info!(
-                entries,
-                states,
-                "all members read newer shapes, which are written from now on"
-            ),
-            Err(error) => tracing::debug!(%error, "newer shapes are not decided yet"),
+        match self.commit(batch, Instant::now() + self.timing.limit).await {
+            Ok(_) => {
+                tracing::info!(entries, states, "all members support newer format versions; cluster upgraded")
+            }
+            Err(error) => tracing::debug!(%error, "failed to commit format upgrade; retrying"),
         }
     }
 
-    /// Takes nodes in, or notes where members are now, unless one of them does not read what is written. Each must have said at
-    /// its address who it is.
-    pub(super) async fn change_to(&self, nodes: BTreeMap<NodeId, Peer>) -> Result<(), OperateError> {
-        let _nothing_newer_meanwhile = self.shaping.lock().await;
-        if let Some(own) = self.voice.link().own_shapes() {
+    /// Adds nodes or updates their addresses, unless one does not support the formats in use. Each node must already
+    /// have identified itself at its address.
+    pub(super) async fn set_nodes(&self, nodes: BTreeMap<NodeId, Peer>) -> Result<(), OperateError> {
+        let _guard = self.upgrade_lock.lock().await;
+        if let Some(own) = self.rpc_client.link().own_shapes() {
             self.catch_up().await.map_err(failed)?;
             let spoken = self.ledger.look(State::spoken);
             for (id, peer) in nodes.iter().filter(|(id, _)| **id != self.id) {
-                let theirs = self.voice.link().shapes(*id).unwrap_or(Shapes::FIRST);
+                let theirs = self.rpc_client.link().shapes(*id).unwrap_or(Shapes::FIRST);
                 if !theirs.can_follow(spoken) {
                     let why = Incompatible { own, theirs, spoken };
-                    tracing::error!(%peer, %why, "a node of another build cannot be a member");
+                    tracing::error!(%peer, %why, "refusing to add node with incompatible format versions");
                     return Err(failed(format!("{peer} is of another build: {why}")));
                 }
             }

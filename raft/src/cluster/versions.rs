@@ -1,13 +1,11 @@
-//! Which shapes of what is said and written a build reads, and which of them may be written.
+//! Format versions that a build supports, and their negotiation for rolling upgrades.
 //!
-//! Three things have shapes: the frames between processes, the entries of the log, and the states in snapshots. A build reads
-//! each in one or two numbers, so that the processes of a cluster can be replaced one by one: two that meet speak the newest
-//! frames that both read, and the leader writes entries and states in newer shapes only once every member has said that it
-//! reads them. That this is so is an entry itself ([`Command::Speak`](crate::command::Command::Speak)): it outlives the leader,
-//! and from then on whoever does not read those shapes is refused.
+//! Frames, log entries and snapshots are versioned separately, and a build reads one or two versions of each. Two peers
+//! use the newest frame version that both support. The leader writes newer entries and snapshots only once every member
+//! has advertised support. That switch is itself a log entry ([`Command::Speak`](crate::command::Command::Speak)), so
+//! it survives leader changes; from then on, nodes without support are rejected.
 //!
-//! **Invariants**: what all members speak never grows older. A member that has said nothing reads the [first](Shapes::FIRST)
-//! shapes and nothing else.
+//! Invariants: the versions in use never decrease. A member that advertises nothing supports only [`Shapes::FIRST`].
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -18,29 +16,26 @@ use crate::{
     machine,
 };
 
-/// Numbers of shapes that are read.
+/// An inclusive range of supported format versions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Readable {
-    /// The oldest.
     pub oldest: u16,
-    /// The newest.
     pub newest: u16,
 }
 
 impl Readable {
-    /// From one number to another.
     #[must_use]
     pub const fn new(oldest: u16, newest: u16) -> Self {
         Self { oldest, newest }
     }
 
-    /// Whether this one is read.
+    /// Whether version `number` is supported.
     #[must_use]
     pub const fn reads(self, number: u16) -> bool {
         self.oldest <= number && number <= self.newest
     }
 
-    /// The newest that both read.
+    /// The newest version in both ranges.
     #[must_use]
     pub fn newest_with(self, other: Self) -> Option<u16> {
         let newest = self.newest.min(other.newest);
@@ -55,30 +50,30 @@ impl fmt::Display for Readable {
     }
 }
 
-/// What one build reads. Said after the handshake, in a shape of its own that belongs to the version of that.
+/// Format versions that a build supports. Exchanged in the handshake, whose version governs this type's encoding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shapes {
-    /// Requests and answers.
+    /// Requests and responses.
     pub frames: Readable,
-    /// Entries of the log.
+    /// Log entries.
     pub entries: Readable,
-    /// States in snapshots.
+    /// Snapshots.
     pub states: Readable,
 }
 
 impl Shapes {
-    /// Of this build.
+    /// Versions that this build supports.
     pub const OWN: Self = Self {
         frames: Readable::new(1, SCHEMA),
         entries: Readable::new(1, command::SCHEMA),
         states: Readable::new(1, machine::SCHEMA),
     };
 
-    /// Of builds that do not say.
+    /// Versions assumed for a build that advertises none.
     pub const FIRST: Self =
         Self { frames: Readable::new(1, 1), entries: Readable::new(1, 1), states: Readable::new(1, 1) };
 
-    /// Whether a member that reads these can be of a cluster that writes those.
+    /// Whether a node with these versions can be a member of a cluster that writes `spoken`.
     #[must_use]
     pub const fn can_follow(&self, spoken: Spoken) -> bool {
         self.entries.reads(spoken.entries) && self.states.reads(spoken.states)
@@ -91,19 +86,22 @@ impl fmt::Display for Shapes {
     }
 }
 
-/// Two that cannot work together.
+/// Format version mismatch between two peers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("it reads {theirs}; here {own} are read and entries {}, states {} are written", spoken.entries, spoken.states)]
+#[error(
+    "peer supports {theirs}; this node supports {own}; cluster writes entries {}, states {}",
+    spoken.entries, spoken.states
+)]
 pub struct Incompatible {
-    /// What this side reads.
+    /// Versions that this side supports.
     pub own: Shapes,
-    /// What the other side reads.
+    /// Versions that the peer supports.
     pub theirs: Shapes,
-    /// What this side knows to be written in the cluster.
+    /// Versions that the cluster writes, as known to this side.
     pub spoken: Spoken,
 }
 
-/// Newer shapes that every member reads; none if there is nothing newer, or not every member has said what it reads.
+/// Returns the versions to upgrade to. `None` if there are no newer ones, or a member has not advertised its own.
 pub(crate) fn next(
     spoken: Spoken,
     own: Shapes,
@@ -116,7 +114,7 @@ pub(crate) fn next(
         next.states = next.states.min(other.states.newest);
     }
     let next = next.max_of(spoken);
-    // States keep it from their second shape on.
+    // Snapshots can record the upgrade only from version 2 on.
     (next != spoken && next.states >= 2).then_some(next)
 }
 
@@ -134,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_that_both_read_is_spoken() {
+    fn newest_common_version_is_chosen() {
         let all = [(1, 1), (1, 2), (2, 3), (3, 4)].map(|(oldest, newest)| Readable::new(oldest, newest));
         let with = |one: usize| all.map(|other| all[one].newest_with(other));
         assert_eq!(with(0), [Some(1), Some(1), None, None]);
@@ -144,33 +142,30 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_grows_newer_once_all_read_it_and_never_older() {
+    fn upgrade_needs_all_members_and_never_reverts() {
         let (first, own) = (Spoken::default(), shapes((1, 2), (1, 3)));
         assert_eq!(next(first, own, []), Some(Spoken { entries: 2, states: 3 }), "alone");
-        assert_eq!(next(first, own, [Some(own), None]), None, "one has said nothing yet");
-        assert_eq!(next(first, own, [Some(own), Some(Shapes::FIRST)]), None, "one is of before");
+        assert_eq!(next(first, own, [Some(own), None]), None, "a member has not advertised yet");
+        assert_eq!(next(first, own, [Some(own), Some(Shapes::FIRST)]), None, "a member runs an old build");
         let between = shapes((1, 2), (1, 2));
         let spoken = next(first, own, [Some(own), Some(between)]).unwrap();
         assert_eq!(spoken, Spoken { entries: 2, states: 2 });
-        assert_eq!(next(spoken, own, [Some(Shapes::FIRST)]), None, "nothing is taken back");
+        assert_eq!(next(spoken, own, [Some(Shapes::FIRST)]), None, "no downgrade");
         assert_eq!(next(spoken, own, [Some(own)]), Some(Spoken { entries: 2, states: 3 }));
     }
 
     #[test]
-    fn what_the_states_could_not_keep_is_not_begun_with() {
+    fn no_upgrade_unless_snapshots_can_record_it() {
         assert_eq!(next(Spoken::default(), shapes((1, 2), (1, 1)), []), None);
     }
 
     #[test]
-    fn who_reads_less_or_nothing_as_old_cannot_follow() {
+    fn too_old_or_too_new_build_cannot_follow() {
         let spoken = Spoken { entries: 2, states: 2 };
         assert!(shapes((1, 2), (1, 2)).can_follow(spoken) && shapes((2, 3), (2, 2)).can_follow(spoken));
         assert!(!Shapes::FIRST.can_follow(spoken));
         assert!(!shapes((1, 2), (1, 1)).can_follow(spoken));
         assert!(!shapes((3, 4), (2, 2)).can_follow(spoken), "a build after the next");
-        assert!(
-            Shapes::OWN.can_follow(Spoken::default()),
-            "this build takes over what the one before has written"
-        );
+        assert!(Shapes::OWN.can_follow(Spoken::default()), "this build reads the previous build's data");
     }
 }

@@ -1,7 +1,7 @@
-//! Groups: who has a seat, and the shards they share.
+//! State machine logic for groups and their shards.
 //!
-//! **Invariants**: an epoch changes with every view and only grows. A group keeps its last epoch when the last member
-//! leaves, and its next first member decides anew how many shards there are.
+//! Invariants: the epoch increases with every view. An empty group keeps its last epoch, and the next member to join
+//! sets the shard count again.
 use serde::{Deserialize, Serialize};
 
 use super::{Stamp, State, session, shards::Shards};
@@ -10,7 +10,7 @@ use crate::{
     command::{Event, Opening, Refusal, Reply},
 };
 
-/// A group that somebody has joined at some time.
+/// A group that has had at least one member.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct GroupState {
     epoch: Epoch,
@@ -81,7 +81,7 @@ impl State {
         Ok(Reply::Done)
     }
 
-    /// Takes away a seat; the shards of the session go to the others at once.
+    /// Removes a member and immediately reassigns its shards.
     pub(super) fn leave(&mut self, at: Stamp, id: SessionId, group: GroupName, events: &mut Vec<Event>) {
         let Some(state) = self.groups.get_mut(&group) else { return };
         state.seats.retain(|seat| seat.session != id);

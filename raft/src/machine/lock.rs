@@ -1,7 +1,7 @@
-//! Locks: one holder, then first come first served.
+//! State machine logic for locks: one holder and a FIFO queue.
 //!
-//! **Invariants**: a lock exists as long as it is held. The holder is not in its own queue, nobody is in it twice, and
-//! each grant has the token of the command that made it.
+//! Invariants: a lock exists only while it is held. A session appears at most once, as holder or waiter. Each grant has
+//! the token of the command that caused it.
 use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
@@ -12,7 +12,7 @@ use crate::{
     command::{Event, MAX_WAITING, Opening, Refusal, Reply},
 };
 
-/// A lock that is held.
+/// A held lock.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct LockState {
     holder: SessionId,
@@ -34,7 +34,7 @@ impl LockState {
     }
 }
 
-/// What an attempt to take a lock comes to.
+/// Outcome of an attempt to acquire a lock.
 enum Attempt {
     Settled(Reply),
     Take,
@@ -93,8 +93,14 @@ impl State {
         Ok(reply)
     }
 
-    /// Takes a session out of a lock or its queue; the next in line, if any, holds it from now on.
-    pub(super) fn give_up(&mut self, at: Stamp, id: SessionId, name: &LockName, events: &mut Vec<Event>) {
+    /// Removes a session as holder or waiter. If it was the holder, the next waiter acquires the lock.
+    pub(super) fn release_lock(
+        &mut self,
+        at: Stamp,
+        id: SessionId,
+        name: &LockName,
+        events: &mut Vec<Event>,
+    ) {
         let Some(lock) = self.locks.get_mut(name) else { return };
         if lock.holder != id {
             lock.queue.retain(|&waiting| waiting != id);

@@ -1,9 +1,9 @@
-//! The state machine: what each command does to sessions, locks and groups.
+//! The replicated state machine for sessions, locks and groups.
 //!
-//! **Invariants**
-//! - [`apply`] is a pure function of state, index and command: no clock, no IO, no randomness, no unordered iteration.
-//! - A session that is not in `sessions` holds no lock, waits for none and sits in no group.
-//! - A refused command changes nothing but the applied index.
+//! Invariants:
+//! - [`apply`] is a pure function of state, index and command: no clock, I/O, randomness or unordered iteration.
+//! - A session that is not in `sessions` holds no lock, waits for none and belongs to no group.
+//! - A rejected command changes only the applied index.
 mod group;
 mod lock;
 mod session;
@@ -23,15 +23,15 @@ use crate::{
     command::{Command, Ending, Event, Outcome, Refusal, Reply, Spoken},
 };
 
-/// Number of the newest shape of [`State`]; one more with every change. The one before is read as well.
+/// Newest format version of [`State`]. Increment it with every change; the previous one stays readable.
 pub const SCHEMA: u16 = 2;
 
-/// The state as stored, with the schema it is written with: the schema, the state and, from 2 on, what all members read.
+/// Serialized form of the state: the schema version, the state and, since schema 2, the format versions in use.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Snapshot {
-    /// The newest that all members read.
+    /// The newest version that all members support.
     pub schema: u16,
-    /// Everything decided up to its applied index.
+    /// The state as of its applied index.
     pub state: State,
 }
 
@@ -42,7 +42,7 @@ impl From<State> for Snapshot {
 }
 
 impl Snapshot {
-    /// In the shape that everybody reads, for whoever is no member.
+    /// Creates a schema 1 snapshot, which every client can read.
     #[must_use]
     pub const fn for_anybody(state: State) -> Self {
         Self { schema: 1, state }
@@ -73,15 +73,15 @@ impl<'de> Deserialize<'de> for Snapshot {
             }
 
             fn visit_seq<A: SeqAccess<'de>>(self, mut parts: A) -> Result<Snapshot, A::Error> {
-                let cut = || A::Error::custom("the state is cut off");
-                let schema: u16 = parts.next_element()?.ok_or_else(cut)?;
+                let truncated = || A::Error::custom("truncated snapshot");
+                let schema: u16 = parts.next_element()?.ok_or_else(truncated)?;
                 if schema > SCHEMA {
-                    let reason = format!("the state was written by a newer version (schema {schema})");
+                    let reason = format!("the snapshot was written by a newer version (schema {schema})");
                     return Err(A::Error::custom(reason));
                 }
-                let mut state: State = parts.next_element()?.ok_or_else(cut)?;
+                let mut state: State = parts.next_element()?.ok_or_else(truncated)?;
                 if schema >= 2 {
-                    state.spoken = parts.next_element()?.ok_or_else(cut)?;
+                    state.spoken = parts.next_element()?.ok_or_else(truncated)?;
                 }
                 Ok(Snapshot { schema, state })
             }
@@ -90,7 +90,7 @@ impl<'de> Deserialize<'de> for Snapshot {
     }
 }
 
-/// Everything that was decided so far.
+/// The result of applying all committed commands.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
     incarnation: u16,
@@ -98,14 +98,14 @@ pub struct State {
     sessions: BTreeMap<SessionId, SessionState>,
     locks: BTreeMap<LockName, LockState>,
     groups: BTreeMap<GroupName, GroupState>,
-    /// Sessions last renewed before this index are of an older incarnation: they cannot be renewed any more.
+    /// Sessions last renewed before this index belong to an older incarnation and cannot be renewed.
     fenced: Index,
-    /// Written beside the state, from its schema 2 on.
+    /// Serialized by [`Snapshot`] since schema 2.
     #[serde(skip)]
     spoken: Spoken,
 }
 
-/// The number under which one command's decisions are known.
+/// The token, epoch and index assigned to one command.
 #[derive(Debug, Clone, Copy)]
 struct Stamp {
     token: Token,
@@ -114,31 +114,31 @@ struct Stamp {
 }
 
 impl State {
-    /// Nothing decided yet, continuing after `last`: the first command gets a greater token.
+    /// Creates an empty state whose first command gets a token above `last`.
     #[must_use]
     pub fn after(last: Token) -> Self {
         Self { incarnation: last.incarnation(), applied: last.index(), ..Self::default() }
     }
 
-    /// Index of the last command.
+    /// Index of the last applied command.
     #[must_use]
     pub const fn applied(&self) -> Index {
         self.applied
     }
 
-    /// How often the cluster was restored.
+    /// Incarnation number, raised by each restore.
     #[must_use]
     pub const fn incarnation(&self) -> u16 {
         self.incarnation
     }
 
-    /// The shapes that all members read.
+    /// Format versions that the cluster writes.
     #[must_use]
     pub const fn spoken(&self) -> Spoken {
         self.spoken
     }
 
-    /// No token was greater so far.
+    /// Upper bound of all tokens issued so far.
     #[must_use]
     pub const fn last_token(&self) -> Token {
         Token::new(self.incarnation, self.applied)
@@ -150,19 +150,19 @@ impl State {
         self.sessions.contains_key(&session)
     }
 
-    /// Every open session with its ttl and the index of its last renewal.
+    /// Every open session with its TTL and the index of its last renewal.
     pub fn sessions(&self) -> impl Iterator<Item = (SessionId, std::time::Duration, Index)> + '_ {
         self.sessions.iter().map(|(id, session)| (*id, session.ttl, session.renewed))
     }
 
-    /// The token by which a session holds a lock.
+    /// The token of the lock that `session` holds, if any.
     #[must_use]
     pub fn grant(&self, session: SessionId) -> Option<Token> {
         let locks = &self.sessions.get(&session)?.locks;
         locks.iter().find_map(|lock| self.locks.get(lock)?.token_of(session))
     }
 
-    /// A lock as it stands.
+    /// Current status of a lock.
     #[must_use]
     pub fn lock(&self, lock: &LockName) -> LockStatus {
         let state = self.locks.get(lock);
@@ -173,28 +173,28 @@ impl State {
         }
     }
 
-    /// The locks that are held.
+    /// Names of the held locks.
     pub fn locks(&self) -> impl Iterator<Item = &LockName> {
         self.locks.keys()
     }
 
-    /// The groups that somebody has joined at some time.
+    /// Names of all groups that have ever had a member.
     pub fn groups(&self) -> impl Iterator<Item = &GroupName> {
         self.groups.keys()
     }
 
-    /// A group as it stands.
+    /// Current view of a group.
     #[must_use]
     pub fn view(&self, group: &GroupName) -> View {
         self.groups.get(group).map_or_else(|| View::empty(group.clone()), |state| state.view(group))
     }
 
-    /// Nothing but how far somebody else's state had got.
+    /// Creates an empty state that only records a position, for a mirror.
     pub(crate) fn at(applied: Index, incarnation: u16) -> Self {
         Self { applied, incarnation, ..Self::default() }
     }
 
-    /// Starts the tokens over, as a node would that does not keep them.
+    /// Resets the token sequence, to simulate a node that does not persist it.
     #[cfg(feature = "testing")]
     pub(crate) const fn forget_tokens(&mut self) {
         self.applied = Index(0);
@@ -234,16 +234,16 @@ impl State {
                 Ok(Reply::Done)
             }
             Command::Speak(spoken) => {
-                // It is kept by states from their second shape on: whoever reads this command reads that.
-                let kept = Spoken { states: 2, ..Spoken::default() };
-                self.spoken = self.spoken.max_of(*spoken).max_of(kept);
+                // Only snapshot version 2 and later can record this, and any build that reads this command supports it.
+                let minimum = Spoken { states: 2, ..Spoken::default() };
+                self.spoken = self.spoken.max_of(*spoken).max_of(minimum);
                 Ok(Reply::Done)
             }
         }
     }
 }
 
-/// Carries out the command at `index` of the log.
+/// Applies the command at log position `index`.
 pub fn apply(state: &mut State, index: Index, command: &Command) -> Outcome {
     if index <= state.applied {
         return Outcome { reply: Reply::Refused(Refusal::OutOfOrder(state.applied)), events: Vec::new() };

@@ -1,6 +1,6 @@
-//! Sessions: opened by the first command that needs them, renewed, ended with all they hold.
+//! State machine logic for sessions: opening on first use, renewing and ending.
 //!
-//! **Invariant**: a session lists every lock it holds or waits for and every group it sits in, and those list it.
+//! Invariant: a session lists each lock it holds or waits for and each group it belongs to, and they list the session.
 use std::{collections::BTreeSet, time::Duration};
 
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,6 @@ use crate::{
     command::{Ending, Event, Opening, Refusal, Reply, TTL_RANGE},
 };
 
-/// An open session.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SessionState {
     pub(super) ttl: Duration,
@@ -21,7 +20,7 @@ pub(super) struct SessionState {
 }
 
 impl State {
-    /// The session, opened now unless it is open already. To be called when nothing can be refused any more.
+    /// Returns the session, opening it if necessary. Call only once the command can no longer be rejected.
     pub(super) fn open(&mut self, at: Stamp, opening: Opening, events: &mut Vec<Event>) -> &mut SessionState {
         self.sessions.entry(opening.session).or_insert_with(|| {
             events.push(Event::Renewed(opening.session, opening.ttl));
@@ -47,12 +46,12 @@ impl State {
         Reply::Renewed { unknown }
     }
 
-    /// Ends a session, hands its locks to the next in line and its shards to the other members.
+    /// Ends a session, passing its locks to the next waiters and its shards to the other members.
     pub(super) fn end(&mut self, at: Stamp, id: SessionId, ending: Ending, events: &mut Vec<Event>) {
         let Some(session) = self.sessions.remove(&id) else { return };
         events.push(Event::Ended(id, ending));
         for lock in &session.locks {
-            self.give_up(at, id, lock, events);
+            self.release_lock(at, id, lock, events);
         }
         for group in session.groups {
             self.leave(at, id, group, events);
@@ -60,7 +59,7 @@ impl State {
     }
 }
 
-/// Refuses a ttl that is no use to anybody.
+/// Rejects a TTL outside [`TTL_RANGE`].
 pub(super) fn check(opening: Opening) -> Result<(), Refusal> {
     if TTL_RANGE.contains(&opening.ttl) { Ok(()) } else { Err(Refusal::TtlOutOfRange) }
 }

@@ -1,18 +1,19 @@
-//! Which member owns which shard, moving as few as possible.
+//! Assigns shards to group members, moving as few as possible.
 //!
-//! A shard that changes hands between two live members is first *releasing*: the old owner keeps it until it says that it
-//! has stopped, or dies. What has no live owner goes to its new one at once.
+//! A shard that moves between live members is first *releasing*: the old owner keeps it until it confirms the hand-over
+//! or its session ends. A shard without a live owner moves immediately.
 //!
-//! **Invariants**: with at least one member every shard has exactly one owner, which is a member, and so is whom it is
-//! releasing to. Shares, counted by who will have a shard in the end, differ by at most one. A shard's token changes
-//! exactly when its owner does.
+//! Invariants:
+//! - In a non-empty group every shard has exactly one owner. Owners and release targets are members.
+//! - Once pending releases complete, the members' shard counts differ by at most one.
+//! - A shard's token changes exactly when its owner does.
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Epoch, SessionId, Span, Token};
 
-/// One shard's owner.
+/// Ownership of one shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Slot {
     owner: SessionId,
@@ -25,13 +26,13 @@ impl Slot {
         Self { owner, token, releasing: None }
     }
 
-    /// Who will have it in the end.
-    fn heir(&self) -> SessionId {
+    /// The owner after any pending release.
+    fn target(&self) -> SessionId {
         self.releasing.map_or(self.owner, |(to, _)| to)
     }
 }
 
-/// The shards of a group; stored as spans.
+/// The shards of a group, serialized as spans.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "Stored", into = "Stored")]
 pub(super) struct Shards(Vec<Option<Slot>>);
@@ -42,16 +43,16 @@ struct Stored {
     spans: Vec<Span>,
 }
 
-/// A member's part while shards are being dealt out anew.
+/// A member's current and target shard count during a rebalance.
 #[derive(Debug, Default)]
 struct Share {
     has: usize,
-    due: usize,
+    quota: usize,
 }
 
 impl Share {
     const fn lacks(&self) -> bool {
-        self.has < self.due
+        self.has < self.quota
     }
 }
 
@@ -64,7 +65,7 @@ impl Shards {
         self.0.len()
     }
 
-    /// Neighbours that agree in everything, as one.
+    /// Merges adjacent shards with identical state into spans.
     pub(super) fn spans(&self) -> Vec<Span> {
         let mut spans: Vec<Span> = Vec::new();
         for (shard, slot) in (0..=u16::MAX).zip(&self.0) {
@@ -80,12 +81,12 @@ impl Shards {
         spans
     }
 
-    /// Gives what `owner` was asked to release up to `epoch` to whom it is promised. Says whether anything moved.
+    /// Completes the releases requested of `owner` up to `epoch`. Returns whether any shard moved.
     pub(super) fn hand_over(&mut self, owner: SessionId, epoch: Epoch, token: Token) -> bool {
         let mut moved = false;
         for slot in self.0.iter_mut().flatten().filter(|slot| slot.owner == owner) {
-            if let Some((to, asked)) = slot.releasing
-                && asked <= epoch
+            if let Some((to, requested)) = slot.releasing
+                && requested <= epoch
             {
                 *slot = Slot::owned(to, token);
                 moved = true;
@@ -94,18 +95,18 @@ impl Shards {
         moved
     }
 
-    /// Deals the shards out to `members` anew, each keeping what it has as far as that is fair.
+    /// Rebalances the shards over `members`. Each keeps its shards up to its quota.
     pub(super) fn reassign(&mut self, members: &[SessionId], token: Token, epoch: Epoch) {
         let mut shares: BTreeMap<SessionId, Share> =
             members.iter().map(|&id| (id, Share::default())).collect();
         for entry in &mut self.0 {
             let live = entry.and_then(|slot| settle(slot, &shares, token));
             *entry = live;
-            if let Some(share) = live.and_then(|slot| shares.get_mut(&slot.heir())) {
+            if let Some(share) = live.and_then(|slot| shares.get_mut(&slot.target())) {
                 share.has += 1;
             }
         }
-        deal(&mut shares, members, self.0.len());
+        set_quotas(&mut shares, members, self.0.len());
         let mut spare = self.take_surplus(&mut shares);
         for own in [true, false] {
             for (&id, share) in &mut shares {
@@ -118,20 +119,20 @@ impl Shards {
         }
     }
 
-    /// Shards that are beyond their heir's due or have none, in ascending order. Promises not yet kept are taken back first.
+    /// Collects unowned and over-quota shards, in ascending order. Shards with a pending release are taken first.
     fn take_surplus(&self, shares: &mut BTreeMap<SessionId, Share>) -> Vec<usize> {
         let mut spare = Vec::new();
-        for promised in [true, false] {
+        for pending in [true, false] {
             for (shard, slot) in self.0.iter().enumerate().rev() {
                 let Some(slot) = slot else {
-                    if promised {
+                    if pending {
                         spare.push(shard);
                     }
                     continue;
                 };
-                if slot.releasing.is_some() == promised
-                    && let Some(share) = shares.get_mut(&slot.heir())
-                    && share.has > share.due
+                if slot.releasing.is_some() == pending
+                    && let Some(share) = shares.get_mut(&slot.target())
+                    && share.has > share.quota
                 {
                     share.has -= 1;
                     spare.push(shard);
@@ -142,7 +143,7 @@ impl Shards {
         spare
     }
 
-    /// Gives a spare shard to a member, or promises it; with `own` only if it is the member's already. Says whether it did.
+    /// Assigns a spare shard to `id` or starts its release; with `own`, only if `id` owns it. Returns whether it did.
     fn give(&mut self, shard: usize, id: SessionId, own: bool, token: Token, epoch: Epoch) -> bool {
         let Some(entry) = self.0.get_mut(shard) else { return false };
         let given = match *entry {
@@ -150,8 +151,8 @@ impl Shards {
             _ if own => return false,
             None => Slot::owned(id, token),
             Some(slot) => {
-                let asked = slot.releasing.map_or(epoch, |(_, asked)| asked);
-                Slot { releasing: Some((id, asked)), ..slot }
+                let requested = slot.releasing.map_or(epoch, |(_, requested)| requested);
+                Slot { releasing: Some((id, requested)), ..slot }
             }
         };
         *entry = Some(given);
@@ -159,25 +160,25 @@ impl Shards {
     }
 }
 
-/// A slot without those who are gone; none if nobody is left for it.
+/// Removes departed members from a slot. Returns `None` if that leaves it unowned.
 fn settle(slot: Slot, members: &BTreeMap<SessionId, Share>, token: Token) -> Option<Slot> {
-    let heir = slot.releasing.filter(|(to, _)| members.contains_key(to));
-    match (members.contains_key(&slot.owner), heir) {
+    let target = slot.releasing.filter(|(to, _)| members.contains_key(to));
+    match (members.contains_key(&slot.owner), target) {
         (true, releasing) => Some(Slot { releasing, ..slot }),
         (false, Some((to, _))) => Some(Slot::owned(to, token)),
         (false, None) => None,
     }
 }
 
-/// Says how many shards each is due; who has most keeps most, and earlier members go before later ones.
-fn deal(shares: &mut BTreeMap<SessionId, Share>, members: &[SessionId], shards: usize) {
+/// Sets each member's quota. The remainder goes to the members with the most shards, ties broken by join order.
+fn set_quotas(shares: &mut BTreeMap<SessionId, Share>, members: &[SessionId], shards: usize) {
     let Some(each) = shards.checked_div(members.len()) else { return };
     let more = shards - each * members.len();
     let mut ranked: Vec<SessionId> = members.to_vec();
     ranked.sort_by_key(|id| std::cmp::Reverse(shares.get(id).map_or(0, |share| share.has)));
     for (rank, id) in ranked.iter().enumerate() {
         if let Some(share) = shares.get_mut(id) {
-            share.due = each + usize::from(rank < more);
+            share.quota = each + usize::from(rank < more);
         }
     }
 }
@@ -240,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn any_number_of_members_shares_fairly_and_one_more_or_less_moves_one_share() {
+    fn assignment_is_balanced_and_moves_one_share() {
         for count in [1, 2, 3, 7, 64, 65, 100, 4095, 4096, 5000] {
             let more = members(count + 1);
             let (newcomer, fewer) = more.split_last().unwrap();
@@ -250,7 +251,7 @@ mod tests {
             let before = owners(&shards);
 
             reassign(&mut shards, &more, 2);
-            assert_eq!(owners(&shards), before, "nothing moves before it is handed over");
+            assert_eq!(owners(&shards), before, "no shard moves before the hand-over");
             settle(&mut shards, &more, 2);
             check_fair(&shards, &more);
             let joined = owners(&shards);
@@ -267,23 +268,23 @@ mod tests {
     }
 
     #[test]
-    fn a_promise_is_taken_back_before_anything_else_moves() {
+    fn pending_releases_are_reassigned_first() {
         let all = members(3);
         let mut shards = Shards::unowned(ALL);
         reassign(&mut shards, &all[..1], 1);
         reassign(&mut shards, &all[..2], 2);
         reassign(&mut shards, &all, 3);
-        let promised = |to| {
+        let pending = |to| {
             shards.0.iter().flatten().filter(|slot| slot.releasing.map(|(to, _)| to) == Some(to)).count()
         };
-        assert_eq!((promised(all[1]), promised(all[2])), (1365, 1365));
-        let first_asked = shards
+        assert_eq!((pending(all[1]), pending(all[2])), (1365, 1365));
+        let first_requested = shards
             .0
             .iter()
             .flatten()
             .filter_map(|slot| slot.releasing)
-            .filter(|(_, asked)| asked.index() == Index(2));
-        assert_eq!(first_asked.count(), 2048, "what was asked for stays asked for, whoever gets it");
+            .filter(|(_, requested)| requested.index() == Index(2));
+        assert_eq!(first_requested.count(), 2048, "a release keeps its epoch when its target changes");
 
         reassign(&mut shards, &all[..1], 4);
         let untouched = Slot::owned(all[0], Token::new(0, Index(1)));
@@ -291,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn the_heir_of_a_dead_owner_takes_over_at_once() {
+    fn release_completes_when_owner_leaves() {
         let all = members(2);
         let mut shards = Shards::unowned(ALL);
         reassign(&mut shards, &all[..1], 1);
@@ -301,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_was_asked_for_by_then_is_handed_over() {
+    fn hand_over_covers_only_releases_up_to_its_epoch() {
         let all = members(2);
         let mut shards = Shards::unowned(ALL);
         reassign(&mut shards, &all[..1], 1);

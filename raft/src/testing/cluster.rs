@@ -1,6 +1,7 @@
-//! Clusters in one process, on disks and a network in memory.
+//! In-process test clusters with in-memory disks and network.
 //!
-//! **Invariants**: a machine's disk outlives its node. Every wait is for a condition and ends by [`LIMIT`](super::LIMIT).
+//! Invariants: a machine's disk outlives its node. Every wait is for a condition and times out after
+//! [`LIMIT`](super::LIMIT).
 use std::sync::Arc;
 
 use super::{Nodes, disk::MemoryDisk, net::MemoryNet, within};
@@ -9,29 +10,27 @@ use crate::{
     cluster::{Node, Operated, Operation, Peer, Timing},
 };
 
-/// Some machines.
+/// A set of simulated machines.
 #[derive(Debug)]
 pub struct Machines {
-    /// What joins them.
+    /// The network between them.
     pub net: MemoryNet,
     /// The machines, by number.
     pub machines: Vec<Machine>,
     timing: Timing,
 }
 
-/// A disk, and the node on it while it is up.
+/// A simulated machine.
 #[derive(Debug)]
 pub struct Machine {
-    /// Its address.
     pub peer: Peer,
-    /// Its disk.
     pub disk: MemoryDisk,
-    /// The node.
+    /// `None` while the machine is down.
     pub node: Option<Arc<Node>>,
 }
 
 impl Machines {
-    /// Fresh machines that are up and belong to no cluster.
+    /// Starts `count` machines that belong to no cluster.
     pub async fn fresh(count: usize, timing: Timing) -> Self {
         let mut all = Self { net: MemoryNet::default(), machines: Vec::new(), timing };
         for _ in 0..count {
@@ -40,12 +39,12 @@ impl Machines {
         all
     }
 
-    /// A cluster of so many voters, up and led.
+    /// Bootstraps a cluster of `count` nodes and waits for a leader.
     pub async fn cluster(count: usize) -> Self {
         Self::cluster_with(count, Timing::default()).await
     }
 
-    /// The same with other time-outs.
+    /// Like [`Self::cluster`], with custom timing.
     pub async fn cluster_with(count: usize, timing: Timing) -> Self {
         let all = Self::fresh(count, timing).await;
         let peers = all.machines.iter().skip(1).map(|machine| machine.peer.clone()).collect();
@@ -55,12 +54,12 @@ impl Machines {
         all
     }
 
-    /// Other time-outs, or another clock, for machines started from now on.
+    /// Sets the timing of machines started from now on.
     pub fn set_timing(&mut self, timing: Timing) {
         self.timing = timing;
     }
 
-    /// Adds a fresh machine, up. Says its number.
+    /// Adds and starts a new machine. Returns its number.
     pub async fn add(&mut self) -> usize {
         let number = self.machines.len();
         let peer = Peer { name: format!("machine-{number}"), address: format!("machine-{number}:1") };
@@ -69,7 +68,7 @@ impl Machines {
         number
     }
 
-    /// The node of a machine that is up.
+    /// The node of a running machine.
     #[must_use]
     pub fn node(&self, number: usize) -> &Arc<Node> {
         let node = self.machines.get(number).and_then(|machine| machine.node.as_ref());
@@ -87,7 +86,7 @@ impl Machines {
         machine.node = Some(node);
     }
 
-    /// Kills a process; with `power`, the machine under it, too.
+    /// Kills a machine's process. With `power`, unsynced data is lost too.
     pub async fn kill(&mut self, number: usize, power: bool) {
         let machine = self.machines.get_mut(number).expect("a machine");
         if power {
@@ -101,7 +100,7 @@ impl Machines {
         }
     }
 
-    /// The number of the machine that leads, once the nodes that are up agree on one that is.
+    /// Waits until all running nodes agree on a running leader, and returns its machine number.
     pub async fn led(&self) -> usize {
         within("electing a leader", async {
             loop {
@@ -118,13 +117,13 @@ impl Machines {
         .await
     }
 
-    /// The nodes that are up.
+    /// The running nodes, with their machine numbers.
     pub fn up(&self) -> impl Iterator<Item = (usize, &Arc<Node>)> {
         let all = self.machines.iter().enumerate();
         all.filter_map(|(number, machine)| Some((number, machine.node.as_ref()?)))
     }
 
-    /// A coordinator on each node that is up, for the conformance suite.
+    /// Creates a coordinator on each running node, for the conformance suite.
     #[must_use]
     pub fn coordinators(&self) -> Nodes {
         let mut all = self.up().map(|(_, node)| Arc::new(node.coordinator()) as Arc<dyn Coordinator>);

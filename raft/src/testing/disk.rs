@@ -1,7 +1,7 @@
-//! A disk in memory that can be full, slow, lie about syncing, and lose power.
+//! In-memory disk with fault injection: no space, latency, ignored syncs and power loss.
 //!
-//! **Invariants**: what was not synced is gone after [`MemoryDisk::crash`], but for as much of it as the caller keeps. Whoever
-//! had files open before the crash can do nothing to them after it.
+//! Invariants: [`MemoryDisk::crash`] discards unsynced data, except as much as the caller keeps. Handles from before a
+//! crash fail after it.
 use std::{
     collections::BTreeMap,
     io,
@@ -11,7 +11,7 @@ use std::{
 
 use crate::cluster::{Disk, DiskFile};
 
-/// The disk itself; clones share it, and [`MemoryDisk::attach`] gives it to a node.
+/// Shared handle to an in-memory disk. [`MemoryDisk::attach`] creates a node's view of it.
 #[derive(Debug, Clone, Default)]
 pub struct MemoryDisk(Arc<Mutex<Content>>);
 
@@ -20,7 +20,7 @@ struct Content {
     files: Vec<File>,
     names: BTreeMap<String, usize>,
     durable_names: BTreeMap<String, usize>,
-    life: u64,
+    generation: u64,
     full: bool,
     full_at_sync: bool,
     broken: bool,
@@ -34,12 +34,12 @@ struct Content {
 struct File {
     now: Vec<u8>,
     durable: Vec<u8>,
-    /// Both are the same up to here.
+    /// Length of the common prefix of `now` and `durable`.
     same: usize,
 }
 
 impl File {
-    /// Something was written, or cut off, at this place.
+    /// Records a write or truncation at offset `at`.
     fn touch(&mut self, at: usize) {
         self.same = self.same.min(at);
     }
@@ -51,31 +51,31 @@ impl File {
     }
 }
 
-/// What a node does to the disk between two crashes.
+/// A node's view of the disk, valid until the next crash or kill.
 #[derive(Debug)]
 pub struct Attached {
     disk: MemoryDisk,
-    life: u64,
+    generation: u64,
 }
 
 #[derive(Debug)]
 struct OpenFile {
     disk: MemoryDisk,
-    life: u64,
+    generation: u64,
     id: usize,
 }
 
 impl MemoryDisk {
-    /// The disk for a node that starts now.
+    /// Attaches the disk to a starting node.
     #[must_use]
     pub fn attach(&self) -> Arc<dyn Disk> {
-        Arc::new(Attached { disk: self.clone(), life: self.lock().life })
+        Arc::new(Attached { disk: self.clone(), generation: self.lock().generation })
     }
 
-    /// Cuts the power: what was not synced is lost, but for the first `keep` bytes of what was appended to each file.
+    /// Simulates power loss. Unsynced data is lost, except the first `keep` bytes appended to each file.
     pub fn crash(&self, keep: usize) {
         let mut content = self.lock();
-        content.life += 1;
+        content.generation += 1;
         for file in &mut content.files {
             let appended = file.now.get(file.durable.len()..).unwrap_or_default();
             let kept = appended.get(..keep).unwrap_or(appended).to_vec();
@@ -86,49 +86,49 @@ impl MemoryDisk {
         content.names = content.durable_names.clone();
     }
 
-    /// Kills the process, not the machine: what was written stays.
+    /// Simulates a process kill. Unsynced data survives.
     pub fn kill(&self) {
-        self.lock().life += 1;
+        self.lock().generation += 1;
     }
 
-    /// Whether there is no room left.
+    /// Makes writes fail with `StorageFull`.
     pub fn set_full(&self, full: bool) {
         self.lock().full = full;
     }
 
-    /// Whether there turns out to be no room when something is synced.
+    /// Makes file syncs fail with `StorageFull`.
     pub fn set_full_at_sync(&self, full: bool) {
         self.lock().full_at_sync = full;
     }
 
-    /// Whether there is no room at present.
+    /// Whether either disk-full fault is active.
     #[must_use]
     pub fn is_full(&self) -> bool {
         let content = self.lock();
         content.full || content.full_at_sync
     }
 
-    /// Whether every write fails.
+    /// Makes every write fail.
     pub fn set_broken(&self, broken: bool) {
         self.lock().broken = broken;
     }
 
-    /// Whether syncing does nothing and says it did.
+    /// Makes syncs succeed without persisting anything.
     pub fn set_lies(&self, lies: bool) {
         self.lock().lies = lies;
     }
 
-    /// How long a write takes.
+    /// Sets the write latency.
     pub fn set_delay(&self, delay: Duration) {
         self.lock().delay = delay;
     }
 
-    /// How far ahead files are filled with zeros.
+    /// Sets the preallocation size.
     pub fn set_ahead(&self, bytes: u64) {
         self.lock().ahead = bytes;
     }
 
-    /// How often something was synced.
+    /// Number of syncs so far.
     #[must_use]
     pub fn syncs(&self) -> u64 {
         self.lock().syncs
@@ -140,7 +140,7 @@ impl MemoryDisk {
         self.lock().names.keys().cloned().collect()
     }
 
-    /// The content of a file; empty if there is none.
+    /// Contents of a file, empty if it does not exist.
     #[must_use]
     pub fn content(&self, name: &str) -> Vec<u8> {
         let content = self.lock();
@@ -148,7 +148,7 @@ impl MemoryDisk {
         file.map(|file| file.now.clone()).unwrap_or_default()
     }
 
-    /// Puts something else into a file, durably.
+    /// Durably replaces a file's contents.
     pub fn overwrite(&self, name: &str, bytes: Vec<u8>) {
         let mut content = self.lock();
         let id = content.create(name);
@@ -158,14 +158,14 @@ impl MemoryDisk {
         content.durable_names.insert(name.to_owned(), id);
     }
 
-    /// Removes a file, durably.
+    /// Durably removes a file.
     pub fn delete(&self, name: &str) {
         let mut content = self.lock();
         content.names.remove(name);
         content.durable_names.remove(name);
     }
 
-    /// A disk with the same content and no memory of what happened to this one.
+    /// Copies the current contents to a new disk without faults or history.
     #[must_use]
     pub fn copy(&self) -> Self {
         let copy = Self::default();
@@ -179,13 +179,17 @@ impl MemoryDisk {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn in_life(&self, life: u64) -> io::Result<MutexGuard<'_, Content>> {
+    fn lock_generation(&self, generation: u64) -> io::Result<MutexGuard<'_, Content>> {
         let content = self.lock();
-        if content.life == life { Ok(content) } else { Err(io::Error::other("the process is gone")) }
+        if content.generation == generation {
+            Ok(content)
+        } else {
+            Err(io::Error::other("the process is gone"))
+        }
     }
 
-    fn writable(&self, life: u64) -> io::Result<MutexGuard<'_, Content>> {
-        let content = self.in_life(life)?;
+    fn writable(&self, generation: u64) -> io::Result<MutexGuard<'_, Content>> {
+        let content = self.lock_generation(generation)?;
         match (content.broken, content.full) {
             (true, _) => Err(io::Error::other("the disk is broken")),
             (_, true) => Err(io::ErrorKind::StorageFull.into()),
@@ -212,34 +216,34 @@ fn missing() -> io::Error {
 
 impl Disk for Attached {
     fn list(&self) -> io::Result<Vec<String>> {
-        Ok(self.disk.in_life(self.life)?.names.keys().cloned().collect())
+        Ok(self.disk.lock_generation(self.generation)?.names.keys().cloned().collect())
     }
 
     fn read(&self, name: &str) -> io::Result<Option<Vec<u8>>> {
-        let content = self.disk.in_life(self.life)?;
+        let content = self.disk.lock_generation(self.generation)?;
         let file = content.names.get(name).and_then(|id| content.files.get(*id));
         Ok(file.map(|file| file.now.clone()))
     }
 
     fn open(&self, name: &str) -> io::Result<Box<dyn DiskFile>> {
-        let mut content = self.disk.in_life(self.life)?;
+        let mut content = self.disk.lock_generation(self.generation)?;
         let id = content.create(name);
-        Ok(Box::new(OpenFile { disk: self.disk.clone(), life: self.life, id }))
+        Ok(Box::new(OpenFile { disk: self.disk.clone(), generation: self.generation, id }))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        let mut content = self.disk.writable(self.life)?;
+        let mut content = self.disk.writable(self.generation)?;
         let id = content.names.remove(from).ok_or_else(missing)?;
         content.names.insert(to.to_owned(), id);
         Ok(())
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.disk.in_life(self.life)?.names.remove(name).map(|_| ()).ok_or_else(missing)
+        self.disk.lock_generation(self.generation)?.names.remove(name).map(|_| ()).ok_or_else(missing)
     }
 
     fn sync(&self) -> io::Result<()> {
-        let mut content = self.disk.writable(self.life)?;
+        let mut content = self.disk.writable(self.generation)?;
         content.syncs += 1;
         if !content.lies {
             content.durable_names = content.names.clone();
@@ -258,7 +262,7 @@ impl Disk for Attached {
 
 impl DiskFile for OpenFile {
     fn write_at(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        let mut content = self.disk.writable(self.life)?;
+        let mut content = self.disk.writable(self.generation)?;
         let file = content.files.get_mut(self.id).ok_or_else(missing)?;
         let start = usize::try_from(offset).map_err(io::Error::other)?;
         let end = start + bytes.len();
@@ -266,14 +270,14 @@ impl DiskFile for OpenFile {
         if file.now.len() < end {
             file.now.resize(end, 0);
         }
-        if let Some(place) = file.now.get_mut(start..end) {
-            place.copy_from_slice(bytes);
+        if let Some(target) = file.now.get_mut(start..end) {
+            target.copy_from_slice(bytes);
         }
         Ok(())
     }
 
     fn set_len(&mut self, length: u64) -> io::Result<()> {
-        let mut content = self.disk.in_life(self.life)?;
+        let mut content = self.disk.lock_generation(self.generation)?;
         let file = content.files.get_mut(self.id).ok_or_else(missing)?;
         let length = usize::try_from(length).map_err(io::Error::other)?;
         file.touch(length.min(file.now.len()));
@@ -282,9 +286,9 @@ impl DiskFile for OpenFile {
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        let mut content = self.disk.writable(self.life)?;
+        let mut content = self.disk.writable(self.generation)?;
         if content.full_at_sync {
-            // Some systems forget what they could not write.
+            // Some kernels discard dirty pages after a failed sync.
             let file = content.files.get_mut(self.id).ok_or_else(missing)?;
             let durable = file.durable.len();
             file.now.iter_mut().skip(durable).for_each(|byte| *byte = 0);

@@ -1,4 +1,4 @@
-//! Cases on groups and their shards.
+//! Conformance cases for groups and shards.
 use std::{collections::BTreeMap, sync::Arc};
 
 use tokio::sync::watch;
@@ -8,15 +8,15 @@ use crate::{
     CoordError, Epoch, Group, GroupName, Holding, Lost, Membership, SessionId, View, command::Refusal,
 };
 
-/// Checks that every shard has exactly one owner and that owners are members (S4); says who owns how many.
+/// Checks that every shard has exactly one owner, which is a member (S4). Returns the shard count per owner.
 fn owners(view: &View) -> BTreeMap<SessionId, usize> {
     let mut counts = BTreeMap::new();
     let mut next = 0;
     for span in &view.spans {
         assert_eq!(span.first, next, "a gap or overlap in {:?}", view.epoch);
         assert!(span.last >= span.first && view.has(span.owner), "{span:?}");
-        if let Some((to, asked)) = span.releasing {
-            assert!(to != span.owner && view.has(to) && asked <= view.epoch, "{span:?}");
+        if let Some((to, requested)) = span.releasing {
+            assert!(to != span.owner && view.has(to) && requested <= view.epoch, "{span:?}");
         }
         *counts.entry(span.owner).or_default() += usize::from(span.last - span.first) + 1;
         next = span.last + 1;
@@ -29,7 +29,7 @@ fn is_settled(view: &View) -> bool {
     view.spans.iter().all(|span| span.releasing.is_none())
 }
 
-/// Hands over whatever the members are asked to, until nothing is left to.
+/// Completes hand-overs until none is pending.
 async fn settle(members: &[Membership], watch: &mut watch::Receiver<Arc<View>>) -> Arc<View> {
     let newest = members.iter().map(Membership::since).max().unwrap_or_default();
     loop {
@@ -45,7 +45,7 @@ async fn settle(members: &[Membership], watch: &mut watch::Receiver<Arc<View>>) 
     }
 }
 
-/// The first member has no one to wait for.
+/// The first member owns all shards immediately.
 pub async fn a_single_member_owns_everything(nodes: &Nodes) {
     let mut watch = nodes.at(1).watch(&GROUP);
     assert!(watch.borrow().members.is_empty());
@@ -61,34 +61,34 @@ pub async fn a_single_member_owns_everything(nodes: &Nodes) {
     assert_eq!(seen.span_of(4096), None);
 }
 
-/// Shards move in two steps, and nobody may work on them in between.
+/// Shards move in two steps, and no member may work on them in between.
 pub async fn a_newcomer_waits_for_the_hand_over(nodes: &Nodes) {
     let old = nodes.join(0).await;
     let new = nodes.join(1).await;
     let mut watch = nodes.at(0).watch(&GROUP);
-    let asked = view(&mut watch, "the newcomer", |view| view.has(new.session())).await;
-    assert_eq!(owners(&asked), BTreeMap::from([(old.session(), 4096)]));
-    assert!(asked.must_hand_over(old.session()) && new.holdings(now()).is_empty());
-    let before = asked.holdings(old.session());
+    let requested = view(&mut watch, "the newcomer", |view| view.has(new.session())).await;
+    assert_eq!(owners(&requested), BTreeMap::from([(old.session(), 4096)]));
+    assert!(requested.must_hand_over(old.session()) && new.holdings(now()).is_empty());
+    let before = requested.holdings(old.session());
     assert_eq!(before.iter().map(|held| held.last - held.first + 1).sum::<u16>(), 2048);
 
     old.hand_over(old.since()).await.expect("hand over");
     assert_eq!(
         nodes.at(0).read(&GROUP).await.expect("read").view.epoch,
-        asked.epoch,
+        requested.epoch,
         "an older epoch hands over nothing"
     );
 
-    old.hand_over(asked.epoch).await.expect("hand over");
-    let moved = view(&mut watch, "the hand-over", |view| view.epoch > asked.epoch).await;
+    old.hand_over(requested.epoch).await.expect("hand over");
+    let moved = view(&mut watch, "the hand-over", |view| view.epoch > requested.epoch).await;
     assert_eq!(owners(&moved), BTreeMap::from([(old.session(), 2048), (new.session(), 2048)]));
     assert_eq!(moved.holdings(old.session()), before, "what stays keeps its token");
     for held in moved.holdings(new.session()) {
-        assert!(asked.span_of(held.first).is_some_and(|span| span.token < held.token));
+        assert!(requested.span_of(held.first).is_some_and(|span| span.token < held.token));
     }
 }
 
-/// Dropping is leaving.
+/// Dropping a membership leaves the group without waiting for the TTL.
 pub async fn dropping_a_membership_leaves_the_group(nodes: &Nodes) {
     let stays = nodes.join(0).await;
     let goes = nodes.join(1).await;
@@ -103,7 +103,7 @@ pub async fn dropping_a_membership_leaves_the_group(nodes: &Nodes) {
     assert!(is_settled(&seen));
 }
 
-/// Who leaves in good order is replaced at once (L3).
+/// A graceful leave reassigns the shards immediately (L3).
 pub async fn leaving_moves_the_shards_at_once(nodes: &Nodes) {
     let mut members = vec![nodes.join(0).await, nodes.join(1).await, nodes.join(2).await];
     let before = settle(&members, &mut nodes.at(0).watch(&GROUP)).await;
@@ -124,29 +124,29 @@ pub async fn leaving_moves_the_shards_at_once(nodes: &Nodes) {
     }
 }
 
-/// A member that cannot renew stops before its shards are somebody else's (S5), which they are soon after its ttl (L2).
+/// A member that cannot renew stops before its shards are reassigned (S5), which happens soon after its TTL (L2).
 pub async fn a_silent_member_stops_before_its_heirs_start(nodes: &Nodes) {
-    let heir = nodes.join(0).await;
+    let survivor = nodes.join(0).await;
     let me = member(1).with_ttl(nodes.short());
     let silent = within("joining", nodes.at(1).join(&GROUP, me)).await.expect("join");
     let mut watch = nodes.at(0).watch(&GROUP);
-    heir.hand_over(silent.since()).await.expect("hand over");
+    survivor.hand_over(silent.since()).await.expect("hand over");
     view(&mut watch, "the hand-over", |view| !view.holdings(silent.session()).is_empty()).await;
     silent.silence();
     let since = now();
 
     assert_eq!(within("the lapse", silent.lost()).await, Lost::Lapsed);
     assert!(!silent.is_safe(now()) && silent.holdings(now()).is_empty());
-    assert!(watch.borrow().has(silent.session()), "expired while the member trusted its seat");
+    assert!(watch.borrow().has(silent.session()), "expired while the member still considered it valid");
     let seen = view(&mut watch, "the expiry", |view| !view.has(silent.session())).await;
     assert!(since.elapsed() <= nodes.short() + nodes.prompt() * 4, "took {:?}", since.elapsed());
-    assert_eq!(owners(&seen), BTreeMap::from([(heir.session(), 4096)]));
+    assert_eq!(owners(&seen), BTreeMap::from([(survivor.session(), 4096)]));
 
     let answer = silent.hand_over(seen.epoch).await;
     assert!(matches!(answer, Err(CoordError::Refused { refusal: Refusal::UnknownSession(_) })), "{answer:?}");
 }
 
-/// The next owner of a shard outranks every earlier one, even after nobody had it (S2).
+/// A shard's token increases with each owner, even if the group was empty in between (S2).
 pub async fn shard_tokens_outlive_an_empty_group(nodes: &Nodes) {
     let mut last = None;
     for n in 0..3 {
@@ -162,7 +162,7 @@ pub async fn shard_tokens_outlive_an_empty_group(nodes: &Nodes) {
     }
 }
 
-/// What returned before a read began is in it (S3), and a cached read says how old it is.
+/// A read reflects all changes that completed before it (S3), and a cached read reports its index.
 pub async fn a_read_sees_what_was_decided_before(nodes: &Nodes) {
     let mut members = Vec::new();
     for n in 0..4 {
@@ -175,7 +175,7 @@ pub async fn a_read_sees_what_was_decided_before(nodes: &Nodes) {
     }
 }
 
-/// A member with other ideas about the shards is refused, and the group stays as it is.
+/// A join with a different shard count is rejected and leaves the group unchanged.
 pub async fn members_must_agree_on_the_shards(nodes: &Nodes) {
     let first = nodes.join(0).await;
     let other = Group::sharded(GROUP.name().clone(), 16);
@@ -187,7 +187,7 @@ pub async fn members_must_agree_on_the_shards(nodes: &Nodes) {
     assert_eq!(nodes.at(0).read(&GROUP).await.expect("read").view.epoch, first.since());
 }
 
-/// Epochs come in order, and the last is never lost (S10).
+/// A watcher sees epochs in order and always gets the latest (S10).
 pub async fn a_watcher_never_goes_back_and_gets_the_end(nodes: &Nodes) {
     let mut watch = nodes.at(1).watch(&GROUP);
     let watcher = tokio::spawn(async move {
@@ -215,7 +215,7 @@ pub async fn a_watcher_never_goes_back_and_gets_the_end(nodes: &Nodes) {
     assert!(seen > 0 && view.epoch >= last.since());
 }
 
-/// With any number of members shares differ by one at most, and a join or leave moves no more than one share (S4).
+/// At any group size, shard counts differ by at most one, and a join or leave moves at most one share (S4).
 pub async fn every_size_is_fair_and_moves_little(nodes: &Nodes) {
     let mut watch = nodes.at(0).watch(&GROUP);
     let mut members: Vec<Membership> = Vec::new();
@@ -248,7 +248,7 @@ pub async fn every_size_is_fair_and_moves_little(nodes: &Nodes) {
     }
 }
 
-/// A plain group has members and no shards, and does not mind other groups.
+/// A plain group has no shards and does not affect other groups.
 pub async fn groups_are_independent(nodes: &Nodes) {
     let plain = Group::plain(GroupName::literal("plain"));
     let here = nodes.join(0).await;

@@ -1,4 +1,4 @@
-//! Cases on locks.
+//! Conformance cases for locks.
 use std::{sync::Arc, time::Duration};
 
 use tokio::{sync::mpsc, task::JoinHandle, time::timeout};
@@ -16,7 +16,7 @@ fn is_not_granted(answer: &Result<Lease, CoordError>) -> bool {
     matches!(answer, Err(CoordError::NotGranted { .. }))
 }
 
-/// Queues for the lock in the background, and returns once it is in the queue.
+/// Spawns a task that acquires the lock, and returns once it is queued.
 async fn waiter(nodes: &Nodes, n: usize, ahead: usize) -> JoinHandle<Lease> {
     let node = nodes.at(n).clone();
     let task = tokio::spawn(async move { node.acquire(&LOCK, QUEUE).await.expect("acquire") });
@@ -24,7 +24,7 @@ async fn waiter(nodes: &Nodes, n: usize, ahead: usize) -> JoinHandle<Lease> {
     task
 }
 
-/// A second holder is refused, and gets a greater token when the first has released.
+/// A held lock is refused to others, and its next holder gets a greater token.
 pub async fn a_lock_has_one_holder(nodes: &Nodes) {
     let first = acquire(nodes.at(0), Terms::at_once()).await;
     assert!(first.is_safe(now()));
@@ -38,7 +38,7 @@ pub async fn a_lock_has_one_holder(nodes: &Nodes) {
     assert!(acquire(nodes.at(1), Terms::at_once()).await.token() > token);
 }
 
-/// First come, first served (L4).
+/// Waiters are granted the lock in FIFO order (L4).
 pub async fn waiters_are_served_in_order(nodes: &Nodes) {
     let mut lease = acquire(nodes.at(0), QUEUE).await;
     let mut waiters = Vec::new();
@@ -56,29 +56,29 @@ pub async fn waiters_are_served_in_order(nodes: &Nodes) {
     }
 }
 
-/// A wait ends when the caller said, and leaves nothing in the queue.
+/// A wait times out at its deadline and leaves no queue entry.
 pub async fn a_waiter_gives_up_at_its_deadline(nodes: &Nodes) {
     let _held = acquire(nodes.at(0), QUEUE).await;
-    let asked = now();
+    let started = now();
     let wait = Duration::from_millis(300);
     let refused = within("the deadline", nodes.at(1).acquire(&LOCK, Terms::waiting(wait))).await;
     assert!(is_not_granted(&refused));
-    assert!(asked.elapsed() >= wait);
+    assert!(started.elapsed() >= wait);
     assert_eq!(nodes.at(1).inspect(&LOCK).await.expect("inspect").waiting, 0);
 }
 
-/// A caller that goes away makes room for those behind it.
+/// A cancelled waiter does not block those behind it.
 pub async fn a_dropped_waiter_leaves_the_queue(nodes: &Nodes) {
     let held = acquire(nodes.at(0), QUEUE).await;
     let abandoned = waiter(nodes, 1, 0).await;
-    let patient = waiter(nodes, 2, 1).await;
+    let remaining = waiter(nodes, 2, 1).await;
     abandoned.abort();
     queued(nodes, 1).await;
     held.release().await.expect("release");
-    assert!(within("the patient one", patient).await.expect("waiter").is_safe(now()));
+    assert!(within("the remaining waiter", remaining).await.expect("waiter").is_safe(now()));
 }
 
-/// Forgetting to release is no harm.
+/// Dropping a lease releases it without waiting for the TTL.
 pub async fn a_dropped_lease_is_released(nodes: &Nodes) {
     let lease = acquire(nodes.at(0), QUEUE).await;
     let token = lease.token();
@@ -89,7 +89,7 @@ pub async fn a_dropped_lease_is_released(nodes: &Nodes) {
     assert!(since.elapsed() < nodes.prompt(), "it expired instead");
 }
 
-/// A holder that cannot renew stops trusting its lease before another one is granted it (S5), and not before its time.
+/// A holder that cannot renew loses its lease before the next grant (S5), but not prematurely.
 pub async fn a_silent_holder_stops_before_its_successor_starts(nodes: &Nodes) {
     let silent = acquire(nodes.at(0), QUEUE.with_ttl(nodes.short())).await;
     let waiting = waiter(nodes, 1, 0).await;
@@ -99,7 +99,7 @@ pub async fn a_silent_holder_stops_before_its_successor_starts(nodes: &Nodes) {
 
     assert_eq!(within("the lapse", silent.lost()).await, Lost::Lapsed);
     assert!(!silent.is_safe(now()));
-    assert!(!waiting.is_finished(), "granted while the old holder trusted its lease");
+    assert!(!waiting.is_finished(), "granted while the old lease was still valid");
 
     let next = within("the expiry", waiting).await.expect("waiter");
     assert!(since.elapsed() <= nodes.short() + nodes.prompt() * 4, "took {:?}", since.elapsed());
@@ -107,7 +107,7 @@ pub async fn a_silent_holder_stops_before_its_successor_starts(nodes: &Nodes) {
     assert!(next.is_safe(now()) && !silent.is_safe(now()));
 }
 
-/// Holding on is all it takes to keep a lease (S9).
+/// A held lease is renewed automatically (S9).
 pub async fn a_lease_that_is_renewed_never_expires(nodes: &Nodes) {
     let lease = acquire(nodes.at(1), QUEUE.with_ttl(nodes.short())).await;
     let lost = timeout(nodes.short() * 5, lease.lost()).await;
@@ -117,19 +117,19 @@ pub async fn a_lease_that_is_renewed_never_expires(nodes: &Nodes) {
     assert_eq!(holder, Some((lease.session(), lease.token())));
 }
 
-/// Holding one lock is no obstacle to another, nor to losing only one of them.
+/// A client can hold two locks, and losing one does not affect the other.
 pub async fn different_locks_are_independent(nodes: &Nodes) {
     let silent = acquire(nodes.at(0), QUEUE.with_ttl(nodes.short())).await;
     let other = LockName::literal("other");
-    let kept = within("acquiring", nodes.at(0).acquire(&other, QUEUE.with_ttl(nodes.short())))
+    let renewed = within("acquiring", nodes.at(0).acquire(&other, QUEUE.with_ttl(nodes.short())))
         .await
         .expect("acquire");
     silent.silence();
     within("the lapse", silent.lost()).await;
-    assert!(kept.is_safe(now()));
+    assert!(renewed.is_safe(now()));
 }
 
-/// Every grant outranks all before it (S2).
+/// Every grant has a greater token than all earlier ones (S2).
 pub async fn tokens_grow_without_end(nodes: &Nodes) {
     let mut last = Token::ZERO;
     for n in 0..50 {
@@ -140,19 +140,19 @@ pub async fn tokens_grow_without_end(nodes: &Nodes) {
     }
 }
 
-/// A session that nobody could keep alive is refused.
+/// A TTL too short to be renewed is rejected.
 pub async fn a_useless_ttl_is_refused(nodes: &Nodes) {
     let answer = nodes.at(0).acquire(&LOCK, QUEUE.with_ttl(Duration::from_millis(1))).await;
     assert!(matches!(answer, Err(CoordError::Refused { refusal: Refusal::TtlOutOfRange })));
     acquire(nodes.at(0), Terms::at_once()).await.release().await.expect("release");
 }
 
-/// A herd is served in order, one at a time (L4).
+/// A long queue is served in order, one waiter at a time (L4).
 pub async fn a_thousand_waiters_get_one_grant_each(nodes: &Nodes) {
-    const HERD: usize = 1000;
+    const WAITERS: usize = 1000;
     let silent = acquire(nodes.at(0), QUEUE.with_ttl(nodes.short())).await;
-    let (served, mut order) = mpsc::channel(HERD);
-    for n in 0..HERD {
+    let (served, mut order) = mpsc::channel(WAITERS);
+    for n in 0..WAITERS {
         let (node, served) = (nodes.at(n).clone(), served.clone());
         tokio::spawn(async move {
             let lease = node.acquire(&LOCK, QUEUE).await.expect("acquire");
@@ -162,9 +162,9 @@ pub async fn a_thousand_waiters_get_one_grant_each(nodes: &Nodes) {
     }
     silent.silence();
     let mut last = silent.token();
-    for n in 0..HERD {
+    for n in 0..WAITERS {
         let (turn, lease) = within(format!("turn {n}"), order.recv()).await.expect("a waiter");
-        assert!(order.try_recv().is_err(), "two hold the lock");
+        assert!(order.try_recv().is_err(), "the lock has two holders");
         assert_eq!(turn, n);
         assert!(lease.token() > last && lease.is_safe(now()));
         last = lease.token();

@@ -1,12 +1,12 @@
-//! What every [`Coordinator`] must do, as tests that any implementation can run on itself.
+//! Conformance suite that any [`Coordinator`] implementation can run.
 //!
 //! ```text
 //! async fn cluster() -> (Nodes, MyCluster) { … }
 //! coordinator::conformance!(cluster);
 //! ```
 //!
-//! **Invariants**: each case makes its own nodes, waits on conditions and gives up after [`LIMIT`]. With several nodes the
-//! parts of a case are spread over them. Time runs as tokio's clock does, paused or not.
+//! Invariants: each case creates its own nodes, spreads its clients over them, and waits on conditions for at most
+//! [`LIMIT`]. All timing uses tokio's clock, paused or not.
 #![expect(clippy::expect_used, clippy::panic, reason = "a case fails by panicking")]
 
 pub mod cluster;
@@ -33,19 +33,19 @@ use tokio::{
 
 use crate::{Coordinator, Group, GroupName, LockName, Member, MemberId, Membership, View};
 
-/// How long a case waits for a condition, by tokio's clock.
+/// Timeout for each condition, by tokio's clock.
 pub const LIMIT: Duration = Duration::from_secs(60);
-/// The ttl of what is to expire in a case.
-const SHORT: Duration = Duration::from_millis(600);
-/// How long a change may take that nobody has to wait for.
-const PROMPT: Duration = Duration::from_millis(500);
-/// The group of most cases.
+/// TTL of sessions that a case lets expire.
+const SHORT_TTL: Duration = Duration::from_millis(600);
+/// Time limit for a change that should take effect immediately.
+const PROMPT_LIMIT: Duration = Duration::from_millis(500);
+/// The group that most cases use.
 const GROUP: Group = Group::sharded(GroupName::literal("conformance"), SHARDS);
 const SHARDS: u16 = 4096;
 const LOCK: LockName = LockName::literal("conformance");
 
-/// Makes a test of each case, given an async function that returns fresh [`Nodes`](crate::testing::Nodes) and whatever
-/// must live as long as they do. Tests run on a paused clock unless another attribute is named first.
+/// Generates one test per case. Takes an async function that returns new [`Nodes`](crate::testing::Nodes) and a value
+/// to keep alive with them. Tests use a paused clock unless a test attribute is given first.
 #[macro_export]
 macro_rules! conformance {
     (@ #[$test:meta] $make:expr, [$($area:ident::$case:ident,)+]) => {
@@ -88,7 +88,7 @@ macro_rules! conformance {
     };
 }
 
-/// The processes of one cluster, at least one.
+/// The coordinators of one cluster, at least one.
 #[derive(Debug, Clone)]
 pub struct Nodes {
     first: Arc<dyn Coordinator>,
@@ -97,7 +97,7 @@ pub struct Nodes {
 }
 
 impl Nodes {
-    /// A cluster that is one process.
+    /// A single-process cluster.
     pub fn one(node: impl Coordinator) -> Self {
         Self { first: Arc::new(node), others: Vec::new(), patience: 1 }
     }
@@ -107,21 +107,21 @@ impl Nodes {
         Self { first, others, patience: 1 }
     }
 
-    /// The same where everything takes this many times longer: on a real clock, with a busy machine under it.
+    /// Multiplies the cases' TTLs and time limits by `patience`, for a real clock on a busy machine.
     #[must_use]
     pub fn patient(self, patience: u32) -> Self {
         Self { patience, ..self }
     }
 
     fn short(&self) -> Duration {
-        SHORT * self.patience
+        SHORT_TTL * self.patience
     }
 
     fn prompt(&self) -> Duration {
-        PROMPT * self.patience
+        PROMPT_LIMIT * self.patience
     }
 
-    /// The node for the `n`th part of a case, round and round.
+    /// The node for a case's `n`th client, round-robin.
     #[must_use]
     pub fn at(&self, n: usize) -> &Arc<dyn Coordinator> {
         match n % (self.others.len() + 1) {
@@ -139,15 +139,15 @@ fn member(n: usize) -> Member {
     Member::new(MemberId::new(format!("member-{n}")).expect("a valid name"), "test")
 }
 
-/// Waits for a condition of the case, no longer than [`LIMIT`].
+/// Awaits `future`, panicking after [`LIMIT`].
 async fn within<T>(what: impl fmt::Display, future: impl Future<Output = T>) -> T {
     match timeout(LIMIT, future).await {
         Ok(done) => done,
-        Err(_) => panic!("{what} took too long"),
+        Err(_) => panic!("timed out waiting for {what}"),
     }
 }
 
-/// Waits for a view.
+/// Waits for a view that satisfies `ok`.
 async fn view(
     watch: &mut watch::Receiver<Arc<View>>,
     what: &str,
@@ -156,7 +156,7 @@ async fn view(
     within(what, watch.wait_for(ok)).await.expect("watch").clone()
 }
 
-/// Waits until so many are queued for the lock.
+/// Waits until exactly `waiting` sessions are queued for the lock.
 async fn queued(nodes: &Nodes, waiting: usize) {
     within(format!("queueing {waiting}"), async {
         while nodes.at(0).inspect(&LOCK).await.expect("inspect").waiting != waiting {

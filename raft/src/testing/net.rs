@@ -1,7 +1,7 @@
-//! A network in memory: messages are encoded and decoded, and links can be cut.
+//! In-memory network for tests. Messages are encoded and decoded, and links can be cut.
 //!
-//! **Invariants**: a node that was detached is gone for everybody at once, as a killed process is, and its peers hear of it.
-//! A cut link loses requests and answers without a word.
+//! Invariants: a detached node disappears immediately, like a killed process, and its peers are notified. A cut link
+//! silently drops requests and responses.
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -16,41 +16,41 @@ use crate::cluster::storage::snapshot::schema_of;
 use crate::cluster::storage::wal::{decode, encode};
 use crate::cluster::{Call, Link, LinkError, NodeId, Peer, Request, Response, Serve, Shapes};
 
-/// The network; clones share it.
+/// Shared handle to the network.
 #[derive(Debug, Clone, Default)]
-pub struct MemoryNet(Arc<Mutex<Wires>>);
+pub struct MemoryNet(Arc<Mutex<NetState>>);
 
 #[derive(Debug, Default)]
-struct Wires {
-    /// What nodes read, of those that say so, by address.
+struct NetState {
+    /// Advertised format versions, by address.
     shapes: BTreeMap<String, Shapes>,
-    /// How much was sent to somebody who does not read it.
+    /// Number of messages sent in a format that the receiver does not support.
     unreadable: usize,
     nodes: BTreeMap<String, (NodeId, Arc<dyn Serve>)>,
     cut: BTreeSet<(String, String)>,
     delay: Duration,
 }
 
-/// One address's way out.
+/// The outbound link of one address.
 #[derive(Debug)]
-struct Wire {
+struct MemoryLink {
     net: MemoryNet,
     from: String,
 }
 
 impl MemoryNet {
-    /// The way out of an address.
+    /// Returns the outbound link of an address.
     #[must_use]
     pub fn link(&self, from: impl Into<String>) -> Arc<dyn Link> {
-        Arc::new(Wire { net: self.clone(), from: from.into() })
+        Arc::new(MemoryLink { net: self.clone(), from: from.into() })
     }
 
-    /// A node listens at an address.
+    /// Makes `node` listen at `address`.
     pub fn attach(&self, address: impl Into<String>, id: NodeId, node: Arc<dyn Serve>) {
         self.lock().nodes.insert(address.into(), (id, node));
     }
 
-    /// Nobody listens at an address any more.
+    /// Removes the node at `address` and notifies the others.
     pub fn detach(&self, address: &str) {
         let Some((gone, _)) = self.lock().nodes.remove(address) else { return };
         let rest: Vec<_> = self.lock().nodes.values().map(|(_, node)| node.clone()).collect();
@@ -59,21 +59,21 @@ impl MemoryNet {
         }
     }
 
-    /// Whoever listens at an address reads these shapes, and says so from now on.
+    /// Sets the format versions that the node at `address` supports and advertises.
     pub fn speak(&self, address: &str, shapes: Shapes) {
         self.lock().shapes.insert(address.to_owned(), shapes);
     }
 
-    /// How often entries or states were sent to a node that does not read them.
+    /// Number of times a node was sent entries or a snapshot in an unsupported format.
     #[must_use]
     pub fn unreadable(&self) -> usize {
         self.lock().unreadable
     }
 
-    /// Notes what a node is sent and does not read.
-    fn judge(&self, to: &str, call: &Call) {
-        let mut wires = self.lock();
-        let Some(shapes) = wires.shapes.get(to) else { return };
+    /// Counts `call` if the receiver does not support its format.
+    fn check_format(&self, to: &str, call: &Call) {
+        let mut state = self.lock();
+        let Some(shapes) = state.shapes.get(to) else { return };
         let readable = match &call.request {
             Request::Append(rpc) => rpc.entries.iter().all(|entry| match &entry.payload {
                 EntryPayload::Normal(batch) => {
@@ -81,21 +81,21 @@ impl MemoryNet {
                 }
                 EntryPayload::Blank | EntryPayload::Membership(_) => true,
             }),
-            // A snapshot of nothing goes before an election.
+            // An empty snapshot precedes an election and has no format.
             Request::Snapshot(rpc) => {
                 rpc.offset > 0 || rpc.data.is_empty() || shapes.states.reads(schema_of(&rpc.data))
             }
             _ => true,
         };
-        wires.unreadable += usize::from(!readable);
+        state.unreadable += usize::from(!readable);
     }
 
-    /// Cuts what goes from one address to another.
+    /// Drops traffic from `from` to `to`.
     pub fn cut(&self, from: &str, to: &str) {
         self.lock().cut.insert((from.to_owned(), to.to_owned()));
     }
 
-    /// Cuts an address off from all others, both ways.
+    /// Cuts all links to and from an address.
     pub fn isolate(&self, address: &str) {
         let others: Vec<String> =
             self.lock().nodes.keys().filter(|other| *other != address).cloned().collect();
@@ -105,17 +105,17 @@ impl MemoryNet {
         }
     }
 
-    /// Mends everything.
+    /// Restores all links.
     pub fn heal(&self) {
         self.lock().cut.clear();
     }
 
-    /// How long a message takes.
+    /// Sets the one-way latency.
     pub fn set_delay(&self, delay: Duration) {
         self.lock().delay = delay;
     }
 
-    fn lock(&self) -> MutexGuard<'_, Wires> {
+    fn lock(&self) -> MutexGuard<'_, NetState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -123,7 +123,7 @@ impl MemoryNet {
         self.lock().cut.contains(&(from.to_owned(), to.to_owned()))
     }
 
-    /// Takes a message from one address to another, or loses it.
+    /// Waits for a message's latency, or forever if the link is cut.
     async fn carry(&self, from: &str, to: &str) {
         let delay = self.lock().delay;
         if !delay.is_zero() {
@@ -136,24 +136,24 @@ impl MemoryNet {
 }
 
 #[async_trait]
-impl Link for Wire {
+impl Link for MemoryLink {
     async fn call(&self, peer: &Peer, call: Call, limit: Duration) -> Result<Response, LinkError> {
         let lost = |reason: String| LinkError::Lost { peer: peer.clone(), reason };
-        let there = self.net.lock().nodes.get(&peer.address).map(|(_, node)| node.clone());
-        let Some(there) = there else { return Err(LinkError::Gone { peer: peer.clone() }) };
-        self.net.judge(&peer.address, &call);
+        let target = self.net.lock().nodes.get(&peer.address).map(|(_, node)| node.clone());
+        let Some(target) = target else { return Err(LinkError::Gone { peer: peer.clone() }) };
+        self.net.check_format(&peer.address, &call);
         let bytes = encode(&call).map_err(lost)?;
         let (net, from, to) = (self.net.clone(), self.from.clone(), peer.address.clone());
         let exchange = tokio::spawn(async move {
             net.carry(&from, &to).await;
-            let response = there.serve(decode(&bytes)?).await;
+            let response = target.serve(decode(&bytes)?).await;
             net.carry(&to, &from).await;
             decode::<Response>(&encode(&response)?)
         });
         match timeout(limit, exchange).await {
             Ok(Ok(response)) => response.map_err(lost),
             Ok(Err(stopped)) => Err(lost(stopped.to_string())),
-            Err(_) => Err(lost("no answer in time".to_owned())),
+            Err(_) => Err(lost("timed out".to_owned())),
         }
     }
 
@@ -162,8 +162,8 @@ impl Link for Wire {
     }
 
     fn shapes(&self, node: NodeId) -> Option<Shapes> {
-        let wires = self.net.lock();
-        let (address, _) = wires.nodes.iter().find(|(_, (id, _))| *id == node)?;
-        wires.shapes.get(address).copied()
+        let state = self.net.lock();
+        let (address, _) = state.nodes.iter().find(|(_, (id, _))| *id == node)?;
+        state.shapes.get(address).copied()
     }
 }

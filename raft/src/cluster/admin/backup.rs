@@ -1,6 +1,6 @@
-//! A backup: what a cluster had decided, in one file.
+//! Backup file format: the cluster id and a snapshot of the state machine in one frame.
 //!
-//! **Invariant**: one that does not check is refused.
+//! Invariant: a backup with a bad length, checksum or schema version is rejected.
 use serde::{Deserialize, Serialize};
 
 use super::operation::OperateError;
@@ -35,7 +35,7 @@ mod tests {
     use crate::{Index, Token};
 
     #[test]
-    fn a_damaged_backup_is_refused() {
+    fn corrupt_backup_is_rejected() {
         let state = State::after(Token::new(3, Index(77)));
         let good = write(None, state.clone()).unwrap();
         assert_eq!(read(&good).unwrap(), state);

@@ -1,7 +1,8 @@
-//! Carries out what operators ask for: members, leadership, backups.
+//! Executes operator commands: membership changes, leadership transfer, backup and restore.
 //!
-//! **Invariants**: members change one step at a time, by the leader, and every step is an entry of the log. A node is taken
-//! in only when it is fresh or of this cluster.
+//! Invariants:
+//! - The leader changes membership one step at a time, and each step is a log entry.
+//! - A node is added only if it belongs to no cluster or to this one.
 use std::time::Duration;
 
 use openraft::ChangeMembers;
@@ -15,48 +16,47 @@ use crate::cluster::peer::{Refusal, Request, Response};
 use crate::cluster::types::{ClusterId, NodeId, Peer};
 use crate::{Replica as _, command::Command, machine::State};
 
-/// Voters at most.
-const VOTERS: usize = 5;
-/// How long to wait for a fresh node to get everything.
-const CATCH_UP: Duration = Duration::from_secs(30);
-/// How far a learner may be behind to become a voter.
-const NEARLY: u64 = 64;
+const MAX_VOTERS: usize = 5;
+/// Timeout for a new node to replicate the log.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum number of entries by which a learner may lag when it is promoted.
+const MAX_PROMOTION_LAG: u64 = 64;
 
 type Outcome = Result<Operated, OperateError>;
 
-#[expect(clippy::needless_pass_by_value, reason = "it is handed to `map_err`")]
+#[expect(clippy::needless_pass_by_value, reason = "passed to `map_err`")]
 pub(crate) fn failed(reason: impl ToString) -> OperateError {
     OperateError::Failed { reason: reason.to_string() }
 }
 
 impl Node {
-    /// Carries out an operation, here or where it can be.
+    /// Executes an operation, forwarding it to the leader if necessary.
     ///
     /// # Errors
-    /// [`OperateError`] if it was not carried out.
+    /// [`OperateError`] if the operation failed.
     pub async fn operate(&self, operation: Operation) -> Outcome {
         match operation {
             Operation::Init { peers } => self.init(peers).await.map(Operated::Initialized),
             Operation::Status => Ok(Operated::Status(Box::new(self.status()))),
             _ if self.log.summary().cluster.is_none() => Err(OperateError::NoCluster),
             operation => match self.leader() {
-                Some((id, _)) if id == self.id => self.operate_here(operation).await,
-                Some((id, peer)) => self.pass_on(id, &peer, operation).await,
+                Some((id, _)) if id == self.id => self.operate_as_leader(operation).await,
+                Some((id, peer)) => self.forward(id, &peer, operation).await,
                 None => Err(failed("no leader is known")),
             },
         }
     }
 
-    async fn pass_on(&self, id: NodeId, peer: &Peer, operation: Operation) -> Outcome {
-        match self.voice.ask(Some(id), peer, Request::Operate(operation), CATCH_UP * 2).await {
+    async fn forward(&self, id: NodeId, peer: &Peer, operation: Operation) -> Outcome {
+        match self.rpc_client.send(Some(id), peer, Request::Operate(operation), CATCH_UP_TIMEOUT * 2).await {
             Ok(Response::Operated(outcome)) => outcome,
             Ok(_) => Err(failed("the leader answered something else")),
             Err(error) => Err(failed(error)),
         }
     }
 
-    /// Carries out an operation that another node passed on, or that only the leader can do.
-    async fn operate_here(&self, operation: Operation) -> Outcome {
+    /// Executes an operation on this node, which must be the leader.
+    async fn operate_as_leader(&self, operation: Operation) -> Outcome {
         match operation {
             Operation::Init { .. } | Operation::Status => Err(failed("not for the leader alone")),
             Operation::Add { peer } => self.add(peer).await.map(Operated::Added),
@@ -84,18 +84,18 @@ impl Node {
     async fn add(&self, peer: Peer) -> Result<NodeId, OperateError> {
         let cluster = self.log.summary().cluster.ok_or(OperateError::NoCluster)?;
         if peer.address == self.me.address {
-            // It has moved, and does not talk to itself.
-            self.change_to([(self.id, peer)].into()).await?;
+            // This node's own address changed. It does not send RPCs to itself.
+            self.set_nodes([(self.id, peer)].into()).await?;
             return Ok(self.id);
         }
         let id = self.identify(&peer).await?;
-        let claim = self.voice.ask(Some(id), &peer, Request::Claim(cluster), self.timing.limit).await;
-        claim.map_err(|error| silent(&peer, &error))?;
-        self.change_to([(id, peer)].into()).await?;
+        let claim = self.rpc_client.send(Some(id), &peer, Request::Claim(cluster), self.timing.limit).await;
+        claim.map_err(|error| unreachable_peer(&peer, &error))?;
+        self.set_nodes([(id, peer)].into()).await?;
         Ok(id)
     }
 
-    /// The id of a node that is fresh or in this cluster.
+    /// Fetches the id of a node that belongs to no cluster or to this one.
     async fn identify(&self, peer: &Peer) -> Result<NodeId, OperateError> {
         match self.log.summary().cluster {
             Some(own) => self.identify_for(peer, own).await,
@@ -103,9 +103,9 @@ impl Node {
         }
     }
 
-    /// The id of a node that is fresh or in that cluster.
+    /// Fetches the id of a node that belongs to no cluster or to `own`.
     pub(crate) async fn identify_for(&self, peer: &Peer, own: ClusterId) -> Result<NodeId, OperateError> {
-        match self.voice.ask(None, peer, Request::Identify, self.timing.limit).await {
+        match self.rpc_client.send(None, peer, Request::Identify, self.timing.limit).await {
             Ok(Response::Identity(identity)) => match identity.cluster {
                 Some(cluster) if cluster != own => Err(OperateError::Taken { peer: peer.clone(), cluster }),
                 _ => Ok(identity.node),
@@ -114,12 +114,12 @@ impl Node {
             Err(CallError::Refused(Refusal::OtherCluster { cluster: Some(cluster) })) => {
                 Err(OperateError::Taken { peer: peer.clone(), cluster })
             }
-            Err(error) => Err(silent(peer, &error)),
+            Err(error) => Err(unreachable_peer(peer, &error)),
         }
     }
 
     async fn promote(&self, node: NodeId) -> Outcome {
-        self.complete().await?;
+        self.finish_joint_change().await?;
         let (voters, learners) = self.members();
         if voters.contains(&node) {
             return Ok(Operated::Done);
@@ -127,19 +127,19 @@ impl Node {
         if !learners.contains(&node) {
             return Err(OperateError::NoSuchMember { node });
         }
-        if voters.len() >= VOTERS {
+        if voters.len() >= MAX_VOTERS {
             return Err(OperateError::TooManyVoters);
         }
-        self.caught_up(node, NEARLY, CATCH_UP).await?;
+        self.caught_up(node, MAX_PROMOTION_LAG, CATCH_UP_TIMEOUT).await?;
         self.change(ChangeMembers::AddVoterIds([node].into())).await?;
         Ok(Operated::Done)
     }
 
     async fn remove(&self, node: NodeId) -> Outcome {
-        self.complete().await?;
+        self.finish_joint_change().await?;
         let (voters, learners) = self.members();
         if voters.contains(&node) {
-            self.can_spare(node).await?;
+            self.check_quorum_without(node).await?;
             self.change(ChangeMembers::RemoveVoters([node].into())).await?;
         } else if learners.contains(&node) {
             self.change(ChangeMembers::RemoveNodes([node].into())).await?;
@@ -149,16 +149,16 @@ impl Node {
         Ok(Operated::Done)
     }
 
-    /// Hands leadership over, and has the new leader take this node out.
+    /// Transfers leadership, then has the new leader remove this node.
     async fn leave(&self) -> Outcome {
-        self.can_spare(self.id).await?;
+        self.check_quorum_without(self.id).await?;
         let to = self.transfer(None).await?;
         let (id, peer) = self.leader().filter(|(id, _)| *id == to).ok_or_else(|| failed("no leader"))?;
-        Box::pin(self.pass_on(id, &peer, Operation::Remove { node: self.id })).await
+        Box::pin(self.forward(id, &peer, Operation::Remove { node: self.id })).await
     }
 
     async fn replace(&self, dead: NodeId, peer: Peer) -> Result<NodeId, OperateError> {
-        self.complete().await?;
+        self.finish_joint_change().await?;
         let (voters, learners) = self.members();
         if !voters.contains(&dead) && !learners.contains(&dead) || dead == self.id {
             return Err(OperateError::NoSuchMember { node: dead });
@@ -168,7 +168,7 @@ impl Node {
             return Err(failed("the node at this address is the one to be replaced"));
         }
         if voters.contains(&dead) {
-            self.caught_up(id, NEARLY, CATCH_UP).await?;
+            self.caught_up(id, MAX_PROMOTION_LAG, CATCH_UP_TIMEOUT).await?;
             let voters = voters.into_iter().filter(|voter| *voter != dead).chain([id]).collect();
             self.change(ChangeMembers::ReplaceAllVoters(voters)).await?;
         } else {
@@ -177,11 +177,11 @@ impl Node {
         Ok(id)
     }
 
-    /// Waits until a node has all but the last few entries.
+    /// Waits until `node` lags by at most `max_lag` entries.
     pub(crate) async fn caught_up(
         &self,
         node: NodeId,
-        nearly: u64,
+        max_lag: u64,
         limit: Duration,
     ) -> Result<(), OperateError> {
         let until = Instant::now() + limit;
@@ -194,7 +194,7 @@ impl Node {
                 (metrics.last_log_index, replication.get(&node).copied().flatten())
             };
             match (last, matched) {
-                (Some(last), Some(matched)) if matched.index + nearly >= last => return Ok(()),
+                (Some(last), Some(matched)) if matched.index + max_lag >= last => return Ok(()),
                 (None, _) => return Ok(()),
                 _ if Instant::now() > until => return Err(failed("the node does not catch up")),
                 _ => sleep(Duration::from_millis(5)).await,
@@ -203,6 +203,6 @@ impl Node {
     }
 }
 
-fn silent(peer: &Peer, error: &CallError) -> OperateError {
+fn unreachable_peer(peer: &Peer, error: &CallError) -> OperateError {
     OperateError::Silent { peer: peer.clone(), reason: error.to_string() }
 }

@@ -1,9 +1,8 @@
-//! Who belongs to the cluster, and how that changes.
+//! Membership changes through joint consensus.
 //!
-//! Voters change in two steps: first majorities of both the old and the new ones decide together, then the new ones alone.
-//!
-//! **Invariants**: the first step is followed by the second, whatever becomes of whoever began: each leader completes what it
-//! finds. No voter is taken out unless a majority of those that remain answers.
+//! Invariants:
+//! - Any leader completes a joint configuration that it finds, even if the node that started the change is gone.
+//! - A voter is removed only if a majority of the remaining voters responds.
 use std::{collections::BTreeSet, sync::Weak, time::Duration};
 
 use futures::future::join_all;
@@ -16,44 +15,43 @@ use tokio::time::{sleep, timeout};
 use super::execute::failed;
 use super::operation::OperateError;
 use crate::cluster::node::Node;
-use crate::cluster::node_state::{Metrics, Standing};
+use crate::cluster::node_state::{Metrics, NodeState};
 use crate::cluster::peer::Request;
 use crate::cluster::types::{NodeId, Peer};
 
-/// Between two attempts to complete a change.
-const PAUSE: Duration = Duration::from_millis(500);
-/// How long a voter that is to remain may take to say that it is there.
-const PRESENT: Duration = Duration::from_secs(2);
+/// Interval between attempts to leave a joint configuration.
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+/// Timeout for probing a remaining voter.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Completes changes of voters that were left half done, while this node leads.
-pub(in crate::cluster) async fn run(node: Weak<Node>, standing: Standing) {
-    let is_left = |now: &Metrics| now.state == ServerState::Leader && is_half_done(now);
-    while standing.once(is_left).await.is_some() {
+/// Completes interrupted membership changes while this node is the leader.
+pub(in crate::cluster) async fn run(node: Weak<Node>, node_state: NodeState) {
+    let leads_joint_config = |now: &Metrics| now.state == ServerState::Leader && is_joint(now);
+    while node_state.wait_for(leads_joint_config).await.is_some() {
         let Some(node) = node.upgrade() else { return };
-        if let Err(error) = node.complete().await {
-            tracing::debug!(%error, "a change of voters is not complete yet");
+        if let Err(error) = node.finish_joint_change().await {
+            tracing::debug!(%error, "failed to complete membership change; retrying");
         }
         drop(node);
-        sleep(PAUSE).await;
+        sleep(RETRY_INTERVAL).await;
     }
 }
 
-/// Whether the old voters still decide beside the new ones.
-fn is_half_done(now: &Metrics) -> bool {
+fn is_joint(now: &Metrics) -> bool {
     now.membership_config.membership().get_joint_config().len() > 1
 }
 
 impl Node {
-    /// Voters and learners.
+    /// Returns the ids of the voters and of the learners.
     pub(crate) fn members(&self) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
-        let metrics = self.standing.now();
+        let metrics = self.node_state.now();
         let membership = metrics.membership_config.membership();
         (membership.voter_ids().collect(), membership.learner_ids().collect())
     }
 
-    /// Changes members. What is not decided in time goes on.
+    /// Proposes a membership change. After a timeout it may still commit.
     pub(crate) async fn change(&self, change: ChangeMembers<NodeId, Peer>) -> Result<(), OperateError> {
-        let _one_at_a_time = self.changing.lock().await;
+        let _guard = self.membership_lock.lock().await;
         self.write_change(change).await
     }
 
@@ -68,11 +66,11 @@ impl Node {
         }
     }
 
-    /// Takes the second step of a change of voters, if there was only the first.
-    pub(crate) async fn complete(&self) -> Result<(), OperateError> {
-        let _one_at_a_time = self.changing.lock().await;
-        let now = self.standing.now();
-        if !is_half_done(&now) {
+    /// Moves from a joint configuration, if there is one, to the new configuration.
+    pub(crate) async fn finish_joint_change(&self) -> Result<(), OperateError> {
+        let _guard = self.membership_lock.lock().await;
+        let now = self.node_state.now();
+        if !is_joint(&now) {
             return Ok(());
         }
         if *now.membership_config.log_id() > self.raft.metrics().borrow().last_applied {
@@ -86,17 +84,17 @@ impl Node {
         self.write_change(ChangeMembers::AddVoterIds(BTreeSet::new())).await
     }
 
-    /// Makes sure that the voters can decide without this one.
-    pub(crate) async fn can_spare(&self, node: NodeId) -> Result<(), OperateError> {
-        let now = self.standing.now();
+    /// Checks that the remaining voters have a quorum without `node`.
+    pub(crate) async fn check_quorum_without(&self, node: NodeId) -> Result<(), OperateError> {
+        let now = self.node_state.now();
         let membership = now.membership_config.membership();
         let rest: Vec<NodeId> = membership.voter_ids().filter(|id| *id != node).collect();
         let others = rest.iter().filter(|id| **id != self.id);
-        let asked = others.filter_map(|id| Some((*id, membership.get_node(id)?))).map(async |(id, peer)| {
-            let answer = self.voice.ask(Some(id), peer, Request::Identify, PRESENT).await;
+        let probes = others.filter_map(|id| Some((*id, membership.get_node(id)?))).map(async |(id, peer)| {
+            let answer = self.rpc_client.send(Some(id), peer, Request::Identify, PROBE_TIMEOUT).await;
             answer.err().map(|_| peer.to_string())
         });
-        let silent: Vec<String> = join_all(asked).await.into_iter().flatten().collect();
+        let silent: Vec<String> = join_all(probes).await.into_iter().flatten().collect();
         if silent.is_empty() || silent.len() * 2 < rest.len() {
             return Ok(());
         }

@@ -1,6 +1,6 @@
-//! What operators ask of a cluster, and what they are told.
+//! Operator commands and their results.
 //!
-//! **Invariants**: every type here has a readable form in JSON. Shapes change with [`crate::cluster::types::SCHEMA`].
+//! Invariants: every type has a readable JSON form. A format change requires a new [`crate::cluster::types::SCHEMA`].
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -9,212 +9,170 @@ use crate::cluster::net::Counts;
 use crate::cluster::types::{ClusterId, NodeId, Peer};
 use crate::{Epoch, GroupName, Index, LockName, MemberId, SessionId, Token};
 
-/// A task for the cluster; any node passes it to the one that can do it.
+/// An operator command. Any node accepts it and forwards it to the leader if necessary.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Operation {
-    /// Makes a cluster of this node and others, none of which may belong to one. Answers [`Operated::Initialized`].
+    /// Bootstraps a cluster from this node and `peers`, none of which may be in one. Returns [`Operated::Initialized`].
     Init {
-        /// The others.
+        /// The other initial members.
         peers: Vec<Peer>,
     },
-    /// Answers [`Operated::Status`].
+    /// Reports the cluster status. Returns [`Operated::Status`].
     Status,
-    /// Adds a fresh node as a learner, or notes where a member is now. Answers [`Operated::Added`].
-    Add {
-        /// Where it listens.
-        peer: Peer,
-    },
-    /// Makes a learner a voter, once it has caught up. Answers [`Operated::Done`].
-    Promote {
-        /// The learner.
-        node: NodeId,
-    },
-    /// Takes a node out. Answers [`Operated::Done`].
-    Remove {
-        /// The node.
-        node: NodeId,
-    },
-    /// Puts a fresh node in the place of one that will not come back. Answers [`Operated::Added`].
-    Replace {
-        /// The one that is gone.
-        dead: NodeId,
-        /// Where the new one listens.
-        peer: Peer,
-    },
-    /// Has another voter lead. Answers [`Operated::Transferred`].
+    /// Adds a new node as a learner, or updates a member's address. Returns [`Operated::Added`].
+    Add { peer: Peer },
+    /// Promotes a learner to voter once it has caught up. Returns [`Operated::Done`].
+    Promote { node: NodeId },
+    /// Removes a member. Returns [`Operated::Done`].
+    Remove { node: NodeId },
+    /// Replaces a permanently failed member with a new node. Returns [`Operated::Added`].
+    Replace { dead: NodeId, peer: Peer },
+    /// Transfers leadership to another voter. Returns [`Operated::Transferred`].
     TransferLeader {
-        /// Which one; none for the one that has most of the log, of those that answer.
+        /// The target. `None` picks the reachable voter with the most up-to-date log.
         to: Option<NodeId>,
     },
-    /// Answers [`Operated::Backup`].
+    /// Takes a backup of the state machine. Returns [`Operated::Backup`].
     Backup,
-    /// Starts a newer incarnation after the one in a backup: every token given out from now on is greater than all of the
-    /// cluster that the backup is from, and every session from before ends. Answers [`Operated::Restored`].
+    /// Starts an incarnation above the backup's. New tokens exceed all tokens of the backed-up cluster, and all
+    /// existing sessions end. Returns [`Operated::Restored`].
     Restore {
-        /// What [`Operation::Backup`] gave.
+        /// The result of [`Operation::Backup`].
         backup: Vec<u8>,
-        /// A token that is known to have been given out after the backup, if there is one.
+        /// A token known to have been issued after the backup, if any.
         floor: Option<Token>,
     },
 }
 
-/// What came of an [`Operation`].
+/// Result of an [`Operation`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Operated {
-    /// Done, or it was so already.
+    /// The change was made, or was already in effect.
     Done,
-    /// The new cluster.
+    /// Id of the new cluster.
     Initialized(ClusterId),
-    /// How things stand.
+    /// Status of the cluster.
     Status(Box<Status>),
-    /// The new member.
+    /// Id of the new member.
     Added(NodeId),
-    /// The new leader.
+    /// Id of the new leader.
     Transferred(NodeId),
-    /// To be kept.
+    /// Contents of the backup file.
     Backup(Vec<u8>),
     /// The new incarnation.
     Restored(u16),
 }
 
-/// Why an [`Operation`] was not carried out.
+/// Why an [`Operation`] failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum OperateError {
-    /// A node is in a cluster already.
-    #[error("{peer} belongs to cluster {cluster} already")]
-    Taken {
-        /// Which node.
-        peer: Peer,
-        /// Which cluster.
-        cluster: ClusterId,
-    },
-    /// All nodes of a new cluster must be there, or one of them might belong to another.
-    #[error("{peer} does not answer: {reason}")]
-    Silent {
-        /// Who.
-        peer: Peer,
-        /// Why.
-        reason: String,
-    },
-    /// The node belongs to no cluster.
-    #[error("this node belongs to no cluster yet")]
+    /// The node already belongs to a cluster.
+    #[error("{peer} already belongs to cluster {cluster}")]
+    Taken { peer: Peer, cluster: ClusterId },
+    /// A peer is unreachable. Bootstrap needs every peer to respond, since one might belong to another cluster.
+    #[error("{peer} is not responding: {reason}")]
+    Silent { peer: Peer, reason: String },
+    /// The node has not been bootstrapped or added to a cluster.
+    #[error("this node does not belong to a cluster yet")]
     NoCluster,
-    /// There is no such member.
-    #[error("node {node} is not a member that this can be done with")]
-    NoSuchMember {
-        /// The id that was named.
-        node: NodeId,
-    },
-    /// There may be no more than five voters.
-    #[error("there are five voters already")]
+    /// The node is not a member, or its role does not allow the operation.
+    #[error("node {node} is not a member, or not eligible for this operation")]
+    NoSuchMember { node: NodeId },
+    /// A cluster has at most five voters.
+    #[error("the cluster already has the maximum of five voters")]
     TooManyVoters,
-    /// The backup cannot be used.
-    #[error("the backup cannot be used: {reason}")]
-    BadBackup {
-        /// Why.
-        reason: String,
-    },
-    /// Nobody could do it now.
-    #[error("it could not be done: {reason}")]
-    Failed {
-        /// Why.
-        reason: String,
-    },
+    /// The backup is corrupt or has an unsupported version.
+    #[error("invalid backup: {reason}")]
+    BadBackup { reason: String },
+    /// Any other failure, such as a missing leader or a timeout.
+    #[error("cluster operation failed: {reason}")]
+    Failed { reason: String },
 }
 
-/// A cluster as one of its nodes sees it.
+/// Cluster status as seen by one node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
-    /// Who says this.
+    /// The reporting node.
     pub node: NodeId,
-    /// What it calls itself.
+    /// Its name and address.
     pub peer: Peer,
-    /// The cluster; none before it is made.
+    /// `None` before bootstrap.
     pub cluster: Option<ClusterId>,
-    /// Who leads, as far as known.
+    /// The current leader, if known.
     pub leader: Option<NodeId>,
-    /// Number of the election.
+    /// The current term.
     pub term: u64,
-    /// All nodes.
+    /// Voters and learners.
     pub members: Vec<MemberStatus>,
-    /// Last entry in the log.
+    /// Index of the last log entry.
     pub last_log: Option<u64>,
-    /// Last entry that was applied.
+    /// Index of the last applied entry.
     pub applied: Option<u64>,
-    /// Last entry in the snapshot.
+    /// Index of the last entry in the snapshot.
     pub snapshot: Option<u64>,
-    /// Last entry that was removed from the log.
+    /// Index of the last purged entry.
     pub purged: Option<u64>,
-    /// Index of the last command.
+    /// Index of the last applied command.
     pub index: Index,
-    /// How often the cluster was restored.
+    /// Incarnation number, raised by each restore.
     pub incarnation: u16,
-    /// On the leader: how long ago a quorum last answered.
+    /// Leader only: time since a quorum last acknowledged it.
     pub quorum_silence: Option<Duration>,
-    /// What is wrong with the disk, if anything, or else with the members.
+    /// A disk error or, failing that, an incomplete membership change.
     pub trouble: Option<String>,
-    /// How many sessions are open.
+    /// Number of open sessions.
     pub sessions: usize,
-    /// The locks that are held.
+    /// Held locks.
     pub locks: Vec<LockLine>,
-    /// The groups with members.
+    /// Non-empty groups.
     pub groups: Vec<GroupLine>,
-    /// What the node's network has counted, strangers that were refused among it; none where it does not count.
+    /// Network counters, including rejected connections. `None` if the transport has none.
     pub network: Option<Counts>,
 }
 
-/// One node of a cluster.
+/// Status of one cluster member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberStatus {
-    /// Its id.
     pub node: NodeId,
-    /// Where it is.
     pub peer: Peer,
-    /// Whether it votes; a learner does not.
+    /// `false` for a learner.
     pub voter: bool,
-    /// Whether it leads.
     pub leader: bool,
-    /// On the leader: the last entry that it is known to have.
+    /// Leader only: the member's match index.
     pub matched: Option<u64>,
 }
 
-/// A lock that is held.
+/// Status row for a held lock.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LockLine {
-    /// Its name.
     pub lock: LockName,
-    /// Who holds it.
     pub holder: SessionId,
-    /// By which token.
+    /// The holder's fencing token.
     pub token: Token,
-    /// How many are queued.
+    /// Number of queued sessions.
     pub waiting: usize,
 }
 
-/// A group with members.
+/// Status row for a non-empty group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupLine {
-    /// Its name.
     pub group: GroupName,
-    /// Version of its view.
+    /// Epoch of the current view.
     pub epoch: Epoch,
-    /// Who is in.
     pub members: Vec<SeatLine>,
 }
 
-/// A member of a group and what it owns.
+/// Status row for a group member and its shards.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SeatLine {
-    /// Its own name.
     pub member: MemberId,
-    /// Where it runs.
+    /// Host the member runs on.
     pub node: String,
-    /// Its session.
     pub session: SessionId,
-    /// How many shards it owns, those being released included.
+    /// Number of shards owned, including those being released.
     pub shards: usize,
-    /// The shards, first to last, of neighbours together.
+    /// The owned shards as inclusive ranges.
     pub spans: Vec<(u16, u16)>,
-    /// How many of them it is asked to release.
+    /// Number of shards being released.
     pub releasing: usize,
 }

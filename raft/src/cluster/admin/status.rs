@@ -1,4 +1,4 @@
-//! How a node describes its cluster.
+//! Builds a node's cluster status report.
 use std::time::Duration;
 
 use super::operation::{GroupLine, LockLine, MemberStatus, SeatLine, Status};
@@ -6,10 +6,10 @@ use crate::cluster::node::Node;
 use crate::{Seat, View, machine::State};
 
 impl Node {
-    /// How things stand, as far as this node knows.
+    /// Returns the cluster status as known to this node.
     #[must_use]
     pub fn status(&self) -> Status {
-        // A copy, because the engine waits for whoever looks at the original.
+        // Clone the metrics: holding the borrow would block openraft.
         let metrics = self.raft.metrics().borrow().clone();
         let membership = metrics.membership_config.membership();
         let members = membership.nodes().map(|(&node, peer)| MemberStatus {
@@ -39,9 +39,9 @@ impl Node {
             index: state.applied(),
             incarnation: state.incarnation(),
             quorum_silence: metrics.millis_since_quorum_ack.map(Duration::from_millis),
-            trouble: self.log.trouble().or_else(|| {
-                let half_done = membership.get_joint_config().len() > 1;
-                half_done.then(|| "a change of voters is not complete yet".to_owned())
+            trouble: self.log.disk_error().or_else(|| {
+                let is_joint = membership.get_joint_config().len() > 1;
+                is_joint.then(|| "a change of voters is not complete yet".to_owned())
             }),
             sessions: state.sessions().count(),
             locks: locks(state),
@@ -52,12 +52,12 @@ impl Node {
 }
 
 fn locks(state: &State) -> Vec<LockLine> {
-    let line = |lock: &crate::LockName| {
+    let row = |lock: &crate::LockName| {
         let status = state.lock(lock);
         let (holder, token) = status.holder?;
         Some(LockLine { lock: lock.clone(), holder, token, waiting: status.waiting })
     };
-    state.locks().filter_map(line).collect()
+    state.locks().filter_map(row).collect()
 }
 
 fn groups(state: &State) -> Vec<GroupLine> {
@@ -66,12 +66,12 @@ fn groups(state: &State) -> Vec<GroupLine> {
         .map(|view| GroupLine {
             group: view.group.clone(),
             epoch: view.epoch,
-            members: view.members.iter().map(|seat| seat_line(&view, seat)).collect(),
+            members: view.members.iter().map(|seat| member_row(&view, seat)).collect(),
         })
         .collect()
 }
 
-fn seat_line(view: &View, seat: &Seat) -> SeatLine {
+fn member_row(view: &View, seat: &Seat) -> SeatLine {
     let own = || view.spans.iter().filter(|span| span.owner == seat.session);
     let count = |first: u16, last: u16| usize::from(last - first) + 1;
     let mut spans: Vec<(u16, u16)> = Vec::new();

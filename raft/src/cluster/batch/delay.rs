@@ -1,50 +1,52 @@
-//! The commit delay of a busy leader: it waits a moment for those whom it has just answered.
+//! Group commit delay: a busy leader briefly waits for the callers it has just answered.
 //!
-//! A follower is sent one request at a time. Callers that ask again as soon as they are answered therefore fall into two parties,
-//! each of which waits for the other's syncs and then for its own. If the second waits for the first to be back, they share them.
+//! A follower has one request in flight at a time, so closed-loop callers split into two groups that each wait for the
+//! other's fsync and then for their own. Delaying the second group until the first resubmits lets them share fsyncs.
 //!
-//! **Invariants**: nobody waits while there is little to do, nor while batches are large anyway. Every wait is bounded, and one that
-//! was in vain is not repeated at once.
+//! Invariants: there is no delay at low load or when batches are already large. Every delay is bounded, and an
+//! unsuccessful one disables the next few.
 use std::{ops::RangeInclusive, time::Duration};
 
 use tokio::time::timeout;
 
-use super::in_flight::UnderWay;
-use super::{BATCH, Line};
+use super::in_flight::InFlight;
+use super::{MAX_BATCH_SIZE, Queue};
 
-/// So many commands at a time are worth waiting for. More take longer to be read and answered than to be synced, and are better
-/// worked on while others are.
-const WORTH: RangeInclusive<usize> = 16..=BATCH / 2;
-/// How long those who were answered are waited for; the timer rounds it up to its next millisecond.
-pub(super) const RETURN: Duration = Duration::from_millis(1);
-/// What is not decided after so long may never be, and keeps nobody waiting.
-pub(super) const STUCK: Duration = Duration::from_millis(50);
-/// So many batches go without a wait after one was in vain.
-pub(super) const SKIPPED: u8 = 8;
+/// Numbers of concurrent commands for which a delay pays off. Above this range, decoding and replying take longer than
+/// the fsync, and pipelining is better.
+const DELAY_RANGE: RangeInclusive<usize> = 16..=MAX_BATCH_SIZE / 2;
+/// How long to wait for answered callers to resubmit. The timer rounds up to its next millisecond.
+pub(super) const RESUBMIT_TIMEOUT: Duration = Duration::from_millis(1);
+/// How long to wait for in-flight batches, which may never commit.
+pub(super) const IN_FLIGHT_TIMEOUT: Duration = Duration::from_millis(50);
+/// Number of batches sent without delay after an unsuccessful delay.
+pub(super) const SKIPPED_BATCHES: u8 = 8;
 
-/// Whether the next batch waits.
+/// Decides whether to delay the next batch.
 #[derive(Default)]
 pub(super) struct Delay {
     skip: u8,
 }
 
 impl Delay {
-    /// Returns when it is time for the next batch.
-    pub(super) async fn pass(&mut self, under_way: &mut UnderWay, line: &mut Line) {
-        line.demand.restart();
+    /// Returns when the next batch should start.
+    pub(super) async fn pass(&mut self, in_flight: &mut InFlight, pending: &mut Queue) {
+        pending.demand.restart();
         if self.skip > 0 {
             self.skip -= 1;
-        } else if WORTH.contains(&line.demand.peak()) && !come_back(under_way, line).await {
-            self.skip = SKIPPED;
+        } else if DELAY_RANGE.contains(&pending.demand.peak())
+            && !wait_for_resubmits(in_flight, pending).await
+        {
+            self.skip = SKIPPED_BATCHES;
         }
     }
 }
 
-/// Waits until what is under way is answered, and as many commands wait as were asked for at a time. False if that was in vain.
-async fn come_back(under_way: &mut UnderWay, line: &mut Line) -> bool {
-    if timeout(STUCK, under_way.over()).await.is_err() {
+/// Waits for the in-flight batches, then for the queue to refill to peak demand. Returns whether it refilled.
+async fn wait_for_resubmits(in_flight: &mut InFlight, pending: &mut Queue) -> bool {
+    if timeout(IN_FLIGHT_TIMEOUT, in_flight.drain_all()).await.is_err() {
         return false;
     }
-    let all = line.demand.peak();
-    WORTH.contains(&all) && timeout(RETURN, line.filled(all)).await.is_ok()
+    let all = pending.demand.peak();
+    DELAY_RANGE.contains(&all) && timeout(RESUBMIT_TIMEOUT, pending.filled(all)).await.is_ok()
 }

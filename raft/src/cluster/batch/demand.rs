@@ -1,16 +1,16 @@
-//! How many commands are asked for at the same time.
+//! Tracks the number of concurrently submitted commands.
 //!
-//! **Invariant**: a command counts until its caller has the answer or has gone, so whoever asks again and again counts once.
+//! Invariant: a command counts until its caller gets the reply or cancels, so a closed-loop caller counts once.
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-/// Commands that wait or are under way.
+/// Number of queued and in-flight commands.
 #[derive(Debug, Default)]
 pub(super) struct Demand {
     now: AtomicUsize,
     peak: AtomicUsize,
 }
 
-/// Commands that count until this is dropped.
+/// Guard that counts commands until it is dropped.
 pub(super) struct Counted<'a> {
     demand: &'a Demand,
     commands: usize,
@@ -22,12 +22,12 @@ impl Demand {
         Counted { demand: self, commands }
     }
 
-    /// The most there were since [`Self::restart`].
+    /// The maximum since [`Self::restart`].
     pub(super) fn peak(&self) -> usize {
         self.peak.load(Relaxed)
     }
 
-    /// Forgets how many there were before now.
+    /// Resets the peak to the current count.
     pub(super) fn restart(&self) {
         self.peak.store(self.now.load(Relaxed), Relaxed);
     }

@@ -1,59 +1,58 @@
-//! The batches that are being decided, and whose commands are in them.
+//! Tracks in-flight batches and the sessions they affect.
 //!
-//! **Invariant**: a batch counts from its beginning until its task has ended, however that ends.
+//! Invariant: a batch is tracked until its task ends, even by a panic or cancellation.
 use std::sync::Arc;
 
 use tokio::task::{Id, JoinError, JoinSet};
 
-use super::{Decide, Waiting, decide_all};
+use super::{Commit, Submission, commit_batch};
 use crate::{
     SessionId,
     command::{Command, Entry},
 };
 
-/// Batches under way at most: while some are written and confirmed, others are on their way there and back.
-const MOST: usize = 4;
+/// Pipeline depth: some batches are in transit while others are being written and acknowledged.
+const MAX_IN_FLIGHT: usize = 4;
 
-/// The batches under way.
 #[derive(Default)]
-pub(super) struct UnderWay {
+pub(super) struct InFlight {
     tasks: JoinSet<()>,
-    batches: Vec<Begun>,
+    batches: Vec<RunningBatch>,
 }
 
-struct Begun {
+struct RunningBatch {
     task: Id,
     /// Sorted.
     sessions: Vec<SessionId>,
 }
 
-impl UnderWay {
-    /// Whether one of them has a command that this caller's must not overtake.
-    pub(super) fn concerns(&self, waiting: &Waiting) -> bool {
+impl InFlight {
+    /// Whether an in-flight batch has a command that this submission must not overtake.
+    pub(super) fn conflicts_with(&self, submission: &Submission) -> bool {
         let in_one = |session| self.batches.iter().any(|batch| batch.sessions.binary_search(session).is_ok());
-        waiting.commands.iter().filter_map(session).any(in_one)
+        submission.commands.iter().filter_map(session).any(in_one)
     }
 
-    /// Returns once a batch may begin with this caller.
-    pub(super) async fn room_for(&mut self, first: &Waiting) {
+    /// Waits until a batch that starts with `first` may be sent.
+    pub(super) async fn wait_for_slot(&mut self, first: &Submission) {
         while let Some(ended) = self.tasks.try_join_next_with_id() {
             self.forget(ended);
         }
-        self.wait_while(|this| this.batches.len() >= MOST || this.concerns(first)).await;
+        self.wait_while(|this| this.batches.len() >= MAX_IN_FLIGHT || this.conflicts_with(first)).await;
     }
 
-    /// Returns once all are over.
-    pub(super) async fn over(&mut self) {
+    /// Waits for all in-flight batches to finish.
+    pub(super) async fn drain_all(&mut self) {
         self.wait_while(|_| true).await;
     }
 
-    pub(super) fn begin<D: Decide>(&mut self, decide: Arc<D>, batch: Vec<Waiting>) {
+    pub(super) fn begin<D: Commit>(&mut self, commit: Arc<D>, batch: Vec<Submission>) {
         let commands = batch.iter().map(|one| one.commands.len()).sum();
         let mut sessions = Vec::with_capacity(commands);
         sessions.extend(batch.iter().flat_map(|one| &one.commands).filter_map(session));
         sessions.sort_unstable();
-        let task = self.tasks.spawn(decide_all(decide, batch)).id();
-        self.batches.push(Begun { task, sessions });
+        let task = self.tasks.spawn(commit_batch(commit, batch)).id();
+        self.batches.push(RunningBatch { task, sessions });
     }
 
     async fn wait_while(&mut self, is_busy: impl Fn(&Self) -> bool) {
@@ -70,7 +69,7 @@ impl UnderWay {
     }
 }
 
-/// The session that must not be opened after a later command; renewing opens none.
+/// The session for which this command's order matters. Renewals cannot reopen a session, so they have none.
 const fn session(entry: &Entry) -> Option<&SessionId> {
     match &entry.command {
         Command::Join { opening, .. } | Command::Acquire { opening, .. } => Some(&opening.session),

@@ -1,9 +1,10 @@
-//! Gathers waiting commands, so that many are decided as one.
+//! Batches submitted commands so that many commit as one log entry.
 //!
-//! **Invariants**: what waits goes together into the next batch, of which only a few are under way at a time. A command of
-//! a session that is in one of those waits until that is over: what is closed is not opened again by a batch that was delayed.
-//! Nobody waits longer than the limit: what is still open then is unknown. Renewals go past all that: they may be repeated, so
-//! none waits for a leader that has fallen silent while another is there.
+//! Invariants:
+//! - Queued commands go into the next batch, and only a few batches are in flight at a time.
+//! - A command waits for any in-flight batch with the same session, so a delayed batch cannot reopen a closed session.
+//! - No caller waits past its deadline. The outcome of a command still in flight is then unknown.
+//! - Renewals are idempotent and bypass the queue, so they never wait on an unresponsive leader that has been replaced.
 mod delay;
 mod demand;
 mod in_flight;
@@ -25,8 +26,8 @@ use tokio::{
 
 use self::delay::Delay;
 use self::demand::Demand;
-use self::in_flight::UnderWay;
-use self::queue::Line;
+use self::in_flight::InFlight;
+use self::queue::Queue;
 use super::types::{Answer, Batch};
 use crate::{
     Applied, CoordError, Index, Ledger,
@@ -34,131 +35,135 @@ use crate::{
     machine::State,
 };
 
-/// Commands in one batch.
-pub(crate) const BATCH: usize = 256;
-/// Commands that may wait.
-pub(crate) const QUEUE: usize = 16_384;
+/// Maximum commands per batch.
+pub(crate) const MAX_BATCH_SIZE: usize = 256;
+/// Maximum queued submissions.
+pub(crate) const QUEUE_CAPACITY: usize = 16_384;
 
-/// How long a leader is given to decide a renewal before it is looked for anew; half as long again after each failure.
-const PATIENCE: Duration = Duration::from_millis(500);
-/// The pause before that.
-const PAUSE: Duration = Duration::from_millis(20);
+/// Timeout of the first renewal attempt, after which the leader is looked up again. Grows by 50 % per retry.
+const RENEW_TIMEOUT: Duration = Duration::from_millis(500);
+/// Delay between renewal attempts.
+const RENEW_RETRY_DELAY: Duration = Duration::from_millis(20);
 
-/// Commands that wait to be decided, all by one caller.
+/// The queued commands of one caller.
 #[derive(Debug)]
-struct Waiting {
+struct Submission {
     commands: Vec<Entry>,
     deadline: Instant,
     done: oneshot::Sender<Result<Answer, CoordError>>,
 }
 
-/// Whoever waits for the answers to so many commands of a batch.
+/// A caller waiting for the replies to `count` commands of a batch.
 struct Caller {
     count: usize,
     done: oneshot::Sender<Result<Answer, CoordError>>,
 }
 
-/// Gets batches decided.
-pub(crate) trait Decide: Send + Sync + 'static {
-    /// Gets a batch decided by whoever leads.
-    fn decide(
+/// Commits batches.
+pub(crate) trait Commit: Send + Sync + 'static {
+    /// Commits a batch through the current leader.
+    fn commit(
         &self,
         batch: Batch,
         deadline: Instant,
     ) -> impl Future<Output = Result<Answer, CoordError>> + Send;
 
-    /// The copy in which it must be seen before anybody is told.
-    fn copy(&self) -> &Ledger;
+    /// The local ledger, which must reflect a batch before its callers get their replies.
+    fn local_ledger(&self) -> &Ledger;
 
-    /// Whether anything of this batch shows in the copy.
-    fn shows(&self, _: &Batch) -> bool {
+    /// Whether the batch has any effect on the local ledger.
+    fn affects_ledger(&self, _: &Batch) -> bool {
         true
     }
 
-    /// Whether batches become entries of the log here, instead of being sent on.
+    /// Whether batches are appended to the log here rather than forwarded.
     fn leads(&self) -> bool {
         false
     }
 }
 
-/// Gets one command decided: a renewal at once, as often as it takes, anything else together with what waits.
-pub(crate) async fn submit<D: Decide>(
-    decide: &D,
-    gathering: &Gathering,
+/// Commits one command. A renewal is sent immediately and retried; any other command is batched.
+pub(crate) async fn submit<D: Commit>(
+    commit: &D,
+    batcher: &Batcher,
     command: Command,
     deadline: Instant,
 ) -> Result<Applied, CoordError> {
     let answer = match command {
-        // Large, and no part of what every other command carries around.
+        // Boxed so that this large future does not inflate that of every other command.
         Command::Renew { .. } => {
-            Box::pin(repeatedly(decide, &Batch::from_iter([command.into()]), deadline)).await
+            Box::pin(commit_with_retries(commit, &Batch::from_iter([command.into()]), deadline)).await
         }
-        _ => gathering.submit(vec![command.into()], deadline).await,
+        _ => batcher.submit(vec![command.into()], deadline).await,
     };
     answer?.try_into()
 }
 
-async fn repeatedly<D: Decide>(decide: &D, batch: &Batch, deadline: Instant) -> Result<Answer, CoordError> {
-    let mut patience = PATIENCE;
+async fn commit_with_retries<D: Commit>(
+    commit: &D,
+    batch: &Batch,
+    deadline: Instant,
+) -> Result<Answer, CoordError> {
+    let mut attempt_timeout = RENEW_TIMEOUT;
     loop {
-        let until = deadline.min(Instant::now() + patience);
-        let answer = decide.decide(batch.clone(), until).await;
-        if answer.is_ok() || Instant::now() + PAUSE >= deadline {
+        let until = deadline.min(Instant::now() + attempt_timeout);
+        let answer = commit.commit(batch.clone(), until).await;
+        if answer.is_ok() || Instant::now() + RENEW_RETRY_DELAY >= deadline {
             return answer;
         }
-        sleep(PAUSE).await;
-        patience = patience * 3 / 2;
+        sleep(RENEW_RETRY_DELAY).await;
+        attempt_timeout = attempt_timeout * 3 / 2;
     }
 }
 
-/// Where commands are left to be decided.
+/// Sending half of the batch queue.
 #[derive(Debug)]
-pub(crate) struct Gathering {
-    queue: mpsc::Sender<Waiting>,
+pub(crate) struct Batcher {
+    queue: mpsc::Sender<Submission>,
     demand: Arc<Demand>,
 }
 
-/// A queue between those who ask and [`run`].
-pub(crate) fn queue() -> (Gathering, Line) {
-    let (sender, receiver) = mpsc::channel(QUEUE);
+/// Creates the queue between callers and [`run`].
+pub(crate) fn queue() -> (Batcher, Queue) {
+    let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY);
     let demand = Arc::<Demand>::default();
-    (Gathering { queue: sender, demand: demand.clone() }, Line::new(receiver, demand))
+    (Batcher { queue: sender, demand: demand.clone() }, Queue::new(receiver, demand))
 }
 
-impl Gathering {
-    /// Gets commands decided together.
+impl Batcher {
+    /// Commits `commands` in one batch.
     pub(crate) async fn submit(&self, commands: Vec<Entry>, deadline: Instant) -> Result<Answer, CoordError> {
         let (done, answer) = oneshot::channel();
         let _counted = self.demand.count(commands.len());
-        if self.queue.try_send(Waiting { commands, deadline, done }).is_err() {
+        if self.queue.try_send(Submission { commands, deadline, done }).is_err() {
             return Err(unavailable("too many commands wait"));
         }
         answer.await.unwrap_or_else(|_| Err(unknown("the node stopped")))
     }
 }
 
-/// Decides what waits until whoever decides is gone.
-pub(crate) async fn run<D: Decide>(decide: Weak<D>, mut line: Line) {
-    let (mut under_way, mut delay) = (UnderWay::default(), Delay::default());
-    while let Some(first) = line.first().await {
-        // Those who were told at the same time as the first ask at the same time.
+/// Commits queued commands until the committer is dropped.
+pub(crate) async fn run<D: Commit>(commit: Weak<D>, mut pending: Queue) {
+    let (mut in_flight, mut delay) = (InFlight::default(), Delay::default());
+    while let Some(first) = pending.first().await {
+        // Callers that were answered together resubmit together; let them enqueue.
         yield_now().await;
-        under_way.room_for(first).await;
-        let batch = line.batch(|next| under_way.concerns(next));
-        let Some(decide) = decide.upgrade() else { return };
-        let leads = decide.leads();
-        under_way.begin(decide, batch);
+        in_flight.wait_for_slot(first).await;
+        let batch = pending.batch(|next| in_flight.conflicts_with(next));
+        let Some(commit) = commit.upgrade() else { return };
+        let leads = commit.leads();
+        in_flight.begin(commit, batch);
         if leads {
-            delay.pass(&mut under_way, &mut line).await;
+            delay.pass(&mut in_flight, &mut pending).await;
         }
     }
 }
 
-async fn decide_all<D: Decide>(decide: Arc<D>, waiting: Vec<Waiting>) {
+async fn commit_batch<D: Commit>(commit: Arc<D>, submissions: Vec<Submission>) {
     let (now, mut deadline) = (Instant::now(), None);
-    let size = waiting.iter().map(|one| one.commands.len()).sum();
-    let (mut commands, mut live) = (Vec::with_capacity(size), Vec::with_capacity(waiting.len()));
-    for one in waiting.into_iter().filter(|one| !one.done.is_closed()) {
+    let size = submissions.iter().map(|one| one.commands.len()).sum();
+    let (mut commands, mut live) = (Vec::with_capacity(size), Vec::with_capacity(submissions.len()));
+    for one in submissions.into_iter().filter(|one| !one.done.is_closed()) {
         if one.deadline <= now {
             drop(one.done.send(Err(unavailable("nobody decided in time"))));
             continue;
@@ -169,37 +174,37 @@ async fn decide_all<D: Decide>(decide: Arc<D>, waiting: Vec<Waiting>) {
     }
     let Some(deadline) = deadline else { return };
     let batch = Batch::from(commands);
-    let shows = decide.shows(&batch);
-    match decide.decide(batch, deadline).await {
-        // What was decided elsewhere reaches this copy a little later, which is no reason to keep the next batch waiting.
-        Ok(answer) if shows && decide.copy().look(State::applied) < last(&answer) => {
-            let copy = decide.copy().clone();
+    let affects_ledger = commit.affects_ledger(&batch);
+    match commit.commit(batch, deadline).await {
+        // A batch committed on another node reaches the local ledger later. Do not hold up the next batch for that.
+        Ok(answer) if affects_ledger && commit.local_ledger().look(State::applied) < last(&answer) => {
+            let local_ledger = commit.local_ledger().clone();
             tokio::spawn(async move {
-                match timeout_at(deadline, copy.reached(last(&answer))).await {
-                    Ok(()) => hand_out(live, answer),
+                match timeout_at(deadline, local_ledger.reached(last(&answer))).await {
+                    Ok(()) => send_replies(live, answer),
                     Err(_) => fail(live, || unknown("decided, but not seen here in time")),
                 }
             });
         }
-        Ok(answer) => hand_out(live, answer),
+        Ok(answer) => send_replies(live, answer),
         Err(CoordError::Unknown { reason }) => fail(live, || unknown(reason.clone())),
         Err(error) => fail(live, || unavailable(error.to_string())),
     }
 }
 
-/// Index of the last command.
+/// Index of the answer's last command.
 fn last(answer: &Answer) -> Index {
     Index((answer.first.0 + answer.replies.len() as u64).saturating_sub(1))
 }
 
-fn hand_out(callers: Vec<Caller>, answer: Answer) {
+fn send_replies(callers: Vec<Caller>, answer: Answer) {
     let mut replies = answer.replies.into_iter();
     let mut first = answer.first;
     for Caller { count, done } in callers {
         let part = Answer { first, replies: replies.by_ref().take(count).collect() };
         first = Index(first.0 + count as u64);
         let complete = part.replies.len() == count;
-        // Whoever waited may have given up.
+        // The caller may have cancelled.
         drop(done.send(if complete { Ok(part) } else { Err(unknown("replies are missing")) }));
     }
 }

@@ -1,31 +1,31 @@
-//! The commands that wait to be decided.
+//! Queue of commands waiting to be batched.
 //!
-//! **Invariants**: they leave in the order they came in, those of one caller together. Little more than a batch is outside the
-//! bounded queue.
+//! Invariants: order is FIFO, and one caller's commands stay together. Roughly one batch at most is buffered outside
+//! the bounded channel.
 use std::{collections::VecDeque, sync::Arc};
 
 use tokio::sync::mpsc;
 
-use super::{BATCH, Demand, Waiting};
+use super::{Demand, MAX_BATCH_SIZE, Submission};
 
-/// The other end of a [`Gathering`](super::Gathering).
+/// Receiving half of a [`Gathering`](super::Gathering).
 #[derive(Debug)]
-pub(crate) struct Line {
+pub(crate) struct Queue {
     pub(super) demand: Arc<Demand>,
-    queue: mpsc::Receiver<Waiting>,
-    /// Taken from the queue, to be looked at.
-    front: VecDeque<Waiting>,
-    /// How many commands those have.
+    queue: mpsc::Receiver<Submission>,
+    /// Submissions already received from the channel, for peeking.
+    front: VecDeque<Submission>,
+    /// Number of commands in `front`.
     commands: usize,
 }
 
-impl Line {
-    pub(super) const fn new(queue: mpsc::Receiver<Waiting>, demand: Arc<Demand>) -> Self {
+impl Queue {
+    pub(super) const fn new(queue: mpsc::Receiver<Submission>, demand: Arc<Demand>) -> Self {
         Self { demand, queue, front: VecDeque::new(), commands: 0 }
     }
 
-    /// Who is first, once somebody is there; none if nobody can come any more.
-    pub(super) async fn first(&mut self) -> Option<&Waiting> {
+    /// Waits for the first submission. Returns `None` once the channel is closed.
+    pub(super) async fn first(&mut self) -> Option<&Submission> {
         if self.front.is_empty() {
             let first = self.queue.recv().await?;
             self.add(first);
@@ -33,7 +33,7 @@ impl Line {
         self.front.front()
     }
 
-    /// Returns once so many commands wait, or no more can come. Nobody is lost if it is dropped before.
+    /// Waits until `commands` commands are queued or the channel is closed. Cancel-safe.
     pub(super) async fn filled(&mut self, commands: usize) {
         while self.lacks(commands)
             && let Some(next) = self.queue.recv().await
@@ -42,9 +42,9 @@ impl Line {
         }
     }
 
-    /// The next batch, which ends before the first who `must_wait`.
-    pub(super) fn batch(&mut self, must_wait: impl FnMut(&Waiting) -> bool) -> Vec<Waiting> {
-        while self.lacks(BATCH)
+    /// Takes the next batch, which ends before the first submission that `must_wait`.
+    pub(super) fn batch(&mut self, must_wait: impl FnMut(&Submission) -> bool) -> Vec<Submission> {
+        while self.lacks(MAX_BATCH_SIZE)
             && let Ok(next) = self.queue.try_recv()
         {
             self.add(next);
@@ -55,12 +55,12 @@ impl Line {
         batch
     }
 
-    /// A peer may ask without any command, and takes room as well.
+    /// Also counts submissions, because a peer may submit an empty batch.
     fn lacks(&self, commands: usize) -> bool {
         self.commands.max(self.front.len()) < commands
     }
 
-    fn add(&mut self, next: Waiting) {
+    fn add(&mut self, next: Submission) {
         self.commands += next.commands.len();
         self.front.push_back(next);
     }

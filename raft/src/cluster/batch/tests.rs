@@ -1,10 +1,10 @@
-//! What goes together, and who waits for whom.
+//! Tests of batching, per-session ordering and the group commit delay.
 use std::{ops::Range, sync::Mutex, time::Duration};
 
 use tokio::{sync::Semaphore, time::advance};
 
 use super::{
-    delay::{RETURN, SKIPPED, STUCK},
+    delay::{IN_FLIGHT_TIMEOUT, RESUBMIT_TIMEOUT, SKIPPED_BATCHES},
     *,
 };
 use crate::{
@@ -12,7 +12,7 @@ use crate::{
     command::{Opening, Reply},
 };
 
-/// Decides when it is allowed to.
+/// Commits one batch per semaphore permit.
 struct Slow {
     allowed: Semaphore,
     batches: Mutex<Vec<usize>>,
@@ -20,15 +20,15 @@ struct Slow {
     leads: bool,
 }
 
-impl Decide for Slow {
-    async fn decide(&self, batch: Batch, _: Instant) -> Result<Answer, CoordError> {
+impl Commit for Slow {
+    async fn commit(&self, batch: Batch, _: Instant) -> Result<Answer, CoordError> {
         self.batches.lock().unwrap().push(batch.entries().len());
         self.allowed.acquire().await.unwrap().forget();
         let (first, outcomes) = self.ledger.apply_next(batch.entries());
         Ok(Answer { first, replies: outcomes.into_iter().map(|outcome| outcome.reply).collect() })
     }
 
-    fn copy(&self) -> &Ledger {
+    fn local_ledger(&self) -> &Ledger {
         &self.ledger
     }
 
@@ -37,22 +37,22 @@ impl Decide for Slow {
     }
 }
 
-fn slow(leads: bool) -> (Arc<Slow>, Arc<Gathering>) {
+fn slow(leads: bool) -> (Arc<Slow>, Arc<Batcher>) {
     let ledger = Ledger::new(State::default());
     let slow = Arc::new(Slow { allowed: Semaphore::new(0), batches: Mutex::default(), ledger, leads });
-    let (gathering, gathered) = queue();
-    tokio::spawn(run(Arc::downgrade(&slow), gathered));
-    (slow, Arc::new(gathering))
+    let (batcher, receiver) = queue();
+    tokio::spawn(run(Arc::downgrade(&slow), receiver));
+    (slow, Arc::new(batcher))
 }
 
 fn opening(session: u128) -> Opening {
     Opening { session: SessionId(uuid::Uuid::from_u128(session)), ttl: Duration::from_secs(9) }
 }
 
-fn ask(gathering: &Arc<Gathering>, command: Command) -> tokio::task::JoinHandle<Reply> {
-    let (gathering, deadline) = (gathering.clone(), Instant::now() + Duration::from_secs(60));
+fn spawn_submit(batcher: &Arc<Batcher>, command: Command) -> tokio::task::JoinHandle<Reply> {
+    let (batcher, deadline) = (batcher.clone(), Instant::now() + Duration::from_secs(60));
     tokio::spawn(
-        async move { gathering.submit(vec![command.into()], deadline).await.unwrap().replies.remove(0) },
+        async move { batcher.submit(vec![command.into()], deadline).await.unwrap().replies.remove(0) },
     )
 }
 
@@ -68,32 +68,32 @@ async fn settle() {
 }
 
 #[tokio::test]
-async fn what_waits_is_decided_together() {
-    let (slow, gathering) = slow(false);
-    let mut asked = vec![ask(&gathering, acquire(0))];
+async fn queued_commands_are_batched() {
+    let (slow, batcher) = slow(false);
+    let mut callers = vec![spawn_submit(&batcher, acquire(0))];
     settle().await;
     for sessions in [1..=5, 6..=7, 8..=10, 11..=110] {
-        asked.extend(sessions.map(|session| ask(&gathering, acquire(session))));
+        callers.extend(sessions.map(|session| spawn_submit(&batcher, acquire(session))));
         settle().await;
     }
-    assert_eq!(*slow.batches.lock().unwrap(), [1, 5, 2, 3], "no more than four are under way");
+    assert_eq!(*slow.batches.lock().unwrap(), [1, 5, 2, 3], "at most four batches are in flight");
     slow.allowed.add_permits(5);
-    for one in asked {
+    for one in callers {
         assert!(matches!(one.await.unwrap(), Reply::Granted(_)));
     }
     assert_eq!(*slow.batches.lock().unwrap(), [1, 5, 2, 3, 100]);
 }
 
 #[tokio::test]
-async fn nothing_overtakes_a_command_of_its_own_session() {
-    let (slow, gathering) = slow(false);
-    let opened = ask(&gathering, acquire(1));
+async fn commands_of_one_session_stay_ordered() {
+    let (slow, batcher) = slow(false);
+    let opened = spawn_submit(&batcher, acquire(1));
     settle().await;
     let session = opening(1).session;
-    let closed = ask(&gathering, Command::Close { session });
-    let other = ask(&gathering, acquire(2));
+    let closed = spawn_submit(&batcher, Command::Close { session });
+    let other = spawn_submit(&batcher, acquire(2));
     settle().await;
-    assert_eq!(*slow.batches.lock().unwrap(), [1], "the rest waits behind it");
+    assert_eq!(*slow.batches.lock().unwrap(), [1], "later commands wait for the first");
     slow.allowed.add_permits(2);
     assert!(matches!(opened.await.unwrap(), Reply::Granted(_)));
     assert_eq!(closed.await.unwrap(), Reply::Done);
@@ -103,86 +103,86 @@ async fn nothing_overtakes_a_command_of_its_own_session() {
 }
 
 impl Slow {
-    /// Decides one batch; the sizes of all that were begun by then.
-    async fn one_more(&self) -> Vec<usize> {
+    /// Lets one batch commit and returns the sizes of all batches started so far.
+    async fn commit_one(&self) -> Vec<usize> {
         self.allowed.add_permits(1);
-        self.begun().await
+        self.started().await
     }
 
-    async fn begun(&self) -> Vec<usize> {
+    async fn started(&self) -> Vec<usize> {
         settle().await;
         self.batches.lock().unwrap().clone()
     }
 }
 
-/// Each of these sessions is asked for by a caller of its own.
-async fn come(gathering: &Arc<Gathering>, sessions: Range<u128>) {
-    sessions.for_each(|session| drop(ask(gathering, acquire(session))));
+/// Submits one `Acquire` per session, each from its own caller.
+async fn spawn_callers(batcher: &Arc<Batcher>, sessions: Range<u128>) {
+    sessions.for_each(|session| drop(spawn_submit(batcher, acquire(session))));
     settle().await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_busy_leader_waits_for_those_whom_it_has_answered() {
-    let (slow, gathering) = slow(true);
-    come(&gathering, 0..20).await;
-    come(&gathering, 20..50).await;
-    assert_eq!(slow.one_more().await, [20]);
-    come(&gathering, 50..69).await;
-    assert_eq!(slow.begun().await, [20], "one is missing");
-    come(&gathering, 69..70).await;
-    assert_eq!(slow.begun().await, [20, 50]);
+async fn busy_leader_waits_for_resubmits() {
+    let (slow, batcher) = slow(true);
+    spawn_callers(&batcher, 0..20).await;
+    spawn_callers(&batcher, 20..50).await;
+    assert_eq!(slow.commit_one().await, [20]);
+    spawn_callers(&batcher, 50..69).await;
+    assert_eq!(slow.started().await, [20], "one caller has not resubmitted");
+    spawn_callers(&batcher, 69..70).await;
+    assert_eq!(slow.started().await, [20, 50]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_is_back_at_once_is_not_waited_for_a_second_time() {
-    let (slow, gathering) = slow(true);
+async fn immediate_resubmits_are_not_delayed() {
+    let (slow, batcher) = slow(true);
     for session in 0..20 {
-        let (gathering, deadline) = (gathering.clone(), Instant::now() + Duration::from_secs(60));
+        let (batcher, deadline) = (batcher.clone(), Instant::now() + Duration::from_secs(60));
         tokio::spawn(async move {
             for command in [acquire(session), Command::Close { session: opening(session).session }] {
-                gathering.submit(vec![command.into()], deadline).await.unwrap();
+                batcher.submit(vec![command.into()], deadline).await.unwrap();
             }
         });
     }
-    assert_eq!(slow.begun().await, [20]);
-    assert_eq!(slow.one_more().await, [20, 20]);
+    assert_eq!(slow.started().await, [20]);
+    assert_eq!(slow.commit_one().await, [20, 20]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wait_in_vain_ends_and_is_not_repeated_at_once() {
-    let (slow, gathering) = slow(true);
-    come(&gathering, 0..20).await;
-    come(&gathering, 20..40).await;
-    assert_eq!(slow.one_more().await, [20]);
-    advance(RETURN).await;
-    for batches in 2..=2 + SKIPPED {
-        assert_eq!(slow.begun().await.len(), usize::from(batches));
+async fn unsuccessful_delay_times_out_and_backs_off() {
+    let (slow, batcher) = slow(true);
+    spawn_callers(&batcher, 0..20).await;
+    spawn_callers(&batcher, 20..40).await;
+    assert_eq!(slow.commit_one().await, [20]);
+    advance(RESUBMIT_TIMEOUT).await;
+    for batches in 2..=2 + SKIPPED_BATCHES {
+        assert_eq!(slow.started().await.len(), usize::from(batches));
         let first = u128::from(batches) * 20;
-        come(&gathering, first..first + 20).await;
-        slow.one_more().await;
+        spawn_callers(&batcher, first..first + 20).await;
+        slow.commit_one().await;
     }
-    assert_eq!(slow.begun().await.len(), usize::from(2 + SKIPPED), "it is tried again");
+    assert_eq!(slow.started().await.len(), usize::from(2 + SKIPPED_BATCHES), "the delay is enabled again");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_batch_that_is_stuck_keeps_nobody_waiting_for_long() {
-    let (slow, gathering) = slow(true);
-    come(&gathering, 0..20).await;
-    come(&gathering, 20..21).await;
-    assert_eq!(slow.begun().await, [20]);
-    advance(STUCK).await;
-    assert_eq!(slow.begun().await, [20, 1]);
+async fn stalled_batch_delays_the_next_only_briefly() {
+    let (slow, batcher) = slow(true);
+    spawn_callers(&batcher, 0..20).await;
+    spawn_callers(&batcher, 20..21).await;
+    assert_eq!(slow.started().await, [20]);
+    advance(IN_FLIGHT_TIMEOUT).await;
+    assert_eq!(slow.started().await, [20, 1]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn nobody_waits_behind_few_or_very_many_or_where_batches_are_sent_on() {
+async fn no_delay_after_small_large_or_forwarded_batches() {
     for (leads, commands) in [(true, 15), (true, 129), (false, 20)] {
-        let (slow, gathering) = slow(leads);
+        let (slow, batcher) = slow(leads);
         let first = (1..).take(commands).map(|session| acquire(session).into()).collect();
-        let mut first = Box::pin(gathering.submit(first, Instant::now() + Duration::from_secs(60)));
+        let mut first = Box::pin(batcher.submit(first, Instant::now() + Duration::from_secs(60)));
         assert!(futures::poll!(&mut first).is_pending());
         settle().await;
-        come(&gathering, 0..1).await;
-        assert_eq!(slow.begun().await, [commands, 1]);
+        spawn_callers(&batcher, 0..1).await;
+        assert_eq!(slow.started().await, [commands, 1]);
     }
 }

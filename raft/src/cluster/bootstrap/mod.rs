@@ -1,9 +1,10 @@
-//! How a cluster comes to be.
+//! Cluster bootstrap.
 //!
-//! **Invariants**: a cluster is made only of nodes that all answered, and that all gave themselves to it durably before its
-//! first entry is written. A node gives itself to one cluster only, so two attempts at once cannot both succeed, and
-//! neither can two clusters share a node. Who founds writes down which cluster of whom before anybody gives itself to it,
-//! and goes on from there after a crash: it ends with the cluster, or with all of them free again.
+//! Invariants:
+//! - Every initial member has responded and durably accepted a claim before the first log entry is written.
+//! - A node accepts one cluster's claim only, so concurrent bootstraps cannot both succeed or share a node.
+//! - The initiator persists the cluster id and members before claiming any, and resumes from that record after a crash.
+//!   Bootstrap ends with either a cluster or all claims released.
 pub(crate) mod record;
 
 use std::collections::BTreeMap;
@@ -18,54 +19,54 @@ use super::types::{ClusterId, NodeId, Peer};
 use crate::rng;
 
 impl Node {
-    /// Makes a cluster of this node and the others; goes on with what an earlier attempt has begun.
+    /// Bootstraps a cluster from this node and `peers`, resuming an earlier attempt if there is one.
     pub(super) async fn init(&self, peers: Vec<Peer>) -> Result<ClusterId, OperateError> {
-        let _one_at_a_time = self.founding.lock().await;
-        let mut founding = self.begun().await?;
-        match self.found(&mut founding, peers).await {
+        let _guard = self.bootstrap_lock.lock().await;
+        let mut plan = self.load_or_create_record().await?;
+        match self.bootstrap(&mut plan, peers).await {
             Ok(cluster) => {
-                self.founding_file.save(None).await.map_err(failed)?;
+                self.bootstrap_file.save(None).await.map_err(failed)?;
                 Ok(cluster)
             }
             Err(error) => {
-                // Whoever does not answer may have given itself to the cluster: it is asked for until it says so.
-                if !matches!(error, OperateError::Silent { .. }) || founding.members.is_empty() {
-                    self.abandon(&founding).await;
+                // An unreachable peer may have accepted the claim, so keep the record for a retry.
+                if !matches!(error, OperateError::Silent { .. }) || plan.members.is_empty() {
+                    self.abandon(&plan).await;
                 }
                 Err(error)
             }
         }
     }
 
-    /// Whether this node has begun to found a cluster and has not finished.
+    /// Whether this node has an unfinished bootstrap.
     #[must_use]
     pub fn is_founding(&self) -> bool {
-        self.founding_file.is_there()
+        self.bootstrap_file.exists()
     }
 
-    /// Whether this node has a part in a cluster that exists.
+    /// Whether this node is a member of a bootstrapped cluster.
     #[must_use]
     pub fn is_member(&self) -> bool {
         self.log.summary().cluster.is_some() && !self.is_pristine()
     }
 
-    /// What an earlier attempt has written down, or the plan of a new cluster.
-    async fn begun(&self) -> Result<Founding, OperateError> {
+    /// Loads the record of an earlier attempt, or creates one for a new cluster.
+    async fn load_or_create_record(&self) -> Result<Founding, OperateError> {
         let own = self.log.summary().cluster;
-        match (self.founding_file.read().await.map_err(failed)?, own) {
-            (Some(founding), Some(own)) if founding.cluster == own && self.is_pristine() => Ok(founding),
+        match (self.bootstrap_file.read().await.map_err(failed)?, own) {
+            (Some(plan), Some(own)) if plan.cluster == own && self.is_pristine() => Ok(plan),
             (_, Some(cluster)) => {
-                // It exists, or is another's.
-                self.founding_file.save(None).await.map_err(failed)?;
+                // Bootstrap already finished, or another cluster has claimed this node.
+                self.bootstrap_file.save(None).await.map_err(failed)?;
                 Err(OperateError::Taken { peer: self.me.clone(), cluster })
             }
-            (Some(founding), None) => Ok(founding),
+            (Some(plan), None) => Ok(plan),
             (None, None) => Ok(Founding { cluster: ClusterId(rng::uuid()), members: BTreeMap::new() }),
         }
     }
 
-    async fn found(&self, founding: &mut Founding, peers: Vec<Peer>) -> Result<ClusterId, OperateError> {
-        let cluster = founding.cluster;
+    async fn bootstrap(&self, plan: &mut Founding, peers: Vec<Peer>) -> Result<ClusterId, OperateError> {
+        let cluster = plan.cluster;
         let mut others = BTreeMap::new();
         for peer in peers {
             let id = self.identify_for(&peer, cluster).await?;
@@ -73,15 +74,15 @@ impl Node {
                 others.insert(id, peer);
             }
         }
-        let mut left_out = std::mem::replace(&mut founding.members, others.clone());
+        let mut left_out = std::mem::replace(&mut plan.members, others.clone());
         left_out.retain(|id, _| !others.contains_key(id));
         if let Err(error) = self.release(cluster, &left_out).await {
-            tracing::warn!(%error, "a node stays claimed for a cluster that is made without it");
+            tracing::warn!(%error, "bootstrap: failed to release a node dropped from the peer list");
         }
-        self.founding_file.save(Some(founding)).await.map_err(failed)?;
-        self.give_to(cluster).await?;
+        self.bootstrap_file.save(Some(plan)).await.map_err(failed)?;
+        self.claim_self(cluster).await?;
         for (&id, peer) in &others {
-            match self.voice.ask(Some(id), peer, Request::Claim(cluster), self.timing.limit).await {
+            match self.rpc_client.send(Some(id), peer, Request::Claim(cluster), self.timing.limit).await {
                 Ok(Response::Done) => {}
                 Err(CallError::Refused(Refusal::OtherCluster { cluster: Some(cluster) })) => {
                     return Err(OperateError::Taken { peer: peer.clone(), cluster });
@@ -92,7 +93,7 @@ impl Node {
                 }
             }
         }
-        // One, three or five vote; whoever is left over learns.
+        // Use one, three or five voters. The remaining nodes become learners.
         let voters = [5, 3, 1].into_iter().find(|&voters| voters <= others.len() + 1).unwrap_or(1);
         let mut all = others.into_iter();
         let mut first: BTreeMap<NodeId, Peer> = all.by_ref().take(voters - 1).collect();
@@ -100,23 +101,22 @@ impl Node {
         self.raft.initialize(first).await.map_err(failed)?;
         let learners: BTreeMap<NodeId, Peer> = all.collect();
         if !learners.is_empty() {
-            self.led(self.timing.limit).await?;
-            self.change_to(learners).await?;
+            self.wait_until_leader(self.timing.limit).await?;
+            self.set_nodes(learners).await?;
         }
         Ok(cluster)
     }
 
-    /// Waits until this node leads.
-    async fn led(&self, limit: std::time::Duration) -> Result<(), OperateError> {
-        let led = self.standing.once(|now| now.current_leader == Some(self.id));
-        match tokio::time::timeout(limit, led).await {
+    async fn wait_until_leader(&self, limit: std::time::Duration) -> Result<(), OperateError> {
+        let elected = self.node_state.wait_for(|now| now.current_leader == Some(self.id));
+        match tokio::time::timeout(limit, elected).await {
             Ok(Some(_)) => Ok(()),
             _ => Err(failed("this node was not elected")),
         }
     }
 
-    async fn give_to(&self, cluster: ClusterId) -> Result<(), OperateError> {
-        let _one_at_a_time = self.claiming.lock().await;
+    async fn claim_self(&self, cluster: ClusterId) -> Result<(), OperateError> {
+        let _guard = self.claim_lock.lock().await;
         match self.log.summary().cluster {
             Some(own) if own == cluster => Ok(()),
             Some(cluster) => Err(OperateError::Taken { peer: self.me.clone(), cluster }),
@@ -124,34 +124,33 @@ impl Node {
         }
     }
 
-    /// Sets everybody free who may have given itself to a cluster that is not made, this node last. Whoever does not answer
-    /// is left for the next attempt.
-    async fn abandon(&self, founding: &Founding) {
+    /// Releases all claims of a failed bootstrap, this node's last. Unreachable nodes are left for the next attempt.
+    async fn abandon(&self, plan: &Founding) {
         if !self.is_pristine() {
             return;
         }
-        let released = self.release(founding.cluster, &founding.members).await;
+        let released = self.release(plan.cluster, &plan.members).await;
         let freed = match released {
-            Ok(()) => match self.unclaim(founding.cluster).await {
+            Ok(()) => match self.unclaim(plan.cluster).await {
                 Response::Refused(refusal) => Err(failed(refusal)),
-                _ => self.founding_file.save(None).await.map_err(failed),
+                _ => self.bootstrap_file.save(None).await.map_err(failed),
             },
             Err(error) => Err(error),
         };
         if let Err(error) = freed {
-            tracing::warn!(%error, "a node stays claimed for a cluster that was not made, until the next attempt");
+            tracing::warn!(%error, "bootstrap aborted; a node stays claimed until the next attempt");
         }
     }
 
-    /// Sets these nodes free again.
+    /// Releases the claims on `members`.
     async fn release(
         &self,
         cluster: ClusterId,
         members: &BTreeMap<NodeId, Peer>,
     ) -> Result<(), OperateError> {
         for (id, peer) in members {
-            match self.voice.ask(Some(*id), peer, Request::Unclaim(cluster), self.timing.limit).await {
-                // It is another's by now, or another node is there: neither is this cluster's.
+            match self.rpc_client.send(Some(*id), peer, Request::Unclaim(cluster), self.timing.limit).await {
+                // The node now belongs to another cluster, or the address to another node: nothing to release.
                 Ok(_) | Err(CallError::Refused(Refusal::OtherCluster { .. } | Refusal::OtherNode { .. })) => {
                 }
                 Err(error) => {
@@ -162,15 +161,15 @@ impl Node {
         Ok(())
     }
 
-    /// Whether nothing has come of a claim yet.
+    /// Whether this node has no log entries and has never voted.
     fn is_pristine(&self) -> bool {
         let summary = self.log.summary();
         summary.last.is_none() && summary.vote.is_none_or(|vote| vote == Default::default())
     }
 
-    /// Gives this node to a cluster, unless it is another's.
+    /// Claims this node for `cluster`, unless it belongs to another.
     pub(super) async fn claim(&self, cluster: ClusterId) -> Response {
-        let _one_at_a_time = self.claiming.lock().await;
+        let _guard = self.claim_lock.lock().await;
         match self.log.summary().cluster {
             Some(own) if own == cluster => Response::Done,
             Some(own) => Response::Refused(Refusal::OtherCluster { cluster: Some(own) }),
@@ -178,9 +177,9 @@ impl Node {
         }
     }
 
-    /// Takes a claim back, unless something has come of it.
+    /// Releases a claim, unless this node has already voted or received entries.
     pub(super) async fn unclaim(&self, cluster: ClusterId) -> Response {
-        let _one_at_a_time = self.claiming.lock().await;
+        let _guard = self.claim_lock.lock().await;
         match self.log.summary().cluster {
             Some(own) if own == cluster && self.is_pristine() => self.set_cluster(None).await,
             Some(own) if own == cluster => {

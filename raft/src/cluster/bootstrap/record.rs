@@ -1,7 +1,6 @@
-//! What a node has written down before it makes a cluster: which, and of whom.
+//! Durable record of a bootstrap in progress: the cluster id and its members.
 //!
-//! **Invariant**: the file is there from before the first node is asked to give itself to the cluster until the cluster exists,
-//! or all are free again.
+//! Invariant: the file exists from before the first claim is sent until the cluster exists or all claims are released.
 use std::{
     collections::BTreeMap,
     io,
@@ -19,53 +18,52 @@ use crate::cluster::types::{ClusterId, NodeId, Peer};
 
 const NAME: &str = "founding";
 
-/// A cluster in the making.
+/// A bootstrap in progress.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Founding {
     pub(crate) cluster: ClusterId,
-    /// The others who may have given themselves to it.
+    /// The other nodes, each of which may have accepted a claim.
     pub(crate) members: BTreeMap<NodeId, Peer>,
 }
 
-/// The file.
 #[derive(Debug)]
-pub(crate) struct FoundingFile {
+pub(crate) struct BootstrapFile {
     disk: Arc<dyn Disk>,
-    is_there: AtomicBool,
+    exists: AtomicBool,
 }
 
-impl FoundingFile {
-    /// Looks whether there is one. Blocks.
+impl BootstrapFile {
+    /// Checks whether the file exists. Blocking.
     pub(crate) fn open(disk: Arc<dyn Disk>) -> Result<Self, JournalError> {
-        let is_there = read(&*disk).map_err(JournalError::io("read what was begun beside"))?.is_some();
-        Ok(Self { disk, is_there: is_there.into() })
+        let exists = read(&*disk).map_err(JournalError::io("read the bootstrap record of"))?.is_some();
+        Ok(Self { disk, exists: exists.into() })
     }
 
-    pub(crate) fn is_there(&self) -> bool {
-        self.is_there.load(Ordering::Relaxed)
+    pub(crate) fn exists(&self) -> bool {
+        self.exists.load(Ordering::Relaxed)
     }
 
     pub(crate) async fn read(&self) -> io::Result<Option<Founding>> {
-        if !self.is_there() {
+        if !self.exists() {
             return Ok(None);
         }
         let disk = self.disk.clone();
-        disk::beside(&*self.disk, move || read(&*disk)).await
+        disk::run_blocking(&*self.disk, move || read(&*disk)).await
     }
 
-    /// Replaces or removes it, durably.
-    pub(crate) async fn save(&self, founding: Option<&Founding>) -> io::Result<()> {
-        if founding.is_none() && !self.is_there() {
+    /// Durably replaces the record, or removes it if `None`.
+    pub(crate) async fn save(&self, plan: Option<&Founding>) -> io::Result<()> {
+        if plan.is_none() && !self.exists() {
             return Ok(());
         }
-        let bytes = founding.map(encode).transpose().map_err(io::Error::other)?;
-        let (disk, there) = (self.disk.clone(), bytes.is_some());
+        let bytes = plan.map(encode).transpose().map_err(io::Error::other)?;
+        let (disk, present) = (self.disk.clone(), bytes.is_some());
         let write = move || match bytes {
             Some(bytes) => disk::replace(&*disk, NAME, &bytes),
             None => disk.remove(NAME).and_then(|()| disk.sync()),
         };
-        disk::beside(&*self.disk, write).await?;
-        self.is_there.store(there, Ordering::Relaxed);
+        disk::run_blocking(&*self.disk, write).await?;
+        self.exists.store(present, Ordering::Relaxed);
         Ok(())
     }
 }

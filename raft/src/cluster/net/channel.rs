@@ -1,8 +1,9 @@
-//! The way to one address: a connection that is kept, and made anew when it is needed.
+//! Persistent connection to one address, re-established on demand.
 //!
-//! **Invariants**: one connection at a time, shared by all; names are resolved for each attempt; an attempt goes on when
-//! whoever wanted it has gone, and while one fails again and again the pauses between them grow. Nobody waits for a pause:
-//! what is asked in one is unreachable at once.
+//! Invariants:
+//! - All callers share one connection. The host name is resolved on every attempt.
+//! - An attempt continues if its caller cancels.
+//! - Failed attempts back off exponentially. During a backoff, calls fail immediately as unreachable.
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
@@ -16,88 +17,86 @@ use tokio::{
 };
 
 use super::{
-    Wire,
+    Transport,
     connection::{CallError, Connection, End},
-    counters::{Refused, one_more},
+    counters::{Refused, increment},
     envelope::Lane,
     handshake::{self, HandshakeError, Party},
-    tls::{Stream, is_about_certificates},
+    tls::{Stream, is_certificate_error},
 };
 use crate::backoff::Backoff;
 use crate::cluster::{ClusterId, Incompatible, NodeId};
 use crate::rng;
 
-/// Of which cluster a caller is, and which node.
+/// The caller's cluster id and node id.
 type Caller = (Option<ClusterId>, Option<NodeId>);
 
-/// Pauses between attempts: the first, and the longest.
+/// Backoff between connection attempts.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_millis(1000));
 
-/// Why there is no connection.
+/// Why a connection attempt failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Dead {
-    /// The machine is there and nobody listens: a process that ended.
-    #[error("nobody listens there")]
+pub(crate) enum ConnectError {
+    /// The host is up but refused the TCP connection: the process has exited.
+    #[error("connection refused")]
     Closed,
-    /// We do not want each other.
+    /// One side rejected the handshake.
     #[error("{0}")]
     Refused(Refused),
-    /// One of us does not read what the other writes.
+    /// The two sides have no format version in common.
     #[error("{0}")]
     Incompatible(Incompatible),
-    /// Anything else.
     #[error("{0}")]
     Other(String),
 }
 
 #[derive(Debug, Clone)]
 enum State {
-    /// Not tried, or not again before this time.
+    /// Not connected. No attempt starts before `not_before`.
     Idle {
         not_before: Option<Instant>,
         failed: u32,
-        why: Option<Dead>,
+        why: Option<ConnectError>,
     },
-    Trying,
+    Connecting,
     Up(Connection),
 }
 
 #[derive(Debug)]
 struct Shared {
     address: String,
-    wire: Arc<Wire>,
+    transport: Arc<Transport>,
     state: Mutex<State>,
     changed: watch::Sender<u64>,
 }
 
-/// The way to one address; clones share it.
+/// Shared handle to the connection to one address.
 #[derive(Debug, Clone)]
 pub(crate) struct Channel {
     shared: Arc<Shared>,
 }
 
 impl Channel {
-    /// A way to `address`. Nothing is connected yet.
-    pub(crate) fn new(wire: Arc<Wire>, address: String) -> Self {
+    /// Creates a channel without connecting.
+    pub(crate) fn new(transport: Arc<Transport>, address: String) -> Self {
         let idle = State::Idle { not_before: None, failed: 0, why: None };
         let state = Mutex::new(idle);
-        Self { shared: Arc::new(Shared { address, wire, state, changed: watch::Sender::new(0) }) }
+        Self { shared: Arc::new(Shared { address, transport, state, changed: watch::Sender::new(0) }) }
     }
 
-    /// Whether there is a connection at present.
     pub(crate) fn is_up(&self) -> bool {
         matches!(&*self.shared.state(), State::Up(connection) if !connection.is_over())
     }
 
-    /// The connection, made if need be by whoever `me` says.
-    async fn connection(&self, me: Caller) -> Result<Connection, Dead> {
+    /// Returns the connection, connecting as `me` if necessary.
+    async fn connection(&self, me: Caller) -> Result<Connection, ConnectError> {
         let mut changed = self.shared.changed.subscribe();
         loop {
             changed.borrow_and_update();
             if let Some(settled) = self.shared.begin(me) {
                 return settled;
             }
-            // The sender lives as long as we do.
+            // Cannot fail: `self` owns the sender.
             let _ = changed.changed().await;
             if let State::Idle { why: Some(why), .. } = &*self.shared.state() {
                 return Err(why.clone());
@@ -105,7 +104,7 @@ impl Channel {
         }
     }
 
-    /// Asks, making the connection if need be; `limit` holds for all of it.
+    /// Sends a request, connecting if necessary. `limit` covers both.
     pub(crate) async fn call(
         &self,
         me: Caller,
@@ -116,10 +115,10 @@ impl Channel {
         let until = Instant::now() + limit;
         let connection = match timeout(limit, self.connection(me)).await {
             Ok(Ok(connection)) => connection,
-            Ok(Err(Dead::Closed)) => return Err(CallError::Gone),
-            Ok(Err(Dead::Incompatible(why))) => return Err(CallError::Incompatible(why)),
-            Ok(Err(dead)) => return Err(CallError::Unreachable(dead.to_string())),
-            Err(_) => return Err(CallError::Unreachable("no connection in time".to_owned())),
+            Ok(Err(ConnectError::Closed)) => return Err(CallError::Gone),
+            Ok(Err(ConnectError::Incompatible(why))) => return Err(CallError::Incompatible(why)),
+            Ok(Err(failure)) => return Err(CallError::Unreachable(failure.to_string())),
+            Err(_) => return Err(CallError::Unreachable("connect timed out".to_owned())),
         };
         connection.call(lane, body, until.saturating_duration_since(Instant::now())).await
     }
@@ -135,33 +134,34 @@ impl Shared {
         self.changed.send_modify(|change| *change += 1);
     }
 
-    /// What is known already; otherwise sees to it that an attempt is under way.
-    fn begin(self: &Arc<Self>, me: Caller) -> Option<Result<Connection, Dead>> {
+    /// Returns the live connection or the error being backed off from. Otherwise ensures an attempt is in progress.
+    fn begin(self: &Arc<Self>, me: Caller) -> Option<Result<Connection, ConnectError>> {
         let mut state = self.state();
         let failed = match &*state {
             State::Up(connection) if !connection.is_over() => return Some(Ok(connection.clone())),
             State::Up(_) => 0,
-            State::Trying => return None,
+            State::Connecting => return None,
             State::Idle { not_before: Some(at), why: Some(why), .. } if Instant::now() < *at => {
                 return Some(Err(why.clone()));
             }
             State::Idle { failed, .. } => *failed,
         };
-        *state = State::Trying;
+        *state = State::Connecting;
         drop(state);
         let this = Arc::clone(self);
         tokio::spawn(async move {
-            let made = timeout(this.wire.limits.connect, this.connect(me)).await;
-            let made = made.unwrap_or_else(|_| Err(Dead::Other("no connection in time".to_owned())));
-            match made {
+            let attempt = timeout(this.transport.limits.connect, this.connect(me)).await;
+            let attempt =
+                attempt.unwrap_or_else(|_| Err(ConnectError::Other("connect timed out".to_owned())));
+            match attempt {
                 Ok(connection) => {
-                    one_more(&this.wire.counters.connected);
+                    increment(&this.transport.counters.connected);
                     this.set(State::Up(connection));
                 }
                 Err(why) => {
-                    one_more(&this.wire.counters.unreachable);
-                    tracing::debug!(address = this.address, reason = %why, "a node cannot be reached");
-                    let pause = BACKOFF.delay(failed).mul_f64(0.75 + 0.5 * rng::part());
+                    increment(&this.transport.counters.unreachable);
+                    tracing::debug!(address = this.address, reason = %why, "failed to connect to peer");
+                    let pause = BACKOFF.delay(failed).mul_f64(0.75 + 0.5 * rng::fraction());
                     let not_before = Some(Instant::now() + pause);
                     this.set(State::Idle { not_before, failed: failed.saturating_add(1), why: Some(why) });
                 }
@@ -170,75 +170,79 @@ impl Shared {
         None
     }
 
-    async fn connect(&self, me: Caller) -> Result<Connection, Dead> {
-        let wire = &self.wire;
+    async fn connect(&self, me: Caller) -> Result<Connection, ConnectError> {
+        let transport = &self.transport;
         let tcp = self.dial().await?;
-        let stream: Stream = match &wire.tls {
+        let stream: Stream = match &transport.tls {
             None => Box::new(tcp),
             Some(tls) => {
                 let host = self.address.rsplit_once(':').map_or(self.address.as_str(), |(host, _)| host);
                 let host = host.trim_start_matches('[').trim_end_matches(']');
                 tls.connect(host, tcp).await.map_err(|error| {
-                    if is_about_certificates(&error) {
-                        tracing::debug!(address = self.address, %error, "TLS failed");
+                    if is_certificate_error(&error) {
+                        tracing::debug!(address = self.address, %error, "TLS handshake failed");
                         self.refused(Refused::Certificate)
                     } else {
-                        Dead::Other(error.to_string())
+                        ConnectError::Other(error.to_string())
                     }
                 })?
             }
         };
-        let limit = wire.limits.frame;
-        let secured =
-            handshake::call(stream, &wire.credentials(me.0, me.1), limit, |party: &Party| wire.spoken(party))
-                .await;
+        let limit = transport.limits.frame;
+        let secured = handshake::call(stream, &transport.credentials(me.0, me.1), limit, |party: &Party| {
+            transport.spoken(party)
+        })
+        .await;
         let secured = secured.map_err(|error| match error {
             HandshakeError::WeRefuse(why) | HandshakeError::TheyRefuse(why) => self.refused(why),
             HandshakeError::Incompatible(why) => {
-                wire.incompatible(&self.address, &why);
-                Dead::Incompatible(why)
+                transport.incompatible(&self.address, &why);
+                ConnectError::Incompatible(why)
             }
-            HandshakeError::Frame(error) => Dead::Other(error.to_string()),
+            HandshakeError::Frame(error) => ConnectError::Other(error.to_string()),
         })?;
-        wire.learn(&secured);
-        tracing::debug!(address = self.address, peer = secured.peer.name, "connected to a node");
+        transport.learn(&secured);
+        tracing::debug!(address = self.address, peer = secured.peer.name, "connected to peer");
         let connection = Connection::start(
             secured,
-            wire.limits.queue,
+            transport.limits.queue,
             limit,
-            wire.limits.pace,
-            Arc::clone(&wire.counters),
+            transport.limits.timeouts,
+            Arc::clone(&transport.counters),
         );
         if let Some(node) = connection.peer().node {
-            let (wire, mut over) = (Arc::clone(wire), connection.over());
+            let (transport, mut over) = (Arc::clone(transport), connection.over());
             tokio::spawn(async move {
                 let ended = over.wait_for(Option::is_some).await.map(|end| *end);
-                if let Ok(Some(End::Theirs)) = ended {
-                    wire.closed(node);
+                if let Ok(Some(End::Remote)) = ended {
+                    transport.closed(node);
                 }
             });
         }
         Ok(connection)
     }
 
-    async fn dial(&self) -> Result<TcpStream, Dead> {
-        let addresses = lookup_host(&self.address).await.map_err(|error| Dead::Other(error.to_string()))?;
-        let mut last = Dead::Other("the name has no address".to_owned());
+    async fn dial(&self) -> Result<TcpStream, ConnectError> {
+        let addresses =
+            lookup_host(&self.address).await.map_err(|error| ConnectError::Other(error.to_string()))?;
+        let mut last = ConnectError::Other("host name resolved to no addresses".to_owned());
         for address in addresses {
             match TcpStream::connect(address).await {
                 Ok(tcp) => {
                     let _ = tcp.set_nodelay(true);
                     return Ok(tcp);
                 }
-                Err(error) if error.kind() == std::io::ErrorKind::ConnectionRefused => last = Dead::Closed,
-                Err(error) => last = Dead::Other(error.to_string()),
+                Err(error) if error.kind() == std::io::ErrorKind::ConnectionRefused => {
+                    last = ConnectError::Closed
+                }
+                Err(error) => last = ConnectError::Other(error.to_string()),
             }
         }
         Err(last)
     }
 
-    fn refused(&self, why: Refused) -> Dead {
-        self.wire.counters.refused(why, &self.address);
-        Dead::Refused(why)
+    fn refused(&self, why: Refused) -> ConnectError {
+        self.transport.counters.refused(why, &self.address);
+        ConnectError::Refused(why)
     }
 }

@@ -1,8 +1,8 @@
-//! One connection to a peer, on which any number of requests are under way.
+//! A multiplexed connection to a peer.
 //!
-//! **Invariants**: a request is answered, refused or given up by its time limit; when the connection ends, everything that
-//! waits on it fails at once. A connection on which nothing is heard for [`Pace::dead`] is ended. It ends when the last
-//! handle is dropped.
+//! Invariants:
+//! - Every request is answered, rejected or timed out. When the connection ends, pending requests fail immediately.
+//! - The connection closes after [`Timeouts::idle`] without input, or when its last handle is dropped.
 use std::{
     collections::HashMap,
     sync::{
@@ -20,50 +20,47 @@ use tokio::{
 };
 
 use super::{
-    counters::{Counters, Refused, one_more},
+    counters::{Counters, Refused, increment},
     envelope::{self, Envelope, Fault, Lane},
     frame::{FrameReader, Seal},
     handshake::{Party, Secured},
-    outbox::{Bound, NotTaken, Outbox},
+    outbox::{Bound, Outbox, PutError},
 };
 use crate::cluster::Incompatible;
 
-/// Signs of life on a connection.
+/// Keepalive and I/O timeouts of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Pace {
-    /// After so much silence the caller asks whether anybody is there.
-    pub(crate) ask: Duration,
-    /// After so much silence nobody is.
-    pub(crate) dead: Duration,
-    /// How long the other side may take to take what is written.
+pub(crate) struct Timeouts {
+    /// Interval at which the client pings an idle connection.
+    pub(crate) ping_interval: Duration,
+    /// Time without input after which the peer is considered dead.
+    pub(crate) idle: Duration,
+    /// Timeout for one write.
     pub(crate) write: Duration,
 }
 
-/// Why a request has no answer.
+/// Why a request got no response.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum CallError {
-    /// It was not sent.
+    /// The request was not sent.
     #[error("unreachable: {0}")]
     Unreachable(String),
-    /// It was not sent, since nobody listens at the address any more.
-    #[error("nobody listens there")]
+    /// The request was not sent: nothing is listening at the address.
+    #[error("connection refused")]
     Gone,
-    /// The connection ended before the answer came.
-    #[error("the connection ended")]
+    /// The connection ended before the response arrived.
+    #[error("connection closed")]
     Lost,
-    /// The answer did not come in time.
-    #[error("no answer within {0:?}")]
+    #[error("no response within {0:?}")]
     TimedOut(Duration),
-    /// It is too large to be sent.
-    #[error("{bytes} bytes, at most {limit} can be sent")]
+    #[error("request of {bytes} bytes exceeds the limit of {limit}")]
     TooLarge { bytes: usize, limit: usize },
-    /// Too much waits to be sent.
-    #[error("too much waits to be sent")]
+    #[error("send queue is full")]
     Full,
-    /// It was not sent, since one side does not read what the other writes.
+    /// The request was not sent: the two sides have no format version in common.
     #[error("{0}")]
     Incompatible(Incompatible),
-    /// It was refused.
+    /// The peer rejected the request.
     #[error("{0}")]
     Fault(#[from] Fault),
 }
@@ -71,12 +68,12 @@ pub(crate) enum CallError {
 /// How a connection ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum End {
-    /// The other side closed it, or its system did.
-    Theirs,
-    /// Nothing was heard any more, nothing could be written, or nonsense was heard.
+    /// Closed by the peer or its kernel.
+    Remote,
+    /// Idle timeout, write failure or protocol violation.
     Broken,
-    /// This side gave it up.
-    Ours,
+    /// Closed by this side.
+    Local,
 }
 
 type Waiters = HashMap<u64, oneshot::Sender<Result<Bytes, Fault>>>;
@@ -87,7 +84,7 @@ struct Shared {
     next: AtomicU64,
     over: watch::Sender<Option<End>>,
     peer: Party,
-    /// The shape of frames that both read.
+    /// Negotiated frame version.
     frames: u16,
     limit: usize,
 }
@@ -103,16 +100,16 @@ impl Shared {
         self.over.send_replace(Some(how));
     }
 
-    fn settle(&self, id: u64, outcome: Result<Bytes, Fault>) {
+    fn complete(&self, id: u64, outcome: Result<Bytes, Fault>) {
         let waiter = self.waiters().as_mut().and_then(|waiters| waiters.remove(&id));
         if let Some(waiter) = waiter {
-            // Whoever asked may have given up.
+            // The caller may have cancelled.
             let _ = waiter.send(outcome);
         }
     }
 }
 
-/// Ends the connection with the last handle.
+/// Closes the connection when the last handle is dropped.
 struct Handles(Arc<Shared>);
 
 impl Drop for Handles {
@@ -121,7 +118,7 @@ impl Drop for Handles {
     }
 }
 
-/// A handle on a connection; clones share it.
+/// Shared handle to a connection.
 #[derive(Clone)]
 pub(crate) struct Connection {
     handles: Arc<Handles>,
@@ -133,10 +130,10 @@ impl std::fmt::Debug for Connection {
     }
 }
 
-/// Forgets a request that is not waited for any more.
-struct Asked<'a>(&'a Shared, u64);
+/// Guard that unregisters a request when its caller stops waiting.
+struct PendingRequest<'a>(&'a Shared, u64);
 
-impl Drop for Asked<'_> {
+impl Drop for PendingRequest<'_> {
     fn drop(&mut self) {
         if let Some(waiters) = self.0.waiters().as_mut() {
             waiters.remove(&self.1);
@@ -145,12 +142,12 @@ impl Drop for Asked<'_> {
 }
 
 impl Connection {
-    /// Starts the traffic on a connection; must be called within a tokio runtime.
+    /// Spawns the connection's I/O task. Requires a tokio runtime.
     pub(crate) fn start<S: AsyncRead + AsyncWrite + Send + 'static>(
         secured: Secured<S>,
         bound: Bound,
         limit: usize,
-        pace: Pace,
+        timeouts: Timeouts,
         counters: Arc<Counters>,
     ) -> Self {
         let Secured { peer, frames, reader, writer, seal, .. } = secured;
@@ -168,24 +165,24 @@ impl Connection {
             let outbox = Arc::clone(&running.outbox);
             let receive = |payload| match envelope::read(payload) {
                 Some(Envelope::Answer(id, body)) => {
-                    running.settle(id, Ok(body));
+                    running.complete(id, Ok(body));
                     true
                 }
                 Some(Envelope::Fault(id, fault)) => {
-                    running.settle(id, Err(fault));
+                    running.complete(id, Err(fault));
                     true
                 }
                 Some(Envelope::Pong) => true,
                 Some(Envelope::Request(_) | Envelope::Ping) | None => false,
             };
             let end =
-                traffic(reader, writer, seal, &outbox, pace, true, &counters, &running.peer, receive).await;
+                traffic(reader, writer, seal, &outbox, timeouts, true, &counters, &running.peer, receive)
+                    .await;
             running.end(end);
         });
         Self { handles: Arc::new(Handles(shared)) }
     }
 
-    /// Who is at the other end.
     pub(crate) fn peer(&self) -> &Party {
         &self.handles.0.peer
     }
@@ -194,12 +191,12 @@ impl Connection {
         self.handles.0.over.borrow().is_some()
     }
 
-    /// Tells when the connection has ended, without keeping it.
+    /// Watches for the end of the connection without keeping it open.
     pub(crate) fn over(&self) -> watch::Receiver<Option<End>> {
         self.handles.0.over.subscribe()
     }
 
-    /// Asks and waits for the answer.
+    /// Sends a request and waits for the response.
     pub(crate) async fn call(&self, lane: Lane, body: &[u8], limit: Duration) -> Result<Bytes, CallError> {
         let shared = &*self.handles.0;
         let bytes = body.len() + envelope::OVERHEAD;
@@ -207,20 +204,20 @@ impl Connection {
             return Err(CallError::TooLarge { bytes, limit: shared.limit });
         }
         let id = shared.next.fetch_add(1, Ordering::Relaxed);
-        let (tell, told) = oneshot::channel();
+        let (sender, response) = oneshot::channel();
         match shared.waiters().as_mut() {
-            Some(waiters) => waiters.insert(id, tell),
-            None => return Err(CallError::Unreachable("the connection ended".to_owned())),
+            Some(waiters) => waiters.insert(id, sender),
+            None => return Err(CallError::Unreachable("connection closed".to_owned())),
         };
-        let _asked = Asked(shared, id);
+        let _pending = PendingRequest(shared, id);
         match shared.outbox.put(envelope::request(id, lane, shared.frames, limit, body)) {
             Ok(()) => {}
-            Err(NotTaken::Full) => return Err(CallError::Full),
-            Err(NotTaken::Closed) => {
-                return Err(CallError::Unreachable("the connection ended".to_owned()));
+            Err(PutError::Full) => return Err(CallError::Full),
+            Err(PutError::Closed) => {
+                return Err(CallError::Unreachable("connection closed".to_owned()));
             }
         }
-        match timeout(limit, told).await {
+        match timeout(limit, response).await {
             Ok(Ok(outcome)) => Ok(outcome?),
             Ok(Err(_)) => Err(CallError::Lost),
             Err(_) => Err(CallError::TimedOut(limit)),
@@ -228,19 +225,16 @@ impl Connection {
     }
 }
 
-/// Carries frames both ways until the connection fails, falls silent or is given up by either side. `receive` says whether
-/// a payload was one that may come.
-#[expect(
-    clippy::too_many_arguments,
-    reason = "the two ends of a connection share this loop and nothing else"
-)]
+/// Runs the I/O loop until the connection fails, times out or is closed by either side. `receive` returns `false` for a
+/// payload that violates the protocol.
+#[expect(clippy::too_many_arguments, reason = "client and server share this loop but no type")]
 pub(super) async fn traffic<R, W>(
     mut reader: FrameReader<R>,
     mut writer: W,
     mut seal: Seal,
     outbox: &Outbox,
-    pace: Pace,
-    asks: bool,
+    timeouts: Timeouts,
+    sends_pings: bool,
     counters: &Counters,
     peer: &Party,
     mut receive: impl FnMut(Bytes) -> bool,
@@ -249,13 +243,13 @@ where
     R: AsyncRead + Unpin,
     W: AsyncWrite + Unpin,
 {
-    let heard = Mutex::new(Instant::now());
+    let last_input = Mutex::new(Instant::now());
     let reading = async {
         loop {
             match reader.next().await {
                 Ok(payload) => {
-                    *heard.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
-                    one_more(&counters.frames_in);
+                    *last_input.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
+                    increment(&counters.frames_in);
                     counters.bytes_in.fetch_add(payload.len() as u64, Ordering::Relaxed);
                     if !receive(payload) {
                         counters.refused(Refused::Malformed, &peer.name);
@@ -263,12 +257,12 @@ where
                     }
                 }
                 Err(error) => {
-                    tracing::debug!(peer = peer.name, %error, "a connection between nodes ended");
-                    if error.is_misconduct() {
+                    tracing::debug!(peer = peer.name, %error, "peer connection closed");
+                    if error.is_protocol_violation() {
                         counters.refused(Refused::Malformed, &peer.name);
                         return End::Broken;
                     }
-                    return End::Theirs;
+                    return End::Remote;
                 }
             }
         }
@@ -282,7 +276,7 @@ where
             counters.frames_out.fetch_add(payloads.len() as u64, Ordering::Relaxed);
             counters.bytes_out.fetch_add(out.len() as u64, Ordering::Relaxed);
             drop(payloads);
-            let written = timeout(pace.write, async {
+            let written = timeout(timeouts.write, async {
                 writer.write_all(&out).await?;
                 writer.flush().await
             });
@@ -290,19 +284,19 @@ where
                 return End::Broken;
             }
         }
-        End::Ours
+        End::Local
     };
-    let listening = async {
+    let watchdog = async {
         loop {
-            sleep(pace.ask).await;
-            let quiet = heard.lock().unwrap_or_else(PoisonError::into_inner).elapsed();
-            if quiet >= pace.dead {
-                one_more(&counters.silent);
-                tracing::info!(peer = peer.name, "nothing is heard of a node any more");
+            sleep(timeouts.ping_interval).await;
+            let idle_for = last_input.lock().unwrap_or_else(PoisonError::into_inner).elapsed();
+            if idle_for >= timeouts.idle {
+                increment(&counters.silent);
+                tracing::info!(peer = peer.name, "peer stopped responding; closing connection");
                 return End::Broken;
             }
-            if asks && quiet >= pace.ask / 2 {
-                // A full queue is a sign of life to come.
+            if sends_pings && idle_for >= timeouts.ping_interval / 2 {
+                // If the queue is full, the queued requests will prompt a response instead.
                 let _ = outbox.put(envelope::ping());
             }
         }
@@ -310,6 +304,6 @@ where
     tokio::select! {
         end = reading => end,
         end = writing => end,
-        end = listening => end,
+        end = watchdog => end,
     }
 }

@@ -1,6 +1,7 @@
-//! What happened at the peer port and on the way to peers, counted; and a log that a stranger cannot fill.
+//! Peer network counters and rate-limited logging of rejected peers.
 //!
-//! **Invariant**: every refusal is counted; of each kind at most one line in [`QUIET`] is logged.
+//! Invariant: every rejection is counted, but each kind is logged at most once per [`LOG_INTERVAL`], so an
+//! unauthenticated peer cannot flood the log.
 use std::{
     fmt,
     sync::{
@@ -13,38 +14,38 @@ use std::{
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-/// Time between two log lines about refusals of one kind.
-const QUIET: Duration = Duration::from_secs(10);
+/// Minimum interval between log lines for one kind of rejection.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Why somebody was not let in, or an answer was not believed.
+/// Why a connection or message was rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
 pub enum Refused {
-    /// It belongs to another cluster.
-    #[error("another cluster")]
+    /// The peer belongs to another cluster.
+    #[error("cluster mismatch")]
     Cluster,
-    /// It does not know the secret.
+    /// The peer does not have the shared secret.
     #[error("wrong secret")]
     Secret,
-    /// Its certificate, or ours to it, is not good enough.
+    /// Either side's certificate failed verification.
     #[error("certificate not accepted")]
     Certificate,
-    /// There is no version that both speak.
-    #[error("no common version of the protocol")]
+    /// No common handshake version.
+    #[error("no common protocol version")]
     Version,
-    /// Somebody else lives at this address, or it says to be whom it is not.
-    #[error("another node than expected")]
+    /// The peer's node id is not the expected one.
+    #[error("unexpected node id")]
     Node,
-    /// What it sent is not the protocol.
-    #[error("not the protocol")]
+    /// The peer violated the protocol.
+    #[error("protocol violation")]
     Malformed,
-    /// It did not finish the handshake in time.
-    #[error("handshake not finished in time")]
+    /// The handshake timed out.
+    #[error("handshake timed out")]
     Slow,
-    /// Too many connections.
+    /// A connection limit was reached.
     #[error("too many connections")]
     Busy,
-    /// It does not read what is written here, or the other way round.
-    #[error("no common shapes of frames, entries or states")]
+    /// One side cannot read the format versions that the other writes.
+    #[error("no common frame, log entry or snapshot format version")]
     Shapes,
 }
 
@@ -62,42 +63,38 @@ impl Refused {
     ];
 }
 
-/// The counters as they stood once.
+/// A snapshot of the network counters.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
-    /// Connections let in.
+    /// Inbound connections accepted.
     pub accepted: u64,
-    /// Connections made.
+    /// Outbound connections established.
     pub connected: u64,
-    /// Attempts to connect that failed.
+    /// Failed connection attempts.
     pub unreachable: u64,
-    /// Strangers of another cluster.
+    /// Peers rejected for belonging to another cluster.
     pub refused_cluster: u64,
-    /// Strangers without the secret.
+    /// Peers rejected for a missing or wrong secret.
     pub refused_secret: u64,
-    /// Certificates not accepted.
+    /// Certificate verification failures.
     pub refused_certificate: u64,
-    /// Peers of other versions: of the handshake, or with other shapes.
+    /// Peers rejected for an incompatible handshake or format version.
     pub refused_version: u64,
-    /// Peers that were not who they should be.
+    /// Peers rejected for an unexpected node id.
     pub refused_node: u64,
-    /// Bytes that were not the protocol, also after the handshake.
+    /// Protocol violations, during or after the handshake.
     pub malformed: u64,
-    /// Handshakes not finished in time.
+    /// Handshake timeouts.
     pub refused_slow: u64,
-    /// Connections above the limit.
+    /// Connections rejected by a connection limit.
     pub refused_busy: u64,
-    /// Requests refused because a queue was full.
+    /// Requests rejected because a queue was full.
     pub overloaded: u64,
-    /// Connections given up because nothing was heard on them.
+    /// Connections closed by the idle timeout.
     pub silent: u64,
-    /// Frames received.
     pub frames_in: u64,
-    /// Frames sent.
     pub frames_out: u64,
-    /// Bytes received.
     pub bytes_in: u64,
-    /// Bytes sent.
     pub bytes_out: u64,
 }
 
@@ -117,33 +114,32 @@ pub(crate) struct Counters {
     logged: Mutex<[Option<Instant>; Refused::ALL.len()]>,
 }
 
-pub(crate) fn one_more(counter: &AtomicU64) {
+pub(crate) fn increment(counter: &AtomicU64) {
     counter.fetch_add(1, Ordering::Relaxed);
 }
 
 impl Counters {
-    /// Counts a refusal; logs it unless one of its kind was logged a moment ago.
-    pub(crate) fn refused(&self, why: Refused, whom: &dyn fmt::Display) {
-        let place = Refused::ALL.iter().position(|known| *known == why).unwrap_or_default();
-        let Some(counter) = self.refused.get(place) else { return };
+    /// Counts a rejection and logs it, subject to the rate limit.
+    pub(crate) fn refused(&self, why: Refused, remote: &dyn fmt::Display) {
+        let slot = Refused::ALL.iter().position(|known| *known == why).unwrap_or_default();
+        let Some(counter) = self.refused.get(slot) else { return };
         let count = counter.fetch_add(1, Ordering::Relaxed) + 1;
         let now = Instant::now();
-        let loud = {
+        let should_log = {
             let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
-            match logged.get_mut(place) {
-                Some(last) if last.is_none_or(|last| now.duration_since(last) >= QUIET) => {
+            match logged.get_mut(slot) {
+                Some(last) if last.is_none_or(|last| now.duration_since(last) >= LOG_INTERVAL) => {
                     *last = Some(now);
                     true
                 }
                 _ => false,
             }
         };
-        if loud {
-            tracing::warn!(peer = %whom, reason = %why, count, "a peer was refused");
+        if should_log {
+            tracing::warn!(peer = %remote, reason = %why, count, "peer rejected");
         }
     }
 
-    /// How they stand.
     pub(crate) fn read(&self) -> Counts {
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         let [cluster, secret, certificate, version, node, malformed, slow, busy, shapes] = &self.refused;
@@ -180,11 +176,11 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn each_refusal_has_a_counter_of_its_own() {
+    async fn rejections_are_counted_by_kind() {
         let counters = Counters::default();
         for (times, why) in Refused::ALL.into_iter().enumerate() {
             for _ in 0..=times {
-                counters.refused(why, &"somebody");
+                counters.refused(why, &"peer");
             }
         }
         let counts = counters.read();

@@ -1,4 +1,4 @@
-//! What a payload is: a request, its answer, or a sign of life.
+//! Encoding of frame payloads: requests, responses and keepalives.
 //!
 //! ```text
 //! 1 request  id u64, lane u8, schema u16, milliseconds left u32, body
@@ -7,19 +7,19 @@
 //! 4 ping     5 pong
 //! ```
 //!
-//! **Invariants**: numbers are little-endian; reading never fails otherwise than by [`None`]. Numbers of lanes, faults and
-//! kinds are never given another meaning.
+//! Invariants: integers are little-endian. Malformed input decodes to [`None`]. Kind, lane and fault codes are never
+//! reused.
 use std::time::Duration;
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 
-/// Which requests wait behind which.
+/// Priority class of a request. Each lane has its own concurrency limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub(crate) enum Lane {
-    /// What the cluster cannot live without.
+    /// Replication and election traffic.
     Vital = 1,
-    /// Everything else.
+    /// All other requests.
     Common = 2,
 }
 
@@ -31,17 +31,17 @@ impl Lane {
     }
 }
 
-/// Why a request was not carried out. It certainly was not.
+/// Why the server rejected a request without executing it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[repr(u8)]
 pub(crate) enum Fault {
-    #[error("it does not know this kind or version of a request")]
+    #[error("peer does not support this request type or version")]
     Unknown = 1,
-    #[error("it cannot read the request")]
+    #[error("peer failed to decode the request")]
     Malformed = 2,
-    #[error("it has too much to do")]
+    #[error("peer is overloaded")]
     Overloaded = 3,
-    #[error("it is not ready")]
+    #[error("peer is not ready")]
     NotReady = 4,
 }
 
@@ -53,19 +53,18 @@ impl Fault {
     }
 }
 
-/// A request as it travels.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Request {
     pub(crate) id: u64,
-    /// None for one that this version does not know.
+    /// `None` for a lane unknown to this version.
     pub(crate) lane: Option<Lane>,
     pub(crate) schema: u16,
-    /// How long the caller waits for the answer.
+    /// The caller's remaining timeout.
     pub(crate) left: Duration,
     pub(crate) body: Bytes,
 }
 
-/// A payload, read.
+/// A decoded payload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Envelope {
     Request(Request),
@@ -75,7 +74,7 @@ pub(crate) enum Envelope {
     Pong,
 }
 
-/// Bytes that a request has besides its body.
+/// Size of a request's header in bytes.
 pub(crate) const OVERHEAD: usize = 1 + 8 + 1 + 2 + 4;
 
 pub(crate) fn request(id: u64, lane: Lane, schema: u16, left: Duration, body: &[u8]) -> Bytes {
@@ -115,7 +114,7 @@ pub(crate) const fn pong() -> Bytes {
     Bytes::from_static(&[5])
 }
 
-/// Reads a payload; none if it is not one.
+/// Decodes a payload. Returns `None` if it is malformed.
 pub(crate) fn read(mut payload: Bytes) -> Option<Envelope> {
     match payload.try_get_u8().ok()? {
         1 => {
@@ -141,13 +140,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_is_read() {
+    fn envelopes_round_trip() {
         let left = Duration::from_millis(1500);
         for lane in Lane::ALL {
             let read = read(request(7, lane, 3, left, b"body"));
             let body = Bytes::from_static(b"body");
-            let wanted = Request { id: 7, lane: Some(lane), schema: 3, left, body };
-            assert_eq!(read, Some(Envelope::Request(wanted)));
+            let expected = Request { id: 7, lane: Some(lane), schema: 3, left, body };
+            assert_eq!(read, Some(Envelope::Request(expected)));
         }
         assert_eq!(
             read(answer(9, Ok(Bytes::from_static(b"x")))),
@@ -160,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_short_or_unknown_is_none() {
+    fn truncated_or_unknown_payload_is_rejected() {
         let whole = request(7, Lane::Vital, 3, Duration::ZERO, b"");
         for length in 0..whole.len() {
             assert_eq!(read(whole.slice(..length)), None);

@@ -1,62 +1,60 @@
-//! Frames on a stream: a length, a payload and, between peers that share a secret, a code that only they can compute.
+//! Length-prefixed framing, authenticated by an HMAC between peers that share a secret.
 //!
 //! ```text
-//! u32 little-endian: length of what follows | payload | 16 bytes HMAC-SHA256(key of the direction, number, payload)
+//! u32 little-endian: length of what follows | payload | 16 bytes HMAC-SHA256(direction's key, sequence no., payload)
 //! ```
 //!
-//! **Invariants**: a frame longer than the limit is refused by its length alone, and memory grows with what has arrived,
-//! not with what was announced. Frames of a direction are numbered, so that none can be left out, repeated or moved.
-//! [`FrameReader::next`] may be dropped at any point without losing a byte.
+//! Invariants:
+//! - An oversized frame is rejected by its length prefix. Memory grows with bytes received, not bytes announced.
+//! - The HMAC covers a per-direction sequence number, so dropped, replayed or reordered frames are detected.
+//! - [`FrameReader::next`] is cancel-safe.
 use std::io;
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
-use super::secret::Keyed;
+use super::secret::MacKey;
 
-/// Bytes of the length.
-const LENGTH: usize = 4;
-/// Bytes of the code.
-const CODE: usize = 16;
-/// Bytes read at once.
-const CHUNK: usize = 16 * 1024;
-/// Room kept for the next frame; what a large one took is given back.
-const KEPT: usize = 256 * 1024;
+const PREFIX_BYTES: usize = 4;
+const TAG_BYTES: usize = 16;
+const READ_CHUNK_BYTES: usize = 16 * 1024;
+/// A read buffer that has grown beyond this is freed once it is empty.
+const MAX_IDLE_CAPACITY: usize = 256 * 1024;
 
-/// A stream that cannot be read on.
+/// A fatal error on the stream.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FrameError {
-    #[error("the connection was closed")]
+    #[error("connection closed by peer")]
     Closed,
-    #[error("the connection failed: {0}")]
+    #[error("connection failed: {0}")]
     Io(#[from] io::Error),
-    #[error("a frame of {length} bytes, at most {limit} are taken")]
+    #[error("frame of {length} bytes exceeds the limit of {limit}")]
     TooLong { length: usize, limit: usize },
-    #[error("a frame with a wrong code")]
+    #[error("frame HMAC mismatch")]
     Forged,
 }
 
 impl FrameError {
-    /// Whether the peer did what no peer does.
-    pub(crate) const fn is_misconduct(&self) -> bool {
+    /// Whether the peer violated the protocol.
+    pub(crate) const fn is_protocol_violation(&self) -> bool {
         matches!(self, Self::TooLong { .. } | Self::Forged)
     }
 }
 
 /// Numbers and signs the frames of one direction.
 pub(crate) struct Seal {
-    key: Option<Keyed>,
+    key: Option<MacKey>,
     next: u64,
 }
 
 impl Seal {
-    /// Without a key frames carry no code: before the handshake and within TLS.
-    pub(crate) const fn new(key: Option<Keyed>) -> Self {
+    /// Without a key, frames carry no HMAC. That is the case during the handshake and over TLS.
+    pub(crate) const fn new(key: Option<MacKey>) -> Self {
         Self { key, next: 0 }
     }
 
     const fn overhead(&self) -> usize {
-        if self.key.is_some() { CODE } else { 0 }
+        if self.key.is_some() { TAG_BYTES } else { 0 }
     }
 
     fn number(&mut self) -> [u8; 8] {
@@ -65,30 +63,29 @@ impl Seal {
         number.to_le_bytes()
     }
 
-    /// Appends the frame of a payload. Its length must have been checked.
+    /// Appends `payload` as a frame. The caller must have checked its length.
     pub(crate) fn write(&mut self, payload: &[u8], out: &mut BytesMut) {
         let length = payload.len() + self.overhead();
-        out.reserve(LENGTH + length);
+        out.reserve(PREFIX_BYTES + length);
         out.put_u32_le(u32::try_from(length).unwrap_or(u32::MAX));
         out.put_slice(payload);
         let number = self.number();
         if let Some(key) = &self.key {
-            let code = key.sign(&[&number, payload]);
-            out.put_slice(code.get(..CODE).unwrap_or(&code));
+            let tag = key.sign(&[&number, payload]);
+            out.put_slice(tag.get(..TAG_BYTES).unwrap_or(&tag));
         }
     }
 
-    /// The payload of what followed a length.
+    /// Verifies a frame, given without its length prefix, and returns the payload.
     fn open(&mut self, mut frame: Bytes) -> Result<Bytes, FrameError> {
         let number = self.number();
         let Some(key) = &self.key else { return Ok(frame) };
-        let Some(at) = frame.len().checked_sub(CODE) else { return Err(FrameError::Forged) };
-        let code = frame.split_off(at);
-        if key.verify(&[&number, &frame], &code) { Ok(frame) } else { Err(FrameError::Forged) }
+        let Some(at) = frame.len().checked_sub(TAG_BYTES) else { return Err(FrameError::Forged) };
+        let tag = frame.split_off(at);
+        if key.verify(&[&number, &frame], &tag) { Ok(frame) } else { Err(FrameError::Forged) }
     }
 }
 
-/// Reads frames off a stream.
 pub(crate) struct FrameReader<S> {
     stream: S,
     buffer: BytesMut,
@@ -101,23 +98,23 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
         Self { stream, buffer: BytesMut::new(), seal, limit }
     }
 
-    /// Goes on under another seal and limit, after the handshake.
+    /// Switches to the key and size limit that apply after the handshake.
     pub(crate) fn upgrade(&mut self, seal: Seal, limit: usize) {
         self.seal = seal;
         self.limit = limit;
     }
 
-    /// The next payload.
+    /// Reads the next payload.
     pub(crate) async fn next(&mut self) -> Result<Bytes, FrameError> {
         loop {
             if let Some(length) = self.announced()? {
                 if let Some(frame) = self.take(length) {
                     return self.seal.open(frame);
                 }
-                let missing = (LENGTH + length).saturating_sub(self.buffer.len());
-                self.buffer.reserve(missing.min(CHUNK));
+                let missing = (PREFIX_BYTES + length).saturating_sub(self.buffer.len());
+                self.buffer.reserve(missing.min(READ_CHUNK_BYTES));
             } else {
-                self.buffer.reserve(CHUNK);
+                self.buffer.reserve(READ_CHUNK_BYTES);
             }
             if self.stream.read_buf(&mut self.buffer).await? == 0 {
                 return Err(FrameError::Closed);
@@ -126,19 +123,19 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
     }
 
     fn announced(&self) -> Result<Option<usize>, FrameError> {
-        let Some(length) = self.buffer.first_chunk::<LENGTH>() else { return Ok(None) };
+        let Some(length) = self.buffer.first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
         let length = usize::try_from(u32::from_le_bytes(*length)).unwrap_or(usize::MAX);
         let limit = self.limit + self.seal.overhead();
         if length > limit { Err(FrameError::TooLong { length, limit }) } else { Ok(Some(length)) }
     }
 
     fn take(&mut self, length: usize) -> Option<Bytes> {
-        if self.buffer.len() < LENGTH + length {
+        if self.buffer.len() < PREFIX_BYTES + length {
             return None;
         }
-        self.buffer.advance(LENGTH);
+        self.buffer.advance(PREFIX_BYTES);
         let frame = self.buffer.split_to(length).freeze();
-        if self.buffer.is_empty() && self.buffer.capacity() > KEPT {
+        if self.buffer.is_empty() && self.buffer.capacity() > MAX_IDLE_CAPACITY {
             self.buffer = BytesMut::new();
         }
         Some(frame)
@@ -152,7 +149,7 @@ mod tests {
     use super::*;
 
     fn sealed(key: Option<&[u8]>) -> Seal {
-        Seal::new(key.map(Keyed::new))
+        Seal::new(key.map(MacKey::new))
     }
 
     async fn read(key: Option<&[u8]>, bytes: &[u8], limit: usize) -> Vec<Result<Bytes, FrameError>> {
@@ -173,7 +170,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_written_is_read_and_nothing_else() {
+    async fn frames_round_trip_within_the_limit() {
         for key in [None, Some(b"key".as_slice())] {
             let bytes = written(key, &[b"one", b"", b"three"]);
             let frames = read(key, &bytes, 5).await;
@@ -186,11 +183,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_frame_that_was_changed_repeated_moved_or_left_out_is_noticed() {
+    async fn tampered_replayed_reordered_or_dropped_frame_is_detected() {
         let key = Some(b"key".as_slice());
         let good = written(key, &[b"first", b"other"]);
         let half = good.len() / 2;
-        for at in (LENGTH..half).chain(half + LENGTH..good.len()) {
+        for at in (PREFIX_BYTES..half).chain(half + PREFIX_BYTES..good.len()) {
             let mut bad = good.clone();
             bad[at] ^= 1;
             assert!(matches!(read(key, &bad, 100).await.last(), Some(Err(FrameError::Forged))), "at {at}");
@@ -203,18 +200,18 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn memory_follows_what_arrived() {
+    async fn buffer_grows_only_with_received_bytes() {
         let (mut far, near) = tokio::io::duplex(64);
         let mut reader = FrameReader::new(near, sealed(None), 1 << 30);
         far.write_u32_le(1 << 30).await.unwrap();
         far.write_all(b"little").await.unwrap();
         drop(far);
         assert!(matches!(reader.next().await, Err(FrameError::Closed)));
-        assert!(reader.buffer.capacity() <= 4 * CHUNK);
+        assert!(reader.buffer.capacity() <= 4 * READ_CHUNK_BYTES);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_reader_that_was_dropped_goes_on_where_it_was() {
+    async fn next_is_cancel_safe() {
         let bytes = written(None, &[b"whole"]);
         let (mut far, near) = tokio::io::duplex(64);
         let mut reader = FrameReader::new(near, sealed(None), 10);
@@ -228,6 +225,6 @@ mod tests {
                 return;
             }
         }
-        panic!("never whole");
+        panic!("the frame was never completed");
     }
 }

@@ -1,6 +1,6 @@
-//! Frames, envelopes and requests between nodes without a network, for `fuzz/`.
+//! Entry points for `fuzz/`: peer frames, envelopes and requests without a network.
 //!
-//! **Invariant**: nothing here waits: what a peer sends is there already.
+//! Invariant: nothing here blocks, since all input is in memory.
 use bytes::{Bytes, BytesMut};
 use futures::FutureExt as _;
 
@@ -8,17 +8,16 @@ use super::{
     codec,
     envelope::{self, Envelope},
     frame::{FrameReader, Seal},
-    secret::Keyed,
+    secret::MacKey,
 };
 use crate::cluster::{Call, Response};
 
-/// Most bytes of a payload.
-const LIMIT: usize = 1 << 16;
+const MAX_PAYLOAD_BYTES: usize = 1 << 16;
 
-/// The payloads that are read off these bytes, with or without a secret, until the first that is none.
+/// Decodes frames from `bytes` up to the first error and returns their payloads.
 #[must_use]
 pub fn payloads(bytes: &[u8], secret: Option<&[u8]>) -> Vec<Bytes> {
-    let mut reader = FrameReader::new(bytes, Seal::new(secret.map(Keyed::new)), LIMIT);
+    let mut reader = FrameReader::new(bytes, Seal::new(secret.map(MacKey::new)), MAX_PAYLOAD_BYTES);
     let mut payloads = Vec::new();
     while let Some(Ok(payload)) = reader.next().now_or_never() {
         payloads.push(payload);
@@ -26,15 +25,15 @@ pub fn payloads(bytes: &[u8], secret: Option<&[u8]>) -> Vec<Bytes> {
     payloads
 }
 
-/// These payloads as frames.
+/// Encodes payloads as frames.
 #[must_use]
 pub fn frames(payloads: &[Bytes], secret: Option<&[u8]>) -> BytesMut {
-    let (mut seal, mut out) = (Seal::new(secret.map(Keyed::new)), BytesMut::new());
+    let (mut seal, mut out) = (Seal::new(secret.map(MacKey::new)), BytesMut::new());
     payloads.iter().for_each(|payload| seal.write(payload, &mut out));
     out
 }
 
-/// Reads a payload and what is in it; false if what is written of it reads otherwise.
+/// Decodes a payload and its body. Returns `false` if they do not survive a round trip.
 #[must_use]
 pub fn is_stable(payload: Bytes) -> bool {
     let Some(read) = envelope::read(payload) else { return true };
@@ -61,14 +60,14 @@ pub fn is_stable(payload: Bytes) -> bool {
     envelope::read(written) == Some(read)
 }
 
-/// A value written once, and once more after it was read again; none if the bytes are no such value.
+/// Decodes and re-encodes `bytes` twice, returning both encodings. `None` if `bytes` is not a valid `T`.
 fn reencoded<T: serde::Serialize + serde::de::DeserializeOwned>(bytes: &[u8]) -> Option<(Bytes, Bytes)> {
     let first = codec::encode(&codec::decode::<T>(bytes)?)?;
     let second = codec::decode::<T>(&first).and_then(|value| codec::encode(&value)).unwrap_or_default();
     Some((first, second))
 }
 
-/// A request like those that nodes send.
+/// Returns a typical request payload.
 #[must_use]
 pub fn sample() -> Bytes {
     let call = Call { cluster: None, from: Some(1), to: None, request: crate::cluster::Request::ReadIndex };

@@ -1,20 +1,21 @@
-//! How two processes convince each other that they belong to one cluster.
+//! Mutual authentication and version negotiation between peers.
 //!
 //! ```text
-//! caller -> Hello      who I am, versions, nonce
-//! server -> Challenge  who I am, version, nonce                (or Refused)
+//! caller -> Hello      identity, versions, nonce
+//! server -> Challenge  identity, version, nonce                 (or Refused)
 //! caller -> Proof      HMAC(secret, "caller", Hello, Challenge)
 //! server -> Welcome    HMAC(secret, "server", Hello, Challenge) (or Refused)
-//! caller -> Offer      the shapes it reads                     (from version 2 on)
-//! server -> Offer      the shapes it reads                     (or Refused)
+//! caller -> Offer      supported format versions                (since version 2)
+//! server -> Offer      supported format versions                (or Refused)
 //! ```
 //!
-//! Frames then carry codes under keys derived from the secret and both messages, one for each direction. Within TLS they
-//! do not need to. Without TLS frames are authentic but not encrypted: nothing in them is secret.
+//! Without TLS, later frames carry an HMAC under per-direction keys derived from the secret, Hello and Challenge. They
+//! are not encrypted, as they contain nothing confidential.
 //!
-//! **Invariants**: the caller proves itself first, so that a stranger gets nothing to try secrets on. A proof is bound to
-//! both nonces, both parties and its direction. A cluster id that differs is refused before anything is proved. What each reads is
-//! said once both are proved, and is under the code of the frames; who speaks version 1 reads the first shapes.
+//! Invariants:
+//! - The caller authenticates first, so an unauthenticated client gets no material for an offline attack on the secret.
+//! - A proof is bound to both nonces, both identities and its direction. A cluster id mismatch is rejected before it.
+//! - Offers are exchanged in authenticated frames. A version 1 peer is assumed to support only the first formats.
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -25,63 +26,63 @@ use uuid::Uuid;
 use super::{
     counters::Refused,
     frame::{FrameError, FrameReader, Seal},
-    secret::{Keyed, Secret},
+    secret::{MacKey, Secret},
 };
 use crate::cluster::{Incompatible, Shapes};
 use crate::command::Spoken;
 use crate::rng;
 
-/// First bytes of everything that is said.
+/// First bytes of a `Hello`.
 const MAGIC: [u8; 8] = *b"coordn\r\n";
-/// Oldest and newest version that is spoken.
+/// Oldest and newest supported handshake version.
 pub(crate) const VERSIONS: (u16, u16) = (1, 2);
-/// The first in which it is said which shapes are read.
-const SHAPES_SINCE: u16 = 2;
-/// Longest frame before somebody is let in, in bytes.
-const LIMIT: usize = 2048;
+/// First handshake version with offers.
+const OFFERS_SINCE: u16 = 2;
+/// Maximum frame size before authentication, in bytes.
+const MAX_HANDSHAKE_FRAME: usize = 2048;
 
 type Nonce = [u8; 32];
 
-/// Who a process is within its cluster.
+/// Identity that a process presents in the handshake.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Party {
-    /// Name of the cluster it is configured for.
+    /// Configured cluster name.
     pub(crate) cluster: String,
-    /// The cluster that its disk is of; none before it is of any, and for a client.
+    /// Cluster id stored on its disk. `None` for a client, or a node that has not joined a cluster.
     pub(crate) of: Option<Uuid>,
-    /// Its number if it keeps a log; none for a client.
+    /// Node id. `None` for a client.
     pub(crate) node: Option<u64>,
-    /// Its name, for humans.
+    /// Display name.
     pub(crate) name: String,
 }
 
 impl Party {
-    /// Whether both may be of one cluster.
-    fn may_know(&self, other: &Self) -> bool {
+    /// Whether both parties could belong to the same cluster.
+    fn may_share_cluster(&self, other: &Self) -> bool {
         let differ = matches!((self.of, other.of), (Some(one), Some(another)) if one != another);
         self.cluster == other.cluster && !differ
     }
 }
 
-/// What is needed for a handshake, on either side.
+/// One side's inputs to the handshake.
 #[derive(Debug, Clone)]
 pub(crate) struct Credentials {
     pub(crate) me: Party,
     pub(crate) secret: Option<Secret>,
-    /// Whether frames go without a code, since TLS protects them.
+    /// Whether TLS protects the stream, in which case frames carry no HMAC.
     pub(crate) within_tls: bool,
-    pub(crate) speech: Speech,
+    pub(crate) protocol: Protocol,
 }
 
-/// What a build speaks and reads.
+/// Handshake and format versions that a build supports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Speech {
-    /// Versions of the handshake.
+pub(crate) struct Protocol {
+    /// Oldest and newest handshake version.
     pub(crate) versions: (u16, u16),
     pub(crate) shapes: Shapes,
 }
 
-impl Speech {
+impl Protocol {
     pub(crate) const OWN: Self = Self { versions: VERSIONS, shapes: Shapes::OWN };
 }
 
@@ -106,7 +107,7 @@ struct Proof([u8; 32]);
 #[derive(Debug, Serialize, Deserialize)]
 enum Offer {
     Go(Shapes),
-    /// What it reads is not to be had here.
+    /// The caller's offer is incompatible with these versions.
     Refused(Shapes),
 }
 
@@ -116,61 +117,62 @@ enum Verdict {
     Refused(Refused),
 }
 
-/// A handshake that came to nothing.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum HandshakeError {
-    /// We refuse the other one.
-    #[error("refused: {0}")]
+    #[error("peer rejected: {0}")]
     WeRefuse(Refused),
-    /// The other one refuses us.
-    #[error("it refuses us: {0}")]
+    #[error("rejected by peer: {0}")]
     TheyRefuse(Refused),
-    /// One side does not read what the other writes.
+    /// One side cannot read the format versions that the other writes.
     #[error("{0}")]
     Incompatible(Incompatible),
     #[error(transparent)]
     Frame(#[from] FrameError),
 }
 
-/// A stream on which both sides know each other.
+/// A mutually authenticated stream.
 pub(crate) struct Secured<S> {
     pub(crate) peer: Party,
-    /// What it reads.
+    /// Format versions that the peer supports.
     pub(crate) shapes: Shapes,
-    /// The shape of frames that both read.
+    /// Negotiated frame version.
     pub(crate) frames: u16,
     pub(crate) reader: FrameReader<ReadHalf<S>>,
     pub(crate) writer: WriteHalf<S>,
     pub(crate) seal: Seal,
 }
 
-struct Talk<S> {
+struct Exchange<S> {
     reader: FrameReader<ReadHalf<S>>,
     writer: WriteHalf<S>,
     seal: Seal,
 }
 
-impl<S: AsyncRead + AsyncWrite> Talk<S> {
+impl<S: AsyncRead + AsyncWrite> Exchange<S> {
     fn over(stream: S) -> Self {
         let (reader, writer) = tokio::io::split(stream);
-        Self { reader: FrameReader::new(reader, Seal::new(None), LIMIT), writer, seal: Seal::new(None) }
+        Self {
+            reader: FrameReader::new(reader, Seal::new(None), MAX_HANDSHAKE_FRAME),
+            writer,
+            seal: Seal::new(None),
+        }
     }
 
-    async fn say<T: Serialize + Sync>(&mut self, what: &T) -> Result<Bytes, HandshakeError> {
-        let said = encode(what)?;
+    async fn send<T: Serialize + Sync>(&mut self, what: &T) -> Result<Bytes, HandshakeError> {
+        let encoded = encode(what)?;
         let mut out = BytesMut::new();
-        self.seal.write(&said, &mut out);
+        self.seal.write(&encoded, &mut out);
         self.writer.write_all(&out).await.map_err(FrameError::Io)?;
         self.writer.flush().await.map_err(FrameError::Io)?;
-        Ok(said)
+        Ok(encoded)
     }
 
-    async fn hear<T: DeserializeOwned>(&mut self) -> Result<(T, Bytes), HandshakeError> {
-        let heard = self.reader.next().await.map_err(|error| match error {
-            misconduct if misconduct.is_misconduct() => HandshakeError::WeRefuse(Refused::Malformed),
+    async fn receive<T: DeserializeOwned>(&mut self) -> Result<(T, Bytes), HandshakeError> {
+        let received = self.reader.next().await.map_err(|error| match error {
+            violation if violation.is_protocol_violation() => HandshakeError::WeRefuse(Refused::Malformed),
             other => other.into(),
         })?;
-        Ok((decode(&heard)?, heard))
+        Ok((decode(&received)?, received))
     }
 
     fn secured(mut self, peer: Party, keys: Keys, limit: usize) -> Secured<S> {
@@ -194,37 +196,37 @@ impl<S: AsyncRead + AsyncWrite> Secured<S> {
         Ok(self.writer.flush().await.map_err(FrameError::Io)?)
     }
 
-    async fn offered(&mut self) -> Result<Offer, HandshakeError> {
-        let heard = self.reader.next().await.map_err(|error| match error {
-            misconduct if misconduct.is_misconduct() => HandshakeError::WeRefuse(Refused::Malformed),
+    async fn receive_offer(&mut self) -> Result<Offer, HandshakeError> {
+        let received = self.reader.next().await.map_err(|error| match error {
+            violation if violation.is_protocol_violation() => HandshakeError::WeRefuse(Refused::Malformed),
             other => other.into(),
         })?;
-        decode(&heard)
+        decode(&received)
     }
 }
 
-/// The shape of frames to speak with one who reads these, and must read what is spoken, if it is a member.
-fn agree(own: Shapes, theirs: Shapes, spoken: Option<Spoken>) -> Result<u16, Incompatible> {
+/// Negotiates the frame version. A cluster node must also support the `spoken` entry and snapshot versions.
+fn negotiate(own: Shapes, theirs: Shapes, spoken: Option<Spoken>) -> Result<u16, Incompatible> {
     let follows = spoken.is_none_or(|spoken| theirs.can_follow(spoken));
     let frames = own.frames.newest_with(theirs.frames).filter(|_| follows);
     frames.ok_or(Incompatible { own, theirs, spoken: spoken.unwrap_or_default() })
 }
 
 struct Keys {
-    inward: Option<Keyed>,
-    outward: Option<Keyed>,
+    inward: Option<MacKey>,
+    outward: Option<MacKey>,
 }
 
-/// All that follows from the secret and what both have said.
-struct Derived {
-    key: Keyed,
+/// Derives proofs and frame keys from the secret and the handshake transcript.
+struct Transcript {
+    key: MacKey,
     hello: Bytes,
     challenge: Bytes,
 }
 
-impl Derived {
+impl Transcript {
     fn new(secret: Option<&Secret>, hello: Bytes, challenge: Bytes) -> Self {
-        Self { key: Keyed::new(secret.map_or(&[], Secret::bytes)), hello, challenge }
+        Self { key: MacKey::new(secret.map_or(&[], Secret::bytes)), hello, challenge }
     }
 
     fn parts<'a>(&'a self, purpose: &'a [u8]) -> [&'a [u8]; 3] {
@@ -242,7 +244,7 @@ impl Derived {
     fn keys(&self, own: &Credentials, inward: &[u8], outward: &[u8]) -> Keys {
         let key = |purpose| {
             let keyed = own.secret.is_some() && !own.within_tls;
-            keyed.then(|| Keyed::new(&self.key.sign(&self.parts(purpose))))
+            keyed.then(|| MacKey::new(&self.key.sign(&self.parts(purpose))))
         };
         Keys { inward: key(inward), outward: key(outward) }
     }
@@ -253,15 +255,15 @@ const SERVER: &[u8] = b"server";
 const FROM_CALLER: &[u8] = b"frames of the caller";
 const FROM_SERVER: &[u8] = b"frames of the server";
 
-/// The caller's side.
+/// Runs the client side of the handshake.
 pub(crate) async fn call<S: AsyncRead + AsyncWrite>(
     stream: S,
     own: &Credentials,
     limit: usize,
     spoken: impl Fn(&Party) -> Option<Spoken>,
 ) -> Result<Secured<S>, HandshakeError> {
-    let mut talk = Talk::over(stream);
-    let versions = own.speech.versions;
+    let mut exchange = Exchange::over(stream);
+    let versions = own.protocol.versions;
     let hello = Hello {
         magic: MAGIC,
         versions,
@@ -269,11 +271,11 @@ pub(crate) async fn call<S: AsyncRead + AsyncWrite>(
         keyed: own.secret.is_some(),
         nonce: rng::bytes(),
     };
-    let hello = talk.say(&hello).await?;
-    let (challenge, heard) = talk.hear().await?;
+    let hello = exchange.send(&hello).await?;
+    let (challenge, received) = exchange.receive().await?;
     let (peer, version) = match challenge {
         Challenge::Go { me, version, .. } => {
-            if !me.may_know(&own.me) {
+            if !me.may_share_cluster(&own.me) {
                 return Err(HandshakeError::WeRefuse(Refused::Cluster));
             }
             if !(versions.0..=versions.1).contains(&version) {
@@ -283,19 +285,19 @@ pub(crate) async fn call<S: AsyncRead + AsyncWrite>(
         }
         Challenge::Refused(why) => return Err(HandshakeError::TheyRefuse(why)),
     };
-    let derived = Derived::new(own.secret.as_ref(), hello, heard);
-    talk.say(&Proof(derived.proof(CALLER))).await?;
-    match talk.hear().await?.0 {
-        Verdict::Welcome(proof) if derived.is_proved(SERVER, &proof) => {}
+    let transcript = Transcript::new(own.secret.as_ref(), hello, received);
+    exchange.send(&Proof(transcript.proof(CALLER))).await?;
+    match exchange.receive().await?.0 {
+        Verdict::Welcome(proof) if transcript.is_proved(SERVER, &proof) => {}
         Verdict::Welcome(_) => return Err(HandshakeError::WeRefuse(Refused::Secret)),
         Verdict::Refused(why) => return Err(HandshakeError::TheyRefuse(why)),
     }
-    let keys = derived.keys(own, FROM_SERVER, FROM_CALLER);
-    let mut secured = talk.secured(peer, keys, limit);
-    let shapes = own.speech.shapes;
-    if version >= SHAPES_SINCE {
+    let keys = transcript.keys(own, FROM_SERVER, FROM_CALLER);
+    let mut secured = exchange.secured(peer, keys, limit);
+    let shapes = own.protocol.shapes;
+    if version >= OFFERS_SINCE {
         secured.offer(&Offer::Go(shapes)).await?;
-        secured.shapes = match secured.offered().await? {
+        secured.shapes = match secured.receive_offer().await? {
             Offer::Go(theirs) => theirs,
             Offer::Refused(theirs) => {
                 let spoken = spoken(&secured.peer).unwrap_or_default();
@@ -304,11 +306,11 @@ pub(crate) async fn call<S: AsyncRead + AsyncWrite>(
         };
     }
     secured.frames =
-        agree(shapes, secured.shapes, spoken(&secured.peer)).map_err(HandshakeError::Incompatible)?;
+        negotiate(shapes, secured.shapes, spoken(&secured.peer)).map_err(HandshakeError::Incompatible)?;
     Ok(secured)
 }
 
-/// The side that was called; `admit` may refuse whoever says who it is.
+/// Runs the server side of the handshake. `admit` may reject the identity that the caller presents.
 pub(crate) async fn answer<S: AsyncRead + AsyncWrite>(
     stream: S,
     own: &Credentials,
@@ -316,42 +318,42 @@ pub(crate) async fn answer<S: AsyncRead + AsyncWrite>(
     admit: impl FnOnce(&Party) -> Result<(), Refused>,
     spoken: impl Fn(&Party) -> Option<Spoken>,
 ) -> Result<Secured<S>, HandshakeError> {
-    let mut talk = Talk::over(stream);
-    let (hello, heard) = talk.hear::<Hello>().await?;
-    let judged = judge(&hello, own).and_then(|version| admit(&hello.me).map(|()| version));
-    let shapes = own.speech.shapes;
-    let version = match judged {
-        Ok(version) if version >= SHAPES_SINCE => version,
-        // Such a one is told in words that it knows.
-        Ok(version) => match agree(shapes, Shapes::FIRST, spoken(&hello.me)) {
+    let mut exchange = Exchange::over(stream);
+    let (hello, received) = exchange.receive::<Hello>().await?;
+    let checked = check_hello(&hello, own).and_then(|version| admit(&hello.me).map(|()| version));
+    let shapes = own.protocol.shapes;
+    let version = match checked {
+        Ok(version) if version >= OFFERS_SINCE => version,
+        // A version 1 peer cannot decode `Refused::Shapes`, so reject it with `Refused::Version`.
+        Ok(version) => match negotiate(shapes, Shapes::FIRST, spoken(&hello.me)) {
             Ok(_) => version,
             Err(incompatible) => {
-                talk.say(&Challenge::Refused(Refused::Version)).await?;
+                exchange.send(&Challenge::Refused(Refused::Version)).await?;
                 return Err(HandshakeError::Incompatible(incompatible));
             }
         },
         Err(why) => {
-            talk.say(&Challenge::Refused(why)).await?;
+            exchange.send(&Challenge::Refused(why)).await?;
             return Err(HandshakeError::WeRefuse(why));
         }
     };
     let challenge = Challenge::Go { version, me: own.me.clone(), nonce: rng::bytes() };
-    let challenge = talk.say(&challenge).await?;
-    let derived = Derived::new(own.secret.as_ref(), heard, challenge);
-    let (Proof(proof), _) = talk.hear().await?;
-    if !derived.is_proved(CALLER, &proof) {
-        talk.say(&Verdict::Refused(Refused::Secret)).await?;
+    let challenge = exchange.send(&challenge).await?;
+    let transcript = Transcript::new(own.secret.as_ref(), received, challenge);
+    let (Proof(proof), _) = exchange.receive().await?;
+    if !transcript.is_proved(CALLER, &proof) {
+        exchange.send(&Verdict::Refused(Refused::Secret)).await?;
         return Err(HandshakeError::WeRefuse(Refused::Secret));
     }
-    talk.say(&Verdict::Welcome(derived.proof(SERVER))).await?;
-    let keys = derived.keys(own, FROM_CALLER, FROM_SERVER);
-    let mut secured = talk.secured(hello.me, keys, limit);
-    if version < SHAPES_SINCE {
+    exchange.send(&Verdict::Welcome(transcript.proof(SERVER))).await?;
+    let keys = transcript.keys(own, FROM_CALLER, FROM_SERVER);
+    let mut secured = exchange.secured(hello.me, keys, limit);
+    if version < OFFERS_SINCE {
         return Ok(secured);
     }
-    let (Offer::Go(theirs) | Offer::Refused(theirs)) = secured.offered().await?;
+    let (Offer::Go(theirs) | Offer::Refused(theirs)) = secured.receive_offer().await?;
     secured.shapes = theirs;
-    match agree(shapes, theirs, spoken(&secured.peer)) {
+    match negotiate(shapes, theirs, spoken(&secured.peer)) {
         Ok(frames) => {
             secured.frames = frames;
             secured.offer(&Offer::Go(shapes)).await?;
@@ -364,12 +366,12 @@ pub(crate) async fn answer<S: AsyncRead + AsyncWrite>(
     }
 }
 
-/// The version to speak with whoever said this.
-fn judge(hello: &Hello, own: &Credentials) -> Result<u16, Refused> {
+/// Validates a `Hello` and picks the handshake version.
+fn check_hello(hello: &Hello, own: &Credentials) -> Result<u16, Refused> {
     if hello.magic != MAGIC {
         return Err(Refused::Malformed);
     }
-    if !hello.me.may_know(&own.me) {
+    if !hello.me.may_share_cluster(&own.me) {
         return Err(Refused::Cluster);
     }
     if hello.me.node.is_some() && hello.me.node == own.me.node {
@@ -378,13 +380,13 @@ fn judge(hello: &Hello, own: &Credentials) -> Result<u16, Refused> {
     if hello.keyed != own.secret.is_some() {
         return Err(Refused::Secret);
     }
-    let versions = own.speech.versions;
+    let versions = own.protocol.versions;
     let newest = hello.versions.1.min(versions.1);
     if newest < hello.versions.0.max(versions.0) { Err(Refused::Version) } else { Ok(newest) }
 }
 
-/// How long a whole handshake may take.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(3);
+/// Timeout for the whole handshake.
+pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 
 fn encode<T: Serialize>(what: &T) -> Result<Bytes, HandshakeError> {
     bincode::serde::encode_to_vec(what, bincode::config::standard())
@@ -393,7 +395,7 @@ fn encode<T: Serialize>(what: &T) -> Result<Bytes, HandshakeError> {
 }
 
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, HandshakeError> {
-    let config = bincode::config::standard().with_limit::<LIMIT>();
+    let config = bincode::config::standard().with_limit::<MAX_HANDSHAKE_FRAME>();
     match bincode::serde::decode_from_slice(bytes, config) {
         Ok((value, read)) if read == bytes.len() => Ok(value),
         _ => Err(HandshakeError::WeRefuse(Refused::Malformed)),

@@ -1,10 +1,11 @@
-//! The network between the nodes of a cluster and their clients: framed TCP of its own.
+//! TCP transport between cluster nodes and their clients.
 //!
-//! `frame` cuts the stream, `handshake` (and `tls`) say who is there, `connection` carries requests, `channel`
-//! keeps one connection per address, `server` answers. [`Network`] is the [`Link`] over all that.
+//! `frame` delimits messages, `handshake` and `tls` authenticate peers, `connection` multiplexes requests, `channel`
+//! keeps one connection per address and `server` handles inbound requests. [`Network`] implements [`Link`] on top.
 //!
-//! **Invariants**: everything is bounded: frames, queues, connections, strangers, and each request in time. Whoever is not
-//! of the cluster is refused and counted. What a peer sends may be anything; it never ends this process.
+//! Invariants:
+//! - Frame sizes, queues, connections, pending handshakes and request durations are all bounded.
+//! - Peers from outside the cluster are rejected and counted. No peer input can crash the process.
 mod channel;
 mod codec;
 mod connection;
@@ -34,9 +35,9 @@ use tokio::net::TcpListener;
 
 use self::{
     channel::Channel,
-    connection::{CallError, Pace},
+    connection::{CallError, Timeouts},
     envelope::{Fault, Lane},
-    handshake::{Credentials, Party, Secured, Speech},
+    handshake::{Credentials, Party, Protocol, Secured},
     outbox::Bound,
     tls::Tls,
 };
@@ -52,30 +53,29 @@ use super::{
 };
 use crate::command::Spoken;
 
-/// How the nodes of a cluster know each other: at least one of both.
+/// How nodes authenticate each other. At least one method should be set.
 #[derive(Debug, Clone, Default)]
 pub struct Security {
-    /// A secret that all of them know.
+    /// Secret shared by all nodes.
     pub secret: Option<Secret>,
-    /// Certificates of one authority.
+    /// Mutual TLS with certificates from one CA.
     pub tls: Option<TlsFiles>,
 }
 
-/// What is bounded by how much.
 #[derive(Debug, Clone, Copy)]
 struct Limits {
-    /// Bytes of a frame, once its sender is let in.
+    /// Maximum frame size after authentication, in bytes.
     frame: usize,
-    /// What may wait to be written to one connection.
+    /// Send queue limits per connection.
     queue: Bound,
-    /// How long an attempt to connect may take, the handshake included.
+    /// Connect timeout, including the handshake.
     connect: Duration,
-    pace: Pace,
-    /// Connections that are not let in yet.
-    strangers: usize,
-    /// Connections that are.
+    timeouts: Timeouts,
+    /// Maximum connections that have not finished the handshake.
+    pending_handshakes: usize,
+    /// Maximum authenticated connections.
     connections: usize,
-    /// Requests of one connection under way at once, vital ones not counted.
+    /// Maximum in-flight requests per connection, excluding the vital lane.
     requests: usize,
 }
 
@@ -85,96 +85,96 @@ impl Default for Limits {
             frame: 32 << 20,
             queue: Bound { count: 16_384, bytes: 64 << 20 },
             connect: Duration::from_secs(2),
-            pace: Pace {
-                ask: Duration::from_secs(1),
-                dead: Duration::from_secs(5),
+            timeouts: Timeouts {
+                ping_interval: Duration::from_secs(1),
+                idle: Duration::from_secs(5),
                 write: Duration::from_secs(5),
             },
-            strangers: 64,
+            pending_handshakes: 64,
             connections: 4096,
             requests: 8192,
         }
     }
 }
 
-/// What all connections of a process have in common.
+/// State shared by all connections of a process.
 #[derive(Debug)]
-struct Wire {
+struct Transport {
     cluster: String,
     name: String,
     secret: Option<Secret>,
     tls: Option<Arc<Tls>>,
     limits: Limits,
     counters: Arc<counters::Counters>,
-    speech: Speech,
-    /// What each node has said that it reads, when it was last connected.
+    protocol: Protocol,
+    /// Format versions that each node advertised on its latest connection.
     shapes: Mutex<HashMap<NodeId, Shapes>>,
-    /// Who wants to know of connections that were closed.
+    /// The local node, which is notified of closed connections.
     serve: Mutex<Option<Weak<dyn Serve>>>,
 }
 
-impl Wire {
+impl Transport {
     fn credentials(&self, of: Option<ClusterId>, node: Option<NodeId>) -> Credentials {
         Credentials {
             me: Party { cluster: self.cluster.clone(), of: of.map(|id| id.0), node, name: self.name.clone() },
             secret: self.secret.clone(),
             within_tls: self.tls.is_some(),
-            speech: self.speech,
+            protocol: self.protocol,
         }
     }
 
-    fn served(&self) -> Option<Arc<dyn Serve>> {
+    fn local_node(&self) -> Option<Arc<dyn Serve>> {
         self.serve.lock().unwrap_or_else(PoisonError::into_inner).as_ref().and_then(Weak::upgrade)
     }
 
     fn closed(&self, node: NodeId) {
-        if let Some(serve) = self.served() {
+        if let Some(serve) = self.local_node() {
             serve.closed(node);
         }
     }
 
-    /// The shapes that a party must read: for a node, those that the cluster writes as far as they are known here.
+    /// Format versions that `party` must support: those the cluster is known to write. `None` for a client.
     fn spoken(&self, party: &Party) -> Option<Spoken> {
-        party.node.and_then(|_| self.served()).map(|serve| serve.spoken())
+        party.node.and_then(|_| self.local_node()).map(|serve| serve.spoken())
     }
 
     fn shapes(&self) -> MutexGuard<'_, HashMap<NodeId, Shapes>> {
         self.shapes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Keeps what a node has said of itself.
+    /// Records the format versions that a node advertised.
     fn learn<S>(&self, secured: &Secured<S>) {
         let Some(node) = secured.peer.node else { return };
         let mut shapes = self.shapes();
-        // Nodes come and go; who is still here says it again with its next connection.
+        // Bound the map as nodes come and go. Live nodes advertise again on their next connection.
         if shapes.len() >= self.limits.connections {
             shapes.clear();
         }
         shapes.insert(node, secured.shapes);
     }
 
-    fn incompatible(&self, whom: &dyn std::fmt::Display, why: &Incompatible) {
-        self.counters.refused(Refused::Shapes, &format_args!("{whom} ({why})"));
+    fn incompatible(&self, remote: &dyn std::fmt::Display, why: &Incompatible) {
+        self.counters.refused(Refused::Shapes, &format_args!("{remote} ({why})"));
     }
 }
 
-/// A process's end of the network; clones share it.
+/// Shared handle to a process's peer network endpoint.
 #[derive(Debug, Clone)]
 pub struct Network {
-    wire: Arc<Wire>,
+    transport: Arc<Transport>,
     channels: Arc<Mutex<HashMap<String, Channel>>>,
 }
 
 impl Network {
-    /// The network of the cluster with this configured name, for a process that calls itself `name`.
+    /// Creates the endpoint of the process `name` in the cluster named `cluster`.
     ///
     /// # Errors
-    /// If certificates are given and cannot be used.
+    /// If TLS is configured and its files are unusable.
     pub async fn new(cluster: String, name: String, security: Security) -> io::Result<Self> {
         Self::within(cluster, name, security, Limits::default()).await
     }
 
-    /// The same for a process of another build: one that reads these shapes, or does not say what it reads.
+    /// Like [`Self::new`], but emulates a build that supports `shapes`, or with `None` one that advertises nothing.
     ///
     /// # Errors
     /// As [`Self::new`].
@@ -185,55 +185,55 @@ impl Network {
         security: Security,
         shapes: Option<Shapes>,
     ) -> io::Result<Self> {
-        let speech = match shapes {
-            Some(shapes) => Speech { shapes, ..Speech::OWN },
-            None => Speech { versions: (1, 1), shapes: Shapes::FIRST },
+        let protocol = match shapes {
+            Some(shapes) => Protocol { shapes, ..Protocol::OWN },
+            None => Protocol { versions: (1, 1), shapes: Shapes::FIRST },
         };
-        Self::speaking(cluster, name, security, Limits::default(), speech).await
+        Self::with_versions(cluster, name, security, Limits::default(), protocol).await
     }
 
     async fn within(cluster: String, name: String, security: Security, limits: Limits) -> io::Result<Self> {
-        Self::speaking(cluster, name, security, limits, Speech::OWN).await
+        Self::with_versions(cluster, name, security, limits, Protocol::OWN).await
     }
 
-    async fn speaking(
+    async fn with_versions(
         cluster: String,
         name: String,
         security: Security,
         limits: Limits,
-        speech: Speech,
+        protocol: Protocol,
     ) -> io::Result<Self> {
         let tls = security.tls.map(|files| Arc::new(Tls::new(files)));
         if let Some(tls) = &tls {
             tls.check().await?;
         }
-        let wire = Wire {
+        let transport = Transport {
             cluster,
             name,
             secret: security.secret,
             tls,
             limits,
             counters: Arc::default(),
-            speech,
+            protocol,
             shapes: Mutex::default(),
             serve: Mutex::new(None),
         };
-        Ok(Self { wire: Arc::new(wire), channels: Arc::default() })
+        Ok(Self { transport: Arc::new(transport), channels: Arc::default() })
     }
 
-    /// Brings what arrives at the socket to `serve`, which is the node of this id. Ends when the answer is dropped.
+    /// Dispatches requests from `listener` to `serve`, the node with id `node`, until the [`Server`] is dropped.
     ///
     /// # Errors
-    /// If the socket has no address.
+    /// If the listener's local address is unavailable.
     pub fn serve(&self, listener: TcpListener, node: NodeId, serve: &Arc<dyn Serve>) -> io::Result<Server> {
-        *self.wire.serve.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::downgrade(serve));
-        Server::start(listener, Arc::clone(&self.wire), Some(node), Arc::clone(serve))
+        *self.transport.serve.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::downgrade(serve));
+        Server::start(listener, Arc::clone(&self.transport), Some(node), Arc::clone(serve))
     }
 
-    /// What has happened so far.
+    /// Returns the current network counters.
     #[must_use]
     pub fn counts(&self) -> Counts {
-        self.wire.counters.read()
+        self.transport.counters.read()
     }
 
     fn channel(&self, address: &str) -> Channel {
@@ -242,11 +242,11 @@ impl Network {
         if let Some(channel) = channels.get(address) {
             return channel.clone();
         }
-        // Addresses come from the configuration and from members that came and went.
-        if channels.len() >= self.wire.limits.connections {
+        // Addresses of former members accumulate, so evict the disconnected ones.
+        if channels.len() >= self.transport.limits.connections {
             channels.retain(|_, channel| channel.is_up());
         }
-        let channel = Channel::new(Arc::clone(&self.wire), address.to_owned());
+        let channel = Channel::new(Arc::clone(&self.transport), address.to_owned());
         channels.insert(address.to_owned(), channel.clone());
         channel
     }
@@ -269,11 +269,11 @@ impl Link for Network {
         let unreachable = |reason: String| LinkError::Unreachable { peer: peer.clone(), reason };
         let lost = |reason: String| LinkError::Lost { peer: peer.clone(), reason };
         let (lane, of, from) = (lane(&call.request), call.cluster, call.from);
-        let body = codec::encode(&call).ok_or_else(|| unreachable("it cannot be encoded".to_owned()))?;
+        let body = codec::encode(&call).ok_or_else(|| unreachable("failed to encode request".to_owned()))?;
         drop(call);
-        let called = self.channel(&peer.address).call((of, from), lane, &body, limit).await;
-        match called {
-            Ok(answer) => codec::decode(&answer).ok_or_else(|| lost("the answer cannot be read".to_owned())),
+        let outcome = self.channel(&peer.address).call((of, from), lane, &body, limit).await;
+        match outcome {
+            Ok(answer) => codec::decode(&answer).ok_or_else(|| lost("failed to decode response".to_owned())),
             Err(CallError::Gone) => Err(LinkError::Gone { peer: peer.clone() }),
             Err(CallError::Incompatible(why)) => Err(LinkError::Incompatible { peer: peer.clone(), why }),
             Err(error @ (CallError::Lost | CallError::TimedOut(_))) => Err(lost(error.to_string())),
@@ -285,10 +285,10 @@ impl Link for Network {
     }
 
     fn own_shapes(&self) -> Option<Shapes> {
-        Some(self.wire.speech.shapes)
+        Some(self.transport.protocol.shapes)
     }
 
     fn shapes(&self, node: NodeId) -> Option<Shapes> {
-        self.wire.shapes().get(&node).copied()
+        self.transport.shapes().get(&node).copied()
     }
 }

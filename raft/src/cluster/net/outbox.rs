@@ -1,7 +1,7 @@
-//! What waits to be written to one connection.
+//! Send queue of one connection.
 //!
-//! **Invariants**: bounded in count and in bytes; what does not fit is refused at once. Everything that waits is written
-//! together.
+//! Invariants: the queue is bounded in count and bytes, and rejects overflow immediately. All queued payloads are
+//! written together.
 use std::{
     collections::VecDeque,
     sync::{Mutex, MutexGuard, PoisonError},
@@ -10,7 +10,7 @@ use std::{
 use bytes::Bytes;
 use tokio::sync::{Notify, watch};
 
-/// Most that may wait.
+/// Capacity of a send queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Bound {
     pub(crate) count: usize,
@@ -18,7 +18,7 @@ pub(crate) struct Bound {
 }
 
 #[derive(Debug, Default)]
-struct Waiting {
+struct Queue {
     payloads: VecDeque<Bytes>,
     bytes: usize,
     closed: bool,
@@ -27,78 +27,77 @@ struct Waiting {
 /// A bounded queue of payloads.
 #[derive(Debug)]
 pub(crate) struct Outbox {
-    waiting: Mutex<Waiting>,
+    queue: Mutex<Queue>,
     filled: Notify,
     over: watch::Sender<bool>,
     bound: Bound,
 }
 
-/// Why a payload was not taken.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum NotTaken {
+pub(crate) enum PutError {
     Full,
     Closed,
 }
 
 impl Outbox {
     pub(crate) fn new(bound: Bound) -> Self {
-        Self { waiting: Mutex::default(), filled: Notify::new(), over: watch::Sender::new(false), bound }
+        Self { queue: Mutex::default(), filled: Notify::new(), over: watch::Sender::new(false), bound }
     }
 
-    pub(crate) fn put(&self, payload: Bytes) -> Result<(), NotTaken> {
-        let mut waiting = self.lock();
-        if waiting.closed {
-            return Err(NotTaken::Closed);
+    pub(crate) fn put(&self, payload: Bytes) -> Result<(), PutError> {
+        let mut queue = self.lock();
+        if queue.closed {
+            return Err(PutError::Closed);
         }
-        let bytes = waiting.bytes + payload.len();
-        // A payload alone is never too large for the queue: its size has a limit of its own.
-        let fits = waiting.payloads.len() < self.bound.count && bytes <= self.bound.bytes;
-        if !fits && !waiting.payloads.is_empty() {
-            return Err(NotTaken::Full);
+        let bytes = queue.bytes + payload.len();
+        // An empty queue accepts any payload; the frame limit bounds its size.
+        let fits = queue.payloads.len() < self.bound.count && bytes <= self.bound.bytes;
+        if !fits && !queue.payloads.is_empty() {
+            return Err(PutError::Full);
         }
-        waiting.bytes = bytes;
-        waiting.payloads.push_back(payload);
-        drop(waiting);
+        queue.bytes = bytes;
+        queue.payloads.push_back(payload);
+        drop(queue);
         self.filled.notify_one();
         Ok(())
     }
 
-    /// Everything that waits, at least one payload; none once the queue is closed.
+    /// Waits for a payload, then drains the queue. Returns `None` once the queue is closed.
     pub(crate) async fn take(&self) -> Option<VecDeque<Bytes>> {
         loop {
             {
-                let mut waiting = self.lock();
-                if waiting.closed {
+                let mut queue = self.lock();
+                if queue.closed {
                     return None;
                 }
-                if !waiting.payloads.is_empty() {
-                    waiting.bytes = 0;
-                    return Some(std::mem::take(&mut waiting.payloads));
+                if !queue.payloads.is_empty() {
+                    queue.bytes = 0;
+                    return Some(std::mem::take(&mut queue.payloads));
                 }
             }
             self.filled.notified().await;
         }
     }
 
-    /// Takes nothing any more and drops what waits.
+    /// Closes the queue and drops its contents.
     pub(crate) fn close(&self) {
-        let mut waiting = self.lock();
-        waiting.closed = true;
-        waiting.payloads.clear();
-        waiting.bytes = 0;
-        drop(waiting);
+        let mut queue = self.lock();
+        queue.closed = true;
+        queue.payloads.clear();
+        queue.bytes = 0;
+        drop(queue);
         self.over.send_replace(true);
         self.filled.notify_one();
     }
 
-    /// Resolves once it is closed.
+    /// Resolves once the queue is closed.
     pub(crate) async fn closed(&self) {
-        // The sender lives as long as we do.
+        // Cannot fail: `self` owns the sender.
         let _ = self.over.subscribe().wait_for(|over| *over).await;
     }
 
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Queue> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -107,17 +106,17 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn it_is_bounded_in_count_and_bytes_and_takes_all_at_once() {
+    async fn enforces_limits_and_drains_in_one_take() {
         let outbox = Outbox::new(Bound { count: 2, bytes: 10 });
         let payload = |length| Bytes::from(vec![0; length]);
         assert_eq!(outbox.put(payload(4)), Ok(()));
-        assert_eq!(outbox.put(payload(7)), Err(NotTaken::Full));
+        assert_eq!(outbox.put(payload(7)), Err(PutError::Full));
         assert_eq!(outbox.put(payload(6)), Ok(()));
-        assert_eq!(outbox.put(payload(0)), Err(NotTaken::Full));
+        assert_eq!(outbox.put(payload(0)), Err(PutError::Full));
         assert_eq!(outbox.take().await.unwrap().len(), 2);
-        assert_eq!(outbox.put(payload(100)), Ok(()), "an empty queue takes one of any size");
+        assert_eq!(outbox.put(payload(100)), Ok(()), "an empty queue accepts a payload of any size");
         outbox.close();
-        assert_eq!(outbox.put(payload(1)), Err(NotTaken::Closed));
+        assert_eq!(outbox.put(payload(1)), Err(PutError::Closed));
         assert_eq!(outbox.take().await, None);
     }
 }

@@ -1,8 +1,9 @@
-//! The peer port: lets nodes and clients in and answers what they ask.
+//! Peer listener: authenticates nodes and clients and serves their requests.
 //!
-//! **Invariants**: strangers are bounded in number, bytes and time; of those let in, each has a bound on what it asks at
-//! once, and what the cluster cannot live without does not wait behind anything else. A request is given up when its caller
-//! has given it up or is gone, unless it is an operator's. Nothing that arrives ends the listener.
+//! Invariants:
+//! - Unauthenticated connections are limited in number, bytes and time. No input can stop the listener.
+//! - Each connection has a limit on in-flight requests. Raft traffic has its own, so other requests cannot starve it.
+//! - A request is cancelled at its caller's timeout, and on disconnect unless it is an operator command.
 use std::{
     io,
     net::SocketAddr,
@@ -22,26 +23,26 @@ use tokio::{
 };
 
 use super::{
-    Wire, codec,
+    Transport, codec,
     connection::{End, traffic},
-    counters::{Refused, one_more},
+    counters::{Refused, increment},
     envelope::{self, Envelope, Fault, Lane, Request},
-    handshake::{self, HandshakeError, PATIENCE, Party, Secured},
+    handshake::{self, HANDSHAKE_TIMEOUT, HandshakeError, Party, Secured},
     outbox::Outbox,
-    tls::{Stream, is_about_certificates},
+    tls::{Stream, is_certificate_error},
 };
 use crate::cluster::admin::operation::Operated;
 use crate::cluster::peer::{self, Call, Refusal, Response, Serve};
 use crate::cluster::{ClusterId, Incompatible, NodeId};
 
-/// Vital requests of one connection under way at once.
-const VITAL: usize = 64;
-/// Longest that a request is worked on, whatever its caller says.
-const LONGEST: Duration = Duration::from_secs(120);
-/// The pause after the system refused to accept a connection.
-const PAUSE: Duration = Duration::from_millis(100);
+/// Maximum in-flight requests per connection in the vital lane.
+const MAX_VITAL_REQUESTS: usize = 64;
+/// Upper bound on the timeout that a caller may request.
+const MAX_REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
+/// Delay after a failed `accept`.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// A listener; ends when dropped, with all its connections.
+/// A running peer listener. Dropping it closes all its connections.
 #[derive(Debug)]
 pub struct Server {
     address: SocketAddr,
@@ -49,34 +50,33 @@ pub struct Server {
     stop: watch::Sender<bool>,
 }
 
-/// Why somebody is not let in.
-enum No {
+enum Rejection {
     Refused(Refused),
     Incompatible(Incompatible),
 }
 
-struct Port {
-    wire: Arc<Wire>,
+struct Listener {
+    transport: Arc<Transport>,
     node: Option<NodeId>,
     serve: Arc<dyn Serve>,
-    strangers: Arc<Semaphore>,
+    pending_handshakes: Arc<Semaphore>,
     connected: AtomicUsize,
     stop: watch::Receiver<bool>,
 }
 
 impl Server {
-    /// Answers on a socket; must be called within a tokio runtime.
+    /// Starts accepting connections. Requires a tokio runtime.
     pub(super) fn start(
         listener: TcpListener,
-        wire: Arc<Wire>,
+        transport: Arc<Transport>,
         node: Option<NodeId>,
         serve: Arc<dyn Serve>,
     ) -> io::Result<Self> {
         let address = listener.local_addr()?;
         let (stop, stopped) = watch::channel(false);
-        let port = Arc::new(Port {
-            strangers: Arc::new(Semaphore::new(wire.limits.strangers)),
-            wire,
+        let shared = Arc::new(Listener {
+            pending_handshakes: Arc::new(Semaphore::new(transport.limits.pending_handshakes)),
+            transport,
             node,
             serve,
             connected: AtomicUsize::new(0),
@@ -85,10 +85,10 @@ impl Server {
         let accepting = tokio::spawn(async move {
             loop {
                 match listener.accept().await {
-                    Ok((tcp, from)) => port.meet(tcp, from),
+                    Ok((tcp, from)) => shared.spawn_connection(tcp, from),
                     Err(error) => {
-                        tracing::warn!(%error, "the peer port cannot accept a connection");
-                        tokio::time::sleep(PAUSE).await;
+                        tracing::warn!(%error, "peer listener failed to accept a connection");
+                        tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                     }
                 }
             }
@@ -96,7 +96,7 @@ impl Server {
         Ok(Self { address, accepting, stop })
     }
 
-    /// Where it listens.
+    /// The local address of the listener.
     #[must_use]
     pub const fn address(&self) -> SocketAddr {
         self.address
@@ -110,7 +110,7 @@ impl Drop for Server {
     }
 }
 
-/// Counts a connection for as long as it lasts.
+/// Guard that decrements the connection count.
 struct Connected<'a>(&'a AtomicUsize);
 
 impl Drop for Connected<'_> {
@@ -119,7 +119,7 @@ impl Drop for Connected<'_> {
     }
 }
 
-/// Closes the queue when nobody reads from the connection any more, for whatever reason.
+/// Guard that closes the send queue however the connection's I/O loop ends.
 struct Closing<'a>(&'a Outbox);
 
 impl Drop for Closing<'_> {
@@ -128,29 +128,29 @@ impl Drop for Closing<'_> {
     }
 }
 
-impl Port {
-    fn meet(self: &Arc<Self>, tcp: TcpStream, from: SocketAddr) {
-        let Ok(stranger) = Arc::clone(&self.strangers).try_acquire_owned() else {
-            self.wire.counters.refused(Refused::Busy, &from);
+impl Listener {
+    fn spawn_connection(self: &Arc<Self>, tcp: TcpStream, from: SocketAddr) {
+        let Ok(handshake_permit) = Arc::clone(&self.pending_handshakes).try_acquire_owned() else {
+            self.transport.counters.refused(Refused::Busy, &from);
             return;
         };
         let this = Arc::clone(self);
         tokio::spawn(async move {
             let mut stop = this.stop.clone();
             let work = async {
-                let Some(secured) = this.let_in(tcp, from).await else { return };
-                drop(stranger);
+                let Some(secured) = this.authenticate(tcp, from).await else { return };
+                drop(handshake_permit);
                 let connected = Connected(&this.connected);
-                if this.connected.fetch_add(1, Ordering::Relaxed) >= this.wire.limits.connections {
-                    this.wire.counters.refused(Refused::Busy, &from);
+                if this.connected.fetch_add(1, Ordering::Relaxed) >= this.transport.limits.connections {
+                    this.transport.counters.refused(Refused::Busy, &from);
                     return;
                 }
-                one_more(&this.wire.counters.accepted);
-                this.wire.learn(&secured);
+                increment(&this.transport.counters.accepted);
+                this.transport.learn(&secured);
                 let peer = secured.peer.node;
-                let end = this.attend(secured).await;
+                let end = this.serve_connection(secured).await;
                 drop(connected);
-                if let (Some(node), End::Theirs) = (peer, end) {
+                if let (Some(node), End::Remote) = (peer, end) {
                     this.serve.closed(node);
                 }
             };
@@ -161,73 +161,74 @@ impl Port {
         });
     }
 
-    async fn let_in(&self, tcp: TcpStream, from: SocketAddr) -> Option<Secured<Stream>> {
+    async fn authenticate(&self, tcp: TcpStream, from: SocketAddr) -> Option<Secured<Stream>> {
         let _ = tcp.set_nodelay(true);
-        match timeout(PATIENCE, self.know(tcp)).await {
+        match timeout(HANDSHAKE_TIMEOUT, self.run_handshakes(tcp)).await {
             Ok(Ok(secured)) => Some(secured),
-            Ok(Err(Some(No::Refused(why)))) => {
-                self.wire.counters.refused(why, &from);
+            Ok(Err(Some(Rejection::Refused(why)))) => {
+                self.transport.counters.refused(why, &from);
                 None
             }
-            Ok(Err(Some(No::Incompatible(why)))) => {
-                self.wire.incompatible(&from, &why);
+            Ok(Err(Some(Rejection::Incompatible(why)))) => {
+                self.transport.incompatible(&from, &why);
                 None
             }
             Ok(Err(None)) => None,
             Err(_) => {
-                self.wire.counters.refused(Refused::Slow, &from);
+                self.transport.counters.refused(Refused::Slow, &from);
                 None
             }
         }
     }
 
-    /// The stream of somebody who belongs here; otherwise why not, unless it just went away.
-    async fn know(&self, tcp: TcpStream) -> Result<Secured<Stream>, Option<No>> {
-        let stream: Stream = match &self.wire.tls {
+    /// Runs the TLS and peer handshakes. `Err(None)` means that the peer disconnected.
+    async fn run_handshakes(&self, tcp: TcpStream) -> Result<Secured<Stream>, Option<Rejection>> {
+        let stream: Stream = match &self.transport.tls {
             None => Box::new(tcp),
             Some(tls) => tls.accept(tcp).await.map_err(|error| {
-                tracing::debug!(%error, "TLS failed");
-                is_about_certificates(&error).then_some(No::Refused(Refused::Certificate))
+                tracing::debug!(%error, "TLS handshake failed");
+                is_certificate_error(&error).then_some(Rejection::Refused(Refused::Certificate))
             })?,
         };
-        let own = self.wire.credentials(None, self.node);
+        let own = self.transport.credentials(None, self.node);
         let admit = |peer: &Party| {
             self.serve.admit(peer.of.map(ClusterId), None).map_err(|refusal| match refusal {
                 Refusal::OtherNode { .. } => Refused::Node,
                 _ => Refused::Cluster,
             })
         };
-        let known = handshake::answer(stream, &own, self.wire.limits.frame, admit, |party: &Party| {
-            self.wire.spoken(party)
-        })
-        .await;
-        known.map_err(|error| match error {
-            HandshakeError::WeRefuse(why) | HandshakeError::TheyRefuse(why) => Some(No::Refused(why)),
-            HandshakeError::Incompatible(why) => Some(No::Incompatible(why)),
+        let handshaken =
+            handshake::answer(stream, &own, self.transport.limits.frame, admit, |party: &Party| {
+                self.transport.spoken(party)
+            })
+            .await;
+        handshaken.map_err(|error| match error {
+            HandshakeError::WeRefuse(why) | HandshakeError::TheyRefuse(why) => Some(Rejection::Refused(why)),
+            HandshakeError::Incompatible(why) => Some(Rejection::Incompatible(why)),
             HandshakeError::Frame(_) => None,
         })
     }
 
-    async fn attend(self: &Arc<Self>, secured: Secured<Stream>) -> End {
+    async fn serve_connection(self: &Arc<Self>, secured: Secured<Stream>) -> End {
         let Secured { peer, reader, writer, seal, .. } = secured;
-        let limits = self.wire.limits;
+        let limits = self.transport.limits;
         let outbox = Arc::new(Outbox::new(limits.queue));
         let _closing = Closing(&outbox);
-        let vital = Arc::new(Semaphore::new(VITAL));
+        let vital = Arc::new(Semaphore::new(MAX_VITAL_REQUESTS));
         let common = Arc::new(Semaphore::new(limits.requests));
         let receive = |payload| match envelope::read(payload) {
             Some(Envelope::Request(request)) => {
-                let room = if request.lane == Some(Lane::Vital) { &vital } else { &common };
-                match Arc::clone(room).try_acquire_owned() {
-                    Ok(room) => {
+                let permit = if request.lane == Some(Lane::Vital) { &vital } else { &common };
+                match Arc::clone(permit).try_acquire_owned() {
+                    Ok(permit) => {
                         let (this, outbox) = (Arc::clone(self), Arc::clone(&outbox));
                         tokio::spawn(async move {
                             this.answer(request, &outbox).await;
-                            drop(room);
+                            drop(permit);
                         });
                     }
                     Err(_) => {
-                        one_more(&self.wire.counters.overloaded);
+                        increment(&self.transport.counters.overloaded);
                         put(&outbox, envelope::answer(request.id, Err(Fault::Overloaded)));
                     }
                 }
@@ -239,14 +240,14 @@ impl Port {
             }
             Some(Envelope::Answer(..) | Envelope::Fault(..) | Envelope::Pong) | None => false,
         };
-        let counters = &self.wire.counters;
-        traffic(reader, writer, seal, &outbox, limits.pace, false, counters, &peer, receive).await
+        let counters = &self.transport.counters;
+        traffic(reader, writer, seal, &outbox, limits.timeouts, false, counters, &peer, receive).await
     }
 
     async fn answer(&self, request: Request, outbox: &Outbox) {
         let Request { id, lane, schema, left, body } = request;
         let call = match lane {
-            Some(_) if self.wire.speech.shapes.frames.reads(schema) => {
+            Some(_) if self.transport.protocol.shapes.frames.reads(schema) => {
                 codec::decode::<Call>(&body).ok_or(Fault::Malformed)
             }
             _ => Err(Fault::Unknown),
@@ -256,46 +257,50 @@ impl Port {
             Ok(call) => call,
             Err(fault) => {
                 if fault == Fault::Malformed {
-                    self.wire.counters.refused(Refused::Malformed, &"a peer");
+                    self.transport.counters.refused(Refused::Malformed, &"a peer");
                 }
                 return put(outbox, envelope::answer(id, Err(fault)));
             }
         };
         let name = call.request.name();
-        // When the time is over nobody waits for the answer any more.
-        // What an operator has begun is not left in the middle when the connection ends.
-        let is_finished = matches!(call.request, peer::Request::Operate(_));
+        // The caller stops waiting at its timeout. An operator command is not interrupted by a disconnect.
+        let survives_disconnect = matches!(call.request, peer::Request::Operate(_));
         let served = tokio::select! {
-            served = timeout(left.min(LONGEST), self.serve.serve(call)) => served,
-            () = outbox.closed(), if !is_finished => return,
+            served = timeout(left.min(MAX_REQUEST_TIMEOUT), self.serve.serve(call)) => served,
+            () = outbox.closed(), if !survives_disconnect => return,
         };
         let Ok(mut response) = served else { return };
         match &mut response {
             Response::Operated(Ok(Operated::Status(status))) => {
-                status.network = Some(self.wire.counters.read());
+                status.network = Some(self.transport.counters.read());
             }
             Response::Refused(Refusal::OtherCluster { .. }) => {
-                self.wire.counters.refused(Refused::Cluster, &"a peer");
+                self.transport.counters.refused(Refused::Cluster, &"a peer");
             }
             Response::Refused(Refusal::OtherNode { .. }) => {
-                self.wire.counters.refused(Refused::Node, &"a peer");
+                self.transport.counters.refused(Refused::Node, &"a peer");
             }
             _ => {}
         }
-        let limit = self.wire.limits.frame;
+        let limit = self.transport.limits.frame;
         match codec::encode(&response) {
             Some(body) if body.len() + envelope::OVERHEAD <= limit => {
                 put(outbox, envelope::answer(id, Ok(body)));
             }
             answer => {
                 let bytes = answer.map(|body| body.len());
-                tracing::error!(request = name, bytes, limit, "an answer cannot be sent");
+                tracing::error!(
+                    request = name,
+                    bytes,
+                    limit,
+                    "failed to send response: too large or not encodable"
+                );
             }
         }
     }
 }
 
-/// Queues an answer. A peer that asks and does not take the answers has its connection ended.
+/// Queues a response. Closes the connection of a peer that does not read its responses.
 fn put(outbox: &Outbox, payload: Bytes) {
     if outbox.put(payload).is_err() {
         outbox.close();

@@ -1,7 +1,8 @@
-//! Mutual TLS between peers, from files that may be exchanged at any time.
+//! Mutual TLS between peers, with certificate reloading.
 //!
-//! **Invariants**: both sides show a certificate of the cluster's own authority. Files are looked at for every connection
-//! and read again when they have changed; files that cannot be used fail that connection and nothing else.
+//! Invariants:
+//! - Both sides present a certificate issued by the cluster's CA.
+//! - The files are checked for every connection and reloaded if changed. Unusable files fail only that connection.
 use std::{
     io,
     path::PathBuf,
@@ -18,34 +19,26 @@ use rustls::{
 use tokio::{io::AsyncRead, io::AsyncWrite, net::TcpStream, task::spawn_blocking};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-/// The files of one node, each PEM.
+/// Paths of a node's PEM files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TlsFiles {
-    /// The authority that every node's certificate is from.
+    /// Certificate of the CA that issues all node certificates.
     pub authority: PathBuf,
-    /// This node's certificate, and those between it and the authority.
+    /// This node's certificate, followed by any intermediates.
     pub certificate: PathBuf,
-    /// Its key.
+    /// This node's private key.
     pub key: PathBuf,
 }
 
-/// Files that cannot be used.
+/// The TLS files are unusable.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    /// A file cannot be read, or is not what it should be.
-    #[error("cannot use {}: {reason}", path.display())]
-    File {
-        /// The file.
-        path: PathBuf,
-        /// What is wrong.
-        reason: String,
-    },
-    /// They do not fit together.
-    #[error("certificate, key and authority do not fit together: {reason}")]
-    Unfit {
-        /// What is wrong.
-        reason: String,
-    },
+    /// A file is unreadable or malformed.
+    #[error("failed to load TLS file {}: {reason}", path.display())]
+    File { path: PathBuf, reason: String },
+    /// The certificate, key and CA do not match.
+    #[error("TLS certificate, key and CA do not match: {reason}")]
+    Unfit { reason: String },
 }
 
 impl From<TlsError> for io::Error {
@@ -54,10 +47,9 @@ impl From<TlsError> for io::Error {
     }
 }
 
-/// Any stream between peers.
 pub(crate) trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
-/// A stream to a peer, within TLS or not.
+/// A plain or TLS stream to a peer.
 pub(crate) type Stream = Box<dyn Io>;
 
 #[derive(Clone)]
@@ -67,7 +59,7 @@ struct Loaded {
     server: Arc<ServerConfig>,
 }
 
-/// The present certificates of a node.
+/// A node's current TLS configuration.
 pub(crate) struct Tls {
     files: TlsFiles,
     loaded: Mutex<Option<Loaded>>,
@@ -84,15 +76,15 @@ impl Tls {
         Self { files, loaded: Mutex::new(None) }
     }
 
-    /// Reads the files unless they are the ones read before. Blocks.
+    /// Returns the cached configuration, reloading it if the files changed. Blocking.
     fn load(&self) -> Result<Loaded, TlsError> {
         let stamps = [&self.files.authority, &self.files.certificate, &self.files.key].map(|path| {
             let meta = std::fs::metadata(path).ok()?;
             Some((meta.modified().ok()?, meta.len()))
         });
-        let known = self.loaded.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        if let Some(known) = known.filter(|known| known.stamps == stamps) {
-            return Ok(known);
+        let cached = self.loaded.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        if let Some(cached) = cached.filter(|cached| cached.stamps == stamps) {
+            return Ok(cached);
         }
         let (client, server) = read(&self.files)?;
         let loaded = Loaded { stamps, client: Arc::new(client), server: Arc::new(server) };
@@ -105,27 +97,27 @@ impl Tls {
         Ok(spawn_blocking(move || this.load()).await??)
     }
 
-    /// Whether the files can be used now.
+    /// Checks that the files can be loaded.
     pub(crate) async fn check(self: &Arc<Self>) -> io::Result<()> {
         self.current().await.map(drop)
     }
 
-    /// TLS on a connection that was made to `host`.
+    /// Runs the client side of the TLS handshake with `host`.
     pub(crate) async fn connect(self: &Arc<Self>, host: &str, tcp: TcpStream) -> io::Result<Stream> {
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
         let connector = TlsConnector::from(self.current().await?.client);
         Ok(Box::new(connector.connect(name, tcp).await?))
     }
 
-    /// TLS on a connection that came in.
+    /// Runs the server side of the TLS handshake.
     pub(crate) async fn accept(self: &Arc<Self>, tcp: TcpStream) -> io::Result<Stream> {
         let acceptor = TlsAcceptor::from(self.current().await?.server);
         Ok(Box::new(acceptor.accept(tcp).await?))
     }
 }
 
-/// Whether it is the certificate that was not good enough, and not the connection.
-pub(crate) fn is_about_certificates(error: &io::Error) -> bool {
+/// Whether `error` comes from TLS or the certificate files rather than from the connection.
+pub(crate) fn is_certificate_error(error: &io::Error) -> bool {
     error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>() || inner.is::<TlsError>())
 }
 
@@ -139,7 +131,7 @@ fn read(files: &TlsFiles) -> Result<(ClientConfig, ServerConfig), TlsError> {
         let found: Vec<_> = CertificateDer::pem_file_iter(path)
             .and_then(Iterator::collect)
             .map_err(|error| unusable(path, &error))?;
-        if found.is_empty() { Err(unusable(path, &"no certificate in it")) } else { Ok(found) }
+        if found.is_empty() { Err(unusable(path, &"no certificate found")) } else { Ok(found) }
     };
     let mut authority = RootCertStore::empty();
     for certificate in certificates(&files.authority)? {

@@ -1,7 +1,7 @@
-//! The disk as the log needs it: one folder of small files. A simulation puts another one under the same code.
+//! Storage abstraction for the log: a directory of small files. Simulations substitute an in-memory implementation.
 //!
-//! **Invariants**: what was written is durable once the file was synced, and a new name once the folder was. One process
-//! at a time has a folder.
+//! Invariants: data is durable once its file is synced, and a new name once the directory is. A directory is used by
+//! one process at a time.
 use std::{
     fmt,
     fs::{self, File, OpenOptions, TryLockError},
@@ -13,54 +13,53 @@ use std::{
 
 const LOCK: &str = "lock";
 /// See [`Disk::ahead`].
-const AHEAD: u64 = 256 << 10;
+const PREALLOCATE_BYTES: u64 = 256 << 10;
 
-/// A folder.
+/// A flat directory of files.
 pub trait Disk: fmt::Debug + Send + Sync + 'static {
-    /// Names of the files.
+    /// Lists the file names.
     ///
     /// # Errors
-    /// What the system says.
+    /// Any I/O error.
     fn list(&self) -> io::Result<Vec<String>>;
 
-    /// A whole file; none if there is no such file.
+    /// Reads a whole file. Returns `None` if it does not exist.
     ///
     /// # Errors
-    /// What the system says.
+    /// Any I/O error.
     fn read(&self, name: &str) -> io::Result<Option<Vec<u8>>>;
 
-    /// Opens a file for writing, and makes it if it does not exist.
+    /// Opens a file for writing, creating it if necessary.
     ///
     /// # Errors
-    /// What the system says.
+    /// Any I/O error.
     fn open(&self, name: &str) -> io::Result<Box<dyn DiskFile>>;
 
-    /// Gives a file another name, in place of what had it.
+    /// Renames a file, replacing any file named `to`.
     ///
     /// # Errors
-    /// What the system says.
+    /// Any I/O error.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
 
     /// Removes a file.
     ///
     /// # Errors
-    /// What the system says.
+    /// Any I/O error.
     fn remove(&self, name: &str) -> io::Result<()>;
 
-    /// Makes names durable.
+    /// Syncs the directory.
     ///
     /// # Errors
-    /// What the system says.
+    /// Any I/O error.
     fn sync(&self) -> io::Result<()>;
 
-    /// Up to how many bytes a file that only grows is filled with zeros ahead of what is written, so that a sync seldom has a new
-    /// length to make durable as well.
+    /// Bytes of zeros to preallocate in an append-only file, so that a sync rarely has to persist a new length too.
     fn ahead(&self) -> u64 {
         0
     }
 
-    /// How long the next write takes by tokio's clock, on a simulated disk. A real one makes its caller wait, and is therefore
-    /// used on a thread of its own.
+    /// Latency of the next write on a simulated disk, by tokio's clock. `None` for a real disk, which blocks and is
+    /// therefore used from a separate thread.
     fn simulated(&self) -> Option<Duration> {
         None
     }
@@ -68,44 +67,44 @@ pub trait Disk: fmt::Debug + Send + Sync + 'static {
 
 /// An open file.
 pub trait DiskFile: fmt::Debug + Send {
-    /// Writes all of it.
+    /// Writes all of `bytes` at `offset`.
     ///
     /// # Errors
-    /// What the system says; part of it may be written.
+    /// Any I/O error. The write may have been partial.
     fn write_at(&mut self, offset: u64, bytes: &[u8]) -> io::Result<()>;
 
-    /// Cuts the file, or fills it up with zeros.
+    /// Truncates the file or extends it with zeros.
     ///
     /// # Errors
-    /// What the system says.
+    /// Any I/O error.
     fn set_len(&mut self, length: u64) -> io::Result<()>;
 
-    /// Makes content durable.
+    /// Makes the contents durable.
     ///
     /// # Errors
-    /// What the system says; nothing is known then about what was written since the last success.
+    /// Any I/O error. Data written since the last successful sync is then in an unknown state.
     fn sync(&mut self) -> io::Result<()>;
 }
 
-/// Whether an error says that there is no room at present.
+/// Whether `error` means that the disk is full or over quota.
 pub(crate) fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
-/// Writes a file aside, and puts it in place once it is durable.
+/// Atomically and durably replaces a file: write a temporary file, sync, rename.
 pub(crate) fn replace(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result<()> {
-    let aside = format!("{name}.new");
-    let mut file = disk.open(&aside)?;
+    let temporary = format!("{name}.new");
+    let mut file = disk.open(&temporary)?;
     file.set_len(0)?;
     file.write_at(0, bytes)?;
     file.sync()?;
     drop(file);
-    disk.rename(&aside, name)?;
+    disk.rename(&temporary, name)?;
     disk.sync()
 }
 
-/// Does work on the disk beside other work.
-pub(crate) async fn beside<T: Send + 'static>(
+/// Runs disk work without blocking the async runtime.
+pub(crate) async fn run_blocking<T: Send + 'static>(
     disk: &dyn Disk,
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
@@ -118,7 +117,7 @@ pub(crate) async fn beside<T: Send + 'static>(
     }
 }
 
-/// A folder of the operating system, locked against other processes.
+/// A directory in the file system, locked against other processes.
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
@@ -126,10 +125,10 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// Opens a folder, made if it does not exist. Blocks.
+    /// Opens and locks a directory, creating it if necessary. Blocking.
     ///
     /// # Errors
-    /// [`io::ErrorKind::ResourceBusy`] if another process has it; others as the system says.
+    /// [`io::ErrorKind::ResourceBusy`] if another process holds the lock, or any other I/O error.
     pub fn open(path: impl Into<PathBuf>) -> io::Result<Self> {
         let path = path.into();
         fs::create_dir_all(&path)?;
@@ -144,7 +143,7 @@ impl Folder {
         }
     }
 
-    /// Where it is.
+    /// Path of the directory.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
@@ -186,7 +185,7 @@ impl Disk for Folder {
     }
 
     fn ahead(&self) -> u64 {
-        AHEAD
+        PREALLOCATE_BYTES
     }
 }
 
@@ -212,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_second_process_is_refused() {
+    fn locked_directory_is_rejected() {
         let folder = tempfile::tempdir().unwrap();
         let first = Folder::open(folder.path()).unwrap();
         let second = Folder::open(folder.path()).unwrap_err();

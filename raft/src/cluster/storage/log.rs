@@ -1,11 +1,11 @@
-//! The log as openraft sees it: entries in memory for reading, every change on disk through the [`writer`](super::writer).
+//! openraft's log store: reads come from memory, and changes go to disk through the [`writer`](super::writer).
 //!
-//! What a leader appends counts at once for the engine, so that its followers write while it does. That nothing is decided by
-//! an entry before it is durable here is seen to where it would show: it is not applied, and no follower hears that it is
-//! committed, before [`Durable`] says so. It is written when the first follower is sent it, or somebody waits for it: what cannot
-//! be decided yet needs no sync of its own.
+//! A leader's append is reported to openraft as complete immediately, so followers write in parallel with it. The entry
+//! is not applied, nor announced to followers as committed, until [`Durable`] covers it. The write starts when the
+//! entry is first sent to a follower or waited for, since it cannot commit before then.
 //!
-//! **Invariants**: memory and disk take the same [`Record`]s in the same order; what is let go is in the snapshot on the disk.
+//! Invariants: memory and disk apply the same [`Record`]s in the same order. Purged entries are in the on-disk
+//! snapshot.
 use std::{
     fmt::Debug,
     io,
@@ -20,37 +20,37 @@ use openraft::{
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::disk::Disk;
-use super::snapshot::{Reach, SnapshotFile};
+use super::snapshot::{Coverage, SnapshotFile};
 use super::wal::{self, Contents, JournalError, LogEntry, Record, Summary};
 use super::writer::{self, Done, Durable, Health, Job};
 use crate::cluster::types::{ClusterId, LogId, NodeId, TypeConfig, Vote};
 
-/// The log of one node; clones share it.
+/// Shared handle to a node's log.
 #[derive(Debug, Clone)]
 pub(crate) struct Log {
-    held: Arc<Mutex<Held>>,
+    inner: Arc<Mutex<Inner>>,
     jobs: mpsc::UnboundedSender<Job>,
     health: Health,
     durable: Durable,
     node: NodeId,
-    /// How far the snapshot on the disk goes; none if there is none beside it.
-    snapshot: Option<watch::Receiver<Reach>>,
+    /// Progress of the on-disk snapshot, if the log has one attached.
+    snapshot: Option<watch::Receiver<Coverage>>,
 }
 
-/// The log in memory.
+/// In-memory state of the log.
 #[derive(Debug)]
-struct Held {
+struct Inner {
     contents: Contents,
-    /// What the disk was not told yet, in order.
-    later: Vec<Job>,
+    /// Jobs not yet sent to the writer, in order.
+    deferred: Vec<Job>,
 }
 
 impl Log {
-    /// Opens the log, or begins one for the node `fresh`. Blocks. Must be called within a tokio runtime.
+    /// Opens the log, or creates one with node id `fresh`. Blocking. Requires a tokio runtime.
     pub(crate) fn open(disk: &Arc<dyn Disk>, fresh: NodeId) -> Result<Self, JournalError> {
-        let (journal, mut contents) = wal::open(disk.clone(), fresh)?;
-        // A leader that was ended may have sent out entries that its disk has not. Were it to lead on in its term, others would
-        // stand in their places under the same ids, so it has to be elected again.
+        let (wal, mut contents) = wal::open(disk.clone(), fresh)?;
+        // A crashed leader may have replicated entries that are not on its own disk. If it resumed its term, it would
+        // reuse their log ids for other entries, so it must be re-elected.
         if let Some(vote) = contents
             .summary
             .vote
@@ -62,91 +62,88 @@ impl Log {
         let (health, node) = (Health::default(), contents.summary.node);
         let durable = Durable::default();
         durable.set(contents.summary.last);
-        let jobs = writer::start(disk, journal, health.clone(), durable.clone());
-        let jobs = jobs.map_err(JournalError::io("start writing"))?;
-        let held = Arc::new(Mutex::new(Held { contents, later: Vec::new() }));
-        Ok(Self { held, jobs, health, durable, node, snapshot: None })
+        let jobs = writer::start(disk, wal, health.clone(), durable.clone());
+        let jobs = jobs.map_err(JournalError::io("start the writer of"))?;
+        let inner = Arc::new(Mutex::new(Inner { contents, deferred: Vec::new() }));
+        Ok(Self { inner, jobs, health, durable, node, snapshot: None })
     }
 
-    /// Lets go only what is in this file.
-    pub(crate) fn beside(self, file: &SnapshotFile) -> Self {
-        Self { snapshot: Some(file.reach()), ..self }
+    /// Makes `purge` wait until `file` covers the purged entries.
+    pub(crate) fn with_snapshot(self, file: &SnapshotFile) -> Self {
+        Self { snapshot: Some(file.coverage()), ..self }
     }
 
-    /// The node whose log this is.
     pub(crate) const fn node(&self) -> NodeId {
         self.node
     }
 
-    /// What is wrong with the disk, if anything.
-    pub(crate) fn trouble(&self) -> Option<String> {
-        self.health.trouble()
+    /// The current disk error, if any.
+    pub(crate) fn disk_error(&self) -> Option<String> {
+        self.health.disk_error()
     }
 
-    /// How much of it is durable.
     pub(crate) const fn durable(&self) -> &Durable {
         &self.durable
     }
 
-    /// Has written what was left for later.
-    pub(crate) fn hurry(&self) {
-        // If nobody writes any more, whoever waits is told by `durable`.
-        drop(self.hand_over(&mut self.lock(), None));
+    /// Sends deferred jobs to the writer.
+    pub(crate) fn flush(&self) {
+        // If the writer has stopped, waiters get the error from `durable`.
+        drop(self.send_jobs(&mut self.lock(), None));
     }
 
-    /// Returns once everything up to this index is durable.
+    /// Flushes the log up to `index` and waits until that is durable.
     pub(crate) async fn reached(&self, index: u64) -> io::Result<()> {
         if !self.durable.is(index) {
-            self.hurry();
+            self.flush();
         }
         self.durable.reached(index).await
     }
 
-    /// All but the entries.
     pub(crate) fn summary(&self) -> Summary {
         self.lock().contents.summary.clone()
     }
 
-    /// Joins a cluster, or leaves it; durable on return.
+    /// Durably sets or clears the cluster id.
     pub(crate) async fn set_cluster(&self, cluster: Option<ClusterId>) -> io::Result<()> {
         self.write(Record::Cluster(cluster)).await
     }
 
-    fn lock(&self) -> MutexGuard<'_, Held> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Inner> {
+        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn queue(&self, record: Record, done: Done) -> io::Result<()> {
         if self.durable.has_failed() {
-            return Err(io::Error::other("the log cannot be written"));
+            return Err(io::Error::other("the Raft log is not writable"));
         }
-        // The lock is held while queueing: the disk must see the order that memory saw.
-        let mut held = self.lock();
-        held.contents.apply(record.clone()).map_err(io::Error::other)?;
-        let job = Job { record, summary: held.contents.summary.clone(), done };
-        if matches!(job.done, Done::Soon) {
-            held.later.push(job);
+        // Queue under the lock, so that disk and memory see the same order.
+        let mut inner = self.lock();
+        inner.contents.apply(record.clone()).map_err(io::Error::other)?;
+        let job = Job { record, summary: inner.contents.summary.clone(), done };
+        if matches!(job.done, Done::Deferred) {
+            inner.deferred.push(job);
             return Ok(());
         }
-        self.hand_over(&mut held, Some(job))
+        self.send_jobs(&mut inner, Some(job))
     }
 
-    fn hand_over(&self, held: &mut Held, last: Option<Job>) -> io::Result<()> {
-        let mut jobs = held.later.drain(..).chain(last);
-        let gone = |_| io::Error::other("the log is not being written any more");
+    fn send_jobs(&self, inner: &mut Inner, last: Option<Job>) -> io::Result<()> {
+        let mut jobs = inner.deferred.drain(..).chain(last);
+        let gone = |_| io::Error::other("the Raft log writer has stopped");
         jobs.try_for_each(|job| self.jobs.send(job).map_err(gone))
     }
 
-    /// Whether these are entries of this node's own leadership: of others the answer says that they are durable.
-    fn is_lead(&self, vote: Option<Vote>, entries: &[LogEntry]) -> bool {
+    /// Whether this node created the entries as the current leader. Others must be durable before it acknowledges them.
+    fn is_own_term(&self, vote: Option<Vote>, entries: &[LogEntry]) -> bool {
         let own = vote.filter(|vote| vote.is_committed() && vote.leader_id().voted_for() == Some(self.node));
         own.is_some_and(|vote| entries.iter().all(|entry| entry.log_id.leader_id == *vote.leader_id()))
     }
 
     async fn write(&self, record: Record) -> io::Result<()> {
         let (done, written) = oneshot::channel();
-        self.queue(record, Done::Told(done))?;
-        written.await.unwrap_or_else(|_| Err(io::Error::other("the log is not being written any more")))
+        self.queue(record, Done::Reply(done))?;
+        written.await.unwrap_or_else(|_| Err(io::Error::other("the Raft log writer has stopped")))
     }
 }
 
@@ -194,7 +191,7 @@ impl RaftLogStorage<TypeConfig> for Log {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError<NodeId>> {
-        // On disk it goes with the next entries: it saves work after a restart, and no promise rests on it.
+        // Persisted with the next entries. It only speeds up a restart; safety does not depend on it.
         self.lock().contents.summary.committed = committed;
         Ok(())
     }
@@ -213,8 +210,8 @@ impl RaftLogStorage<TypeConfig> for Log {
         I::IntoIter: OptionalSend,
     {
         let (Summary { committed, vote, .. }, entries) = (self.summary(), Vec::from_iter(entries));
-        if self.is_lead(vote, &entries) {
-            let written = self.queue(Record::Entries { committed, entries }, Done::Soon);
+        if self.is_own_term(vote, &entries) {
+            let written = self.queue(Record::Entries { committed, entries }, Done::Deferred);
             written.map_err(|error| write_failed(&error))?;
             callback.log_io_completed(Ok(()));
             return Ok(());
@@ -224,18 +221,18 @@ impl RaftLogStorage<TypeConfig> for Log {
     }
 
     async fn truncate(&mut self, since: LogId) -> Result<(), StorageError<NodeId>> {
-        self.queue(Record::Truncate(since.index), Done::Nobody).map_err(|error| write_failed(&error))
+        self.queue(Record::Truncate(since.index), Done::Unsynced).map_err(|error| write_failed(&error))
     }
 
     async fn purge(&mut self, upto: LogId) -> Result<(), StorageError<NodeId>> {
-        // The engine lets go what a leader's snapshot holds while that is still being written; a node that lost its power in
-        // between would have neither.
+        // openraft purges entries while the leader's snapshot is still being written. After a power loss in between,
+        // the node would have neither.
         if let Some(snapshot) = &mut self.snapshot {
-            let is_over = |reach: &Reach| reach.failed || reach.upto >= Some(upto);
-            if !snapshot.wait_for(is_over).await.is_ok_and(|reach| !reach.failed) {
-                return Err(write_failed(&io::Error::other("the snapshot cannot be written")));
+            let is_settled = |coverage: &Coverage| coverage.failed || coverage.upto >= Some(upto);
+            if !snapshot.wait_for(is_settled).await.is_ok_and(|coverage| !coverage.failed) {
+                return Err(write_failed(&io::Error::other("failed to write snapshot")));
             }
         }
-        self.queue(Record::Purge(upto), Done::Nobody).map_err(|error| write_failed(&error))
+        self.queue(Record::Purge(upto), Done::Unsynced).map_err(|error| write_failed(&error))
     }
 }

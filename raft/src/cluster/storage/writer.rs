@@ -1,9 +1,9 @@
-//! Writes the log in the order it is told to.
+//! Log writer. It preserves job order and merges queued appends into one record and one fsync (group commit).
 //!
-//! Entries that wait are written as one record: one sync serves them all.
-//!
-//! **Invariants**: a job is answered after it is durable. A full disk makes the writer wait, not fail: it tries again until
-//! there is room, and meanwhile [`Health`] says so. Any other failure is final, nothing is written after it.
+//! Invariants:
+//! - A job completes only after it is durable.
+//! - On a full disk the writer retries until there is space, and [`Health`] reports the condition meanwhile.
+//! - Any other failure is permanent: nothing is written after it.
 use std::{
     io,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -17,30 +17,29 @@ use tokio::{
 };
 
 use super::disk::Disk;
-use super::wal::{Journal, JournalError, Record, Summary};
+use super::wal::{JournalError, Record, Summary, Wal};
 use crate::cluster::types::{LogId, TypeConfig};
 
-/// How long to wait for room.
-const RETRY: Duration = Duration::from_millis(100);
-/// Jobs in one record.
-const TOGETHER: usize = 64;
+/// Retry interval while the disk is full.
+const DISK_FULL_RETRY: Duration = Duration::from_millis(100);
+const MAX_JOBS_PER_RECORD: usize = 64;
 
-/// What the disk allows.
+/// Shared status of the disk.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Health(Arc<Mutex<Option<String>>>);
 
 impl Health {
-    /// What is wrong with the disk, if anything.
-    pub(crate) fn trouble(&self) -> Option<String> {
+    /// The current disk error, if any.
+    pub(crate) fn disk_error(&self) -> Option<String> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    fn set(&self, trouble: Option<String>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = trouble;
+    fn set(&self, disk_error: Option<String>) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = disk_error;
     }
 }
 
-/// How much of the log is durable. Who waits for it is woken in the order of asking, so that a simulation always goes the same way.
+/// Tracks the durable prefix of the log. Waiters are woken in FIFO order, which keeps simulations deterministic.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Durable(Arc<Shared>);
 
@@ -54,25 +53,25 @@ struct Shared {
 struct Reached {
     /// Index of the last durable entry.
     last: Option<u64>,
-    /// Since when something is being written.
+    /// Start of the write in progress.
     busy: Option<Instant>,
     failed: bool,
 }
 
 impl Durable {
-    /// Whether everything up to this index is.
+    /// Whether the log is durable up to `index`.
     pub(crate) fn is(&self, index: u64) -> bool {
         self.get().last >= Some(index)
     }
 
-    /// Returns once everything up to this index is. It only waits; [`Log::reached`](super::log::Log::reached) also has it written.
+    /// Waits until the log is durable up to `index`. Unlike [`Log::reached`](super::log::Log::reached), does not flush.
     pub(crate) async fn reached(&self, index: u64) -> io::Result<()> {
         loop {
-            // Told of every change from here on.
+            // Subscribe before checking, so that no change is missed.
             let changed = self.0.changed.notified();
             let reached = self.get();
             if reached.failed {
-                return Err(io::Error::other("the log cannot be written"));
+                return Err(io::Error::other("the Raft log is not writable"));
             }
             if reached.last >= Some(index) {
                 return Ok(());
@@ -81,12 +80,12 @@ impl Durable {
         }
     }
 
-    /// Whether nothing more will be.
+    /// Whether the writer has failed or stopped.
     pub(crate) fn has_failed(&self) -> bool {
         self.get().failed
     }
 
-    /// For how long one write has been going on.
+    /// Duration of the write in progress.
     pub(crate) fn busy_for(&self) -> Duration {
         self.get().busy.map_or(Duration::ZERO, |since| since.elapsed())
     }
@@ -98,11 +97,11 @@ impl Durable {
     }
 
     fn begin(&self) {
-        // Nobody waits for this.
+        // No waiter depends on this field, so none is woken.
         self.lock().busy = Some(Instant::now());
     }
 
-    /// Something shorter than what was durable, and not yet durable itself.
+    /// Lowers the durable index after an unsynced write, which may have truncated the log.
     fn at_most(&self, last: Option<LogId>) {
         self.change(|reached| {
             reached.last = reached.last.min(last.map(|last| last.index));
@@ -128,60 +127,59 @@ impl Durable {
     }
 }
 
-/// Something to write.
+/// A record to write.
 #[derive(Debug)]
 pub(crate) struct Job {
     pub(crate) record: Record,
-    /// What the log comes to with it.
+    /// State of the log including this record.
     pub(crate) summary: Summary,
     pub(crate) done: Done,
 }
 
-/// Who waits for it.
+/// How a job's completion is reported.
 pub(crate) enum Done {
-    /// Nobody; it need not be durable yet.
-    Nobody,
-    /// Nobody waits yet; whoever does hears from [`Durable`].
-    Soon,
-    /// The engine waits for entries.
+    /// Not reported. The record needs no sync of its own.
+    Unsynced,
+    /// Only through [`Durable`].
+    Deferred,
+    /// Through openraft's callback for appended entries.
     Flushed(LogFlushed<TypeConfig>),
-    /// Somebody waits for anything else.
-    Told(oneshot::Sender<io::Result<()>>),
+    /// Through a channel, for other records.
+    Reply(oneshot::Sender<io::Result<()>>),
 }
 
 impl std::fmt::Debug for Done {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
-            Self::Nobody => "Nobody",
-            Self::Soon => "Soon",
+            Self::Unsynced => "Unsynced",
+            Self::Deferred => "Deferred",
             Self::Flushed(_) => "Flushed",
-            Self::Told(_) => "Told",
+            Self::Reply(_) => "Reply",
         })
     }
 }
 
 impl Done {
-    fn tell(self, result: io::Result<()>) {
+    fn complete(self, result: io::Result<()>) {
         match self {
-            Self::Nobody | Self::Soon => {}
+            Self::Unsynced | Self::Deferred => {}
             Self::Flushed(callback) => callback.log_io_completed(result),
-            // Whoever waited may have given up.
-            Self::Told(waiter) => drop(waiter.send(result)),
+            // The caller may have cancelled.
+            Self::Reply(waiter) => drop(waiter.send(result)),
         }
     }
 }
 
-/// Starts writing. The work ends when all senders are gone.
+/// Starts the writer, which runs until all senders are dropped.
 pub(crate) fn start(
     disk: &Arc<dyn Disk>,
-    journal: Journal,
+    wal: Wal,
     health: Health,
     durable: Durable,
 ) -> io::Result<mpsc::UnboundedSender<Job>> {
-    // As many jobs as the engine has outstanding: it waits for each of those that grow the log, or, where it leads, until
-    // they are applied.
+    // openraft bounds the queue: it waits for each append to be flushed or, on the leader, to be applied.
     let (sender, jobs) = mpsc::unbounded_channel();
-    let writer = Writer { journal, health, durable, failed: None };
+    let writer = Writer { wal, health, durable, failed: None };
     if disk.simulated().is_some() {
         tokio::spawn(writer.run_inline(disk.clone(), jobs));
     } else {
@@ -199,17 +197,17 @@ struct Group {
 
 impl Group {
     fn syncs(&self) -> bool {
-        !self.done.iter().all(|done| matches!(done, Done::Nobody))
+        !self.done.iter().all(|done| matches!(done, Done::Unsynced))
     }
 
-    /// Takes in what comes next if it belongs into the same record; otherwise gives it back.
+    /// Merges `job` into this record if possible, and otherwise returns it.
     fn add(&mut self, job: Job) -> Option<Job> {
         let (Record::Entries { committed, entries }, Record::Entries { .. }) =
             (&mut self.record, &job.record)
         else {
             return Some(job);
         };
-        if self.done.len() >= TOGETHER {
+        if self.done.len() >= MAX_JOBS_PER_RECORD {
             return Some(job);
         }
         if let Record::Entries { committed: later, entries: more } = job.record {
@@ -228,20 +226,19 @@ impl From<Job> for Group {
     }
 }
 
-/// What waits to be written.
 struct Jobs {
     queue: mpsc::UnboundedReceiver<Job>,
-    /// Taken from the queue, but not part of the group before it.
-    held: Option<Job>,
+    /// A job taken from the queue that did not fit the previous group.
+    carried_over: Option<Job>,
 }
 
 impl Jobs {
-    /// The first and what belongs to it.
+    /// Builds a group from `first` and the queued jobs that can be merged with it.
     fn group(&mut self, first: Job) -> Group {
         let mut group = Group::from(first);
         while let Ok(next) = self.queue.try_recv() {
-            self.held = group.add(next);
-            if self.held.is_some() {
+            self.carried_over = group.add(next);
+            if self.carried_over.is_some() {
                 break;
             }
         }
@@ -250,7 +247,7 @@ impl Jobs {
 }
 
 struct Writer {
-    journal: Journal,
+    wal: Wal,
     health: Health,
     durable: Durable,
     failed: Option<String>,
@@ -258,32 +255,32 @@ struct Writer {
 
 impl Drop for Writer {
     fn drop(&mut self) {
-        // Nothing more will be durable, and nobody is to wait for it.
+        // Nothing more will become durable, so fail all waiters.
         self.durable.fail();
     }
 }
 
 impl Writer {
     fn run(mut self, queue: mpsc::UnboundedReceiver<Job>) {
-        let mut jobs = Jobs { queue, held: None };
-        while let Some(first) = jobs.held.take().or_else(|| jobs.queue.blocking_recv()) {
+        let mut jobs = Jobs { queue, carried_over: None };
+        while let Some(first) = jobs.carried_over.take().or_else(|| jobs.queue.blocking_recv()) {
             let group = jobs.group(first);
             self.durable.begin();
             while !self.attempt(&group) {
                 if jobs.queue.is_closed() {
                     return;
                 }
-                std::thread::sleep(RETRY);
+                std::thread::sleep(DISK_FULL_RETRY);
             }
             self.finish(group);
         }
     }
 
     async fn run_inline(mut self, disk: Arc<dyn Disk>, queue: mpsc::UnboundedReceiver<Job>) {
-        let mut jobs = Jobs { queue, held: None };
+        let mut jobs = Jobs { queue, carried_over: None };
         loop {
-            let first = match jobs.held.take() {
-                Some(held) => held,
+            let first = match jobs.carried_over.take() {
+                Some(carried_over) => carried_over,
                 None => match jobs.queue.recv().await {
                     Some(first) => first,
                     None => return,
@@ -298,34 +295,34 @@ impl Writer {
                 if jobs.queue.is_closed() {
                     return;
                 }
-                tokio::time::sleep(RETRY).await;
+                tokio::time::sleep(DISK_FULL_RETRY).await;
             }
             self.finish(group);
         }
     }
 
-    /// Tries to write. Says whether there is nothing left to try.
+    /// Writes the group once. Returns `false` if the disk is full and the write should be retried.
     fn attempt(&mut self, group: &Group) -> bool {
         if self.failed.is_some() {
             return true;
         }
-        match self.journal.append(&group.record, &group.summary, group.syncs()) {
+        match self.wal.append(&group.record, &group.summary, group.syncs()) {
             Ok(()) => {
-                if self.health.trouble().is_some() {
-                    tracing::info!("the log can be written again");
+                if self.health.disk_error().is_some() {
+                    tracing::info!("Raft log is writable again");
                     self.health.set(None);
                 }
                 true
             }
             Err(error) if error.is_full() => {
-                if self.health.trouble().is_none() {
-                    tracing::error!("the disk is full: nothing can be decided here until there is room");
+                if self.health.disk_error().is_none() {
+                    tracing::error!("failed to write Raft log: disk is full; retrying until space is freed");
                     self.health.set(Some("the disk is full".to_owned()));
                 }
                 false
             }
             Err(error) => {
-                tracing::error!(error = %describe(&error), "the log cannot be written");
+                tracing::error!(error = %describe(&error), "failed to write Raft log");
                 self.health.set(Some(describe(&error)));
                 self.failed = Some(describe(&error));
                 true
@@ -340,7 +337,7 @@ impl Writer {
             None => self.durable.at_most(group.summary.last),
         }
         for done in group.done {
-            done.tell(match &self.failed {
+            done.complete(match &self.failed {
                 None => Ok(()),
                 Some(reason) => Err(io::Error::other(reason.clone())),
             });

@@ -1,4 +1,4 @@
-//! What followers take from a leader.
+//! Tests of how a follower validates AppendEntries.
 use openraft::raft::AppendEntriesRequest;
 
 use super::entry;
@@ -7,9 +7,9 @@ use crate::{
     testing::Machines,
 };
 
-/// A leader purges what one of its followers has not got yet, while the rest is on its way to it.
+/// Such gaps arise when the leader purges entries while it is replicating them.
 #[tokio::test(start_paused = true)]
-async fn entries_with_a_gap_before_or_between_them_are_refused_and_nothing_is_taken() {
+async fn non_contiguous_entries_are_rejected() {
     let machines = Machines::cluster(3).await;
     let leader = machines.led().await;
     let (leader, follower) = (machines.node(leader), machines.node((leader + 1) % 3));

@@ -1,4 +1,4 @@
-//! Crashes and damage: what was acknowledged is there or the log is refused.
+//! Crash and corruption tests: either all acknowledged data survives, or the log fails to open.
 use openraft::{RaftLogReader as _, storage::RaftLogStorage as _};
 
 use super::*;
@@ -7,7 +7,7 @@ async fn indexes(log: &mut Log) -> Vec<u64> {
     log.try_get_log_entries(..).await.unwrap().iter().map(|entry| entry.log_id.index).collect()
 }
 
-/// A disk with a vote and a few entries, and what they are.
+/// Returns a disk with a vote for term 3 and entries 0 to 9.
 async fn written() -> MemoryDisk {
     let disk = MemoryDisk::default();
     let mut log = open(&disk).unwrap();
@@ -18,7 +18,7 @@ async fn written() -> MemoryDisk {
 }
 
 #[tokio::test]
-async fn what_was_acknowledged_survives_a_power_cut() {
+async fn acknowledged_data_survives_power_loss() {
     let disk = written().await;
     disk.crash(0);
     let mut log = open(&disk).unwrap();
@@ -35,7 +35,7 @@ async fn what_was_acknowledged_survives_a_power_cut() {
 }
 
 #[tokio::test]
-async fn a_write_torn_at_any_byte_is_dropped_and_nothing_before_it() {
+async fn torn_write_is_discarded_at_any_offset() {
     let disk = written().await;
     disk.crash(0);
     let before = disk.content(&newest(&disk)).len();
@@ -44,12 +44,12 @@ async fn a_write_torn_at_any_byte_is_dropped_and_nothing_before_it() {
     let file = newest(&disk);
     let (whole, mark) = (disk.content(&file), disk.content("acknowledged"));
     for cut in before..whole.len() {
-        // The power went while the last record was being written: neither it nor the mark behind it got to the disk.
-        for rubbish in [0, 100] {
+        // Power was lost during the last write: neither the whole record nor its mark reached the disk.
+        for padding in [0, 100] {
             let torn = written().await;
             torn.crash(0);
             let mut bytes = whole.get(..cut).unwrap().to_vec();
-            bytes.resize(bytes.len() + if cut > before { rubbish } else { 0 }, 0);
+            bytes.resize(bytes.len() + if cut > before { padding } else { 0 }, 0);
             torn.overwrite(&file, bytes);
             let mut log = open(&torn).unwrap();
             assert_eq!(indexes(&mut log).await, (0..=9).collect::<Vec<_>>(), "cut at {cut}");
@@ -58,7 +58,7 @@ async fn a_write_torn_at_any_byte_is_dropped_and_nothing_before_it() {
             torn.crash(0);
             assert_eq!(indexes(&mut open(&torn).unwrap()).await.len(), 11, "cut at {cut}");
         }
-        // The same file with a mark that says that it was longer: acknowledged data is gone.
+        // The same truncation below the mark means that acknowledged data is lost.
         let lost = disk.copy();
         lost.overwrite(&file, whole.get(..cut).unwrap().to_vec());
         lost.overwrite("acknowledged", mark.clone());
@@ -68,7 +68,7 @@ async fn a_write_torn_at_any_byte_is_dropped_and_nothing_before_it() {
 }
 
 #[tokio::test]
-async fn zeros_ahead_of_what_is_written_are_no_records() {
+async fn preallocated_zeros_are_ignored() {
     let disk = MemoryDisk::default();
     disk.set_ahead(700);
     let mut log = open(&disk).unwrap();
@@ -76,17 +76,21 @@ async fn zeros_ahead_of_what_is_written_are_no_records() {
     let file = newest(&disk);
     let records = |content: &[u8]| content.iter().rposition(|byte| *byte != 0).unwrap() + 1;
     let before = disk.content(&file);
-    assert!(records(&before) + 600 < before.len(), "zeros come with the first");
+    assert!(records(&before) + 600 < before.len(), "the first append preallocates");
     append(&mut log, 3, 5..=5).await;
     let after = disk.content(&file);
-    assert_eq!(after.len(), before.len(), "another does not make the file longer");
+    assert_eq!(after.len(), before.len(), "the second append does not grow the file");
     let mark = disk.content("acknowledged");
     disk.crash(0);
     let mut log = open(&disk).unwrap();
     assert_eq!(indexes(&mut log).await, (0..=5).collect::<Vec<_>>());
     append(&mut log, 3, 6..=6).await;
     disk.crash(0);
-    assert_eq!(indexes(&mut open(&disk).unwrap()).await.len(), 7, "what was cut off is filled again");
+    assert_eq!(
+        indexes(&mut open(&disk).unwrap()).await.len(),
+        7,
+        "appends work after the zeros were truncated"
+    );
     for cut in records(&before)..records(&after) {
         let torn = disk.copy();
         let mut bytes = after.get(..cut).unwrap().to_vec();
@@ -100,7 +104,7 @@ async fn zeros_ahead_of_what_is_written_are_no_records() {
 }
 
 #[tokio::test]
-async fn any_damage_to_what_was_acknowledged_is_refused() {
+async fn corrupt_acknowledged_data_is_rejected() {
     let disk = written().await;
     let file = newest(&disk);
     let good = disk.content(&file);
@@ -114,12 +118,12 @@ async fn any_damage_to_what_was_acknowledged_is_refused() {
             matches!(refused, JournalError::Corrupt { .. } | JournalError::OtherVersion { .. }),
             "byte {at}: {refused}"
         );
-        assert_eq!(damaged.content(&file).len(), good.len(), "a refused log is left alone");
+        assert_eq!(damaged.content(&file).len(), good.len(), "a corrupt log is not modified");
     }
 }
 
 #[tokio::test]
-async fn damage_in_the_middle_is_refused_even_if_nobody_knows_what_was_acknowledged() {
+async fn mid_log_corruption_is_rejected_without_a_mark() {
     let disk = written().await;
     let file = newest(&disk);
     let good = disk.content(&file);
@@ -135,7 +139,7 @@ async fn damage_in_the_middle_is_refused_even_if_nobody_knows_what_was_acknowled
 }
 
 #[tokio::test]
-async fn a_log_without_its_files_is_refused() {
+async fn missing_segment_is_rejected() {
     let disk = written().await;
     let damaged = disk.copy();
     damaged.delete(&newest(&disk));
@@ -143,18 +147,18 @@ async fn a_log_without_its_files_is_refused() {
 }
 
 #[tokio::test]
-async fn a_vote_that_was_not_synced_is_lost_here() {
+async fn test_disk_loses_unsynced_vote() {
     let disk = written().await;
     disk.crash(0);
     disk.set_lies(true);
     let mut log = open(&disk).unwrap();
     log.save_vote(&vote(9)).await.unwrap();
     disk.crash(0);
-    assert_eq!(open(&disk).unwrap().summary().vote, Some(vote(3)), "the test disk can tell the difference");
+    assert_eq!(open(&disk).unwrap().summary().vote, Some(vote(3)), "the test disk loses unsynced data");
 }
 
 #[tokio::test]
-async fn old_files_go_and_the_rest_is_whole() {
+async fn purge_removes_only_old_segments() {
     let disk = MemoryDisk::default();
     let mut log = open(&disk).unwrap();
     log.save_vote(&vote(3)).await.unwrap();
@@ -168,7 +172,7 @@ async fn old_files_go_and_the_rest_is_whole() {
         last += 1000;
     }
     log.purge(id(3, last - 10)).await.unwrap();
-    // A vote is written after the purge, so that both are done when it is.
+    // Saving a vote waits for the purge queued before it.
     log.save_vote(&vote(4)).await.unwrap();
     assert!(disk.names().iter().filter(|name| name.starts_with("log-")).count() <= 2, "{:?}", disk.names());
     disk.crash(0);
@@ -185,7 +189,7 @@ async fn old_files_go_and_the_rest_is_whole() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_full_disk_is_waited_for_and_loses_nothing() {
+async fn full_disk_is_retried_without_data_loss() {
     full_for_a_while(MemoryDisk::set_full).await;
     full_for_a_while(MemoryDisk::set_full_at_sync).await;
 }
@@ -194,33 +198,33 @@ async fn full_for_a_while(set_full: fn(&MemoryDisk, bool)) {
     let disk = written().await;
     let mut log = open(&disk).unwrap();
     append(&mut log, 3, 10..=20).await;
-    log.truncate(id(3, 10)).await.unwrap(); // Not synced before the next append is.
+    log.truncate(id(3, 10)).await.unwrap(); // Synced only with the next append.
     set_full(&disk, true);
     let waiting = tokio::spawn({
         let mut log = log.clone();
         async move { append(&mut log, 3, 10..=10).await }
     });
-    while log.trouble().is_none() {
+    while log.disk_error().is_none() {
         tokio::time::sleep(std::time::Duration::from_millis(10)).await;
     }
     assert!(!waiting.is_finished());
     set_full(&disk, false);
     waiting.await.unwrap();
-    assert_eq!(log.trouble(), None);
+    assert_eq!(log.disk_error(), None);
     append(&mut log, 3, 11..=11).await;
     disk.crash(0);
     assert_eq!(indexes(&mut open(&disk).unwrap()).await, (0..=11).collect::<Vec<_>>());
 }
 
 #[tokio::test]
-async fn a_broken_disk_acknowledges_nothing_any_more() {
+async fn write_failure_is_permanent() {
     let disk = written().await;
     let mut log = open(&disk).unwrap();
     disk.set_broken(true);
     assert!(log.save_vote(&vote(8)).await.is_err());
-    assert!(log.trouble().is_some());
+    assert!(log.disk_error().is_some());
     disk.set_broken(false);
-    assert!(log.save_vote(&vote(8)).await.is_err(), "nobody knows what is on it");
+    assert!(log.save_vote(&vote(8)).await.is_err(), "a write failure is permanent");
     disk.crash(0);
     assert_eq!(open(&disk).unwrap().summary().vote, Some(vote(3)));
 }

@@ -1,4 +1,4 @@
-//! Who is elected when the leader is gone.
+//! Tests of fast failover.
 use tokio::time::{Instant, timeout};
 
 use crate::{
@@ -7,9 +7,9 @@ use crate::{
     testing::{LIMIT, Machines},
 };
 
-/// The first to notice may have less of the log than another, which has then ended its trust in the leader and heard of no end.
+/// The first node to campaign may have a stale log. A voter that yielded to it saw no disconnect, but must take over.
 #[tokio::test(start_paused = true)]
-async fn whoever_yielded_to_one_with_less_of_the_log_stands_itself() {
+async fn voter_campaigns_after_yielding_to_stale_candidate() {
     let machines = Machines::cluster(3).await;
     let leader = machines.led().await;
     let [behind, ahead] = [(leader + 1) % 3, (leader + 2) % 3];
@@ -22,15 +22,19 @@ async fn whoever_yielded_to_one_with_less_of_the_log_stands_itself() {
         machines.net.cut(&address(leader), &address(number));
         machines.net.cut(&address(number), &address(leader));
     }
-    let begun = Instant::now();
+    let started = Instant::now();
     machines.node(behind).campaign();
-    let wanted = machines.node(ahead).id();
+    let expected = machines.node(ahead).id();
     timeout(LIMIT, async {
-        while machines.node(behind).leader().is_none_or(|(id, _)| id != wanted) {
+        while machines.node(behind).leader().is_none_or(|(id, _)| id != expected) {
             tokio::time::sleep(std::time::Duration::from_millis(5)).await;
         }
     })
     .await
     .unwrap();
-    assert!(begun.elapsed() < Timing::default().lease(), "{:?}: the timer did it", begun.elapsed());
+    assert!(
+        started.elapsed() < Timing::default().lease(),
+        "{:?}: failover waited for the election timeout",
+        started.elapsed()
+    );
 }

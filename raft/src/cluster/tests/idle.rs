@@ -1,4 +1,4 @@
-//! Which followers are left alone for a moment.
+//! Tests of the throttle on followers that are not needed for the quorum.
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
@@ -15,14 +15,14 @@ use crate::{
     SessionId,
     cluster::{
         Call, Link, LinkError, Peer, Response,
-        network::{Network, Voice},
+        network::{Network, RpcClient},
         types::{Batch, Vote},
     },
     command::Command,
     testing::MemoryDisk,
 };
 
-/// A follower that takes everything at once.
+/// A follower that acknowledges every request immediately.
 #[derive(Debug)]
 struct Quick;
 
@@ -33,7 +33,7 @@ impl Link for Quick {
     }
 }
 
-/// How long it takes until a follower that got this in term 2 may be sent more.
+/// Measures how long the leader of term 2 delays after sending an entry with `commands` commands.
 async fn pause(commands: usize, term: u64, committed: Option<u64>) -> Duration {
     let mut log = open(&MemoryDisk::default()).unwrap();
     log.save_committed(committed.map(|index| id(term, index))).await.unwrap();
@@ -43,18 +43,22 @@ async fn pause(commands: usize, term: u64, committed: Option<u64>) -> Duration {
     let mut vote = Vote::new(2, NODE);
     vote.commit();
     let rpc = AppendEntriesRequest { vote, prev_log_id: None, entries: vec![entry], leader_commit: None };
-    let mut network = Network(Voice::new(log, Arc::new(Quick)));
+    let mut network = Network(RpcClient::new(log, Arc::new(Quick)));
     let mut client = network.new_client(9, &Peer::default()).await;
-    let begun = Instant::now();
+    let started = Instant::now();
     client.append_entries(rpc, RPCOption::new(Duration::from_secs(1))).await.unwrap();
-    begun.elapsed()
+    started.elapsed()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_follower_rests_only_if_others_decided_many_commands_without_it() {
-    let others_did = pause(100, 2, Some(0)).await;
-    assert!(!others_did.is_zero());
-    assert_eq!(pause(100, 2, None).await, Duration::ZERO, "it is waited for");
-    assert_eq!(pause(3, 2, Some(0)).await, Duration::ZERO, "there is little to do");
-    assert_eq!(pause(100, 1, Some(0)).await, Duration::ZERO, "it has to catch up with an earlier leadership");
+async fn follower_is_throttled_only_after_large_committed_batch() {
+    let already_committed = pause(100, 2, Some(0)).await;
+    assert!(!already_committed.is_zero());
+    assert_eq!(pause(100, 2, None).await, Duration::ZERO, "the follower is needed for the quorum");
+    assert_eq!(pause(3, 2, Some(0)).await, Duration::ZERO, "the load is low");
+    assert_eq!(
+        pause(100, 1, Some(0)).await,
+        Duration::ZERO,
+        "the follower is catching up on an earlier term"
+    );
 }

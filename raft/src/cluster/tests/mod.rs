@@ -1,4 +1,4 @@
-//! What a node keeps on disk, what it makes of a disk that failed, and how it deals with other nodes.
+//! Tests of a node's storage, replication and elections, and their shared fixtures.
 mod appending;
 mod damage;
 mod electing;
@@ -40,7 +40,7 @@ fn vote(term: u64) -> Vote {
     Vote::new(term, NODE)
 }
 
-/// The only log file, or the newest.
+/// Name of the newest log segment.
 fn newest(disk: &MemoryDisk) -> String {
     disk.names().into_iter().filter(|name| name.starts_with("log-")).max().unwrap()
 }

@@ -1,4 +1,4 @@
-//! openraft's own suite for stores, on a folder and on a disk in memory.
+//! Runs openraft's storage test suite on a real directory and on an in-memory disk.
 use std::sync::Arc;
 
 use openraft::{

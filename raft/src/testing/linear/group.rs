@@ -1,16 +1,16 @@
-//! What a group may answer.
+//! Linearizability check for a group.
 //!
-//! Its changes have numbers that grow, so there is only one order to look at: by epoch, a read after the change that it saw.
+//! Epochs increase, so there is only one candidate order: by epoch, with each read after the change it observed.
 //!
-//! **Invariant**: that order explains the calls if it goes against no two calls of which one ended before the other began, and
-//! every read names whoever must, and nobody who cannot, have been in.
+//! Invariant: that order is valid if it respects real-time order, and every read includes all definite members and no
+//! definite non-members.
 use std::collections::BTreeMap;
 
 use super::{Call, Step};
 use crate::Epoch;
 
-/// Its place in the order.
-fn place(step: &Step) -> Option<(Epoch, bool)> {
+/// Sort key of a step in that order.
+fn sort_key(step: &Step) -> Option<(Epoch, bool)> {
     match step {
         Step::Join { epoch, .. } => Some((*epoch, false)),
         Step::Read { epoch, .. } => Some((*epoch, true)),
@@ -22,10 +22,10 @@ fn is_before(earlier: &Call, later: &Call) -> bool {
     earlier.returned.is_some_and(|returned| returned < later.invoked)
 }
 
-/// Whether two calls, the first of which ended before the other began, can both be true.
+/// Whether two calls are consistent, given that `earlier` returned before `later` was invoked.
 fn is_possible(earlier: &Call, later: &Call) -> bool {
-    if let (Some(one), Some(other)) = (place(&earlier.step), place(&later.step)) {
-        // A change has its number alone.
+    if let (Some(one), Some(other)) = (sort_key(&earlier.step), sort_key(&later.step)) {
+        // Each change has a unique epoch.
         if one > other || one == other && !other.1 {
             return false;
         }
@@ -37,7 +37,7 @@ fn is_possible(earlier: &Call, later: &Call) -> bool {
     }
 }
 
-/// Looks at the order; fails with calls that cannot both be true.
+/// Checks the order. On failure, returns the conflicting calls.
 pub(super) fn check<'a>(calls: &[&'a Call]) -> Result<(), Vec<&'a Call>> {
     let mut views = BTreeMap::new();
     for &later in calls {
@@ -54,7 +54,7 @@ pub(super) fn check<'a>(calls: &[&'a Call]) -> Result<(), Vec<&'a Call>> {
                 }
                 for &join in calls {
                     let Step::Join { session, epoch: since, .. } = &join.step else { continue };
-                    // Whoever had joined by this epoch is in, unless it may have begun to leave.
+                    // A session that had joined by this epoch must be listed, unless it may have started to leave.
                     let left = calls.iter().find(|call| {
                         matches!(&call.step, Step::Leave { session: leaver, .. } if leaver == session)
                             && later.returned.is_none_or(|returned| call.invoked < returned)
@@ -89,17 +89,17 @@ mod tests {
         Epoch::new(0, Index(n))
     }
 
-    fn join(invoked: u64, returned: u64, who: u128, at: u64) -> Call {
-        let step = Step::Join { group: GROUP, session: session(who), epoch: epoch(at) };
+    fn join(invoked: u64, returned: u64, ids: u128, at: u64) -> Call {
+        let step = Step::Join { group: GROUP, session: session(ids), epoch: epoch(at) };
         Call { invoked, returned: Some(returned), step }
     }
 
-    fn leave(invoked: u64, returned: Option<u64>, who: u128) -> Call {
-        Call { invoked, returned, step: Step::Leave { group: GROUP, session: session(who) } }
+    fn leave(invoked: u64, returned: Option<u64>, ids: u128) -> Call {
+        Call { invoked, returned, step: Step::Leave { group: GROUP, session: session(ids) } }
     }
 
-    fn read(invoked: u64, returned: u64, at: u64, who: &[u128]) -> Call {
-        let members = who.iter().map(|&who| session(who)).collect();
+    fn read(invoked: u64, returned: u64, at: u64, ids: &[u128]) -> Call {
+        let members = ids.iter().map(|&ids| session(ids)).collect();
         let step = Step::Read { group: GROUP, epoch: epoch(at), members };
         Call { invoked, returned: Some(returned), step }
     }
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_read_knows_what_ended_before_it() {
+    fn read_reflects_completed_changes() {
         assert!(passes(&[join(0, 1, 1, 5), read(2, 3, 5, &[1]), leave(4, Some(5), 1), read(6, 7, 8, &[])]));
         assert!(!passes(&[join(0, 1, 1, 5), read(2, 3, 4, &[])]), "stale");
         assert!(!passes(&[join(0, 1, 1, 5), read(2, 3, 6, &[])]), "a member is missing");
@@ -118,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn epochs_follow_the_clock() {
+    fn epochs_respect_real_time_order() {
         assert!(!passes(&[join(0, 1, 1, 5), join(2, 3, 2, 4)]));
         assert!(!passes(&[join(0, 1, 1, 5), join(2, 3, 2, 5)]));
         assert!(passes(&[join(0, 3, 1, 5), join(2, 4, 2, 4)]));

@@ -1,27 +1,27 @@
-//! What a lock may answer.
+//! Linearizability check for a lock.
 //!
-//! **Invariants**: it has one holder at a time, and a greater token with each. Whoever took it without learning so may lose it
-//! at any time, unseen.
+//! Invariants: a lock has one holder at a time, each with a greater token. A holder that never learned of its grant may
+//! lose the lock at any time, unobserved.
 use super::{
     Call, Step,
     search::{self, Timed},
 };
 use crate::Token;
 
-/// A lock between two calls.
+/// Model state of a lock.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Default)]
 struct Lock {
     holder: Option<Holder>,
-    /// The greatest token that anybody has seen.
+    /// The greatest token observed so far.
     last: Token,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 enum Holder {
-    /// It knows its token, and says when it is done.
+    /// The holder knows its token and releases the lock explicitly.
     Known(Token),
-    /// It does not know that it holds the lock; others may have seen its token.
-    Ghost(Option<Token>),
+    /// The holder does not know of its grant. Other callers may have observed its token.
+    Unaware(Option<Token>),
 }
 
 fn apply(lock: &Lock, step: &Step) -> Option<Lock> {
@@ -33,21 +33,21 @@ fn apply(lock: &Lock, step: &Step) -> Option<Lock> {
             (is_free && newer(*token)).then_some(taken)
         }
         Step::Take { token: None, .. } => {
-            is_free.then(|| Lock { holder: Some(Holder::Ghost(None)), ..lock.clone() })
+            is_free.then(|| Lock { holder: Some(Holder::Unaware(None)), ..lock.clone() })
         }
         Step::Busy { .. } => lock.holder.map(|_| lock.clone()),
         Step::GiveBack { token, .. } if lock.holder == Some(Holder::Known(*token)) => {
             Some(Lock { holder: None, ..lock.clone() })
         }
-        // It had expired before.
+        // The lease had already expired.
         Step::GiveBack { .. } => Some(lock.clone()),
         Step::See { token: None, .. } => is_free.then(|| Lock { holder: None, ..lock.clone() }),
         Step::See { token: Some(token), .. } => match lock.holder {
-            Some(Holder::Known(known) | Holder::Ghost(Some(known))) => {
+            Some(Holder::Known(known) | Holder::Unaware(Some(known))) => {
                 (known == *token).then(|| lock.clone())
             }
-            Some(Holder::Ghost(None)) if newer(*token) => {
-                Some(Lock { holder: Some(Holder::Ghost(Some(*token))), last: *token })
+            Some(Holder::Unaware(None)) if newer(*token) => {
+                Some(Lock { holder: Some(Holder::Unaware(Some(*token))), last: *token })
             }
             _ => None,
         },
@@ -55,19 +55,19 @@ fn apply(lock: &Lock, step: &Step) -> Option<Lock> {
     }
 }
 
-/// Looks for an order; fails with the calls up to the one that has no place.
+/// Searches for a linearization. On failure, returns the calls up to the first that cannot be ordered.
 pub(super) fn check<'a>(calls: &[&'a Call]) -> Result<(), Vec<&'a Call>> {
-    let explained = |calls: &[&Call]| {
+    let linearizable = |calls: &[&Call]| {
         let mut timed: Vec<_> = calls
             .iter()
             .map(|Call { invoked, returned, step }| Timed { invoked: *invoked, returned: *returned, step })
             .collect();
-        search::is_explained(&mut timed, Lock::default(), apply)
+        search::is_linearizable(&mut timed, Lock::default(), apply)
     };
-    if explained(calls) {
+    if linearizable(calls) {
         return Ok(());
     }
-    // The shortest history that cannot be, for whoever reads it: cut off at the first end that makes it so.
+    // Report the shortest prefix of the history that is not linearizable.
     let mut ends: Vec<u64> = calls.iter().filter_map(|call| call.returned).collect();
     ends.sort_unstable();
     let until =
@@ -77,7 +77,7 @@ pub(super) fn check<'a>(calls: &[&'a Call]) -> Result<(), Vec<&'a Call>> {
             .into_iter()
             .map(|call| Call { returned: call.returned.filter(|at| *at <= end), ..call.clone() })
             .collect();
-        explained(&part.iter().collect::<Vec<_>>())
+        linearizable(&part.iter().collect::<Vec<_>>())
     };
     let wrong = ends.partition_point(|&end| cut(end));
     Err(ends.get(wrong).map_or_else(|| calls.to_vec(), |&end| until(end)))
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn one_after_the_other_passes_and_two_at_once_do_not() {
+    fn overlapping_holders_are_rejected() {
         assert!(passes(&[take(0, 1, 1), give_back(2, Some(3), 1), take(4, 5, 2)]));
         assert!(!passes(&[take(0, 1, 1), take(4, 5, 2)]));
         assert!(passes(&[
@@ -130,7 +130,7 @@ mod tests {
             give_back(4, Some(5), 1)
         ]));
         assert!(passes(&[take(0, 1, 1), give_back(2, None, 1), take(4, 5, 2)]), "it expired");
-        assert!(!passes(&[take(0, 1, 1), give_back(6, None, 1), take(4, 5, 2)]), "it was trusted yet");
+        assert!(!passes(&[take(0, 1, 1), give_back(6, None, 1), take(4, 5, 2)]), "the lease was still valid");
     }
 
     #[test]
@@ -140,16 +140,16 @@ mod tests {
     }
 
     #[test]
-    fn what_was_seen_must_have_been() {
+    fn stale_reads_are_rejected() {
         assert!(passes(&[take(0, 1, 1), see(2, 3, Some(1)), give_back(4, Some(5), 1), see(6, 7, None)]));
         assert!(!passes(&[take(0, 1, 1), see(2, 3, None)]), "a stale read");
         assert!(!passes(&[take(0, 1, 1), give_back(2, Some(3), 1), see(4, 5, Some(1))]), "a stale read");
-        assert!(!passes(&[busy(0, 1), take(2, 3, 1)]), "nobody had it");
+        assert!(!passes(&[busy(0, 1), take(2, 3, 1)]), "the lock was free");
         assert!(passes(&[take(0, 5, 1), busy(1, 2)]));
     }
 
     #[test]
-    fn an_unknown_outcome_may_explain_what_others_saw() {
+    fn unknown_outcome_may_take_effect() {
         assert!(passes(&[attempt(0), busy(1, 2), take(3, 4, 7)]));
         assert!(passes(&[attempt(0), see(1, 2, Some(3)), see(3, 4, Some(3)), take(5, 6, 7)]));
         assert!(!passes(&[attempt(0), see(1, 2, Some(3)), take(5, 6, 2)]), "the token had been seen");
@@ -158,14 +158,14 @@ mod tests {
     }
 
     #[test]
-    fn the_counterexample_ends_where_it_goes_wrong() {
+    fn counterexample_is_the_shortest_prefix() {
         let later = (10..20).map(|n| see(n * 10, n * 10 + 1, Some(1)));
         let calls: Vec<Call> = [take(0, 1, 1), see(2, 3, None)].into_iter().chain(later).collect();
         assert_eq!(super::super::check(&calls).unwrap_err().calls, calls[..2]);
     }
 
     #[test]
-    fn long_histories_are_no_trouble() {
+    fn long_history_is_checked() {
         let calls: Vec<Call> = (0..2000)
             .flat_map(|n| {
                 let at = n * 10;

@@ -1,5 +1,4 @@
-//! Whether what callers saw could have happened one step after the other: a checker of linearizability (Wing and Gong's
-//! search, each lock by itself) for histories of a simulation or of real processes.
+//! Linearizability checker for histories from simulations or real processes. Uses Wing and Gong's search per lock.
 //!
 //! ```text
 //! let history = Recorder::default();
@@ -10,8 +9,8 @@
 //! linear::check(&history.calls())?;
 //! ```
 //!
-//! **Invariants**: a history that passes has an order in which each call takes effect between its beginning and its end; one
-//! that does not pass has none. A call without an end may take effect at any later time, or never.
+//! Invariants: a history passes if and only if there is an order in which each call takes effect between its invocation
+//! and its return. A call that never returned may take effect at any later time, or never.
 mod group;
 mod lock;
 mod search;
@@ -24,81 +23,43 @@ use std::{
 
 use crate::{Epoch, GroupName, LockName, SessionId, Token};
 
-/// One call as its caller saw it.
+/// One call, as observed by its caller.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
-    /// When it began, on any clock that all callers share.
+    /// Invocation time, on a clock shared by all callers.
     pub invoked: u64,
-    /// When it ended; none if the caller never learned what came of it.
+    /// Return time. `None` if the outcome is unknown.
     pub returned: Option<u64>,
-    /// What was asked, and what was answered.
+    /// An operation and its result.
     pub step: Step,
 }
 
-/// What was asked, and what was answered.
+/// An operation and its result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
-    /// The lock was taken under a token; none if it is unknown whether it was. What was taken without a token may end by
-    /// itself at any time.
-    Take {
-        /// Which.
-        lock: LockName,
-        /// By which token.
-        token: Option<Token>,
-    },
-    /// The lock was not to be had.
-    Busy {
-        /// Which.
-        lock: LockName,
-    },
-    /// The lock was given back. Without an end: the holder stopped trusting its lease or died, and it may expire from now on.
-    GiveBack {
-        /// Which.
-        lock: LockName,
-        /// By which token it was held.
-        token: Token,
-    },
-    /// Somebody looked who holds the lock.
-    See {
-        /// Which.
-        lock: LockName,
-        /// By which token it is held; none if it is free.
-        token: Option<Token>,
-    },
-    /// A seat was taken.
-    Join {
-        /// Where.
-        group: GroupName,
-        /// By whom.
-        session: SessionId,
-        /// The first epoch with the seat.
-        epoch: Epoch,
-    },
-    /// A seat was given up. Without an end: its holder stopped trusting it or died, and it may expire from now on.
-    Leave {
-        /// Where.
-        group: GroupName,
-        /// By whom.
-        session: SessionId,
-    },
-    /// Somebody read the group, not from a copy that may be behind.
-    Read {
-        /// Which.
-        group: GroupName,
-        /// Version of the view.
-        epoch: Epoch,
-        /// Who was in.
-        members: BTreeSet<SessionId>,
-    },
+    /// A lock was acquired. Without a token the outcome is unknown, and any grant may expire at any time.
+    Take { lock: LockName, token: Option<Token> },
+    /// An acquire failed because the lock was held.
+    Busy { lock: LockName },
+    /// A lock was released. If the call never returned, the holder lapsed or crashed, and the lease may expire later.
+    GiveBack { lock: LockName, token: Token },
+    /// A lock was inspected. The token is `None` if the lock was free.
+    See { lock: LockName, token: Option<Token> },
+    /// A session joined a group at `epoch`.
+    Join { group: GroupName, session: SessionId, epoch: Epoch },
+    /// A session left a group. If the call never returned, it lapsed or crashed, and may expire later.
+    Leave { group: GroupName, session: SessionId },
+    /// A linearizable read of a group.
+    Read { group: GroupName, epoch: Epoch, members: BTreeSet<SessionId> },
 }
 
-/// A history that no order explains.
+/// A history that is not linearizable.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("no order of these calls explains what {subject} answered: {}", lines(.calls))]
+#[error("history of {subject} is not linearizable: {}", lines(.calls))]
 pub struct NoOrder {
     /// The lock or group.
     pub subject: String,
-    /// The calls to it that cannot all be true, by their beginning.
+    /// The conflicting calls, by invocation time.
     pub calls: Vec<Call>,
 }
 
@@ -116,10 +77,10 @@ impl fmt::Display for Call {
     }
 }
 
-/// Looks for an order.
+/// Checks that `calls` is linearizable.
 ///
 /// # Errors
-/// [`NoOrder`] if there is none.
+/// [`NoOrder`] if it is not.
 pub fn check(calls: &[Call]) -> Result<(), NoOrder> {
     let (mut locks, mut groups) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::<_, Vec<_>>::new());
     for call in calls {
@@ -147,19 +108,19 @@ pub fn check(calls: &[Call]) -> Result<(), NoOrder> {
     Ok(())
 }
 
-/// Takes down calls as they begin and end. Its clock counts beginnings and ends, so all callers must be of one process.
+/// Records a history. It uses a logical clock, so all callers must be in one process.
 #[derive(Debug, Default)]
-pub struct Recorder(Mutex<Book>);
+pub struct Recorder(Mutex<History>);
 
 #[derive(Debug, Default)]
-struct Book {
+struct History {
     clock: u64,
     ended: Vec<Call>,
-    /// Calls that have not ended, by their beginning, and what is to be made of them if they never do.
+    /// Pending calls by invocation time, each with its possible effect if it never returns.
     open: BTreeMap<u64, Step>,
 }
 
-impl Book {
+impl History {
     fn tick(&mut self) -> u64 {
         self.clock += 1;
         self.clock
@@ -167,44 +128,44 @@ impl Book {
 }
 
 impl Recorder {
-    /// A call begins now that may have this effect, or none, until it is known what came of it. Says when it began.
+    /// Records an invocation and its possible effect while the outcome is unknown. Returns the invocation time.
     pub fn begin(&self, effect: impl Into<Option<Step>>) -> u64 {
-        let mut book = self.lock();
-        let now = book.tick();
+        let mut history = self.lock();
+        let now = history.tick();
         if let Some(effect) = effect.into() {
-            book.open.insert(now, effect);
+            history.open.insert(now, effect);
         }
         now
     }
 
-    /// A call ends now, and this is what came of it.
+    /// Records a call's return and its result.
     pub fn end(&self, invoked: u64, step: Step) {
-        let mut book = self.lock();
-        let returned = Some(book.tick());
-        book.open.remove(&invoked);
-        book.ended.push(Call { invoked, returned, step });
+        let mut history = self.lock();
+        let returned = Some(history.tick());
+        history.open.remove(&invoked);
+        history.ended.push(Call { invoked, returned, step });
     }
 
-    /// A call certainly had no effect.
+    /// Discards a call that definitely had no effect.
     pub fn forget(&self, invoked: u64) {
         self.lock().open.remove(&invoked);
     }
 
-    /// This may happen at any time after `since`, or never.
+    /// Records a step that may take effect at any time after `since`, or never.
     pub fn perhaps(&self, since: u64, step: Step) {
         self.lock().ended.push(Call { invoked: since, returned: None, step });
     }
 
-    /// What was taken down so far.
+    /// Returns the history so far.
     #[must_use]
     pub fn calls(&self) -> Vec<Call> {
-        let book = self.lock();
-        let open = book.open.iter();
+        let history = self.lock();
+        let open = history.open.iter();
         let open = open.map(|(&invoked, step)| Call { invoked, returned: None, step: step.clone() });
-        book.ended.iter().cloned().chain(open).collect()
+        history.ended.iter().cloned().chain(open).collect()
     }
 
-    fn lock(&self) -> MutexGuard<'_, Book> {
+    fn lock(&self) -> MutexGuard<'_, History> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

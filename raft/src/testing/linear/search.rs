@@ -1,10 +1,10 @@
-//! The search for an order.
+//! Depth-first search for a linearization.
 //!
-//! **Invariants**: it tries every order that the times of the calls allow, and none twice: two beginnings that took the same
-//! calls and came to the same state have the same ends.
+//! Invariant: every order consistent with real time is covered. Prefixes with the same set of calls and the same
+//! resulting state are explored only once.
 use std::{collections::HashSet, fmt::Debug, hash::Hash};
 
-/// A call to one subject: when it began and ended, and what it does to the state of the subject.
+/// A call on one object, with its invocation and return times.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Timed<'a, S> {
     pub(super) invoked: u64,
@@ -12,7 +12,7 @@ pub(super) struct Timed<'a, S> {
     pub(super) step: &'a S,
 }
 
-/// Which calls have taken effect.
+/// Bit set of the calls linearized so far.
 type Taken = Vec<u64>;
 
 fn is_taken(taken: &Taken, at: usize) -> bool {
@@ -27,26 +27,26 @@ fn with(taken: &Taken, at: usize) -> Taken {
     taken
 }
 
-/// Whether an order explains the calls. `apply` says the next state, or none if the step cannot be then.
-pub(super) fn is_explained<S, T: Clone + Eq + Hash + Debug>(
+/// Whether `calls` is linearizable. `apply` returns the next state, or `None` if the step is invalid in this one.
+pub(super) fn is_linearizable<S, T: Clone + Eq + Hash + Debug>(
     calls: &mut [Timed<'_, S>],
     start: T,
     apply: impl Fn(&T, &S) -> Option<T>,
 ) -> bool {
     calls.sort_by_key(|call| call.invoked);
     let mut open = vec![(vec![0; calls.len().div_ceil(64)], start)];
-    let mut known = HashSet::new();
+    let mut visited = HashSet::new();
     while let Some((taken, state)) = open.pop() {
         let rest = || calls.iter().enumerate().filter(|(at, _)| !is_taken(&taken, *at));
-        // Whatever begins after the first end comes later than that call.
+        // Only calls invoked before the earliest remaining return can come next.
         let Some(first_end) = rest().filter_map(|(_, call)| call.returned).min() else { return true };
         let mut next: Vec<_> = rest().take_while(|(_, call)| call.invoked < first_end).collect();
-        // Tried last is what is put down first: calls without an end mostly had no effect.
+        // Push calls that never returned first, so they are tried last: most had no effect.
         next.sort_by_key(|(_, call)| std::cmp::Reverse(call.returned.unwrap_or(u64::MAX)));
         for (at, call) in next {
             if let Some(state) = apply(&state, call.step) {
                 let node = (with(&taken, at), state);
-                if known.insert(node.clone()) {
+                if visited.insert(node.clone()) {
                     open.push(node);
                 }
             }

@@ -1,7 +1,7 @@
-//! What holders believe at this moment, to be held against what the log says.
+//! Tracks what each holder believes it holds, for comparison with the log.
 //!
-//! **Invariants**: a holder is asked through the product's own API: whoever says that it is safe would begin to write. What a
-//! holder has let go of, or died with, it does not believe any more.
+//! Invariants: holders are queried through the public API, since one that reports itself safe would start a write. A
+//! holder that released its lease or died is no longer tracked.
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, PoisonError, Weak},
@@ -9,13 +9,13 @@ use std::{
 
 use tokio::time::Instant;
 
-use super::oracle::{News, Truth, short};
+use super::oracle::{Observation, Oracle, short};
 use super::trace::Trace;
 use crate::{Lease, Membership, SessionId, View};
 
-/// Everybody who may hold something.
+/// All tracked leases and memberships, with their hosts.
 #[derive(Debug, Default)]
-pub(super) struct Beliefs(Mutex<BTreeMap<SessionId, (usize, Belief)>>);
+pub(super) struct Holders(Mutex<BTreeMap<SessionId, (usize, Belief)>>);
 
 #[derive(Debug)]
 enum Belief {
@@ -23,30 +23,30 @@ enum Belief {
     Seat(Weak<Membership>),
 }
 
-impl Beliefs {
-    pub(super) fn add_lease(&self, place: usize, lease: &Arc<Lease>) {
-        self.add(place, lease.session(), Belief::Lease(Arc::downgrade(lease)));
+impl Holders {
+    pub(super) fn add_lease(&self, host_id: usize, lease: &Arc<Lease>) {
+        self.add(host_id, lease.session(), Belief::Lease(Arc::downgrade(lease)));
     }
 
-    pub(super) fn add_seat(&self, place: usize, seat: &Arc<Membership>) {
-        self.add(place, seat.session(), Belief::Seat(Arc::downgrade(seat)));
+    pub(super) fn add_seat(&self, host_id: usize, seat: &Arc<Membership>) {
+        self.add(host_id, seat.session(), Belief::Seat(Arc::downgrade(seat)));
     }
 
-    fn add(&self, place: usize, session: SessionId, belief: Belief) {
+    fn add(&self, host_id: usize, session: SessionId, belief: Belief) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|_, (_, belief)| match belief {
             Belief::Lease(lease) => lease.strong_count() > 0,
             Belief::Seat(seat) => seat.strong_count() > 0,
         });
-        all.insert(session, (place, belief));
+        all.insert(session, (host_id, belief));
     }
 
-    /// A process died, and with it what it believed.
-    pub(super) fn forget(&self, place: usize) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).retain(|_, (at, _)| *at != place);
+    /// Forgets the holders of a process that died.
+    pub(super) fn forget(&self, host_id: usize) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).retain(|_, (at, _)| *at != host_id);
     }
 
-    /// How many sit in the group and trust it.
+    /// Number of memberships that are currently safe.
     pub(super) fn seats(&self) -> usize {
         let (now, all) = (Instant::now(), self.0.lock().unwrap_or_else(PoisonError::into_inner));
         let seats = all.values().filter_map(|(_, belief)| match belief {
@@ -56,12 +56,12 @@ impl Beliefs {
         seats.filter(|seat| seat.is_safe(now)).count()
     }
 
-    /// Holds what is new in the log against what is believed right now (S5, S9).
-    pub(super) fn compare(&self, news: &News, truth: &Truth, trace: &Trace) {
-        match news {
-            News::Expired(session) => self.expired(*session, trace),
-            News::Changed(view) => self.changed(&truth.view(&view.group), truth, trace),
-            News::Wrong(..) | News::Applied(_) => {}
+    /// Checks a log event against what holders currently believe (S5, S9).
+    pub(super) fn compare(&self, observations: &Observation, oracle: &Oracle, trace: &Trace) {
+        match observations {
+            Observation::Expired(session) => self.expired(*session, trace),
+            Observation::Changed(view) => self.changed(&oracle.view(&view.group), oracle, trace),
+            Observation::Violation(..) | Observation::Applied(_) => {}
         }
     }
 
@@ -74,11 +74,11 @@ impl Beliefs {
         });
         drop(all);
         if safe {
-            trace.wrong("S5", format_args!("{} expired while its holder trusts it", short(session)));
+            trace.violation("S5", format_args!("{} expired while its holder trusts it", short(session)));
         }
     }
 
-    fn changed(&self, view: &View, truth: &Truth, trace: &Trace) {
+    fn changed(&self, view: &View, oracle: &Oracle, trace: &Trace) {
         let now = Instant::now();
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for (session, (_, belief)) in &*all {
@@ -87,12 +87,12 @@ impl Beliefs {
                 continue;
             };
             for held in seat.holdings(now) {
-                // A holder may know a little more than has been looked at here, but it must not know less.
+                // A holder may be ahead of the oracle, but must not rely on a superseded token.
                 let overtaken = (held.first..=held.last)
                     .any(|shard| view.span_of(shard).is_some_and(|span| span.token > held.token));
                 if overtaken {
-                    let (session, at) = (short(*session), truth.applied());
-                    trace.wrong("S5", format_args!("{session} believes in {held:?}, not so since {at}"));
+                    let (session, at) = (short(*session), oracle.applied());
+                    trace.violation("S5", format_args!("{session} believes in {held:?}, not so since {at}"));
                 }
             }
         }

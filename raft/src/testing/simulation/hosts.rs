@@ -1,7 +1,6 @@
-//! Machines and the processes on them.
+//! Simulated hosts and their processes.
 //!
-//! **Invariants**: a process that dies leaves its disk and nothing else: its tasks, its sessions' holders and its way into the
-//! network go with it.
+//! Invariant: only the disk survives a process. Its tasks, lease holders and network link end with it.
 use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering},
@@ -14,9 +13,9 @@ use tokio::{
 
 use super::RATES;
 use super::actors::{Actor, Role};
-use super::mutants::{Gate, MutantDisk};
+use super::mutants::{MutantDisk, ReplicaWrapper};
 use super::net::Weather;
-use super::rng::Dice;
+use super::rng::SimRng;
 use super::world::World;
 use crate::{
     Client, Pace, Replica,
@@ -29,76 +28,73 @@ use crate::{
 /// How a process ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Death {
-    /// It is killed; the machine goes on.
+    /// The process is killed and the host stays up.
     Process,
-    /// The machine loses its power, and of what was not synced all but so many bytes of each file.
+    /// The host loses power. This many unsynced bytes of each file survive.
     Power(usize),
 }
 
-/// All machines.
 #[derive(Debug)]
 pub(super) struct Hosts {
     pub(super) world: Arc<World>,
     pub(super) all: Vec<Host>,
 }
 
-/// One machine.
 #[derive(Debug)]
 pub(super) struct Host {
     pub(super) peer: Peer,
-    /// None for a client without a log.
+    /// `None` for a client without a log.
     pub(super) disk: Option<MemoryDisk>,
     timing: Timing,
     roles: Vec<Role>,
-    dice: Dice,
-    /// Wherever clients without a log begin to ask.
+    rng: SimRng,
+    /// The peers through which a client discovers the cluster.
     voters: Vec<Peer>,
-    /// It is not to be started again.
+    /// The host must not be restarted.
     retired: AtomicBool,
-    life: Mutex<Option<Life>>,
+    process: Mutex<Option<Process>>,
 }
 
-/// A process.
 #[derive(Debug)]
-struct Life {
+struct Process {
     node: Option<Arc<Node>>,
-    gate: Arc<Gate>,
+    gate: Arc<ReplicaWrapper>,
     client: Arc<Client>,
     tasks: Vec<JoinHandle<()>>,
 }
 
-pub(super) fn peer(place: usize) -> Peer {
-    Peer { name: format!("n{place}"), address: place.to_string() }
+pub(super) fn peer(host_id: usize) -> Peer {
+    Peer { name: format!("n{host_id}"), address: host_id.to_string() }
 }
 
-/// A clock that is as wrong as it may be.
-fn pace(dice: &mut Dice) -> Pace {
+/// Picks a random clock rate within the tolerated drift.
+fn pace(rng: &mut SimRng) -> Pace {
     let span = u32::abs_diff(*RATES.end(), *RATES.start()) as usize + 1;
-    Pace::millis_in_a_second(RATES.start() + dice.below(span) as u32)
+    Pace::millis_in_a_second(RATES.start() + rng.below(span) as u32)
 }
 
 impl Host {
-    pub(super) fn node(place: usize, roles: Vec<Role>, timing: &Timing, dice: &mut Dice) -> Self {
-        let timing = Timing { pace: pace(dice), ..timing.clone() };
+    pub(super) fn node(host_id: usize, roles: Vec<Role>, timing: &Timing, rng: &mut SimRng) -> Self {
+        let timing = Timing { pace: pace(rng), ..timing.clone() };
         let (disk, voters) = (Some(MemoryDisk::default()), Vec::new());
-        Self::new(place, disk, timing, roles, voters, dice)
+        Self::new(host_id, disk, timing, roles, voters, rng)
     }
 
     fn new(
-        place: usize,
+        host_id: usize,
         disk: Option<MemoryDisk>,
         timing: Timing,
         roles: Vec<Role>,
         voters: Vec<Peer>,
-        dice: &mut Dice,
+        rng: &mut SimRng,
     ) -> Self {
-        let (dice, retired, life) = (dice.fork(), AtomicBool::default(), Mutex::default());
-        Self { peer: peer(place), disk, timing, roles, dice, voters, retired, life }
+        let (rng, retired, process) = (rng.fork(), AtomicBool::default(), Mutex::default());
+        Self { peer: peer(host_id), disk, timing, roles, rng, voters, retired, process }
     }
 
-    pub(super) fn client(place: usize, roles: Vec<Role>, voters: Vec<Peer>, dice: &mut Dice) -> Self {
-        let timing = Timing { pace: pace(dice), ..Timing::default() };
-        Self::new(place, None, timing, roles, voters, dice)
+    pub(super) fn client(host_id: usize, roles: Vec<Role>, voters: Vec<Peer>, rng: &mut SimRng) -> Self {
+        let timing = Timing { pace: pace(rng), ..Timing::default() };
+        Self::new(host_id, None, timing, roles, voters, rng)
     }
 
     pub(super) fn roles(&self) -> &[Role] {
@@ -115,23 +111,23 @@ impl Host {
 }
 
 impl Hosts {
-    fn host(&self, place: usize) -> Option<&Host> {
-        self.all.get(place)
+    fn host(&self, host_id: usize) -> Option<&Host> {
+        self.all.get(host_id)
     }
 
-    async fn life(&self, place: usize) -> Option<MutexGuard<'_, Option<Life>>> {
-        Some(self.host(place)?.life.lock().await)
+    async fn process(&self, host_id: usize) -> Option<MutexGuard<'_, Option<Process>>> {
+        Some(self.host(host_id)?.process.lock().await)
     }
 
-    /// Starts a process, unless there is one.
-    pub(super) async fn start(&self, place: usize) {
-        let Some(host) = self.host(place) else { return };
-        let mut life = host.life.lock().await;
-        if life.is_some() || host.retired.load(Ordering::Relaxed) {
+    /// Starts a host's process, unless it is running or retired.
+    pub(super) async fn start(&self, host_id: usize) {
+        let Some(host) = self.host(host_id) else { return };
+        let mut process = host.process.lock().await;
+        if process.is_some() || host.retired.load(Ordering::Relaxed) {
             return;
         }
         let world = &self.world;
-        let link = world.net.link(place);
+        let link = world.net.link(host_id);
         let (node, replica): (_, Arc<dyn Replica>) = match &host.disk {
             None => (None, Remote::paced(link, host.voters.clone(), host.timing.pace)),
             Some(disk) => {
@@ -141,129 +137,126 @@ impl Hosts {
                     Err(error) if host.is_full() => {
                         return world
                             .trace
-                            .note(format_args!("n{place} cannot start on a full disk: {error}"));
+                            .note(format_args!("n{host_id} cannot start on a full disk: {error}"));
                     }
                     Err(error) => {
-                        world.trace.wrong("S8", format_args!("n{place} cannot be opened: {error}"));
+                        world.trace.violation("S8", format_args!("n{host_id} cannot be opened: {error}"));
                         return;
                     }
                 }
             }
         };
-        let (gate, client) = Gate::client(replica, world.mutant);
+        let (gate, client) = ReplicaWrapper::client(replica, world.mutant);
         let mut tasks = Vec::new();
         if let Some(node) = &node {
-            world.net.attach(place, node.id(), node.clone());
-            tasks.push(tokio::spawn(world.clone().observe(place, node.clone())));
+            world.net.attach(host_id, node.id(), node.clone());
+            tasks.push(tokio::spawn(world.clone().observe(host_id, node.clone())));
         }
-        let mut dice = host.dice.clone();
+        let mut rng = host.rng.clone();
         for role in &host.roles {
-            let actor = Actor { world: world.clone(), place, client: client.clone(), dice: dice.fork() };
+            let actor = Actor { world: world.clone(), host_id, client: client.clone(), rng: rng.fork() };
             tasks.push(tokio::spawn(actor.act(*role)));
         }
-        world.trace.note(format_args!("n{place} starts"));
-        *life = Some(Life { node, gate, client, tasks });
+        world.trace.note(format_args!("n{host_id} starts"));
+        *process = Some(Process { node, gate, client, tasks });
     }
 
-    /// Ends a process for good.
-    pub(super) async fn retire(&self, place: usize) {
-        if let Some(host) = self.host(place) {
+    /// Stops a host permanently.
+    pub(super) async fn retire(&self, host_id: usize) {
+        if let Some(host) = self.host(host_id) {
             host.retired.store(true, Ordering::Relaxed);
         }
-        self.end(place, Death::Process).await;
+        self.end(host_id, Death::Process).await;
     }
 
-    /// Ends a process, if there is one.
-    pub(super) async fn end(&self, place: usize, death: Death) {
-        let Some(host) = self.host(place) else { return };
-        let mut slot = host.life.lock().await;
-        let Some(life) = slot.take() else { return };
-        self.world.trace.fault(format_args!("n{place} dies: {death:?}"));
-        life.gate.close();
+    /// Kills a host's process, if it is running.
+    pub(super) async fn end(&self, host_id: usize, death: Death) {
+        let Some(host) = self.host(host_id) else { return };
+        let mut slot = host.process.lock().await;
+        let Some(process) = slot.take() else { return };
+        self.world.trace.fault(format_args!("n{host_id} dies: {death:?}"));
+        process.gate.close();
         match (death, &host.disk) {
             (Death::Power(keep), Some(disk)) => disk.crash(keep),
             (Death::Process, Some(disk)) => disk.kill(),
             (_, None) => {}
         }
-        self.world.net.detach(place, death != Death::Process);
-        self.world.beliefs.forget(place);
-        for task in &life.tasks {
+        self.world.net.detach(host_id, death != Death::Process);
+        self.world.holders.forget(host_id);
+        for task in &process.tasks {
             task.abort();
         }
-        if let Some(node) = &life.node {
+        if let Some(node) = &process.node {
             node.stop().await;
         }
     }
 
-    /// The node at a place, if it is up.
-    pub(super) async fn node(&self, place: usize) -> Option<Arc<Node>> {
-        self.life(place).await?.as_ref()?.node.clone()
+    pub(super) async fn node(&self, host_id: usize) -> Option<Arc<Node>> {
+        self.process(host_id).await?.as_ref()?.node.clone()
     }
 
-    /// The coordinator at a place, if its process is up.
-    pub(super) async fn coordinator(&self, place: usize) -> Option<Arc<Client>> {
-        Some(self.life(place).await?.as_ref()?.client.clone())
+    pub(super) async fn coordinator(&self, host_id: usize) -> Option<Arc<Client>> {
+        Some(self.process(host_id).await?.as_ref()?.client.clone())
     }
 
-    /// The replica at a place, if its process is up.
-    pub(super) async fn replica(&self, place: usize) -> Option<Arc<Gate>> {
-        Some(self.life(place).await?.as_ref()?.gate.clone())
+    pub(super) async fn replica(&self, host_id: usize) -> Option<Arc<ReplicaWrapper>> {
+        Some(self.process(host_id).await?.as_ref()?.gate.clone())
     }
 
-    /// All nodes that are up.
+    /// All running nodes, with their host numbers.
     pub(super) async fn nodes(&self) -> Vec<(usize, Arc<Node>)> {
         let mut nodes = Vec::new();
-        for place in 0..self.all.len() {
-            nodes.extend(self.node(place).await.map(|node| (place, node)));
+        for host_id in 0..self.all.len() {
+            nodes.extend(self.node(host_id).await.map(|node| (host_id, node)));
         }
         nodes
     }
 
-    /// Where the leader is, as most would say.
+    /// The host of the leader reported with the highest term.
     pub(super) async fn leader(&self) -> Option<usize> {
         let nodes = self.nodes().await;
         let known = nodes.iter().filter_map(|(_, node)| Some((node.status().term, node.leader()?.0)));
         let (_, leader) = known.max_by_key(|(term, _)| *term)?;
-        nodes.iter().find(|(_, node)| node.id() == leader).map(|(place, _)| *place)
+        nodes.iter().find(|(_, node)| node.id() == leader).map(|(host_id, _)| *host_id)
     }
 
-    /// Has a node stand for election, as if the leader had asked for it.
-    pub(super) async fn contest(&self, place: usize) {
+    /// Makes a node start an election, as in a leadership transfer.
+    pub(super) async fn contest(&self, host_id: usize) {
         let nodes = self.nodes().await;
-        let Some((_, node)) = nodes.iter().find(|(at, _)| *at == place) else { return };
-        let other = nodes.iter().find(|(at, _)| *at != place).map(|(_, node)| node.id());
-        self.world.trace.fault(format_args!("n{place} is asked to lead"));
+        let Some((_, node)) = nodes.iter().find(|(at, _)| *at == host_id) else { return };
+        let other = nodes.iter().find(|(at, _)| *at != host_id).map(|(_, node)| node.id());
+        self.world.trace.fault(format_args!("n{host_id} is asked to lead"));
         let cluster = node.identity().cluster;
         let call = Call { cluster, from: other, to: Some(node.id()), request: Request::Campaign };
         drop(node.serve(call).await);
     }
 
-    /// Has an operation carried out, by whoever is up.
+    /// Runs an operator command on host `at`.
     pub(super) async fn operate(&self, at: usize, operation: Operation) -> Result<Operated, OperateError> {
         let name = format!("{operation:?}").chars().take(60).collect::<String>();
-        let silent = OperateError::Failed { reason: "nobody is up there".to_owned() };
-        let node = self.node(at).await.ok_or(silent)?;
+        let down = OperateError::Failed { reason: "nobody is up there".to_owned() };
+        let node = self.node(at).await.ok_or(down)?;
         let outcome = node.operate(operation).await;
         let result = outcome.as_ref().map_or_else(ToString::to_string, |_| "done".to_owned());
         self.world.trace.fault(format_args!("n{at} operates {name}: {result}"));
         outcome
     }
 
-    pub(super) async fn id(&self, place: usize) -> Option<NodeId> {
-        Some(self.node(place).await?.id())
+    pub(super) async fn id(&self, host_id: usize) -> Option<NodeId> {
+        Some(self.node(host_id).await?.id())
     }
 
-    /// Everything is repaired, and whoever is down comes back.
+    /// Heals all faults and restarts stopped hosts.
     pub(super) async fn heal(&self) {
         self.world.net.heal();
         self.world.net.set_weather(Weather { delay: 2, ..Weather::default() });
-        for (place, host) in self.all.iter().enumerate() {
+        for (host_id, host) in self.all.iter().enumerate() {
             if let Some(disk) = &host.disk {
                 disk.set_full(false);
                 disk.set_full_at_sync(false);
                 disk.set_delay(std::time::Duration::ZERO);
             }
-            self.start(place).await;
+            self.start(host_id).await;
         }
         self.world.trace.note("-- everything is repaired");
     }

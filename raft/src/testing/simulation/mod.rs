@@ -1,12 +1,13 @@
-//! A whole cluster, its clients and everything that may happen to them, played through from one seed.
+//! Deterministic simulation of a cluster and its clients under faults, driven by one seed.
 //!
-//! Nodes, clients without a log, their disks, network and clocks run in one thread on a paused clock. While clients take locks,
-//! sit in a group and write to a database, processes die, machines lose power, links are cut or lose, delay, double and reorder
-//! messages, disks are slow or full, elections are contested, members change, clocks run as differently as they may. Then
-//! all is repaired and has to work again within bounds. What must hold is checked all the time ([`Report::violations`]).
+//! Nodes, clients, disks, network and clocks run on one thread with a paused clock. Clients acquire locks, join a group
+//! and write to a database. Meanwhile the simulation kills processes, cuts power, partitions links, drops, delays,
+//! duplicates and reorders messages, slows or fills disks, forces elections, changes membership and skews clocks. It
+//! then heals all faults and checks that the cluster recovers in time. Safety is checked throughout
+//! ([`Report::violations`]).
 //!
-//! **Invariants**: a seed always goes the same way ([`Report::hash`]). Everything is judged from outside, by what nodes apply and
-//! clients are told.
+//! Invariants: a seed always produces the same run ([`Report::hash`]). Checks use only what nodes apply and clients
+//! observe.
 mod actors;
 mod database;
 mod faults;
@@ -25,68 +26,68 @@ use std::{ops::RangeInclusive, sync::Arc, time::Duration};
 use tokio::{task::JoinSet, time::sleep};
 
 use self::actors::Role;
-use self::faults::Gremlin;
+use self::faults::FaultInjector;
 use self::hosts::{Host, Hosts, peer};
 pub use self::mutants::Mutant;
 use self::net::Weather;
-use self::rng::Dice;
+use self::rng::SimRng;
 use self::world::World;
 use crate::cluster::{Operated, Operation, Timing};
 use crate::rng::seeded;
 use crate::{Group, GroupName, LockName};
 
-/// Milliseconds that a clock shows in a second. Two of them differ by no more than what leases allow for.
+/// Clock rates in ms per real second. Any two differ by no more than the drift that leases tolerate.
 const RATES: RangeInclusive<u32> = 975..=1025;
 const SHARDS: u16 = 12;
 const GROUP: Group = Group::sharded(GroupName::literal("group"), SHARDS);
 const LOCKS: [LockName; 2] = [LockName::literal("a"), LockName::literal("b")];
 const TTLS: [Duration; 3] =
     [Duration::from_millis(600), Duration::from_millis(1000), Duration::from_millis(1500)];
-/// How long things are broken, roughly.
+/// Window in which faults start, in milliseconds.
 const CHAOS: RangeInclusive<u64> = 200..=6500;
 
-/// What came of one schedule.
+/// Result of one simulation run.
 #[derive(Debug, Clone)]
 pub struct Report {
-    /// What it follows from.
+    /// The seed of the run.
     pub seed: u64,
-    /// Over everything that happened, messages included.
+    /// Hash of all trace lines and messages.
     pub hash: u32,
-    /// What happened and must not; each begins with the property (S1–S11, L1–L8) that it goes against.
+    /// Violations, each starting with the id of its property (S1–S11, L1–L8).
     pub violations: Vec<String>,
-    /// What happened, in order.
+    /// The event trace, in order.
     pub trace: Vec<String>,
-    /// What clients did.
+    /// Number of client operations.
     pub operations: usize,
-    /// What was broken.
+    /// Number of injected faults.
     pub faults: usize,
-    /// Messages that arrived.
+    /// Number of delivered messages.
     pub messages: u64,
-    /// How long it took, by the simulated clock.
+    /// Simulated duration.
     pub elapsed: Duration,
 }
 
-/// Plays the schedule of a seed, as the product is or with a defect. To be called outside of any runtime.
+/// Runs the simulation for `seed`, optionally with an injected defect. Must not be called inside a runtime.
 ///
 /// # Panics
-/// If no runtime can be made.
+/// If a tokio runtime cannot be created.
 #[must_use]
 pub fn simulate(seed: u64, mutant: Option<Mutant>) -> Report {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     let runtime = runtime.expect("a runtime");
     seeded::seed(Some(seed));
-    let report = runtime.block_on(play(seed, mutant));
+    let report = runtime.block_on(run(seed, mutant));
     drop(runtime);
     seeded::seed(None);
     report
 }
 
-async fn play(seed: u64, mutant: Option<Mutant>) -> Report {
-    let mut dice = Dice::new(seed);
+async fn run(seed: u64, mutant: Option<Mutant>) -> Report {
+    let mut rng = SimRng::new(seed);
     let world = Arc::new(World::new(seed, mutant));
-    let (hosts, voters) = build(&world, &mut dice);
-    found(&hosts, voters).await;
-    chaos(&hosts, voters, &mut dice).await;
+    let (hosts, voters) = build(&world, &mut rng);
+    bootstrap(&hosts, voters).await;
+    chaos(&hosts, voters, &mut rng).await;
     hosts.heal().await;
     final_checks::end(&hosts).await;
     let report = report(seed, &world);
@@ -94,57 +95,62 @@ async fn play(seed: u64, mutant: Option<Mutant>) -> Report {
     report
 }
 
-/// Machines: voters, one more that belongs to nobody yet, clients without a log.
-fn build(world: &Arc<World>, dice: &mut Dice) -> (Arc<Hosts>, usize) {
-    let voters = if dice.percent(85) { 3 } else { 5 };
-    let snapshot_after = dice.below(60) + 15;
-    let timing = Timing { snapshot_after, keep: dice.below(20) as u64 + 1, ..Timing::default() };
+/// Creates the hosts: the voters, one spare node and two clients.
+fn build(world: &Arc<World>, rng: &mut SimRng) -> (Arc<Hosts>, usize) {
+    let voters = if rng.percent(85) { 3 } else { 5 };
+    let snapshot_after = rng.below(60) + 15;
+    let timing = Timing { snapshot_after, keep: rng.below(20) as u64 + 1, ..Timing::default() };
     let mut all: Vec<Host> = Vec::new();
-    for place in 0..voters {
-        let mut roles = vec![if place % 2 == 0 { Role::Member } else { Role::Locker }];
-        if dice.percent(30) {
+    for host_id in 0..voters {
+        let mut roles = vec![if host_id % 2 == 0 { Role::Member } else { Role::Locker }];
+        if rng.percent(30) {
             roles.push(Role::Reader);
         }
-        all.push(Host::node(place, roles, &timing, dice));
+        all.push(Host::node(host_id, roles, &timing, rng));
     }
-    all.push(Host::node(voters, Vec::new(), &timing, dice));
-    let ask: Vec<_> = (0..=voters).map(peer).collect();
-    for place in voters + 1..voters + 3 {
-        all.push(Host::client(place, vec![Role::Locker, Role::Member, Role::Reader], ask.clone(), dice));
+    all.push(Host::node(voters, Vec::new(), &timing, rng));
+    let seed_peers: Vec<_> = (0..=voters).map(peer).collect();
+    for host_id in voters + 1..voters + 3 {
+        all.push(Host::client(
+            host_id,
+            vec![Role::Locker, Role::Member, Role::Reader],
+            seed_peers.clone(),
+            rng,
+        ));
     }
     (Arc::new(Hosts { world: world.clone(), all }), voters)
 }
 
-/// Starts everything and makes a cluster of the voters.
-async fn found(hosts: &Arc<Hosts>, voters: usize) {
+/// Starts all hosts and bootstraps a cluster from the voters.
+async fn bootstrap(hosts: &Arc<Hosts>, voters: usize) {
     hosts.world.net.set_weather(Weather { delay: 2, ..Weather::default() });
-    for place in 0..hosts.all.len() {
-        hosts.start(place).await;
+    for host_id in 0..hosts.all.len() {
+        hosts.start(host_id).await;
     }
     let peers = (1..voters).map(peer).collect();
     let made = hosts.operate(0, Operation::Init { peers }).await;
     if !matches!(made, Ok(Operated::Initialized(_))) {
-        hosts.world.trace.wrong("L1", format_args!("no cluster could be made: {made:?}"));
+        hosts.world.trace.violation("L1", format_args!("no cluster could be made: {made:?}"));
     }
 }
 
-/// Breaks things for a while.
-async fn chaos(hosts: &Arc<Hosts>, voters: usize, dice: &mut Dice) {
+/// Injects random faults and waits for them to end.
+async fn chaos(hosts: &Arc<Hosts>, voters: usize, rng: &mut SimRng) {
     let mut incidents = JoinSet::new();
-    for _ in 0..3 + dice.below(5) {
-        let (at, dice) = (dice.millis(CHAOS), dice.fork());
-        let gremlin = Gremlin { hosts: hosts.clone(), dice, voters };
+    for _ in 0..3 + rng.below(5) {
+        let (at, rng) = (rng.millis(CHAOS), rng.fork());
+        let injector = FaultInjector { hosts: hosts.clone(), rng, voters };
         incidents.spawn(async move {
             sleep(at).await;
-            gremlin.strike().await;
+            injector.inject().await;
         });
     }
-    if dice.percent(30) {
-        let (at, dice) = (dice.millis(CHAOS), dice.fork());
-        let gremlin = Gremlin { hosts: hosts.clone(), dice, voters };
+    if rng.percent(30) {
+        let (at, rng) = (rng.millis(CHAOS), rng.fork());
+        let injector = FaultInjector { hosts: hosts.clone(), rng, voters };
         incidents.spawn(async move {
             sleep(at).await;
-            gremlin.operate(voters).await;
+            injector.operate(voters).await;
         });
     }
     incidents.join_all().await;

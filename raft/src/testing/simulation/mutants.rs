@@ -1,6 +1,6 @@
-//! Defects put in on purpose, to see whether the simulation notices.
+//! Deliberate defects that the simulation must detect.
 //!
-//! **Invariant**: they live at the seams (disk, replica, database, clock); nothing in the product asks whether there is one.
+//! Invariant: mutants wrap interfaces (disk, replica, database, clock). Production code never checks for them.
 use std::{
     fmt, io,
     str::FromStr,
@@ -20,27 +20,27 @@ use crate::cluster::{Disk, DiskFile};
 use crate::command::Command;
 use crate::{Applied, Client, CoordError, Ledger, LockName, LockStatus, Replica, SessionId};
 
-/// A defect.
+/// An injected defect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mutant {
     /// The leader expires sessions by the wall clock, which jumps.
     WallClockExpiry,
-    /// A node forgets how far tokens had got when it starts from its snapshot.
+    /// A node loses its token sequence when it restarts from a snapshot.
     TokenNotPersisted,
-    /// A holder trusts its lease from the answer to a renewal on, instead of from its sending.
+    /// A holder counts its lease from a renewal's reply instead of from its request.
     TrustFromReply,
-    /// A vote is given before it is durable.
+    /// A vote is granted before it is durable.
     VoteNotSynced,
     /// Entries are acknowledged before they are durable.
     AppendNotSynced,
-    /// The database does not look at tokens.
+    /// The database ignores fencing tokens.
     NoFence,
-    /// A copy that may be behind answers reads as if it were not.
+    /// Reads are served from a possibly stale replica.
     StaleRead,
 }
 
 impl Mutant {
-    /// All of them.
+    /// Every mutant.
     pub const ALL: [Self; 7] = [
         Self::WallClockExpiry,
         Self::TokenNotPersisted,
@@ -72,21 +72,21 @@ impl FromStr for Mutant {
     fn from_str(name: &str) -> Result<Self, String> {
         let found = Self::ALL.into_iter().find(|mutant| mutant.to_string() == name);
         found.ok_or_else(|| {
-            format!("there is no mutant {name}; there are {}", Self::ALL.map(|m| m.to_string()).join(", "))
+            format!("unknown mutant {name}; expected one of {}", Self::ALL.map(|m| m.to_string()).join(", "))
         })
     }
 }
 
-/// One process's replica: silent once the process is dead, and perhaps a mutant.
+/// Wraps a process's replica to apply mutants, and to block all calls once the process is dead.
 #[derive(Debug)]
-pub(super) struct Gate {
+pub(super) struct ReplicaWrapper {
     inner: Arc<dyn Replica>,
     dead: AtomicBool,
     mutant: Option<Mutant>,
     client: OnceLock<Weak<Client>>,
 }
 
-impl Gate {
+impl ReplicaWrapper {
     pub(super) fn client(inner: Arc<dyn Replica>, mutant: Option<Mutant>) -> (Arc<Self>, Arc<Client>) {
         let dead = AtomicBool::new(false);
         let gate = Arc::new(Self { inner, dead, mutant, client: OnceLock::new() });
@@ -95,7 +95,7 @@ impl Gate {
         (gate, client)
     }
 
-    /// The process is dead: whatever is left of it neither does nor hears anything.
+    /// Marks the process as dead. Its remaining calls never return.
     pub(super) fn close(&self) {
         self.dead.store(true, Ordering::Relaxed);
     }
@@ -106,21 +106,21 @@ impl Gate {
         }
     }
 
-    fn trust_anew(&self, sessions: Vec<SessionId>) {
+    fn assume_renewed(&self, sessions: Vec<SessionId>) {
         let client = self.client.get().and_then(Weak::upgrade);
         tokio::spawn(async move {
             if let Some(client) = client {
-                client.trust_anew(&sessions);
+                client.assume_renewed(&sessions);
             }
         });
     }
 }
 
 #[async_trait]
-impl Replica for Gate {
+impl Replica for ReplicaWrapper {
     async fn submit(&self, command: Command) -> Result<Applied, CoordError> {
         self.alive().await;
-        let kept = match &command {
+        let renewed = match &command {
             Command::Renew { sessions } => sessions.clone(),
             Command::Acquire { opening, .. } | Command::Join { opening, .. } => vec![opening.session],
             _ => Vec::new(),
@@ -128,7 +128,7 @@ impl Replica for Gate {
         let answer = self.inner.submit(command).await;
         self.alive().await;
         if self.mutant == Some(Mutant::TrustFromReply) && answer.is_ok() {
-            self.trust_anew(kept);
+            self.assume_renewed(renewed);
         }
         answer
     }
@@ -158,7 +158,7 @@ impl Replica for Gate {
     }
 }
 
-/// A disk on which the defects of [`Mutant`] show that have to do with one.
+/// Wraps a disk to apply the storage mutants.
 #[derive(Debug)]
 pub(super) struct MutantDisk {
     pub(super) inner: Arc<dyn Disk>,
@@ -169,11 +169,11 @@ pub(super) struct MutantDisk {
 struct MutantFile {
     inner: Box<dyn DiskFile>,
     mutant: Option<Mutant>,
-    /// The last record that was written is one that the mutant does not sync.
+    /// The mutant skips the sync of the last written record.
     skips: bool,
 }
 
-/// The state in a snapshot as a node finds it that does not keep its tokens.
+/// Rewrites a snapshot file with its token sequence reset.
 fn without_tokens(bytes: &[u8]) -> Option<Vec<u8>> {
     let frame = read_frame(bytes).ok()??;
     let mut stored: Stored = decode(frame.record).ok()?;

@@ -1,8 +1,9 @@
-//! A network that loses, delays, doubles and reorders messages, and can be cut in one direction or both.
+//! Simulated network that drops, delays, duplicates and reorders messages, with one-way and two-way partitions.
 //!
-//! **Invariants**: what becomes of a message follows from the seed and from how many went the same way before it. A process that
-//! died sends nothing and answers nothing. Commands are not doubled: connections number their frames, so that only messages
-//! for which the protocol provides come twice.
+//! Invariants:
+//! - A message's fate depends only on the seed and its sequence number on that path.
+//! - A dead process neither sends nor responds.
+//! - Commands are never duplicated, since real connections number their frames. Only idempotent messages are.
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -12,26 +13,26 @@ use std::{
 use async_trait::async_trait;
 use tokio::time::{sleep, timeout};
 
-use super::rng::Dice;
+use super::rng::SimRng;
 use super::trace::Trace;
 use crate::cluster::storage::wal::{decode, encode};
 use crate::cluster::{Call, Link, LinkError, NodeId, Peer, Request, Response, Serve};
 
-/// After so much silence a caller takes its connection for dead.
-const SILENCE: Duration = Duration::from_secs(2);
+/// Time without a response after which a caller considers its connection dead.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How messages fare.
+/// Network conditions.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Weather {
-    /// So many in a hundred are lost.
+    /// Percentage of messages dropped.
     pub(super) loss: u32,
-    /// So many in a hundred come twice.
+    /// Percentage of messages duplicated.
     pub(super) doubled: u32,
-    /// The longest delay, in milliseconds.
+    /// Maximum delay in milliseconds.
     pub(super) delay: u64,
 }
 
-/// The network; clones share it.
+/// Shared handle to the network.
 #[derive(Debug, Clone)]
 pub(super) struct SimNet(Arc<Shared>);
 
@@ -39,27 +40,26 @@ pub(super) struct SimNet(Arc<Shared>);
 struct Shared {
     trace: Arc<Trace>,
     seed: u64,
-    wires: Mutex<Wires>,
+    state: Mutex<NetState>,
 }
 
 #[derive(Debug, Default)]
-struct Wires {
-    places: BTreeMap<usize, Place>,
+struct NetState {
+    endpoints: BTreeMap<usize, Endpoint>,
     weather: Weather,
     paths: BTreeMap<(usize, usize), Path>,
 }
 
-/// What listens at an address.
 #[derive(Debug, Default)]
-struct Place {
-    life: u64,
-    /// The process, if there is one.
+struct Endpoint {
+    generation: u64,
+    /// The listening node, if any.
     node: Option<(NodeId, Arc<dyn Serve>)>,
-    /// Without power nobody is even told that nothing listens.
-    dark: bool,
+    /// The host has no power, so connections time out instead of being refused.
+    powered_off: bool,
 }
 
-/// One direction between two places.
+/// One direction between two hosts.
 #[derive(Debug, Default)]
 struct Path {
     cut: bool,
@@ -67,54 +67,54 @@ struct Path {
     sent: u64,
 }
 
-/// One process's way out.
+/// The outbound link of one process.
 #[derive(Debug)]
-struct Wire {
+struct SimLink {
     net: SimNet,
     from: usize,
-    life: u64,
+    generation: u64,
 }
 
 impl SimNet {
     pub(super) fn new(trace: Arc<Trace>, seed: u64) -> Self {
-        Self(Arc::new(Shared { trace, seed, wires: Mutex::default() }))
+        Self(Arc::new(Shared { trace, seed, state: Mutex::default() }))
     }
 
-    /// The way out for the process that lives at a place from now on.
+    /// Creates the link for a new process on host `from`, invalidating earlier ones.
     pub(super) fn link(&self, from: usize) -> Arc<dyn Link> {
-        let mut wires = self.lock();
-        let place = wires.places.entry(from).or_default();
-        place.life += 1;
-        Arc::new(Wire { net: self.clone(), from, life: place.life })
+        let mut state = self.lock();
+        let endpoint = state.endpoints.entry(from).or_default();
+        endpoint.generation += 1;
+        Arc::new(SimLink { net: self.clone(), from, generation: endpoint.generation })
     }
 
-    /// The process listens.
+    /// Makes `node` listen on host `at`.
     pub(super) fn attach(&self, at: usize, id: NodeId, node: Arc<dyn Serve>) {
-        let mut wires = self.lock();
-        let place = wires.places.entry(at).or_default();
-        (place.node, place.dark) = (Some((id, node)), false);
+        let mut state = self.lock();
+        let endpoint = state.endpoints.entry(at).or_default();
+        (endpoint.node, endpoint.powered_off) = (Some((id, node)), false);
     }
 
-    /// Lets go of all processes, which hold on to the network in turn.
+    /// Drops all nodes, to break the reference cycle between them and the network.
     pub(super) fn abandon(&self) {
-        let places = std::mem::take(&mut self.lock().places);
-        drop(places);
+        let endpoints = std::mem::take(&mut self.lock().endpoints);
+        drop(endpoints);
     }
 
-    /// The process ends; its peers hear of it unless the machine went with it.
-    pub(super) fn detach(&self, at: usize, dark: bool) {
-        let mut wires = self.lock();
-        let place = wires.places.entry(at).or_default();
-        place.life += 1;
-        place.dark = dark;
-        let gone = place.node.take();
-        let heard = |other: &&usize| !wires.paths.get(&(at, **other)).is_some_and(|path| path.cut);
-        let others = wires.places.keys().filter(heard);
+    /// Removes a process. Its peers see their connections close, unless the host lost power.
+    pub(super) fn detach(&self, at: usize, powered_off: bool) {
+        let mut state = self.lock();
+        let endpoint = state.endpoints.entry(at).or_default();
+        endpoint.generation += 1;
+        endpoint.powered_off = powered_off;
+        let gone = endpoint.node.take();
+        let is_reachable = |other: &&usize| !state.paths.get(&(at, **other)).is_some_and(|path| path.cut);
+        let others = state.endpoints.keys().filter(is_reachable);
         let rest: Vec<_> = others
-            .filter_map(|other| wires.places.get(other)?.node.as_ref().map(|(_, node)| node.clone()))
+            .filter_map(|other| state.endpoints.get(other)?.node.as_ref().map(|(_, node)| node.clone()))
             .collect();
-        drop(wires);
-        if let (Some((id, _)), false) = (gone, dark) {
+        drop(state);
+        if let (Some((id, _)), false) = (gone, powered_off) {
             for node in rest {
                 node.closed(id);
             }
@@ -129,95 +129,96 @@ impl SimNet {
         self.lock().weather = weather;
     }
 
-    /// Other weather in one direction only, or the same as everywhere.
+    /// Overrides the conditions for one direction. `None` restores the global ones.
     pub(super) fn set_path(&self, from: usize, to: usize, weather: Option<Weather>) {
         self.lock().paths.entry((from, to)).or_default().weather = weather;
     }
 
-    /// Mends everything.
+    /// Removes all partitions and restores normal conditions.
     pub(super) fn heal(&self) {
-        let mut wires = self.lock();
-        wires.weather = Weather { delay: 2, ..Weather::default() };
-        for path in wires.paths.values_mut() {
+        let mut state = self.lock();
+        state.weather = Weather { delay: 2, ..Weather::default() };
+        for path in state.paths.values_mut() {
             (path.cut, path.weather) = (false, None);
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Wires> {
-        self.0.wires.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, NetState> {
+        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn life(&self, at: usize) -> u64 {
-        self.lock().places.get(&at).map_or(0, |place| place.life)
+    fn generation(&self, at: usize) -> u64 {
+        self.lock().endpoints.get(&at).map_or(0, |endpoint| endpoint.generation)
     }
 
-    /// How long each copy of the next message takes; none if it is lost.
-    fn fate(&self, from: usize, to: usize, may_double: bool) -> Vec<Duration> {
-        let mut wires = self.lock();
-        let everywhere = wires.weather;
-        let path = wires.paths.entry((from, to)).or_default();
+    /// Returns the delay of each copy of the next message. Empty if it is dropped.
+    fn delivery_delays(&self, from: usize, to: usize, may_double: bool) -> Vec<Duration> {
+        let mut state = self.lock();
+        let everywhere = state.weather;
+        let path = state.paths.entry((from, to)).or_default();
         path.sent += 1;
         let weather = path.weather.unwrap_or(everywhere);
         let way = (from as u64) << 56 | (to as u64) << 48 | path.sent;
-        let mut dice = Dice::new(self.0.seed ^ way.wrapping_mul(0xd6e8_feb8_6659_fd93));
-        if path.cut || dice.percent(weather.loss) {
+        let mut rng = SimRng::new(self.0.seed ^ way.wrapping_mul(0xd6e8_feb8_6659_fd93));
+        if path.cut || rng.percent(weather.loss) {
             return Vec::new();
         }
-        // Most messages are quick even in bad weather, which is what makes the others overtaken.
-        let mut delay = || match dice.percent(60) {
-            true => dice.millis(0..=weather.delay.min(2)),
-            false => dice.millis(0..=weather.delay),
+        // Most messages are fast even in bad conditions, which causes reordering.
+        let mut delay = || match rng.percent(60) {
+            true => rng.millis(0..=weather.delay.min(2)),
+            false => rng.millis(0..=weather.delay),
         };
         let first = delay();
         let second = delay();
-        if may_double && dice.percent(weather.doubled) { vec![first, second] } else { vec![first] }
+        if may_double && rng.percent(weather.doubled) { vec![first, second] } else { vec![first] }
     }
 }
 
-/// Never: a process that does not exist hears nothing.
+/// Never resolves, as for a caller whose process has died.
 async fn never<T>() -> T {
     std::future::pending().await
 }
 
-/// What a caller hears whose request or answer was lost.
+/// The caller's result when its request or response was dropped.
 async fn silence() -> Answer {
-    sleep(SILENCE).await;
+    sleep(IDLE_TIMEOUT).await;
     Err("the connection fell silent".to_owned())
 }
 
-impl Wire {
-    /// Brings a request there and the answer back, unless one of them is lost.
+impl SimLink {
+    /// Delivers a request and its response, unless either is dropped.
     async fn exchange(net: SimNet, way: (usize, usize), bytes: Arc<[u8]>, delays: Vec<Duration>) -> Answer {
         let (from, to) = way;
-        let life = net.life(to);
-        let there = net.lock().places.get(&to).and_then(|place| Some(place.node.as_ref()?.1.clone()));
-        let (Some(there), Some((&first, doubles))) = (there, delays.split_first()) else {
+        let generation = net.generation(to);
+        let server =
+            net.lock().endpoints.get(&to).and_then(|endpoint| Some(endpoint.node.as_ref()?.1.clone()));
+        let (Some(server), Some((&first, doubles))) = (server, delays.split_first()) else {
             return silence().await;
         };
         for &delay in doubles {
-            let (net, there, bytes) = (net.clone(), there.clone(), bytes.clone());
+            let (net, server, bytes) = (net.clone(), server.clone(), bytes.clone());
             tokio::spawn(async move {
                 sleep(delay).await;
-                if net.life(to) == life
+                if net.generation(to) == generation
                     && let Ok(call) = decode(&bytes)
                 {
-                    drop(there.serve(call).await);
+                    drop(server.serve(call).await);
                 }
             });
         }
         if !first.is_zero() {
             sleep(first).await;
         }
-        if net.life(to) != life {
+        if net.generation(to) != generation {
             return net.after_death(to).await;
         }
         net.0.trace.message(from, to, &bytes);
-        let response = there.serve(decode(&bytes)?).await;
-        if net.life(to) != life {
+        let response = server.serve(decode(&bytes)?).await;
+        if net.generation(to) != generation {
             return net.after_death(to).await;
         }
         let bytes = encode(&response)?;
-        let Some(&back) = net.fate(to, from, false).first() else { return silence().await };
+        let Some(&back) = net.delivery_delays(to, from, false).first() else { return silence().await };
         if !back.is_zero() {
             sleep(back).await;
         }
@@ -229,35 +230,38 @@ impl Wire {
 type Answer = Result<Response, String>;
 
 impl SimNet {
-    /// What a caller hears when the process at the other end died under its request.
+    /// The caller's result when the server died during its request.
     async fn after_death(&self, at: usize) -> Answer {
-        let dark = self.lock().places.get(&at).is_some_and(|place| place.dark);
-        if dark { silence().await } else { Err("the connection was closed".to_owned()) }
+        let powered_off = self.lock().endpoints.get(&at).is_some_and(|endpoint| endpoint.powered_off);
+        if powered_off { silence().await } else { Err("the connection was closed".to_owned()) }
     }
 }
 
 #[async_trait]
-impl Link for Wire {
+impl Link for SimLink {
     async fn call(&self, peer: &Peer, call: Call, limit: Duration) -> Result<Response, LinkError> {
         let lost = |reason: String| LinkError::Lost { peer: peer.clone(), reason };
         let to = peer.address.parse().map_err(|_| lost("no such address".to_owned()))?;
-        if self.net.life(self.from) != self.life {
+        if self.net.generation(self.from) != self.generation {
             return never().await;
         }
-        let (listens, dark) = {
-            let wires = self.net.lock();
-            let place = wires.places.get(&to);
-            (place.is_some_and(|place| place.node.is_some()), place.is_some_and(|place| place.dark))
+        let (listens, powered_off) = {
+            let state = self.net.lock();
+            let endpoint = state.endpoints.get(&to);
+            (
+                endpoint.is_some_and(|endpoint| endpoint.node.is_some()),
+                endpoint.is_some_and(|endpoint| endpoint.powered_off),
+            )
         };
         let may_double = !matches!(call.request, Request::Submit(_) | Request::Operate(_));
-        let delays = self.net.fate(self.from, to, may_double);
-        if !listens && !dark && !delays.is_empty() {
+        let delays = self.net.delivery_delays(self.from, to, may_double);
+        if !listens && !powered_off && !delays.is_empty() {
             return Err(LinkError::Gone { peer: peer.clone() });
         }
         let bytes = encode(&call).map_err(lost)?.into();
         let exchange = tokio::spawn(Self::exchange(self.net.clone(), (self.from, to), bytes, delays));
         let answer = timeout(limit, exchange).await;
-        if self.net.life(self.from) != self.life {
+        if self.net.generation(self.from) != self.generation {
             return never().await;
         }
         match answer {

@@ -1,18 +1,18 @@
-//! Chance within a simulation.
+//! Deterministic RNG for the simulation.
 //!
-//! **Invariant**: what is drawn follows from the seed alone; a fork does not depend on how often others draw.
+//! Invariant: output depends only on the seed. A fork is unaffected by draws from other generators.
 use std::{ops::RangeInclusive, time::Duration};
 
-/// A generator; not for secrets.
+/// SplitMix64 generator. Not cryptographically secure.
 #[derive(Debug, Clone)]
-pub(super) struct Dice(u64);
+pub(super) struct SimRng(u64);
 
-impl Dice {
+impl SimRng {
     pub(super) const fn new(seed: u64) -> Self {
         Self(seed)
     }
 
-    /// Another one, which goes its own way.
+    /// Derives an independent generator.
     pub(super) const fn fork(&mut self) -> Self {
         Self(self.draw())
     }
@@ -24,23 +24,23 @@ impl Dice {
         mixed ^ mixed >> 31
     }
 
-    /// A number below `end`, which is at least 1.
+    /// A number in `0..end`. `end` must be at least 1.
     pub(super) fn below(&mut self, end: usize) -> usize {
         usize::try_from(self.draw() >> 1).unwrap_or(0).checked_rem(end).unwrap_or(0)
     }
 
-    /// Whether something happens that does so this often in a hundred times.
+    /// Returns `true` with a probability of `percent` %.
     pub(super) fn percent(&mut self, percent: u32) -> bool {
         self.draw() % 100 < u64::from(percent)
     }
 
-    /// A time in milliseconds.
+    /// A duration within `range`, in milliseconds.
     pub(super) fn millis(&mut self, range: RangeInclusive<u64>) -> Duration {
         let span = range.end().saturating_sub(*range.start()).saturating_add(1);
         Duration::from_millis(range.start() + self.draw() % span)
     }
 
-    /// One of several.
+    /// A random element of `all`, or `otherwise` if it is empty.
     pub(super) fn pick<T: Clone>(&mut self, all: &[T], otherwise: T) -> T {
         all.get(self.below(all.len().max(1))).cloned().unwrap_or(otherwise)
     }

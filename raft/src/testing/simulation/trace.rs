@@ -1,6 +1,6 @@
-//! What happened in a simulation, in order.
+//! Ordered event trace of a simulation.
 //!
-//! **Invariant**: the hash covers every line and every message, so that two runs with one hash went the same way.
+//! Invariant: the hash covers every line and message, so equal hashes indicate identical runs.
 use std::{
     fmt,
     sync::{
@@ -12,13 +12,11 @@ use std::{
 
 use tokio::time::Instant;
 
-/// Violations that are told of.
-const ENOUGH: usize = 10;
+const MAX_VIOLATIONS: usize = 10;
 
-/// The protocol of one run.
 #[derive(Debug)]
 pub(super) struct Trace {
-    begun: Instant,
+    started: Instant,
     content: Mutex<Content>,
     operations: AtomicUsize,
     faults: AtomicUsize,
@@ -34,9 +32,9 @@ pub(super) struct Content {
 
 impl Trace {
     pub(super) fn begin() -> Self {
-        let begun = Instant::now();
+        let started = Instant::now();
         Self {
-            begun,
+            started,
             content: Mutex::default(),
             operations: AtomicUsize::default(),
             faults: AtomicUsize::default(),
@@ -47,30 +45,30 @@ impl Trace {
         self.content.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Something happened.
+    /// Records an event.
     pub(super) fn note(&self, line: impl fmt::Display) {
-        let (at, line) = (self.begun.elapsed(), line.to_string());
+        let (at, line) = (self.started.elapsed(), line.to_string());
         let mut content = self.content();
         content.hasher.update(&at.as_nanos().to_le_bytes());
         content.hasher.update(line.as_bytes());
         content.lines.push((at, line));
     }
 
-    /// A client did something.
+    /// Records a client operation.
     pub(super) fn operation(&self, line: impl fmt::Display) {
         self.operations.fetch_add(1, Ordering::Relaxed);
         self.note(line);
     }
 
-    /// Something was broken.
+    /// Records an injected fault.
     pub(super) fn fault(&self, line: impl fmt::Display) {
         self.faults.fetch_add(1, Ordering::Relaxed);
         self.note(format_args!("-- {line}"));
     }
 
-    /// A message went from one place to another.
+    /// Adds a delivered message to the hash.
     pub(super) fn message(&self, from: usize, to: usize, bytes: &[u8]) {
-        let at = self.begun.elapsed();
+        let at = self.started.elapsed();
         let mut content = self.content();
         content.messages += 1;
         content.hasher.update(&at.as_nanos().to_le_bytes());
@@ -78,22 +76,22 @@ impl Trace {
         content.hasher.update(bytes);
     }
 
-    /// Something happened that must not.
-    pub(super) fn wrong(&self, property: &str, what: impl fmt::Display) {
+    /// Records a violation of `property`.
+    pub(super) fn violation(&self, property: &str, what: impl fmt::Display) {
         let line = format!("{property}: {what}");
         self.note(format_args!("!! {line}"));
-        let at = self.begun.elapsed();
+        let at = self.started.elapsed();
         let mut content = self.content();
-        if content.violations.len() < ENOUGH {
+        if content.violations.len() < MAX_VIOLATIONS {
             content.violations.push(format!("{line} (at {at:?})"));
         }
     }
 
     pub(super) fn elapsed(&self) -> Duration {
-        self.begun.elapsed()
+        self.started.elapsed()
     }
 
-    /// How much clients did, and how much was broken.
+    /// Numbers of client operations and of faults.
     pub(super) fn counts(&self) -> (usize, usize) {
         (self.operations.load(Ordering::Relaxed), self.faults.load(Ordering::Relaxed))
     }

@@ -1,7 +1,6 @@
-//! What all parts of one simulation share.
+//! State shared by all parts of one simulation.
 //!
-//! **Invariant**: it watches and keeps count; nothing of it reaches the product but through the network, the disks and the
-//! public API.
+//! Invariant: it only observes, and affects the coordinator solely through the network, the disks and the public API.
 use std::sync::{
     Arc, Mutex, MutexGuard, PoisonError,
     atomic::{AtomicBool, Ordering},
@@ -10,31 +9,30 @@ use std::sync::{
 use tokio::time::Instant;
 
 use super::database::Database;
-use super::holders::Beliefs;
+use super::holders::Holders;
 use super::mutants::Mutant;
 use super::net::SimNet;
-use super::oracle::{News, Truth, short};
+use super::oracle::{Observation, Oracle, short};
 use super::trace::Trace;
 use crate::{
     Epoch, GroupName, Index, LockName, Replica as _, SessionId, Token, View, cluster::Node, command::Entry,
     machine::State, testing::linear::Recorder,
 };
 
-/// The world of one simulation.
 #[derive(Debug)]
 pub(super) struct World {
     pub(super) trace: Arc<Trace>,
     pub(super) net: SimNet,
-    pub(super) beliefs: Beliefs,
+    pub(super) holders: Holders,
     pub(super) database: Database,
     pub(super) history: Recorder,
     pub(super) mutant: Option<Mutant>,
-    truth: Mutex<Truth>,
+    oracle: Mutex<Oracle>,
     seen: Mutex<Vec<Seen>>,
     closing: AtomicBool,
 }
 
-/// What somebody was told, to be looked up in the log at the end.
+/// A result that a client observed, checked against the log at the end.
 #[derive(Debug)]
 enum Seen {
     Granted(LockName, SessionId, Token),
@@ -48,21 +46,21 @@ impl World {
         Self {
             trace,
             net,
-            beliefs: Beliefs::default(),
+            holders: Holders::default(),
             database: Database::default(),
             history: Recorder::default(),
             mutant,
-            truth: Mutex::default(),
+            oracle: Mutex::default(),
             seen: Mutex::default(),
             closing: AtomicBool::default(),
         }
     }
 
-    pub(super) fn truth(&self) -> MutexGuard<'_, Truth> {
-        self.truth.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn oracle(&self) -> MutexGuard<'_, Oracle> {
+        self.oracle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// No new work is to be begun.
+    /// Stops actors from starting new work.
     pub(super) fn close(&self) {
         self.closing.store(true, Ordering::Relaxed);
     }
@@ -71,41 +69,43 @@ impl World {
         self.closing.load(Ordering::Relaxed)
     }
 
-    /// Somebody was granted a lock.
-    pub(super) fn was_granted(&self, lock: &LockName, session: SessionId, token: Token) {
+    /// Records a grant that a client received.
+    pub(super) fn record_grant(&self, lock: &LockName, session: SessionId, token: Token) {
         self.saw(Seen::Granted(lock.clone(), session, token));
     }
 
-    /// Somebody was told of a view. `last` is the one it was told of before.
-    pub(super) fn was_told(&self, place: usize, view: &Arc<View>, last: &mut Epoch) {
+    /// Records a view that a client received. `last` is the epoch of its previous one.
+    pub(super) fn record_view(&self, host_id: usize, view: &Arc<View>, last: &mut Epoch) {
         if view.epoch < *last {
             let (group, epoch) = (&view.group, view.epoch);
-            self.trace.wrong("S10", format_args!("{place} was told of {group} {epoch} after {last}"));
+            self.trace.violation("S10", format_args!("{host_id} was told of {group} {epoch} after {last}"));
         }
         *last = view.epoch;
-        self.saw(Seen::View(place, view.clone()));
+        self.saw(Seen::View(host_id, view.clone()));
     }
 
     fn saw(&self, seen: Seen) {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner).push(seen);
     }
 
-    /// Holds everything that anybody was told against the log (S8, S10).
-    pub(super) fn look_up(&self) {
-        let truth = self.truth();
+    /// Checks all client observations against the log (S8, S10).
+    pub(super) fn check_observations(&self) {
+        let oracle = self.oracle();
         for seen in &*self.seen.lock().unwrap_or_else(PoisonError::into_inner) {
             match seen {
-                Seen::Granted(lock, session, token) if !truth.has_granted(lock, *session, *token) => {
+                Seen::Granted(lock, session, token) if !oracle.has_granted(lock, *session, *token) => {
                     let session = short(*session);
-                    self.trace
-                        .wrong("S8", format_args!("{session} was told of {lock} {token}, the log was not"));
+                    self.trace.violation(
+                        "S8",
+                        format_args!("{session} was told of {lock} {token}, the log was not"),
+                    );
                 }
-                Seen::View(place, view) if view.epoch != Epoch::ZERO => {
-                    if truth.view_at(&view.group, view.epoch) != Some(view) {
+                Seen::View(host_id, view) if view.epoch != Epoch::ZERO => {
+                    if oracle.view_at(&view.group, view.epoch) != Some(view) {
                         let (group, epoch) = (&view.group, view.epoch);
-                        self.trace.wrong(
+                        self.trace.violation(
                             "S10",
-                            format_args!("{place} saw another {group} {epoch} than the log has"),
+                            format_args!("{host_id} saw another {group} {epoch} than the log has"),
                         );
                     }
                 }
@@ -114,48 +114,48 @@ impl World {
         }
     }
 
-    /// A node applied commands.
-    fn decided(&self, place: usize, first: Index, entries: &[Entry]) {
-        let mut truth = self.truth();
-        for news in truth.take_in(place, first, entries, Instant::now()) {
-            self.report(&news);
-            self.beliefs.compare(&news, &truth, &self.trace);
+    /// Passes the commands that a node applied to the oracle.
+    fn record_applied(&self, host_id: usize, first: Index, entries: &[Entry]) {
+        let mut oracle = self.oracle();
+        for observations in oracle.record(host_id, first, entries, Instant::now()) {
+            self.report(&observations);
+            self.holders.compare(&observations, &oracle, &self.trace);
         }
     }
 
-    fn report(&self, news: &News) {
-        match news {
-            News::Wrong(property, what) => self.trace.wrong(property, what),
-            News::Applied(line) => self.trace.note(line),
-            News::Expired(_) | News::Changed(_) => {}
+    fn report(&self, observations: &Observation) {
+        match observations {
+            Observation::Violation(property, what) => self.trace.violation(property, what),
+            Observation::Applied(line) => self.trace.note(line),
+            Observation::Expired(_) | Observation::Changed(_) => {}
         }
     }
 
-    /// A group as the log has it.
+    /// The oracle's view of a group.
     pub(super) fn group(&self, group: &GroupName) -> View {
-        self.truth().view(group)
+        self.oracle().view(group)
     }
 
-    /// Follows what a node applies.
-    pub(super) async fn observe(self: Arc<Self>, place: usize, node: Arc<Node>) {
-        let mut known = self.compare(place, &node);
+    /// Feeds everything that a node applies to the oracle.
+    pub(super) async fn observe(self: Arc<Self>, host_id: usize, node: Arc<Node>) {
+        let mut known = self.compare(host_id, &node);
         loop {
             node.ledger().reached(Index(known.0 + 1)).await;
             match node.feed.commands.after(known) {
                 Some(entries) => {
-                    self.decided(place, Index(known.0 + 1), &entries);
+                    self.record_applied(host_id, Index(known.0 + 1), &entries);
                     known.0 += entries.len() as u64;
                 }
-                None => known = self.compare(place, &node),
+                None => known = self.compare(host_id, &node),
             }
         }
     }
 
-    /// Compares a node that did not come where it is command by command.
-    fn compare(&self, place: usize, node: &Node) -> Index {
+    /// Checks the full state of a node that restarted or installed a snapshot.
+    fn compare(&self, host_id: usize, node: &Node) -> Index {
         let state = node.ledger().look(State::clone);
-        if let Some(news) = self.truth().compare(place, &state) {
-            self.report(&news);
+        if let Some(observations) = self.oracle().compare(host_id, &state) {
+            self.report(&observations);
         }
         state.applied()
     }

@@ -1,6 +1,7 @@
-//! Nonsense at the peer port: random bytes, damaged handshakes, and frames of a peer that has gone mad.
+//! Fuzz tests of the peer listener: random bytes, corrupted handshakes and malformed authenticated frames.
 //!
-//! What is sent follows from a seed, `COORDINATOR_FUZZ_SEED` (1); for how long is `COORDINATOR_FUZZ_SECONDS` (3), or `scripts/fuzz --port`.
+//! `COORDINATOR_FUZZ_SEED` (default 1) sets the seed and `COORDINATOR_FUZZ_SECONDS` (default 3) the duration. See also
+//! `scripts/fuzz --port`.
 use bytes::{Bytes, BytesMut};
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng};
 
@@ -31,34 +32,34 @@ fn memory() -> usize {
     line.split_whitespace().next().and_then(|text| text.parse::<usize>().ok()).unwrap_or(0) * 1024
 }
 
-fn noise(chance: &mut StdRng, most: usize) -> Vec<u8> {
-    let mut bytes = vec![0; chance.random_range(0..most)];
-    chance.fill(&mut bytes[..]);
+fn noise(rng: &mut StdRng, max_length: usize) -> Vec<u8> {
+    let mut bytes = vec![0; rng.random_range(0..max_length)];
+    rng.fill(&mut bytes[..]);
     bytes
 }
 
-fn nothing(_: &Party) -> Option<Spoken> {
+fn no_requirement(_: &Party) -> Option<Spoken> {
     None
 }
 
-fn mutate(chance: &mut StdRng, bytes: &mut Vec<u8>) {
-    for _ in 0..chance.random_range(1..4) {
-        match chance.random_range(0..4) {
+fn mutate(rng: &mut StdRng, bytes: &mut Vec<u8>) {
+    for _ in 0..rng.random_range(1..4) {
+        match rng.random_range(0..4) {
             0 if !bytes.is_empty() => {
-                let at = chance.random_range(0..bytes.len());
-                bytes[at] ^= 1 << chance.random_range(0..8);
+                let at = rng.random_range(0..bytes.len());
+                bytes[at] ^= 1 << rng.random_range(0..8);
             }
             1 if !bytes.is_empty() => {
-                let at = chance.random_range(0..bytes.len());
-                bytes[at] = chance.random();
+                let at = rng.random_range(0..bytes.len());
+                bytes[at] = rng.random();
             }
-            2 => bytes.truncate(chance.random_range(0..=bytes.len())),
-            _ => bytes.extend(noise(chance, 40)),
+            2 => bytes.truncate(rng.random_range(0..=bytes.len())),
+            _ => bytes.extend(noise(rng, 40)),
         }
     }
 }
 
-/// Bodies that a peer may send, as bytes.
+/// Encoded bodies of valid requests.
 fn bodies() -> Vec<Bytes> {
     let requests = [
         Request::ReadIndex,
@@ -77,12 +78,12 @@ fn bodies() -> Vec<Bytes> {
     requests.into_iter().map(|request| codec::encode(&call(request)).unwrap()).collect()
 }
 
-/// Bytes without a handshake.
-async fn stranger(chance: &mut StdRng, address: &str) {
+/// Sends random bytes without a handshake.
+async fn send_garbage(rng: &mut StdRng, address: &str) {
     let Ok(mut tcp) = TcpStream::connect(address).await else { return };
-    let mut bytes = noise(chance, 4000);
-    if chance.random_bool(0.5) {
-        // As a frame, so that the decoder of the handshake sees it.
+    let mut bytes = noise(rng, 4000);
+    if rng.random_bool(0.5) {
+        // Frame them, so that they reach the handshake decoder.
         let (mut seal, mut out) = (frame::Seal::new(None), BytesMut::new());
         seal.write(&bytes[..bytes.len().min(2000)], &mut out);
         bytes = out.to_vec();
@@ -92,47 +93,51 @@ async fn stranger(chance: &mut StdRng, address: &str) {
     let _ = timeout(Duration::from_millis(5), tcp.read(&mut sink)).await;
 }
 
-/// A frame that is announced longer than any, before or after its sender was let in, and some of it.
-async fn oversized(chance: &mut StdRng, address: &str) {
+/// Sends the start of an oversized frame, before or after authenticating.
+async fn oversized(rng: &mut StdRng, address: &str) {
     let Ok(tcp) = TcpStream::connect(address).await else { return };
-    let length = match chance.random_range(0..4) {
+    let length = match rng.random_range(0..4) {
         0 => u32::MAX,
         1 => 1 << 31,
         2 => (32 << 20) + 1,
-        _ => chance.random_range(2049..1 << 20),
+        _ => rng.random_range(2049..1 << 20),
     };
     let mut bytes = length.to_le_bytes().to_vec();
-    bytes.extend(noise(chance, 100_000));
-    let mut writer: Box<dyn tokio::io::AsyncWrite + Send + Unpin> = if chance.random() {
-        let own = mad();
-        match timeout(LIMIT, handshake::call(tcp, &own, 1 << 20, nothing)).await {
+    bytes.extend(noise(rng, 100_000));
+    let mut writer: Box<dyn tokio::io::AsyncWrite + Send + Unpin> = if rng.random() {
+        let own = fuzzer_credentials();
+        match timeout(LIMIT, handshake::call(tcp, &own, 1 << 20, no_requirement)).await {
             Ok(Ok(secured)) => Box::new(secured.writer),
             _ => return,
         }
     } else {
         Box::new(tcp)
     };
-    // It is cut off in the middle, or takes no more.
+    // The server may disconnect or stop reading.
     let _ = timeout(Duration::from_millis(50), writer.write_all(&bytes)).await;
 }
 
-/// One who knows the secret and nothing else.
-fn mad() -> Credentials {
+/// Credentials of the fuzzing peer, which has the secret.
+fn fuzzer_credentials() -> Credentials {
     let me = Party { cluster: "c".into(), of: None, node: Some(3), name: "mad".into() };
     let secret = Secret::new(SECRET.as_bytes());
-    Credentials { me, secret, within_tls: false, speech: Speech::OWN }
+    Credentials { me, secret, within_tls: false, protocol: Protocol::OWN }
 }
 
-/// A handshake whose bytes are damaged on the way.
-async fn damaged(chance: &mut StdRng, address: &str) {
+/// Runs a handshake through a proxy that corrupts it.
+async fn corrupt_handshake(rng: &mut StdRng, address: &str) {
     let (near, far) = tokio::io::duplex(4096);
     let me = Party { cluster: "c".into(), of: None, node: Some(3), name: "near".into() };
-    let own =
-        Credentials { me, secret: Secret::new(SECRET.as_bytes()), within_tls: false, speech: Speech::OWN };
+    let own = Credentials {
+        me,
+        secret: Secret::new(SECRET.as_bytes()),
+        within_tls: false,
+        protocol: Protocol::OWN,
+    };
     let Ok(tcp) = TcpStream::connect(address).await else { return };
     let (mut from_server, mut to_server) = tcp.into_split();
     let (mut from_caller, mut to_caller) = tokio::io::split(far);
-    let (mut up, mut down) = (StdRng::seed_from_u64(chance.random()), StdRng::seed_from_u64(chance.random()));
+    let (mut up, mut down) = (StdRng::seed_from_u64(rng.random()), StdRng::seed_from_u64(rng.random()));
     let forth = async {
         let mut buffer = vec![0; 4096];
         while let Ok(read @ 1..) = from_caller.read(&mut buffer).await {
@@ -157,34 +162,36 @@ async fn damaged(chance: &mut StdRng, address: &str) {
             }
         }
     };
-    let shaking = timeout(Duration::from_millis(20), handshake::call(near, &own, 1000, nothing));
+    let handshaking = timeout(Duration::from_millis(20), handshake::call(near, &own, 1000, no_requirement));
     tokio::select! {
-        _ = shaking => {}
+        _ = handshaking => {}
         () = async { tokio::join!(forth, back); } => {}
     }
 }
 
-/// Damaged requests of one who was let in.
-async fn insider(chance: &mut StdRng, address: &str, bodies: &[Bytes]) {
-    let own = mad();
+/// Authenticates, then sends corrupted requests.
+async fn send_corrupt_requests(rng: &mut StdRng, address: &str, bodies: &[Bytes]) {
+    let own = fuzzer_credentials();
     let Ok(tcp) = TcpStream::connect(address).await else { return };
-    let Ok(Ok(secured)) = timeout(LIMIT, handshake::call(tcp, &own, 1 << 20, nothing)).await else { return };
+    let Ok(Ok(secured)) = timeout(LIMIT, handshake::call(tcp, &own, 1 << 20, no_requirement)).await else {
+        return;
+    };
     let Secured { mut writer, mut seal, .. } = secured;
-    for id in 0..chance.random_range(1..20) {
-        let mut body = bodies[chance.random_range(0..bodies.len())].to_vec();
-        if chance.random_bool(0.7) {
-            mutate(chance, &mut body);
+    for id in 0..rng.random_range(1..20) {
+        let mut body = bodies[rng.random_range(0..bodies.len())].to_vec();
+        if rng.random_bool(0.7) {
+            mutate(rng, &mut body);
         }
-        let lane = if chance.random() { Lane::Vital } else { Lane::Common };
+        let lane = if rng.random() { Lane::Vital } else { Lane::Common };
         let mut payload = envelope::request(id, lane, 1, Duration::from_secs(1), &body).to_vec();
-        if chance.random_bool(0.3) {
-            mutate(chance, &mut payload);
+        if rng.random_bool(0.3) {
+            mutate(rng, &mut payload);
         }
         let mut out = BytesMut::new();
         seal.write(&payload, &mut out);
         let mut bytes = out.to_vec();
-        if chance.random_bool(0.1) {
-            mutate(chance, &mut bytes);
+        if rng.random_bool(0.1) {
+            mutate(rng, &mut bytes);
         }
         if writer.write_all(&bytes).await.is_err() {
             return;
@@ -193,20 +200,20 @@ async fn insider(chance: &mut StdRng, address: &str, bodies: &[Bytes]) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nonsense_neither_ends_nor_fattens_nor_stops_a_node() {
+async fn garbage_does_not_crash_stall_or_leak() {
     let far = far().await;
     let near = near("c", security(Some(SECRET))).await;
     answered(&near, &far.peer).await;
-    let (mut chance, bodies) = (StdRng::seed_from_u64(seed()), bodies());
+    let (mut rng, bodies) = (StdRng::seed_from_u64(seed()), bodies());
     let before = alive();
     let until = tokio::time::Instant::now() + duration();
     let (mut rounds, mut early) = (0_u64, None);
     while tokio::time::Instant::now() < until {
         match rounds % 4 {
-            0 => stranger(&mut chance, &far.peer.address).await,
-            1 => damaged(&mut chance, &far.peer.address).await,
-            2 => oversized(&mut chance, &far.peer.address).await,
-            _ => insider(&mut chance, &far.peer.address, &bodies).await,
+            0 => send_garbage(&mut rng, &far.peer.address).await,
+            1 => corrupt_handshake(&mut rng, &far.peer.address).await,
+            2 => oversized(&mut rng, &far.peer.address).await,
+            _ => send_corrupt_requests(&mut rng, &far.peer.address, &bodies).await,
         }
         rounds += 1;
         if rounds == 300 {
@@ -220,17 +227,17 @@ async fn nonsense_neither_ends_nor_fattens_nor_stops_a_node() {
     let counts = far.network.counts();
     println!("{rounds} rounds, {} bytes resident, {counts:?}", memory());
     assert!(counts.malformed > 0 && counts.accepted > 1, "{counts:?}");
-    assert_eq!(near.counts().connected, 1, "the honest connection was never lost");
+    assert_eq!(near.counts().connected, 1, "the valid connection was never lost");
     if let Some(early) = early {
         assert!(memory() < early + (64 << 20), "{early} bytes grew to {}", memory());
     }
-    // Nobody who left keeps anything: what runs is what ran with the one honest connection.
+    // Closed connections leak no tasks: only those of the valid connection remain.
     quiet(before).await;
     let again = Network::new("c".into(), "again".into(), security(Some(SECRET))).await.unwrap();
     answered(&again, &far.peer).await;
 }
 
-/// One real node with its port.
+/// Starts a real node with its listener.
 pub(super) async fn member(name: &str) -> (Arc<Node>, Server, Peer) {
     let network = Network::new("c".into(), name.into(), security(Some(SECRET))).await.unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -243,7 +250,7 @@ pub(super) async fn member(name: &str) -> (Arc<Node>, Server, Peer) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nonsense_at_its_ports_does_not_stop_a_cluster() {
+async fn cluster_stays_available_under_garbage() {
     let mut members = Vec::new();
     for name in ["one", "two", "three"] {
         members.push(member(name).await);
@@ -253,8 +260,8 @@ async fn nonsense_at_its_ports_does_not_stop_a_cluster() {
     assert!(matches!(timeout(LIMIT, made).await, Ok(Ok(Operated::Initialized(_)))));
     let link = near("c", security(Some(SECRET))).await;
     let client = Client::new(Remote::start(Arc::new(link), peers.clone()));
-    let (mut chance, mut bodies) = (StdRng::seed_from_u64(seed()), bodies());
-    // What belongs to no member is for members to refuse, and what a client may ask is damaged on the way.
+    let (mut rng, mut bodies) = (StdRng::seed_from_u64(seed()), bodies());
+    // Nodes must reject Raft RPCs from a non-member. Add a client command to be corrupted too.
     let opening = Opening { session: crate::SessionId(Uuid::from_u128(1)), ttl: Duration::from_millis(200) };
     let acquire = Command::Acquire { opening, lock: LockName::literal("mad"), queue: true };
     bodies.push(codec::encode(&call(Request::Submit(std::iter::once(acquire.into()).collect()))).unwrap());
@@ -265,10 +272,10 @@ async fn nonsense_at_its_ports_does_not_stop_a_cluster() {
     while tokio::time::Instant::now() < until || rounds < 50 {
         for peer in &peers {
             match rounds % 4 {
-                0 => stranger(&mut chance, &peer.address).await,
-                1 => damaged(&mut chance, &peer.address).await,
-                2 => oversized(&mut chance, &peer.address).await,
-                _ => insider(&mut chance, &peer.address, &bodies).await,
+                0 => send_garbage(&mut rng, &peer.address).await,
+                1 => corrupt_handshake(&mut rng, &peer.address).await,
+                2 => oversized(&mut rng, &peer.address).await,
+                _ => send_corrupt_requests(&mut rng, &peer.address, &bodies).await,
             }
         }
         rounds += 1;
@@ -288,7 +295,7 @@ async fn nonsense_at_its_ports_does_not_stop_a_cluster() {
     if let Some(early) = early {
         assert!(memory() < early + (64 << 20), "{early} bytes grew to {}", memory());
     }
-    // The leases of the honest one run for a moment longer, and its connections are new.
+    // Allow for the valid client's new connections and its leases, which run a little longer.
     quiet(before + 40).await;
     for (node, _, _) in &members {
         assert!(node.leader().is_some());

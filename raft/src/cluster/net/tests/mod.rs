@@ -1,4 +1,4 @@
-//! Whole networks over loopback: what is carried, who is refused, what a hostile peer can do.
+//! Tests of the peer transport over loopback, and their shared fixtures.
 mod fuzz;
 mod refusals;
 mod traffic;
@@ -20,17 +20,17 @@ use crate::{
     cluster::{Operated, Operation, Readable},
 };
 
-/// Most that is waited for anything.
+/// Timeout for every wait.
 const LIMIT: Duration = Duration::from_secs(60);
 const SECRET: &str = "the secret of these tests";
 const OWN: ClusterId = ClusterId(Uuid::from_u128(1));
 
-/// A request with so many bytes in it.
+/// Builds a request that carries the given bytes.
 fn weighing(backup: Vec<u8>) -> Request {
     Request::Operate(Operation::Restore { backup, floor: None })
 }
 
-/// Answers with what a test needs to see.
+/// Stub node with canned responses.
 #[derive(Debug)]
 struct Echo {
     closed: mpsc::UnboundedSender<NodeId>,
@@ -64,7 +64,7 @@ impl Serve for Echo {
     }
 }
 
-/// A listening end.
+/// A test server.
 struct Far {
     network: Network,
     server: Option<Server>,
@@ -80,8 +80,8 @@ fn security(secret: Option<&str>) -> Security {
 async fn far_with(security: Security, limits: Limits) -> Far {
     let network = Network::within("c".into(), "far".into(), security, limits).await.unwrap();
     let listener = TcpListener::bind("localhost:0").await.unwrap();
-    let (tell, closed) = mpsc::unbounded_channel();
-    let serve: Arc<dyn Serve> = Arc::new(Echo { closed: tell });
+    let (sender, closed) = mpsc::unbounded_channel();
+    let serve: Arc<dyn Serve> = Arc::new(Echo { closed: sender });
     let server = network.serve(listener, 7, &serve).unwrap();
     let address = format!("localhost:{}", server.address().port());
     let peer = Peer { name: "far".into(), address };
@@ -104,7 +104,7 @@ async fn ask(network: &Network, peer: &Peer, request: Request) -> Result<Respons
     timeout(LIMIT, network.call(peer, call(request), LIMIT)).await.unwrap()
 }
 
-/// Asks until there is an answer: after a failure there is a pause in which nothing is tried.
+/// Retries a request until it succeeds, since calls fail during the reconnect backoff.
 async fn answered(network: &Network, peer: &Peer) {
     timeout(LIMIT, async {
         while !matches!(ask(network, peer, Request::ReadIndex).await, Ok(Response::Index(_))) {
@@ -115,7 +115,7 @@ async fn answered(network: &Network, peer: &Peer) {
     .unwrap();
 }
 
-/// Waits until no more tasks are alive than before: whoever left keeps nothing.
+/// Waits until at most `before` tasks are alive, to detect leaks.
 async fn quiet(before: usize) {
     let waited = timeout(LIMIT, async {
         while alive() > before {
@@ -129,7 +129,7 @@ fn alive() -> usize {
     tokio::runtime::Handle::current().metrics().num_alive_tasks()
 }
 
-/// Waits until the counters are as wanted.
+/// Waits until the counters satisfy `wanted`.
 async fn counted(network: &Network, wanted: impl Fn(&Counts) -> bool) {
     timeout(LIMIT, async {
         while !wanted(&network.counts()) {
@@ -140,7 +140,7 @@ async fn counted(network: &Network, wanted: impl Fn(&Counts) -> bool) {
     .unwrap_or_else(|_| panic!("{:?}", network.counts()));
 }
 
-/// Writes an authority, and a certificate of it for this machine.
+/// Writes the CA certificate and a localhost certificate and key issued by it.
 fn certificates(folder: &Path, authority: &rcgen::Issuer<'_, rcgen::KeyPair>, pem: &str) -> TlsFiles {
     let key = rcgen::KeyPair::generate().unwrap();
     let names = vec!["localhost".to_owned(), "127.0.0.1".to_owned()];

@@ -1,20 +1,20 @@
-//! Those who do not belong.
+//! Tests of rejected peers and requests.
 use super::*;
 
 #[tokio::test]
-async fn strangers_are_refused_and_counted_by_kind() {
+async fn foreign_peers_are_rejected_and_counted() {
     let far = far().await;
     let other = near("d", security(Some(SECRET))).await;
     let guess = near("c", security(Some("some other secret"))).await;
     let bare = near("c", Security::default()).await;
-    for stranger in [&other, &guess, &bare] {
-        let answer = ask(stranger, &far.peer, Request::ReadIndex).await;
+    for outsider in [&other, &guess, &bare] {
+        let answer = ask(outsider, &far.peer, Request::ReadIndex).await;
         assert!(matches!(answer, Err(LinkError::Unreachable { .. })), "{answer:?}");
     }
     counted(&far.network, |counts| counts.refused_cluster == 1 && counts.refused_secret == 2).await;
     assert_eq!(far.network.counts().accepted, 0);
 
-    // A disk of another cluster of the same name.
+    // Same cluster name, different cluster id.
     let disk = near("c", security(Some(SECRET))).await;
     let call = Call { cluster: Some(ClusterId(Uuid::from_u128(2))), ..call(Request::ReadIndex) };
     assert!(matches!(disk.call(&far.peer, call, LIMIT).await, Err(LinkError::Unreachable { .. })));
@@ -22,7 +22,7 @@ async fn strangers_are_refused_and_counted_by_kind() {
 }
 
 #[tokio::test]
-async fn a_request_for_somebody_else_is_refused_and_counted() {
+async fn request_for_another_node_is_rejected() {
     let far = far().await;
     let near = near("c", security(Some(SECRET))).await;
     let call = Call { to: Some(8), ..call(Request::ReadIndex) };
@@ -32,24 +32,24 @@ async fn a_request_for_somebody_else_is_refused_and_counted() {
 }
 
 #[tokio::test]
-async fn certificates_of_another_authority_and_none_at_all_are_refused() {
+async fn foreign_or_missing_certificate_is_rejected() {
     let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
     let [here, there] = [&folders[0], &folders[1]].map(|folder| {
         let (issuer, pem) = authority();
         certificates(folder.path(), &issuer, &pem)
     });
     let far = far_with(Security { secret: None, tls: Some(there) }, Limits::default()).await;
-    let stranger = near("c", Security { secret: None, tls: Some(here) }).await;
-    assert!(ask(&stranger, &far.peer, Request::ReadIndex).await.is_err());
+    let outsider = near("c", Security { secret: None, tls: Some(here) }).await;
+    assert!(ask(&outsider, &far.peer, Request::ReadIndex).await.is_err());
     counted(&far.network, |counts| counts.refused_certificate == 1).await;
-    assert_eq!(stranger.counts().refused_certificate, 1);
+    assert_eq!(outsider.counts().refused_certificate, 1);
     let plain = near("c", Security::default()).await;
     assert!(ask(&plain, &far.peer, Request::ReadIndex).await.is_err());
     counted(&far.network, |counts| counts.refused_certificate == 2).await;
 }
 
 #[tokio::test]
-async fn files_that_cannot_be_used_are_told_of() {
+async fn unusable_tls_file_is_named_in_the_error() {
     let folder = tempfile::tempdir().unwrap();
     let (issuer, pem) = authority();
     let files = certificates(folder.path(), &issuer, &pem);
@@ -60,8 +60,8 @@ async fn files_that_cannot_be_used_are_told_of() {
 }
 
 #[tokio::test]
-async fn strangers_that_say_nothing_hold_no_place_for_long_and_not_too_many() {
-    let limits = Limits { strangers: 2, ..Limits::default() };
+async fn pending_handshakes_are_limited_and_time_out() {
+    let limits = Limits { pending_handshakes: 2, ..Limits::default() };
     let far = far_with(security(Some(SECRET)), limits).await;
     let mut mute = Vec::new();
     for _ in 0..4 {
@@ -74,7 +74,7 @@ async fn strangers_that_say_nothing_hold_no_place_for_long_and_not_too_many() {
 }
 
 #[tokio::test]
-async fn one_who_asks_too_much_at_once_is_told_so() {
+async fn excess_requests_are_rejected_as_overloaded() {
     let limits = Limits { requests: 4, ..Limits::default() };
     let far = far_with(security(Some(SECRET)), limits).await;
     let near = near("c", security(Some(SECRET))).await;
@@ -83,39 +83,39 @@ async fn one_who_asks_too_much_at_once_is_told_so() {
     let waiting = futures::future::select_all((0..5).map(|_| Box::pin(follow())));
     let (refused, ..) = timeout(LIMIT, waiting).await.unwrap();
     assert!(matches!(refused, Err(LinkError::Unreachable { .. })), "{refused:?}");
-    // What the cluster lives on is not held up by that.
+    // Raft traffic is unaffected.
     let vote = Request::Vote(openraft::raft::VoteRequest::new(openraft::Vote::new(1, 3), None));
     assert!(matches!(ask(&near, &far.peer, vote).await, Ok(Response::Done)));
     assert_eq!(far.network.counts().overloaded, 1);
 }
 
 #[tokio::test]
-async fn a_node_of_a_build_that_reads_nothing_of_this_one_is_refused_and_counted() {
+async fn incompatible_build_is_rejected_and_counted() {
     let far = far().await;
     let newer = Shapes { frames: Readable::new(8, 9), ..Shapes::OWN };
     let of = |shapes| Network::of_another_build("c".into(), "near".into(), security(Some(SECRET)), shapes);
-    let stranger = of(Some(newer)).await.unwrap();
-    let refused = ask(&stranger, &far.peer, Request::ReadIndex).await;
+    let outsider = of(Some(newer)).await.unwrap();
+    let refused = ask(&outsider, &far.peer, Request::ReadIndex).await;
     let why = Incompatible { own: newer, theirs: Shapes::OWN, spoken: Spoken::default() };
     assert_eq!(refused.err(), Some(LinkError::Incompatible { peer: far.peer.clone(), why }));
     counted(&far.network, |counts| counts.refused_version == 1).await;
-    assert_eq!((stranger.counts().refused_version, far.network.counts().accepted), (1, 0));
-    // One that does not say what it reads reads what was there first.
+    assert_eq!((outsider.counts().refused_version, far.network.counts().accepted), (1, 0));
+    // A peer that advertises nothing is assumed to support only the first versions.
     answered(&of(None).await.unwrap(), &far.peer).await;
     assert_eq!(far.network.shapes(3), Some(Shapes::FIRST));
     answered(&near("c", security(Some(SECRET))).await, &far.peer).await;
-    assert_eq!(far.network.shapes(3), Some(Shapes::OWN), "what it said last counts");
+    assert_eq!(far.network.shapes(3), Some(Shapes::OWN), "the latest offer wins");
 }
 
-/// Once a cluster writes what an older build does not read, a node of that build is kept out, while a client goes on asking.
+/// Once the cluster writes newer formats, an older build is rejected as a node but still served as a client.
 #[tokio::test]
-async fn a_node_of_before_is_kept_out_once_newer_shapes_are_written() {
+async fn old_node_is_rejected_after_format_upgrade() {
     let (node, _server, peer) = fuzz::member("alone").await;
-    let of_before =
+    let old_build =
         Network::of_another_build("c".into(), "before".into(), security(Some(SECRET)), None).await.unwrap();
-    // Before there is a cluster it may be one of its nodes.
+    // Before bootstrap, the older build is accepted as a node.
     let identify = || call(Request::Identify);
-    assert!(matches!(of_before.call(&peer, identify(), LIMIT).await, Ok(Response::Identity(_))));
+    assert!(matches!(old_build.call(&peer, identify(), LIMIT).await, Ok(Response::Identity(_))));
     let made = timeout(LIMIT, node.operate(Operation::Init { peers: Vec::new() })).await;
     assert!(matches!(made, Ok(Ok(Operated::Initialized(_)))), "{made:?}");
     let newest = Spoken { entries: crate::command::SCHEMA, states: crate::machine::SCHEMA };
@@ -129,11 +129,14 @@ async fn a_node_of_before_is_kept_out_once_newer_shapes_are_written() {
     let again =
         Network::of_another_build("c".into(), "before".into(), security(Some(SECRET)), None).await.unwrap();
     let refused = again.call(&peer, identify(), LIMIT).await;
-    let told = |reason: &str| reason.contains(&Refused::Version.to_string());
-    assert!(matches!(&refused, Err(LinkError::Unreachable { reason, .. }) if told(reason)), "{refused:?}");
+    let mentions_version = |reason: &str| reason.contains(&Refused::Version.to_string());
+    assert!(
+        matches!(&refused, Err(LinkError::Unreachable { reason, .. }) if mentions_version(reason)),
+        "{refused:?}"
+    );
     let client = Network::of_another_build("c".into(), "client".into(), security(Some(SECRET)), None);
-    let asked = Call { from: None, ..identify() };
-    assert!(matches!(client.await.unwrap().call(&peer, asked, LIMIT).await, Ok(Response::Identity(_))));
+    let client_call = Call { from: None, ..identify() };
+    assert!(matches!(client.await.unwrap().call(&peer, client_call, LIMIT).await, Ok(Response::Identity(_))));
     assert!(near("c", security(Some(SECRET))).await.call(&peer, identify(), LIMIT).await.is_ok());
     node.stop().await;
 }

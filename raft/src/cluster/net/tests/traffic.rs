@@ -1,14 +1,14 @@
-//! Requests between those who belong together.
+//! Tests of requests between authenticated peers.
 use super::*;
 
 #[tokio::test]
-async fn many_requests_share_one_connection_and_large_ones_pass() {
+async fn concurrent_requests_share_one_connection() {
     let far = far().await;
     let near = near("c", security(Some(SECRET))).await;
-    let asked = (0..200_u32).map(|n| {
+    let requests = (0..200_u32).map(|n| {
         let (near, peer) = (&near, &far.peer);
         async move {
-            // A few of them, so that a busy machine does not take longer over them than a connection may be silent.
+            // Only a few are large, so that a busy machine does not hit the idle timeout.
             let length = if n % 50 == 0 { 100_000 } else { n as usize % 7 * 1000 };
             let body = vec![n as u8; length];
             match ask(near, peer, weighing(body.clone())).await {
@@ -17,26 +17,26 @@ async fn many_requests_share_one_connection_and_large_ones_pass() {
             }
         }
     });
-    futures::future::join_all(asked).await;
+    futures::future::join_all(requests).await;
     assert_eq!((near.counts().connected, far.network.counts().accepted), (1, 1));
 }
 
 #[tokio::test]
-async fn a_request_that_is_too_large_is_not_sent() {
+async fn oversized_request_is_not_sent() {
     let far = far().await;
     let near = near("c", security(Some(SECRET))).await;
     let large = weighing(vec![0; 33 << 20]);
     assert!(matches!(ask(&near, &far.peer, large).await, Err(LinkError::Unreachable { .. })));
     answered(&near, &far.peer).await;
-    assert_eq!(near.counts().connected, 1, "the connection is none the worse for it");
+    assert_eq!(near.counts().connected, 1, "the connection stays open");
 }
 
 #[tokio::test]
-async fn what_waits_fails_as_soon_as_the_other_side_is_gone_and_its_return_is_noticed() {
+async fn disconnect_fails_pending_requests_then_reconnects() {
     let mut far = far().await;
     let near = near("c", security(Some(SECRET))).await;
-    let (tell, mut closed) = mpsc::unbounded_channel();
-    let serve: Arc<dyn Serve> = Arc::new(Echo { closed: tell });
+    let (sender, mut closed) = mpsc::unbounded_channel();
+    let serve: Arc<dyn Serve> = Arc::new(Echo { closed: sender });
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let _own = near.serve(listener, 3, &serve).unwrap();
     answered(&near, &far.peer).await;
@@ -48,7 +48,7 @@ async fn what_waits_fails_as_soon_as_the_other_side_is_gone_and_its_return_is_no
 
     drop(far.server.take());
     assert!(matches!(timeout(LIMIT, waiting).await.unwrap().unwrap(), Err(LinkError::Lost { .. })));
-    assert_eq!(timeout(LIMIT, closed.recv()).await.unwrap(), Some(7), "a closed socket is news");
+    assert_eq!(timeout(LIMIT, closed.recv()).await.unwrap(), Some(7), "the disconnect is reported");
     let again = ask(&near, &far.peer, Request::ReadIndex).await;
     assert!(matches!(again, Err(LinkError::Gone { .. })), "{again:?}");
 
@@ -60,7 +60,7 @@ async fn what_waits_fails_as_soon_as_the_other_side_is_gone_and_its_return_is_no
 }
 
 #[tokio::test]
-async fn the_server_hears_of_a_caller_that_is_gone() {
+async fn server_is_notified_of_client_disconnect() {
     let mut far = far().await;
     let near = near("c", security(Some(SECRET))).await;
     answered(&near, &far.peer).await;
@@ -69,7 +69,7 @@ async fn the_server_hears_of_a_caller_that_is_gone() {
 }
 
 #[tokio::test]
-async fn a_request_ends_with_its_time() {
+async fn request_times_out() {
     let far = far().await;
     let near = near("c", security(Some(SECRET))).await;
     let follow = call(Request::Follow { after: Index(0), wait: LIMIT });
@@ -79,30 +79,32 @@ async fn a_request_ends_with_its_time() {
 }
 
 #[tokio::test]
-async fn a_peer_that_falls_silent_is_given_up() {
-    let pace = Pace { ask: Duration::from_millis(20), dead: Duration::from_millis(200), write: LIMIT };
-    let limits = Limits { pace, ..Limits::default() };
+async fn unresponsive_peer_is_disconnected() {
+    let timeouts =
+        Timeouts { ping_interval: Duration::from_millis(20), idle: Duration::from_millis(200), write: LIMIT };
+    let limits = Limits { timeouts, ..Limits::default() };
     let near = Network::within("c".into(), "near".into(), Security::default(), limits).await.unwrap();
-    // It lets itself be called, answers the handshake, and stands still from then on.
+    // The server completes the handshake and then hangs.
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let peer = Peer { name: "still".into(), address: listener.local_addr().unwrap().to_string() };
-    let still = tokio::spawn(async move {
+    let stalled = tokio::spawn(async move {
         let (tcp, _) = listener.accept().await.unwrap();
         let party = Party { cluster: "c".into(), of: None, node: Some(9), name: "still".into() };
-        let own = Credentials { me: party, secret: None, within_tls: false, speech: Speech::OWN };
+        let own = Credentials { me: party, secret: None, within_tls: false, protocol: Protocol::OWN };
         let _secured = handshake::answer(tcp, &own, 1000, |_| Ok(()), |_| None).await.ok().unwrap();
         std::future::pending::<()>().await;
     });
     let answer = ask(&near, &peer, Request::ReadIndex).await;
     assert!(matches!(answer, Err(LinkError::Lost { .. })), "{answer:?}");
     assert_eq!(near.counts().silent, 1);
-    still.abort();
+    stalled.abort();
 }
 
 #[tokio::test]
-async fn signs_of_life_keep_an_idle_connection() {
-    let pace = Pace { ask: Duration::from_millis(50), dead: Duration::from_secs(20), write: LIMIT };
-    let limits = Limits { pace, ..Limits::default() };
+async fn pings_keep_idle_connection_open() {
+    let timeouts =
+        Timeouts { ping_interval: Duration::from_millis(50), idle: Duration::from_secs(20), write: LIMIT };
+    let limits = Limits { timeouts, ..Limits::default() };
     let far = far_with(security(Some(SECRET)), limits).await;
     let near = Network::within("c".into(), "near".into(), security(Some(SECRET)), limits).await.unwrap();
     answered(&near, &far.peer).await;
@@ -112,7 +114,7 @@ async fn signs_of_life_keep_an_idle_connection() {
 }
 
 #[tokio::test]
-async fn tls_carries_requests_and_new_certificates_are_taken_without_a_restart() {
+async fn tls_certificates_reload_without_restart() {
     let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
     let (issuer, pem) = authority();
     let [here, there] = [&folders[0], &folders[1]].map(|folder| certificates(folder.path(), &issuer, &pem));
@@ -121,7 +123,7 @@ async fn tls_carries_requests_and_new_certificates_are_taken_without_a_restart()
     let first = near("c", tls(&here)).await;
     answered(&first, &far.peer).await;
 
-    // Another authority takes over on both sides; whoever has files of the old one is a stranger then.
+    // Rotate the CA on both sides. Certificates from the old CA are then rejected.
     let (issuer, pem) = authority();
     let stale = tempfile::tempdir().unwrap();
     let old = ["ca.pem", "cert.pem", "key.pem"].map(|name| {
@@ -140,15 +142,15 @@ async fn tls_carries_requests_and_new_certificates_are_taken_without_a_restart()
 }
 
 #[tokio::test]
-async fn what_was_asked_by_one_who_is_gone_is_given_up() {
+async fn disconnect_cancels_running_requests() {
     let far = far().await;
     let near = near("c", security(Some(SECRET))).await;
     let before = alive();
     answered(&near, &far.peer).await;
-    let (asking, peer) = (near.clone(), far.peer.clone());
-    // It would wait for two minutes.
+    let (caller, peer) = (near.clone(), far.peer.clone());
+    // Unless cancelled, this request would run for two minutes.
     let follow = Request::Follow { after: Index(0), wait: LIMIT };
-    let waiting = tokio::spawn(async move { asking.call(&peer, call(follow), LIMIT * 2).await });
+    let waiting = tokio::spawn(async move { caller.call(&peer, call(follow), LIMIT * 2).await });
     counted(&far.network, |counts| counts.frames_in >= 2).await;
     waiting.abort();
     drop(near);

@@ -1,11 +1,11 @@
-//! The log of one disk: numbered files of records, the newest of which is appended to.
+//! Write-ahead log: numbered segment files of records, of which the newest is appended to.
 //!
-//! **Invariants**
-//! - [`Journal::append`] with `sync` returns after the record is durable. What is appended without is durable with the next.
-//! - A torn record is cut off only at the very end and only if it was never acknowledged, as far as the [`mark`] knows.
-//!   Whatever else does not check is refused by [`JournalError::Corrupt`] and left as it is.
-//! - Behind the last record a file may have zeros, which are no record.
-//! - A failed append leaves nothing behind, so it can be repeated once there is room.
+//! Invariants:
+//! - [`Wal::append`] with `sync` returns once the record and all earlier ones are durable.
+//! - A torn record is truncated only at the tail, and only if the [`mark`] does not show it as acknowledged. Any other
+//!   damage fails with [`JournalError::Corrupt`] and leaves the files untouched.
+//! - A segment may end in preallocated zeros.
+//! - A failed append is rolled back, so it can be retried once there is space.
 mod frame;
 mod mark;
 mod open;
@@ -21,40 +21,23 @@ pub(crate) use self::{
 };
 use super::disk::{Disk, DiskFile};
 
-/// Bytes after which a new file is begun.
-const SEGMENT: u64 = 4 << 20;
+/// Size at which a new segment is started.
+const SEGMENT_BYTES: u64 = 4 << 20;
 
-/// The log on disk cannot be used.
+/// The on-disk Raft log is unusable.
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
-    /// What is on disk is not what was written: data that was acknowledged is lost.
+    /// A file is corrupt, and acknowledged data is lost.
     #[error(
-        "{file} is damaged at byte {offset} ({reason}); the node must be replaced by one with an empty disk"
+        "{file} is corrupt at byte {offset} ({reason}); replace the node with one that has an empty disk"
     )]
-    Corrupt {
-        /// The file.
-        file: String,
-        /// Where.
-        offset: u64,
-        /// What is wrong.
-        reason: String,
-    },
-    /// It was written by a newer version.
-    #[error("{file} was written by another version (schema {schema})")]
-    OtherVersion {
-        /// The file.
-        file: String,
-        /// The schema in it.
-        schema: u16,
-    },
-    /// The disk cannot be read or written.
-    #[error("cannot {action} the log")]
-    Io {
-        /// What was tried.
-        action: &'static str,
-        /// What the system said.
-        source: io::Error,
-    },
+    Corrupt { file: String, offset: u64, reason: String },
+    /// A file was written by a newer version.
+    #[error("{file} was written by a newer version (schema {schema})")]
+    OtherVersion { file: String, schema: u16 },
+    /// An I/O operation failed.
+    #[error("failed to {action} the Raft log")]
+    Io { action: &'static str, source: io::Error },
 }
 
 impl JournalError {
@@ -62,31 +45,30 @@ impl JournalError {
         move |source| Self::Io { action, source }
     }
 
-    /// Whether it is worth trying again, once there is room.
+    /// Whether the disk is full, in which case the operation can be retried.
     pub(crate) fn is_full(&self) -> bool {
         matches!(self, Self::Io { source, .. } if super::disk::is_full(source))
     }
 }
 
-/// The open log.
 #[derive(Debug)]
-pub(crate) struct Journal {
+pub(crate) struct Wal {
     disk: Arc<dyn Disk>,
     mark: Mark,
-    /// Numbers of the files, and the last entry before each.
+    /// Each segment's number, and the index of the last entry before it.
     segments: VecDeque<(u64, Option<u64>)>,
     file: Box<dyn DiskFile>,
     number: u64,
     length: u64,
-    /// Bytes of the file with the zeros behind its records.
+    /// File size, including preallocated zeros.
     filled: u64,
     sequence: u64,
-    /// The frames at the end that were not synced yet: a failed sync may lose them, so they are written again.
+    /// Frames written since the last sync. They are rewritten before the next, since a failed sync may lose them.
     unsynced: Vec<u8>,
 }
 
-impl Journal {
-    /// Appends a record; `summary` is what the log comes to with it.
+impl Wal {
+    /// Appends a record. `summary` is the state of the log including that record.
     pub(crate) fn append(
         &mut self,
         record: &Record,
@@ -95,18 +77,18 @@ impl Journal {
     ) -> Result<(), JournalError> {
         let frame = frame::write(record.schema(), self.sequence, record)
             .map_err(|reason| JournalError::Io { action: "encode", source: io::Error::other(reason) })?;
-        self.fill(self.length + frame.len() as u64);
+        self.preallocate(self.length + frame.len() as u64);
         if sync {
             let durable = self.length - self.unsynced.len() as u64;
             self.unsynced.extend(&frame);
             if let Err(error) = self.file.write_at(durable, &self.unsynced).and_then(|()| self.file.sync()) {
                 self.unsynced.truncate(self.unsynced.len() - frame.len());
-                return self.take_back(error);
+                return self.roll_back(error);
             }
             self.unsynced.clear();
         } else {
             if let Err(error) = self.file.write_at(self.length, &frame) {
-                return self.take_back(error);
+                return self.roll_back(error);
             }
             self.unsynced.extend(&frame);
         }
@@ -118,37 +100,37 @@ impl Journal {
         if let Record::Purge(upto) = record {
             self.drop_segments(upto.index);
         }
-        if self.length > SEGMENT && self.unsynced.is_empty() {
-            // Not vital: the record above is durable already, so a full disk is left to the next append to find.
+        if self.length > SEGMENT_BYTES && self.unsynced.is_empty() {
+            // Not fatal: the record is already durable, and the next append will report a full disk.
             if let Err(error) = self.rotate(summary) {
-                tracing::warn!(%error, "cannot begin another log file");
+                tracing::warn!(%error, "failed to rotate Raft log segment");
             }
         }
         Ok(())
     }
 
-    /// Writes zeros behind `end` if it lies behind all there are.
-    fn fill(&mut self, end: u64) {
-        let ahead = self.disk.ahead().min(SEGMENT.saturating_sub(end));
+    /// Preallocates zeros after `end` once the previous preallocation is used up.
+    fn preallocate(&mut self, end: u64) {
+        let ahead = self.disk.ahead().min(SEGMENT_BYTES.saturating_sub(end));
         if end <= self.filled || ahead == 0 {
             return;
         }
         let zeros = vec![0; usize::try_from(ahead).unwrap_or_default()];
-        // It only saves time: whether there is room is for the record to find out.
+        // Only an optimization. If the disk is full, writing the record reports it.
         match self.file.write_at(end, &zeros) {
             Ok(()) => self.filled = end + ahead,
-            Err(error) => tracing::debug!(%error, "cannot make the log longer ahead of time"),
+            Err(error) => tracing::debug!(%error, "failed to preallocate Raft log segment"),
         }
     }
 
-    /// Removes what a failed append may have written.
-    fn take_back(&mut self, error: io::Error) -> Result<(), JournalError> {
-        self.file.set_len(self.length).map_err(JournalError::io("shorten"))?;
+    /// Truncates whatever a failed append may have written.
+    fn roll_back(&mut self, error: io::Error) -> Result<(), JournalError> {
+        self.file.set_len(self.length).map_err(JournalError::io("truncate"))?;
         self.filled = self.length;
         Err(JournalError::Io { action: "append to", source: error })
     }
 
-    /// Begins a new file.
+    /// Starts a new segment.
     fn rotate(&mut self, summary: &Summary) -> Result<(), JournalError> {
         let number = self.number + 1;
         let (file, length) = begin(&*self.disk, number, self.sequence, summary)?;
@@ -161,18 +143,18 @@ impl Journal {
 
     fn note_durable(&mut self) {
         if let Err(error) = self.mark.set((self.number, self.length)) {
-            tracing::debug!(%error, "cannot note how much of the log is durable");
+            tracing::debug!(%error, "failed to update Raft log high-water mark");
         }
     }
 
-    /// Removes files whose entries are all in a snapshot.
+    /// Removes segments whose entries are all purged.
     fn drop_segments(&mut self, purged: u64) {
         while let (Some(&(number, _)), Some(&(_, before))) = (self.segments.front(), self.segments.get(1)) {
             if before.is_some_and(|before| before > purged) {
                 return;
             }
             if let Err(error) = self.disk.remove(&name(number)) {
-                tracing::warn!(%error, number, "cannot remove an old log file");
+                tracing::warn!(%error, number, "failed to remove old Raft log segment");
                 return;
             }
             self.segments.pop_front();
@@ -184,7 +166,7 @@ fn name(number: u64) -> String {
     format!("log-{number:016}")
 }
 
-/// Makes the file of this number, durably.
+/// Durably creates segment `number` with its `Start` record.
 fn begin(
     disk: &dyn Disk,
     number: u64,
@@ -202,6 +184,6 @@ fn begin(
         disk.sync()?;
         Ok(file)
     };
-    let file = write().map_err(JournalError::io("begin a file of"))?;
+    let file = write().map_err(JournalError::io("create a segment of"))?;
     Ok((file, frame.len() as u64))
 }

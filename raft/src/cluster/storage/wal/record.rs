@@ -1,7 +1,8 @@
-//! What is written to the log of a disk, and what all of it adds up to.
+//! Write-ahead log records and the state that replaying them produces.
 //!
-//! **Invariants**: [`Contents::apply`] is the only reading of a record: a running node and a restarted one agree. The
-//! indexes of entries only grow; that none is missing is for the frames around the records to tell.
+//! Invariants:
+//! - Only [`Contents::apply`] interprets records, so a running node and a restarted one agree.
+//! - Entry indexes strictly increase. Gaps are detected by the frames' sequence numbers, not here.
 use std::collections::VecDeque;
 
 use openraft::EntryPayload;
@@ -11,25 +12,25 @@ use crate::cluster::types::{ClusterId, LogId, NodeId, TypeConfig, Vote};
 
 pub(crate) type LogEntry = openraft::Entry<TypeConfig>;
 
-/// One step.
+/// One change to the log.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum Record {
-    /// The first of each file: what all earlier files came to.
+    /// First record of each segment: the summary of all earlier segments.
     Start(Summary),
-    /// The node belongs to another cluster, or to none.
+    /// The node's cluster id was set or cleared.
     Cluster(Option<ClusterId>),
-    /// The node has voted.
+    /// The node's vote changed.
     Vote(Vote),
-    /// Entries were appended, and what was known to be committed by then.
+    /// Appended entries, with the commit index known at the time.
     Entries { committed: Option<LogId>, entries: Vec<LogEntry> },
-    /// Entries from this index on were overruled.
+    /// Entries from this index on conflicted with the leader's and were removed.
     Truncate(u64),
-    /// Entries up to this one are in a snapshot.
+    /// Entries up to and including this one are in a snapshot.
     Purge(LogId),
 }
 
 impl Record {
-    /// Number of its shape: that of the newest command in it.
+    /// Schema version of the record: the highest among its commands.
     pub(crate) fn schema(&self) -> u16 {
         let Self::Entries { entries, .. } = self else { return 1 };
         let batches = entries.iter().filter_map(|entry| match &entry.payload {
@@ -40,7 +41,7 @@ impl Record {
     }
 }
 
-/// Everything but the entries.
+/// Log metadata: everything except the entries.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Summary {
     pub(crate) node: NodeId,
@@ -51,7 +52,6 @@ pub(crate) struct Summary {
     pub(crate) last: Option<LogId>,
 }
 
-/// What a log holds.
 #[derive(Debug, Default)]
 pub(crate) struct Contents {
     pub(crate) summary: Summary,
@@ -59,7 +59,7 @@ pub(crate) struct Contents {
 }
 
 impl Contents {
-    /// Takes a step; `Err` says what cannot be.
+    /// Applies a record. `Err` describes an inconsistency.
     pub(crate) fn apply(&mut self, record: Record) -> Result<(), &'static str> {
         match record {
             Record::Start(summary) if self.summary == Summary::default() => {
@@ -69,7 +69,7 @@ impl Contents {
             Record::Start(summary) => {
                 let fits = |one: &Summary| (one.node, one.cluster, one.vote, one.last);
                 if fits(&summary) != fits(&self.summary) {
-                    return Err("the file does not continue the one before");
+                    return Err("segment does not continue the previous one");
                 }
                 self.summary.committed = self.summary.committed.max(summary.committed);
             }
@@ -82,11 +82,11 @@ impl Contents {
                 }
             }
             Record::Truncate(since) => {
-                self.entries.truncate(self.place(since));
+                self.entries.truncate(self.position(since));
                 self.summary.last = self.entries.back().map(|entry| entry.log_id).or(self.summary.purged);
             }
             Record::Purge(upto) => {
-                // What comes after an entry that is in a snapshot, but not here, was overruled.
+                // If the snapshot's last entry is not in this log, any entries after it conflict with the leader's.
                 if self.summary.last.is_some_and(|last| last < upto) {
                     self.entries.clear();
                 }
@@ -105,24 +105,24 @@ impl Contents {
 
     fn append(&mut self, entry: LogEntry) -> Result<(), &'static str> {
         if self.summary.purged.is_some_and(|purged| entry.log_id.index <= purged.index) {
-            return Ok(()); // It is in a snapshot.
+            return Ok(()); // Already in the snapshot.
         }
         if self.summary.last.is_some_and(|last| entry.log_id.index <= last.index) {
-            return Err("an entry is there twice");
+            return Err("duplicate entry index");
         }
         self.summary.last = Some(entry.log_id);
         self.entries.push_back(entry);
         Ok(())
     }
 
-    /// Place of the first entry with this index or a greater one.
-    fn place(&self, index: u64) -> usize {
+    /// Position of the first entry at or after `index`.
+    fn position(&self, index: u64) -> usize {
         self.entries.partition_point(|entry| entry.log_id.index < index)
     }
 
-    /// The entries with these indexes, as far as they are here.
+    /// Returns the available entries in `from..until`.
     pub(crate) fn range(&self, from: u64, until: u64) -> Vec<LogEntry> {
-        let (from, until) = (self.place(from), self.place(until));
+        let (from, until) = (self.position(from), self.position(until));
         self.entries.iter().skip(from).take(until.saturating_sub(from)).cloned().collect()
     }
 }
@@ -139,14 +139,14 @@ mod tests {
     }
 
     #[test]
-    fn what_was_overruled_goes_with_what_a_snapshot_holds() {
+    fn purge_drops_conflicting_entries() {
         let mut contents = Contents::default();
         let mut add = |entries: Vec<LogEntry>| {
             contents.apply(Record::Entries { committed: None, entries }).unwrap();
             contents.range(0, u64::MAX).len()
         };
         assert_eq!(add((1..=8).map(|index| entry(1, index)).collect()), 8);
-        // It was installed, and the power was cut before what it overruled was gone.
+        // A snapshot was installed, and power was lost before the conflicting entries were truncated.
         contents.apply(Record::Purge(entry(2, 3).log_id)).unwrap();
         assert_eq!(contents.range(0, u64::MAX), []);
         assert_eq!(contents.summary.last, Some(entry(2, 3).log_id));

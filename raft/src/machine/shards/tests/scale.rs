@@ -1,6 +1,6 @@
-//! Thousands of members that come and go by chance: how little moves, and how long the decision takes.
+//! Randomized tests of shard movement and rebalance time with thousands of members.
 //!
-//! A failure names its seed; `COORDINATOR_SEED=N` runs that one alone.
+//! A failure prints its seed. `COORDINATOR_SEED=N` runs only that seed.
 use std::{collections::BTreeSet, time::Duration};
 
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng, seq::SliceRandom as _};
@@ -11,32 +11,32 @@ use super::*;
 use crate::Index;
 
 const ALL: u16 = 4096;
-const CROWD: usize = 5000;
-/// Comings and goings for one seed.
+const MANY_MEMBERS: usize = 5000;
+/// Joins and leaves per seed.
 const STEPS: usize = 60;
-/// Most that a decision may take, in a build without optimizations on a busy machine; it is some milliseconds.
-const QUICK: Duration = Duration::from_millis(250);
+/// Time limit for a rebalance in a debug build on a busy machine. It normally takes a few milliseconds.
+const REBALANCE_LIMIT: Duration = Duration::from_millis(250);
 
-/// Members in the order in which they came, and the shards.
-struct Crowd {
+/// A group's members, in join order, and its shards.
+struct TestGroup {
     members: Vec<SessionId>,
     shards: Shards,
-    chance: StdRng,
+    rng: StdRng,
     index: u64,
-    /// How long each decision took.
+    /// Duration of each rebalance.
     times: Vec<Duration>,
 }
 
-impl Crowd {
+impl TestGroup {
     fn of(count: usize, seed: u64) -> Self {
-        let mut chance = StdRng::seed_from_u64(seed);
-        let members = (0..count).map(|_| SessionId(Uuid::from_u128(chance.random()))).collect();
-        let mut crowd = Self { members, shards: Shards::unowned(ALL), chance, index: 0, times: Vec::new() };
-        crowd.decide();
-        crowd
+        let mut rng = StdRng::seed_from_u64(seed);
+        let members = (0..count).map(|_| SessionId(Uuid::from_u128(rng.random()))).collect();
+        let mut group = Self { members, shards: Shards::unowned(ALL), rng, index: 0, times: Vec::new() };
+        group.rebalance();
+        group
     }
 
-    fn decide(&mut self) {
+    fn rebalance(&mut self) {
         self.index += 1;
         let (token, epoch) = (Token::new(0, Index(self.index)), Epoch::new(0, Index(self.index)));
         let began = Instant::now();
@@ -44,29 +44,29 @@ impl Crowd {
         self.times.push(began.elapsed());
     }
 
-    /// Owners, and who is to own each in the end.
-    fn dealt(&self) -> (Vec<SessionId>, Vec<SessionId>) {
+    /// Each shard's current owner and its owner after pending releases.
+    fn assignment(&self) -> (Vec<SessionId>, Vec<SessionId>) {
         let slots = self.shards.0.iter().map(|slot| slot.expect("every shard has an owner"));
-        slots.map(|slot| (slot.owner, slot.heir())).unzip()
+        slots.map(|slot| (slot.owner, slot.target())).unzip()
     }
 
     fn join(&mut self) -> SessionId {
-        let newcomer = SessionId(Uuid::from_u128(self.chance.random()));
+        let newcomer = SessionId(Uuid::from_u128(self.rng.random()));
         self.members.push(newcomer);
-        self.decide();
+        self.rebalance();
         newcomer
     }
 
     fn leave(&mut self) -> SessionId {
-        let at = self.chance.random_range(0..self.members.len());
+        let at = self.rng.random_range(0..self.members.len());
         let leaver = self.members.remove(at);
-        self.decide();
+        self.rebalance();
         leaver
     }
 
-    /// Some hand over what they were asked for.
+    /// Completes the releases of a random subset of owners.
     fn hand_over(&mut self) {
-        let mut asked: Vec<SessionId> = self
+        let mut releasers: Vec<SessionId> = self
             .shards
             .0
             .iter()
@@ -74,11 +74,11 @@ impl Crowd {
             .filter(|slot| slot.releasing.is_some())
             .map(|slot| slot.owner)
             .collect();
-        asked.shuffle(&mut self.chance);
-        asked.truncate(self.chance.random_range(0..=asked.len()));
+        releasers.shuffle(&mut self.rng);
+        releasers.truncate(self.rng.random_range(0..=releasers.len()));
         self.index += 1;
         let (token, epoch) = (Token::new(0, Index(self.index)), Epoch::new(0, Index(self.index)));
-        for owner in asked {
+        for owner in releasers {
             self.shards.hand_over(owner, epoch, token);
         }
     }
@@ -87,12 +87,12 @@ impl Crowd {
         usize::from(ALL).div_ceil(self.members.len())
     }
 
-    fn judge(&self, what: &str) {
+    fn check(&self, what: &str) {
         let members: BTreeSet<SessionId> = self.members.iter().copied().collect();
-        let (owners, heirs) = self.dealt();
-        assert!(owners.iter().chain(&heirs).all(|id| members.contains(id)), "{what}: an owner is gone");
+        let (owners, targets) = self.assignment();
+        assert!(owners.iter().chain(&targets).all(|id| members.contains(id)), "{what}: an owner is gone");
         let mut counts: BTreeMap<SessionId, usize> = members.iter().map(|&id| (id, 0)).collect();
-        heirs.iter().for_each(|heir| *counts.entry(*heir).or_default() += 1);
+        targets.iter().for_each(|target| *counts.entry(*target).or_default() += 1);
         let (least, most) = (counts.values().min(), counts.values().max());
         assert!(most.unwrap() - least.unwrap() <= 1, "{what}: {least:?} to {most:?}");
     }
@@ -108,34 +108,42 @@ fn seeds() -> Vec<u64> {
 }
 
 #[test]
-fn in_a_crowd_nobody_moves_but_who_must() {
+fn large_group_moves_only_necessary_shards() {
     for seed in seeds() {
-        for count in [64, CROWD] {
-            let mut crowd = Crowd::of(count, seed);
+        for count in [64, MANY_MEMBERS] {
+            let mut group = TestGroup::of(count, seed);
             for step in 0..STEPS {
                 let what = format!("seed {seed}, {count} members, step {step}");
-                let (owners, heirs) = crowd.dealt();
-                if crowd.chance.random_bool(0.5) {
-                    let newcomer = crowd.join();
-                    let (kept, dealt) = crowd.dealt();
-                    assert_eq!(moved(&owners, &kept), 0, "{what}: something moved before it was handed over");
-                    let due = dealt.iter().filter(|heir| **heir == newcomer).count();
-                    assert!(due <= crowd.share(), "{what}: one who came is due {due}");
-                    assert_eq!(moved(&heirs, &dealt), due, "{what}: something moves between others");
+                let (owners, targets) = group.assignment();
+                if group.rng.random_bool(0.5) {
+                    let newcomer = group.join();
+                    let (new_owners, assignment) = group.assignment();
+                    assert_eq!(moved(&owners, &new_owners), 0, "{what}: a shard moved before the hand-over");
+                    let due = assignment.iter().filter(|target| **target == newcomer).count();
+                    assert!(due <= group.share(), "{what}: the new member is assigned {due}");
+                    assert_eq!(
+                        moved(&targets, &assignment),
+                        due,
+                        "{what}: a shard moved between other members"
+                    );
                 } else {
-                    let leaver = crowd.leave();
-                    let (kept, dealt) = crowd.dealt();
-                    let had = heirs.iter().filter(|heir| **heir == leaver).count();
-                    assert!(had <= crowd.share() + 1, "{what}: one who left had {had}");
-                    assert_eq!(moved(&heirs, &dealt), had, "{what}: something moves between others");
+                    let leaver = group.leave();
+                    let (new_owners, assignment) = group.assignment();
+                    let had = targets.iter().filter(|target| **target == leaver).count();
+                    assert!(had <= group.share() + 1, "{what}: the departed member had {had}");
+                    assert_eq!(
+                        moved(&targets, &assignment),
+                        had,
+                        "{what}: a shard moved between other members"
+                    );
                     let orphans = owners.iter().filter(|owner| **owner == leaver).count();
-                    let changed = moved(&owners, &kept);
+                    let changed = moved(&owners, &new_owners);
                     assert!(changed <= orphans, "{what}: {changed} changed owners, {orphans} had to");
                 }
-                crowd.judge(&what);
-                if crowd.chance.random_bool(0.3) {
-                    crowd.hand_over();
-                    crowd.judge(&what);
+                group.check(&what);
+                if group.rng.random_bool(0.3) {
+                    group.hand_over();
+                    group.check(&what);
                 }
             }
         }
@@ -143,26 +151,26 @@ fn in_a_crowd_nobody_moves_but_who_must() {
 }
 
 #[test]
-fn a_decision_among_thousands_is_quick() {
-    let mut crowd = Crowd::of(CROWD, 7);
-    let at_once = crowd.times.remove(0);
+fn rebalancing_thousands_of_members_is_fast() {
+    let mut group = TestGroup::of(MANY_MEMBERS, 7);
+    let initial = group.times.remove(0);
     for _ in 0..20 {
-        crowd.join();
-        crowd.leave();
+        group.join();
+        group.leave();
     }
-    // One is held up now and then by whatever else runs here.
-    crowd.times.sort_unstable();
-    let (median, longest) = (crowd.times[crowd.times.len() / 2], crowd.times[crowd.times.len() - 1]);
-    println!("{CROWD} members: median {median:?}, longest {longest:?}; all at once {at_once:?}");
-    assert!(median < QUICK, "{median:?}");
-    assert!(at_once < QUICK * 40, "{at_once:?}");
-    // All but one leave and come back: what a partition that heals looks like.
-    let rest = crowd.members.split_off(1);
-    crowd.times.clear();
-    crowd.decide();
-    crowd.members.extend(rest);
-    crowd.decide();
-    crowd.judge("all are back");
-    println!("all but one leave and return: {:?}", crowd.times);
-    assert!(crowd.times.iter().all(|time| *time < QUICK * 40), "{:?}", crowd.times);
+    // Use the median, because other processes cause outliers.
+    group.times.sort_unstable();
+    let (median, longest) = (group.times[group.times.len() / 2], group.times[group.times.len() - 1]);
+    println!("{MANY_MEMBERS} members: median {median:?}, longest {longest:?}; all at once {initial:?}");
+    assert!(median < REBALANCE_LIMIT, "{median:?}");
+    assert!(initial < REBALANCE_LIMIT * 40, "{initial:?}");
+    // All but one member leave and rejoin, as in a partition that heals.
+    let rest = group.members.split_off(1);
+    group.times.clear();
+    group.rebalance();
+    group.members.extend(rest);
+    group.rebalance();
+    group.check("all are back");
+    println!("all but one leave and return: {:?}", group.times);
+    assert!(group.times.iter().all(|time| *time < REBALANCE_LIMIT * 40), "{:?}", group.times);
 }
