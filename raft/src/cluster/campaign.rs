@@ -61,7 +61,7 @@ impl Node {
         self.rpc_client
             .send(Some(to), &peer, Request::Campaign, self.timing.limit)
             .await
-            .map_err(|error| failed(format!("{peer} does not want to lead: {error}")))?;
+            .map_err(|error| failed(format!("{peer} refused leadership: {error}")))?;
         let elected = self.node_state.wait_for(|now| now.current_leader == Some(to));
         match timeout(self.timing.lease() * 3, elected).await {
             Ok(Some(_)) => Ok(to),
@@ -97,7 +97,8 @@ impl Node {
     fn other_voters(&self) -> Result<Vec<(NodeId, Peer)>, OperateError> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow();
-        let replication = metrics.replication.as_ref().ok_or_else(|| failed("this node does not lead"))?;
+        let replication =
+            metrics.replication.as_ref().ok_or_else(|| failed("this node is not the leader"))?;
         let membership = metrics.membership_config.membership();
         let others = membership.voter_ids().filter(|id| *id != self.id);
         let mut others: Vec<_> =
@@ -160,7 +161,7 @@ impl Node {
             || candidate != from
             || !from.is_some_and(|id| voters.contains(&id))
         {
-            let reason = "this is nobody's vote".to_owned();
+            let reason = "the vote names no candidate".to_owned();
             return Response::Refused(super::peer::Refusal::Unavailable { reason });
         }
         // An empty snapshot carries the vote past the lease check. It is older than the local state, so it is not

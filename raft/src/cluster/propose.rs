@@ -84,7 +84,7 @@ impl Node {
                 Attempt::Retry("not the leader".to_owned())
             }
             Ok(Err(error)) => Attempt::Failed(unknown(error.to_string())),
-            Err(_) => Attempt::Failed(unknown("not decided in time")),
+            Err(_) => Attempt::Failed(unknown("not committed in time")),
         }
     }
 
@@ -92,9 +92,9 @@ impl Node {
         let limit = deadline.saturating_duration_since(Instant::now());
         match self.rpc_client.send(Some(id), peer, Request::Submit(batch), limit).await {
             Ok(Response::Decided(answer)) => Attempt::Done(answer),
-            Ok(_) => Attempt::Failed(unknown("the leader answered something else")),
+            Ok(_) => Attempt::Failed(unknown("unexpected response from the leader")),
             Err(CallError::Refused(Refusal::NotLeader { .. })) => {
-                Attempt::Retry("the leader does not lead any more".to_owned())
+                Attempt::Retry("the leader stepped down".to_owned())
             }
             Err(CallError::Refused(Refusal::Unavailable { reason })) => Attempt::BackOff(reason),
             Err(CallError::Link(

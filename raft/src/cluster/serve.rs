@@ -52,7 +52,7 @@ impl Serve for Node {
             (Request::Unclaim(cluster), _) => Box::pin(self.unclaim(cluster)).await,
             (_, Some(refusal)) => Response::Refused(refusal),
             (Request::Append(rpc), None) if !is_contiguous(&rpc) => {
-                let reason = "entries are missing before those that were sent".to_owned();
+                let reason = "the log has a gap before the entries sent".to_owned();
                 Response::Refused(Refusal::Unavailable { reason })
             }
             (Request::Append(rpc), None) => Response::Append(self.raft.append_entries(rpc).await),

@@ -21,7 +21,7 @@ pub(crate) fn write(cluster: Option<ClusterId>, state: State) -> Result<Vec<u8>,
 pub(crate) fn read(bytes: &[u8]) -> Result<State, OperateError> {
     let bad = |reason: &str| OperateError::BadBackup { reason: reason.to_owned() };
     let frame = read_frame(bytes).map_err(bad)?.filter(|frame| frame.length() == bytes.len());
-    let frame = frame.ok_or_else(|| bad("its length does not fit"))?;
+    let frame = frame.ok_or_else(|| bad("its length is wrong"))?;
     if frame.schema != SCHEMA {
         return Err(bad("it was written by another version"));
     }

@@ -50,7 +50,7 @@ impl Node {
     async fn forward(&self, id: NodeId, peer: &Peer, operation: Operation) -> Outcome {
         match self.rpc_client.send(Some(id), peer, Request::Operate(operation), CATCH_UP_TIMEOUT * 2).await {
             Ok(Response::Operated(outcome)) => outcome,
-            Ok(_) => Err(failed("the leader answered something else")),
+            Ok(_) => Err(failed("unexpected response from the leader")),
             Err(error) => Err(failed(error)),
         }
     }
@@ -58,7 +58,7 @@ impl Node {
     /// Executes an operation on this node, which must be the leader.
     async fn operate_as_leader(&self, operation: Operation) -> Outcome {
         match operation {
-            Operation::Init { .. } | Operation::Status => Err(failed("not for the leader alone")),
+            Operation::Init { .. } | Operation::Status => Err(failed("not a leader operation")),
             Operation::Add { peer } => self.add(peer).await.map(Operated::Added),
             Operation::Promote { node } => self.promote(node).await,
             Operation::Remove { node } if node == self.id => self.leave().await,
@@ -110,7 +110,7 @@ impl Node {
                 Some(cluster) if cluster != own => Err(OperateError::Taken { peer: peer.clone(), cluster }),
                 _ => Ok(identity.node),
             },
-            Ok(_) => Err(failed("the peer answered something else")),
+            Ok(_) => Err(failed("unexpected response from the peer")),
             Err(CallError::Refused(Refusal::OtherCluster { cluster: Some(cluster) })) => {
                 Err(OperateError::Taken { peer: peer.clone(), cluster })
             }
@@ -190,13 +190,13 @@ impl Node {
                 let metrics = self.raft.metrics();
                 let metrics = metrics.borrow();
                 let replication = metrics.replication.as_ref();
-                let replication = replication.ok_or_else(|| failed("this node does not lead any more"))?;
+                let replication = replication.ok_or_else(|| failed("this node is no longer the leader"))?;
                 (metrics.last_log_index, replication.get(&node).copied().flatten())
             };
             match (last, matched) {
                 (Some(last), Some(matched)) if matched.index + max_lag >= last => return Ok(()),
                 (None, _) => return Ok(()),
-                _ if Instant::now() > until => return Err(failed("the node does not catch up")),
+                _ if Instant::now() > until => return Err(failed("the node did not catch up with the log")),
                 _ => sleep(Duration::from_millis(5)).await,
             }
         }

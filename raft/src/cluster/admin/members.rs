@@ -59,10 +59,10 @@ impl Node {
         match timeout(self.timing.limit, self.raft.change_membership(change, false)).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
-                Err(failed("this node does not lead any more"))
+                Err(failed("this node is no longer the leader"))
             }
             Ok(Err(error)) => Err(failed(error)),
-            Err(_) => Err(failed("not decided in time; it may be yet")),
+            Err(_) => Err(failed("not committed in time; outcome unknown")),
         }
     }
 
@@ -74,12 +74,12 @@ impl Node {
             return Ok(());
         }
         if *now.membership_config.log_id() > self.raft.metrics().borrow().last_applied {
-            return Err(failed("an earlier change of voters is not decided yet"));
+            return Err(failed("an earlier membership change is still in progress"));
         }
         let next = now.membership_config.membership().get_joint_config().last();
         if next.is_some_and(|next| !next.contains(&self.id)) {
             self.transfer(None).await?;
-            return Err(failed("this node is to leave, and does not lead any more"));
+            return Err(failed("this node is being removed and has stepped down"));
         }
         self.write_change(ChangeMembers::AddVoterIds(BTreeSet::new())).await
     }
@@ -99,6 +99,6 @@ impl Node {
             return Ok(());
         }
         let silent = silent.join(", ");
-        Err(failed(format!("the voters that remain would be no quorum, as these do not answer: {silent}")))
+        Err(failed(format!("the remaining voters would have no quorum; unreachable: {silent}")))
     }
 }

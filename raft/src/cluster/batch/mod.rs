@@ -165,7 +165,7 @@ async fn commit_batch<D: Commit>(commit: Arc<D>, submissions: Vec<Submission>) {
     let (mut commands, mut live) = (Vec::with_capacity(size), Vec::with_capacity(submissions.len()));
     for one in submissions.into_iter().filter(|one| !one.done.is_closed()) {
         if one.deadline <= now {
-            drop(one.done.send(Err(unavailable("nobody decided in time"))));
+            drop(one.done.send(Err(unavailable("the batch was not committed in time"))));
             continue;
         }
         deadline = Some(deadline.map_or(one.deadline, |earliest: Instant| earliest.min(one.deadline)));

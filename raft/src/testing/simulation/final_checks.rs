@@ -49,9 +49,13 @@ pub(super) async fn end(hosts: &Arc<Hosts>) {
     within(hosts, "L1", "one leader is known", ELECTION_LIMIT, async || hosts.leader_is_known().await).await;
     world.close();
     hosts.retire_removed_nodes().await;
-    within(hosts, "L2", "everybody who lives has a seat, and nothing else moves", SETTLE_LIMIT, async || {
-        hosts.is_settled().await
-    })
+    within(
+        hosts,
+        "L2",
+        "every live member is in the group, and the group is stable",
+        SETTLE_LIMIT,
+        async || hosts.is_settled().await,
+    )
     .await;
     // A lock whose holder died stays held until it expires.
     let longest = TTLS.iter().max().copied().unwrap_or_default();

@@ -234,7 +234,7 @@ impl Hosts {
     /// Runs an operator command on host `at`.
     pub(super) async fn operate(&self, at: usize, operation: Operation) -> Result<Operated, OperateError> {
         let name = format!("{operation:?}").chars().take(60).collect::<String>();
-        let down = OperateError::Failed { reason: "nobody is up there".to_owned() };
+        let down = OperateError::Failed { reason: "no node is running there".to_owned() };
         let node = self.node(at).await.ok_or(down)?;
         let outcome = node.operate(operation).await;
         let result = outcome.as_ref().map_or_else(ToString::to_string, |_| "done".to_owned());

@@ -78,7 +78,7 @@ impl World {
     pub(super) fn record_view(&self, host_id: usize, view: &Arc<View>, last: &mut Epoch) {
         if view.epoch < *last {
             let (group, epoch) = (&view.group, view.epoch);
-            self.trace.violation("S10", format_args!("{host_id} was told of {group} {epoch} after {last}"));
+            self.trace.violation("S10", format_args!("{host_id} saw {group} {epoch} after {last}"));
         }
         *last = view.epoch;
         self.saw(Seen::View(host_id, view.clone()));
@@ -97,7 +97,7 @@ impl World {
                     let session = short(*session);
                     self.trace.violation(
                         "S8",
-                        format_args!("{session} was told of {lock} {token}, the log was not"),
+                        format_args!("{session} was granted {lock} {token}, which is not in the log"),
                     );
                 }
                 Seen::View(host_id, view) if view.epoch != Epoch::ZERO => {
