@@ -1,6 +1,6 @@
-//! The `ordain` command: reads its arguments, its configuration, and runs what was asked for.
+//! Entry point of the `ordain` binary.
 //!
-//! Exit codes: 0 fine, 1 failed, 2 wrong usage or configuration.
+//! Exit codes: 0 success, 1 failure, 2 invalid usage or configuration.
 #![forbid(unsafe_code)]
 
 mod cli;
@@ -9,7 +9,7 @@ use std::process::ExitCode;
 
 use mimalloc::MiMalloc;
 
-/// More requests a second than with the system's allocator; see `docs/performance.md`.
+/// Gives higher request throughput than the system allocator; see `docs/performance.md`.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 

@@ -1,4 +1,4 @@
-//! `ordain cluster`: the cluster of coordinators.
+//! `ordain cluster`: manages the Raft cluster of coordinators.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -10,38 +10,38 @@ use serde::Serialize;
 
 use super::Configured;
 
-/// `ordain cluster …`
 #[derive(Debug, Subcommand)]
 pub(super) enum ClusterCommand {
-    /// How the cluster stands: members, leader, groups with their shards, locks, refused strangers.
+    /// Show the cluster's members, leader, groups and their shards, locks, and refused connections.
     Status(Common),
-    /// Makes a cluster of all configured processes, none of which may belong to one. They do it themselves once all are there.
+    /// Bootstrap a cluster from all configured nodes, none of which may belong to one. This happens automatically once
+    /// all nodes are up.
     Init(Common),
-    /// Takes a new process in, as one that does not vote.
+    /// Add a new node as a learner (non-voting member).
     Add(Address),
-    /// Lets a member vote.
+    /// Promote a learner to voter.
     Promote(Named),
-    /// Takes a member out.
+    /// Remove a member.
     Remove(Named),
-    /// Puts a new process in the place of a member that will not come back.
+    /// Replace a permanently lost member with a new node.
     Replace(Replace),
-    /// Has another member lead.
+    /// Transfer leadership to another member.
     TransferLeader(Transfer),
-    /// Writes what the cluster has decided to a file.
+    /// Write the cluster's committed state to a backup file.
     Backup(InFile),
-    /// Makes every token from now on greater than all of the cluster that a backup is from.
+    /// Restore from a backup. New fencing tokens will exceed all tokens of the backed-up cluster.
     Restore(Restore),
 }
 
-/// What all of them take.
+/// Options shared by all cluster commands.
 #[derive(Debug, Args)]
 pub(super) struct Common {
     #[command(flatten)]
     from: Configured,
-    /// A process to ask first, if not one of the configured ones: host:port.
+    /// Node to contact in addition to, and before, the configured peers (host:port).
     #[arg(long, value_name = "ADDRESS")]
     at: Option<String>,
-    /// Answers in JSON.
+    /// Print the result as JSON.
     #[arg(long)]
     json: bool,
 }
@@ -50,7 +50,7 @@ pub(super) struct Common {
 pub(super) struct Address {
     #[command(flatten)]
     common: Common,
-    /// Where the new process listens: host:port.
+    /// Address of the new node (host:port).
     #[arg(value_name = "ADDRESS")]
     address: String,
 }
@@ -59,7 +59,7 @@ pub(super) struct Address {
 pub(super) struct Named {
     #[command(flatten)]
     common: Common,
-    /// The member, by name, address or id.
+    /// Name, address or id of the member.
     #[arg(value_name = "MEMBER")]
     member: String,
 }
@@ -68,10 +68,10 @@ pub(super) struct Named {
 pub(super) struct Replace {
     #[command(flatten)]
     common: Common,
-    /// The member that is gone, by name, address or id.
+    /// Name, address or id of the lost member.
     #[arg(value_name = "MEMBER")]
     member: String,
-    /// Where the new process listens: host:port.
+    /// Address of the new node (host:port).
     #[arg(value_name = "ADDRESS")]
     address: String,
 }
@@ -80,7 +80,7 @@ pub(super) struct Replace {
 pub(super) struct Transfer {
     #[command(flatten)]
     common: Common,
-    /// The member that is to lead, by name, address or id; any other than now if not given.
+    /// Name, address or id of the new leader. Defaults to any member other than the current leader.
     #[arg(value_name = "MEMBER")]
     member: Option<String>,
 }
@@ -89,7 +89,7 @@ pub(super) struct Transfer {
 pub(super) struct InFile {
     #[command(flatten)]
     common: Common,
-    /// The file.
+    /// Backup file to write.
     #[arg(value_name = "FILE")]
     file: PathBuf,
 }
@@ -98,7 +98,7 @@ pub(super) struct InFile {
 pub(super) struct Restore {
     #[command(flatten)]
     common: Common,
-    /// The backup.
+    /// Backup file to read.
     #[arg(value_name = "FILE")]
     file: PathBuf,
 }
@@ -118,29 +118,35 @@ impl ClusterCommand {
 
     pub(super) fn run(self) -> anyhow::Result<()> {
         let config = self.common().from.load()?;
-        super::in_system(async move {
+        super::run_in_system(async move {
             let common = self.common();
             let operator = Operator::new(&config, common.at.clone()).await?;
             if let Self::Status(_) = self {
                 let overview = operator.overview().await?;
-                return if common.json { json(&overview) } else { super::say(print(&overview)) };
+                return if common.json {
+                    json(&overview)
+                } else {
+                    super::print_stdout(format_overview(&overview))
+                };
             }
-            let done = self.carry_out(&operator).await?;
+            let outcome = self.execute(&operator).await?;
             if common.json {
-                return json(&done);
+                return json(&outcome);
             }
-            let leader = match done {
+            let leader = match outcome {
                 Operated::Transferred(node) => operator.overview().await.ok().and_then(|overview| {
                     let members = overview.status.members;
                     members.into_iter().find(|member| member.node == node).map(|member| member.peer.name)
                 }),
                 _ => None,
             };
-            super::say(leader.map_or_else(|| told(&done), |name| format!("{name} leads\n")))
+            super::print_stdout(
+                leader.map_or_else(|| format_outcome(&outcome), |name| format!("{name} is now the leader\n")),
+            )
         })
     }
 
-    async fn carry_out(&self, operator: &Operator) -> anyhow::Result<Operated> {
+    async fn execute(&self, operator: &Operator) -> anyhow::Result<Operated> {
         let operation = match self {
             Self::Status(_) => Operation::Status,
             Self::Init(_) => return Ok(operator.init().await?),
@@ -159,17 +165,17 @@ impl ClusterCommand {
                 Operation::TransferLeader { to }
             }
             Self::Backup(args) => {
-                let done = operator.operate(&Operation::Backup).await?;
-                let Operated::Backup(bytes) = &done else {
-                    anyhow::bail!("the cluster answered something else")
+                let outcome = operator.operate(&Operation::Backup).await?;
+                let Operated::Backup(bytes) = &outcome else {
+                    anyhow::bail!("unexpected response from the cluster")
                 };
                 std::fs::write(&args.file, bytes)
-                    .with_context(|| format!("cannot write {}", args.file.display()))?;
+                    .with_context(|| format!("failed to write {}", args.file.display()))?;
                 return Ok(Operated::Done);
             }
             Self::Restore(args) => {
                 let backup = std::fs::read(&args.file)
-                    .with_context(|| format!("cannot read {}", args.file.display()))?;
+                    .with_context(|| format!("failed to read {}", args.file.display()))?;
                 Operation::Restore { backup, floor: None }
             }
         };
@@ -178,29 +184,31 @@ impl ClusterCommand {
 }
 
 fn json(value: &impl Serialize) -> anyhow::Result<()> {
-    super::say(format_args!("{}\n", serde_json::to_string_pretty(value)?))
+    super::print_stdout(format_args!("{}\n", serde_json::to_string_pretty(value)?))
 }
 
-fn told(done: &Operated) -> String {
-    match done {
+fn format_outcome(outcome: &Operated) -> String {
+    match outcome {
         Operated::Done | Operated::Status(_) | Operated::Backup(_) => "done\n".to_owned(),
-        Operated::Initialized(cluster) => format!("cluster {cluster} is made\n"),
-        Operated::Added(node) => format!("added, its id is {node}\n"),
-        Operated::Transferred(node) => format!("{node} leads\n"),
-        Operated::Restored(incarnation) => format!("restored: tokens are of incarnation {incarnation} now\n"),
+        Operated::Initialized(cluster) => format!("cluster {cluster} initialized\n"),
+        Operated::Added(node) => format!("added with id {node}\n"),
+        Operated::Transferred(node) => format!("{node} is now the leader\n"),
+        Operated::Restored(incarnation) => {
+            format!("restored: tokens now use incarnation {incarnation}\n")
+        }
     }
 }
 
-fn print(overview: &Overview) -> String {
+fn format_overview(overview: &Overview) -> String {
     let status = &overview.status;
     let mut text = String::new();
     let cluster = status.cluster.map_or_else(|| "none yet".to_owned(), |cluster| cluster.to_string());
     let leader = status.members.iter().find(|member| Some(member.node) == status.leader);
     let leader = leader.map_or("none", |leader| leader.peer.name.as_str());
-    // Writing to a string cannot fail.
+    // Writing to a `String` cannot fail.
     let _ = writeln!(
         text,
-        "cluster {cluster}, leader {leader}, term {}, index {}, incarnation {}, {} sessions (as {} says)",
+        "cluster {cluster}, leader {leader}, term {}, index {}, incarnation {}, {} sessions (reported by {})",
         status.term, status.index, status.incarnation, status.sessions, status.peer.name
     );
     if let Some(trouble) = &status.trouble {
@@ -217,25 +225,24 @@ fn print(overview: &Overview) -> String {
             .answering
             .iter()
             .any(|one| one.identity.as_ref().is_some_and(|identity| identity.node == member.node));
-        let behind = match (status.last_log, member.matched) {
+        let lag = match (status.last_log, member.matched) {
             (Some(last), Some(matched)) => format!("{} behind", last.saturating_sub(matched)),
             _ => String::from("-"),
         };
         let answers = if answers { "answers" } else { "SILENT" };
         let (name, address) = (&member.peer.name, &member.peer.address);
-        let _ =
-            writeln!(text, "  {name:<20} {address:<24} {role:<8} {answers:<8} {behind:<10} {}", member.node);
+        let _ = writeln!(text, "  {name:<20} {address:<24} {role:<8} {answers:<8} {lag:<10} {}", member.node);
     }
     for one in &overview.answering {
         let id = one.identity.as_ref().map(|identity| identity.node);
         if !status.members.iter().any(|member| member.peer.address == one.address || Some(member.node) == id)
         {
-            let state = if one.identity.is_some() { "answers, is no member" } else { "SILENT, is no member" };
+            let state = if one.identity.is_some() { "answers, not a member" } else { "SILENT, not a member" };
             let _ = writeln!(text, "  {:<20} {:<24} {state}", "", one.address);
         }
     }
     for group in &status.groups {
-        print_group(&mut text, group);
+        write_group(&mut text, group);
     }
     if !status.locks.is_empty() {
         let _ = writeln!(text, "\nlocks");
@@ -264,14 +271,14 @@ fn print(overview: &Overview) -> String {
     text
 }
 
-fn print_group(text: &mut String, group: &GroupLine) {
+fn write_group(text: &mut String, group: &GroupLine) {
     let _ = writeln!(text, "\ngroup {}, epoch {}", group.group, group.epoch);
-    for seat in &group.members {
-        let spans: Vec<String> = seat.spans.iter().map(|(first, last)| format!("{first}-{last}")).collect();
-        let shards = match seat.shards {
+    for member in &group.members {
+        let spans: Vec<String> = member.spans.iter().map(|(first, last)| format!("{first}-{last}")).collect();
+        let shards = match member.shards {
             0 => String::new(),
             count => format!("{count} shards: {}", spans.join(" ")),
         };
-        let _ = writeln!(text, "  {} on {} {shards}", seat.member, seat.node);
+        let _ = writeln!(text, "  {} on {} {shards}", member.member, member.node);
     }
 }

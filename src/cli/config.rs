@@ -1,4 +1,4 @@
-//! `ordain config`: checks and shows the configuration.
+//! `ordain config`: validates and prints the configuration.
 
 use clap::Subcommand;
 use ordain::config::Config;
@@ -6,14 +6,13 @@ use ordain::deployment::check_files;
 
 use super::Configured;
 
-/// `ordain config …`
 #[derive(Debug, Subcommand)]
 pub(super) enum ConfigCommand {
-    /// Tells every mistake at once, or that there is none; reads the policy and pool files too.
+    /// Validate the configuration, the policy files and the pool file, and report all configuration errors.
     Check(Configured),
-    /// Prints the values in force, secrets left out.
+    /// Print the effective configuration, without secrets.
     Show(Configured),
-    /// Prints a file with every key, each commented out at its default.
+    /// Print a sample file with every key commented out at its default value.
     Sample,
 }
 
@@ -21,11 +20,11 @@ impl ConfigCommand {
     pub(super) fn run(self) -> anyhow::Result<()> {
         match self {
             Self::Check(from) => {
-                check_files(&from.load()?).map_err(super::WrongConfiguration)?;
-                super::say("the configuration is fine\n")
+                check_files(&from.load()?).map_err(super::InvalidConfigFile)?;
+                super::print_stdout("the configuration is valid\n")
             }
-            Self::Show(from) => super::say(from.sources().show()?),
-            Self::Sample => super::say(Config::sample()),
+            Self::Show(from) => super::print_stdout(from.sources().show()?),
+            Self::Sample => super::print_stdout(Config::sample()),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `ordain db`: the database's schema.
+//! `ordain db`: schema migrations and encryption of stored secrets.
 
 use clap::Subcommand;
 use ordain::deployment::open_store;
@@ -7,14 +7,13 @@ use ordain::store::repo::admin::secrets;
 
 use super::Configured;
 
-/// `ordain db …`
 #[derive(Debug, Subcommand)]
 pub(super) enum Db {
-    /// Brings the schema to this program's version. Starting a service does so too.
+    /// Migrate the schema to this binary's version. Services also do this at start-up.
     Migrate(Configured),
-    /// Tells which version the schema has and which this program wants.
+    /// Print the current schema version and the version this binary requires.
     Status(Configured),
-    /// Encrypts secrets that are plain, or encrypted with an older key, with the first of `[secrets] keys`.
+    /// Encrypt plaintext secrets, and re-encrypt those that use an older key, with the first of `[secrets] keys`.
     Seal(Configured),
 }
 
@@ -24,20 +23,23 @@ impl Db {
         let seal = matches!(self, Self::Seal(_));
         let (Self::Migrate(from) | Self::Status(from) | Self::Seal(from)) = self;
         let config = from.load()?;
-        super::in_system(async move {
+        super::run_in_system(async move {
             let store = open_store(&config).await?;
             if migrate {
                 super::migrate(&config, &store).await?;
             }
             if seal {
-                anyhow::ensure!(!config.secrets.keys.is_empty(), "[secrets] keys has no key to encrypt with");
+                anyhow::ensure!(
+                    !config.secrets.keys.is_empty(),
+                    "no encryption key is configured in [secrets] keys"
+                );
                 let sealed = store.transact(|tx| Box::pin(secrets::seal_all(tx))).await?;
-                return super::say(format_args!("{sealed} secrets encrypted\n"));
+                return super::print_stdout(format_args!("{sealed} secrets encrypted\n"));
             }
             let latest = Store::latest_version();
             let version =
                 store.schema_version().await?.map_or_else(|| String::from("none"), |v| v.to_string());
-            super::say(format_args!("schema: {version}, wanted: {latest}\n"))
+            super::print_stdout(format_args!("schema: {version}, wanted: {latest}\n"))
         })
     }
 }

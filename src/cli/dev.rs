@@ -1,4 +1,4 @@
-//! `ordain dev`: a working DNS service with nothing to set up.
+//! `ordain dev`: runs a complete DNS service without any configuration.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -12,16 +12,17 @@ use ordain::telemetry;
 use super::serve::run_until_stopped;
 use super::stop::Signals;
 
-/// Everything in one process: SQLite, in-process messages, no authentication, the built-in name server.
+/// Run all services in one process, with SQLite, the in-process transport, the built-in name server and no
+/// authentication.
 #[derive(Debug, Args)]
 pub(super) struct Dev {
-    /// Where the database and everything else is kept; made if it is not there.
+    /// Directory for the database and all other state. Created if missing.
     #[arg(long, value_name = "DIR", default_value = "ordain-data")]
     data_dir: PathBuf,
-    /// Where the API listens; 127.0.0.1:9001 if not given.
+    /// API listen address. Defaults to 127.0.0.1:9001.
     #[arg(long, value_name = "ADDR")]
     api: Option<SocketAddr>,
-    /// Where the name server listens, UDP and TCP; 127.0.0.1:5354 if not given.
+    /// DNS listen address (UDP and TCP). Defaults to 127.0.0.1:5354.
     #[arg(long, value_name = "ADDR")]
     dns: Option<SocketAddr>,
 }
@@ -29,21 +30,21 @@ pub(super) struct Dev {
 impl Dev {
     pub(super) fn run(self) -> anyhow::Result<()> {
         std::fs::create_dir_all(&self.data_dir)
-            .with_context(|| format!("cannot make the folder {}", self.data_dir.display()))?;
+            .with_context(|| format!("failed to create directory {}", self.data_dir.display()))?;
         let mut config = Sources::dev(&self.data_dir).load()?;
         config.api.listen = self.api.map_or(config.api.listen, |address| vec![address]);
         config.mdns.listen = self.dns.map_or(config.mdns.listen, |address| vec![address]);
         let _logging = telemetry::init(&config.log)?;
-        super::in_system(async move {
+        super::run_in_system(async move {
             let signals = Signals::new()?;
             let deployment = Deployment::start(config, &ServiceKind::ALL, Edges::real()).await?;
-            self.greet(&deployment);
+            self.print_greeting(&deployment);
             run_until_stopped(deployment, signals).await
         })
     }
 
-    /// What to try next, in commands that work when pasted.
-    fn greet(&self, deployment: &Deployment) {
+    /// Prints example commands that can be pasted into a shell.
+    fn print_greeting(&self, deployment: &Deployment) {
         let (Some(api), Some(dns)) = (deployment.api_address(), deployment.dns_address()) else { return };
         let (host, port, data) = (dns.ip(), dns.port(), self.data_dir.display());
         let greeting = format!(
@@ -59,11 +60,11 @@ In another terminal:
   openstack recordset create example.org. www --type A --record 192.0.2.1
   dig @{host} -p {port} www.example.org +short
 
-Stop with Ctrl-C; everything is kept for the next start.
+Stop with Ctrl-C; the data persists across restarts.
 "
         );
-        if let Err(error) = super::say(greeting) {
-            tracing::warn!(error = format!("{error:#}"), "nobody reads what to try next");
+        if let Err(error) = super::print_stdout(greeting) {
+            tracing::warn!(error = format!("{error:#}"), "failed to print the getting-started message");
         }
     }
 }

@@ -1,7 +1,8 @@
-//! The command line.
+//! Command-line interface.
 //!
-//! Invariants: nothing is started before the configuration has been checked as a whole; what people should read goes to
-//! standard output, logs to standard error.
+//! Invariants:
+//! - Nothing starts until the whole configuration has been validated.
+//! - Command output goes to stdout, logs go to stderr.
 
 mod cluster;
 mod config;
@@ -37,34 +38,34 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Everything in one process, with nothing to set up: API, name server and database in one folder.
+    /// Run the API, name server and database in one process, with no configuration and one data directory.
     Dev(dev::Dev),
-    /// Any subset of the services, as a configuration file says.
+    /// Run all or some of the services from a configuration file.
     Serve(serve::Serve),
-    /// The database's schema.
+    /// Manage the database schema and stored secrets.
     #[command(subcommand)]
     Db(db::Db),
-    /// The configuration.
+    /// Validate or print the configuration.
     #[command(subcommand)]
     Config(config::ConfigCommand),
-    /// Pools of name servers.
+    /// Manage name server pools.
     #[command(subcommand)]
     Pool(pool::PoolCommand),
-    /// Who may do what.
+    /// Inspect and test the access policy.
     #[command(subcommand)]
     Policy(policy::PolicyCommand),
-    /// The cluster of coordinators.
+    /// Manage the coordinator cluster.
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
-    /// Tokens of the strategy "token", for those without an identity service.
+    /// Manage API tokens for the "token" auth strategy, which needs no identity service.
     #[command(subcommand)]
     Token(token::TokenCommand),
-    /// Running services.
+    /// List and manage running service instances.
     #[command(subcommand)]
     Service(service::ServiceCommand),
 }
 
-/// Where the configuration comes from.
+/// Location of the configuration.
 #[derive(Debug, Args)]
 struct Configured {
     /// Configuration file (TOML); every key can also be set as `ORDAIN__SECTION__KEY`.
@@ -82,31 +83,31 @@ impl Configured {
     }
 }
 
-/// A file that the configuration names cannot be used.
+/// A file referenced by the configuration is unreadable or invalid.
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
-struct WrongConfiguration(StartError);
+struct InvalidConfigFile(StartError);
 
-/// Reads the command line and does what it says.
+/// Parses the command line and runs the command.
 pub(crate) fn run() -> ExitCode {
     let cli = Cli::parse();
     let outcome = match cli.command {
-        Command::Dev(dev) => dev.run().map(done),
-        Command::Serve(serve) => serve.run().map(done),
-        Command::Db(db) => db.run().map(done),
-        Command::Config(config) => config.run().map(done),
-        Command::Pool(pool) => pool.run().map(done),
+        Command::Dev(dev) => dev.run().map(success),
+        Command::Serve(serve) => serve.run().map(success),
+        Command::Db(db) => db.run().map(success),
+        Command::Config(config) => config.run().map(success),
+        Command::Pool(pool) => pool.run().map(success),
         Command::Policy(policy) => policy.run(),
-        Command::Cluster(cluster) => cluster.run().map(done),
-        Command::Service(service) => service.run().map(done),
-        Command::Token(token) => token.run().map(done),
+        Command::Cluster(cluster) => cluster.run().map(success),
+        Command::Service(service) => service.run().map(success),
+        Command::Token(token) => token.run().map(success),
     };
     match outcome {
         Ok(code) => code,
         Err(error) => {
-            // Nobody is left to tell that standard error is closed.
-            drop(writeln!(io::stderr(), "ordain: {}", explain(&error)));
-            if error.is::<ConfigError>() || error.is::<WrongConfiguration>() {
+            // If stderr is closed, there is nowhere to report that.
+            drop(writeln!(io::stderr(), "ordain: {}", format_error_chain(&error)));
+            if error.is::<ConfigError>() || error.is::<InvalidConfigFile>() {
                 ExitCode::from(2)
             } else {
                 ExitCode::FAILURE
@@ -115,20 +116,20 @@ pub(crate) fn run() -> ExitCode {
     }
 }
 
-fn done((): ()) -> ExitCode {
+fn success((): ()) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// The error and its causes, each told once: some tell their cause themselves.
-fn explain(error: &anyhow::Error) -> String {
-    error.chain().skip(1).fold(error.to_string(), |told, cause| {
+/// Formats the error chain, skipping causes that an outer message already includes.
+fn format_error_chain(error: &anyhow::Error) -> String {
+    error.chain().skip(1).fold(error.to_string(), |message, cause| {
         let cause = cause.to_string();
-        if told.contains(&cause) { told } else { format!("{told}: {cause}") }
+        if message.contains(&cause) { message } else { format!("{message}: {cause}") }
     })
 }
 
-/// Sees to it that the schema is this program's, by making it where there is none, if that is allowed. One that others still run with
-/// is left to `db migrate` and to services that start.
+/// Creates the schema in an empty database if `database.migrate` is set; otherwise checks its version. Upgrades are
+/// left to `db migrate` and service start-up, because other processes may still use the old schema.
 async fn prepare(config: &Config, store: &Store) -> Result<(), StartError> {
     let is_new = store.schema_version().await?.is_none();
     if config.database.migrate && is_new {
@@ -138,7 +139,7 @@ async fn prepare(config: &Config, store: &Store) -> Result<(), StartError> {
     }
 }
 
-/// Brings the schema to this program's version, if it is not there yet, while nobody else does.
+/// Migrates an outdated schema under the cluster's schema lock.
 async fn migrate(config: &Config, store: &Store) -> Result<(), StartError> {
     if store.schema_version().await? >= Some(Store::latest_version()) {
         return Ok(store.expect_schema().await?);
@@ -148,31 +149,34 @@ async fn migrate(config: &Config, store: &Store) -> Result<(), StartError> {
     singleton::alone(arbiter.as_deref(), &singleton::SCHEMA, ttl, migrate).await
 }
 
-/// Writes to standard output. A reader that wants no more of it is no failure.
-fn say(text: impl Display) -> anyhow::Result<()> {
+/// Writes to stdout, ignoring a broken pipe.
+fn print_stdout(text: impl Display) -> anyhow::Result<()> {
     let mut output = io::stdout().lock();
     match write!(output, "{text}").and_then(|()| output.flush()) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        written => written.context("cannot write to standard output"),
+        written => written.context("failed to write to standard output"),
     }
 }
 
-/// Runs `work` inside an actix system on a runtime of as many threads as there are cores, with as many open files as the
-/// system allows: every connection takes one or two, and the usual limit is a thousand.
-fn in_system<F: Future<Output = anyhow::Result<()>>>(work: F) -> anyhow::Result<()> {
+/// Runs `work` in an actix system with one runtime thread per core. Raises the open file limit first: each connection
+/// needs one or two descriptors, and the usual soft limit is 1024.
+fn run_in_system<F: Future<Output = anyhow::Result<()>>>(work: F) -> anyhow::Result<()> {
     if let Err(error) = rlimit::increase_nofile_limit(u64::MAX) {
-        tracing::warn!(%error, "the limit of open files stays as it is");
+        tracing::warn!(%error, "failed to raise the open file limit");
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().context("no runtime")?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .enable_all()
+        .build()
+        .context("failed to start the async runtime")?;
     let mut runtime = Some(runtime);
     System::with_tokio_rt(move || match runtime.take() {
         Some(runtime) => runtime,
-        None => unreachable!("actix asks for one runtime"),
+        None => unreachable!("actix requests the runtime only once"),
     })
     .block_on(work)
 }
 
-/// The file's text, or an error that names the file.
+/// Reads a file, adding its path to any error.
 fn read(path: &Path) -> anyhow::Result<String> {
-    std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
+    std::fs::read_to_string(path).with_context(|| format!("failed to read {}", path.display()))
 }

@@ -1,4 +1,4 @@
-//! `ordain policy`: which rules are in force, and what they say.
+//! `ordain policy`: lists and evaluates the effective policy rules.
 
 use std::process::ExitCode;
 
@@ -12,25 +12,24 @@ use ordain::remote::policy::Referee;
 
 use super::Configured;
 
-/// `ordain policy …`
 #[derive(Debug, Subcommand)]
 pub(super) enum PolicyCommand {
-    /// Lists the rules in force, one per line: name, text, and the file and line it is from.
+    /// List the effective rules, one per line: name, expression, and source file and line.
     List {
-        /// Only those that are not built in.
+        /// List only rules defined in policy files.
         #[arg(long)]
         changed: bool,
         #[command(flatten)]
         from: Configured,
     },
-    /// Tells whether a caller may do something: prints `allowed`, `forbidden` or `wrong scope`; the exit code is 0 if he may.
+    /// Evaluate a rule for a caller. Prints `allowed`, `forbidden` or `wrong scope`; exits with 0 only if allowed.
     Check(Box<Question>),
 }
 
-/// Who does what to what.
+/// The rule, caller and target to evaluate.
 #[derive(Debug, Args)]
 pub(super) struct Question {
-    /// The rule, as `ordain policy list` names it.
+    /// Rule name, as shown by `ordain policy list`.
     rule: Rule,
     /// The caller's roles.
     #[arg(long, value_name = "NAMES", value_delimiter = ',')]
@@ -41,13 +40,14 @@ pub(super) struct Question {
     /// The caller's user id.
     #[arg(long, value_name = "ID")]
     user: Option<String>,
-    /// What the caller's token is for: project, domain or system.
+    /// Scope of the caller's token: project, domain or system.
     #[arg(long, value_name = "SCOPE", default_value = "project", value_parser = scope)]
     scope: TokenScope,
-    /// The caller asks for all projects.
+    /// Evaluate as a request for all projects.
     #[arg(long)]
     all_projects: bool,
-    /// What is known of the thing, such as `project_id=p1`, `zone_type=PRIMARY`, `zone_shared=true`; without any it is the caller's own.
+    /// Target attribute, such as `project_id=p1`, `zone_type=PRIMARY` or `zone_shared=true`. By default the target
+    /// belongs to the caller's project.
     #[arg(long, value_name = "KEY=VALUE", value_parser = attribute)]
     target: Vec<(String, String)>,
     #[command(flatten)]
@@ -58,47 +58,47 @@ impl PolicyCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         match self {
             Self::List { changed, from } => list(&from, changed).map(|()| ExitCode::SUCCESS),
-            Self::Check(question) => check(&question),
+            Self::Check(args) => check(&args),
         }
     }
 }
 
 fn list(from: &Configured, changed: bool) -> anyhow::Result<()> {
-    let (policy, origins) = load_with_origins(&from.load()?).map_err(super::WrongConfiguration)?;
+    let (policy, origins) = load_with_origins(&from.load()?).map_err(super::InvalidConfigFile)?;
     let lines = policy.texts().filter_map(|(name, text)| match origins.get(name) {
         Some(origin) => Some(format!("{name}\t{}\t{origin}\n", text.trim())),
         None if changed => None,
         None => Some(format!("{name}\t{text}\tbuilt in\n")),
     });
-    super::say(lines.collect::<String>())
+    super::print_stdout(lines.collect::<String>())
 }
 
-fn check(question: &Question) -> anyhow::Result<ExitCode> {
-    let config = question.from.load()?;
-    let (policy, _) = load_with_origins(&config).map_err(super::WrongConfiguration)?;
+fn check(args: &Question) -> anyhow::Result<ExitCode> {
+    let config = args.from.load()?;
+    let (policy, _) = load_with_origins(&config).map_err(super::InvalidConfigFile)?;
     let caller = Identity {
-        user: question.user.clone(),
-        project: question.project.clone().map(ProjectId::new),
-        roles: question.roles.clone(),
-        scope: question.scope,
-        flags: CallerFlags { all_projects: question.all_projects, ..CallerFlags::default() },
+        user: args.user.clone(),
+        project: args.project.clone().map(ProjectId::new),
+        roles: args.roles.clone(),
+        scope: args.scope,
+        flags: CallerFlags { all_projects: args.all_projects, ..CallerFlags::default() },
         ..Identity::default()
     };
     let mut target = Target::default();
-    if question.target.is_empty() {
+    if args.target.is_empty() {
         target = Target::owned_by(caller.project.as_ref());
     }
-    for (key, value) in &question.target {
-        target.set(key, value).with_context(|| format!("no rule can ask for {key}"))?;
+    for (key, value) in &args.target {
+        target.set(key, value).with_context(|| format!("unknown target attribute {key}"))?;
     }
-    let runtime = tokio::runtime::Runtime::new().context("no runtime")?;
+    let runtime = tokio::runtime::Runtime::new().context("failed to start the async runtime")?;
     let referee = Referee::new(PolicyInForce::new(policy), &config.policy, runtime.handle().clone())?;
-    let (word, code) = match runtime.block_on(referee.decide(question.rule, &caller, &target))? {
+    let (word, code) = match runtime.block_on(referee.decide(args.rule, &caller, &target))? {
         Decision::Allowed => ("allowed", ExitCode::SUCCESS),
         Decision::Forbidden => ("forbidden", ExitCode::FAILURE),
         Decision::WrongScope => ("wrong scope", ExitCode::FAILURE),
     };
-    super::say(format_args!("{word}\n"))?;
+    super::print_stdout(format_args!("{word}\n"))?;
     Ok(code)
 }
 

@@ -1,4 +1,4 @@
-//! `ordain pool`: pools of name servers.
+//! `ordain pool`: manages name server pools.
 
 use std::fs::{OpenOptions, Permissions};
 use std::io::Write as _;
@@ -20,64 +20,59 @@ use ordain::store::repo;
 
 use super::Configured;
 
-/// `ordain pool …`
 #[derive(Debug, Subcommand)]
 pub(super) enum PoolCommand {
-    /// Makes the pools what a pool file says.
+    /// Create and update pools to match a pool file.
     Update(Update),
-    /// Prints a pool as a pool file, without its secrets.
+    /// Print a pool in pool file format, with secrets masked.
     Show(Show),
-    /// Writes all pools to a pool file that can be used, secrets included.
+    /// Export all pools as a usable pool file, including secrets.
     Generate(Generate),
-    /// Has every zone of a pool looked for on its name servers, and given to those that lack it.
+    /// Check every zone of a pool on its name servers, and add it to those that lack it.
     Recheck(Recheck),
 }
 
-/// `ordain pool update`
 #[derive(Debug, Args)]
 pub(super) struct Update {
     #[command(flatten)]
     from: Configured,
-    /// The pool file; the configured one if not given.
+    /// Pool file to apply. Defaults to the configured one.
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
-    /// Only tells what would change.
+    /// Print the changes without applying them.
     #[arg(long)]
     dry_run: bool,
-    /// Removes pools that the file does not mention; refused while they have zones.
+    /// Delete pools that are not in the file. Fails if such a pool still has zones.
     #[arg(long)]
     delete: bool,
 }
 
-/// `ordain pool show`
 #[derive(Debug, Args)]
 pub(super) struct Show {
     #[command(flatten)]
     from: Configured,
-    /// Which pool; the default one if not given.
+    /// Pool id. Defaults to the default pool.
     #[arg(long, value_name = "ID", conflicts_with = "all")]
     pool_id: Option<PoolId>,
-    /// All pools.
+    /// Show all pools.
     #[arg(long)]
     all: bool,
 }
 
-/// `ordain pool generate`
 #[derive(Debug, Args)]
 pub(super) struct Generate {
     #[command(flatten)]
     from: Configured,
-    /// Where to write to; standard output if not given.
+    /// Output file. Defaults to standard output.
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
 }
 
-/// `ordain pool recheck`
 #[derive(Debug, Args)]
 pub(super) struct Recheck {
     #[command(flatten)]
     from: Configured,
-    /// Which pool; the default one if not given.
+    /// Pool id. Defaults to the default pool.
     #[arg(long, value_name = "ID")]
     pool_id: Option<PoolId>,
 }
@@ -87,37 +82,37 @@ impl PoolCommand {
         match self {
             Self::Update(update) => {
                 let config = update.from.load()?;
-                super::in_system(async move { update.apply(&config).await })
+                super::run_in_system(async move { update.apply(&config).await })
             }
             Self::Show(show) => {
                 let config = show.from.load()?;
-                super::in_system(async move {
+                super::run_in_system(async move {
                     let known = list(&config).await?;
                     let wanted = show.pool_id.unwrap_or(config.central.default_pool_id);
                     let shown: Vec<Pool> =
                         known.into_iter().filter(|pool| show.all || pool.id == wanted).map(masked).collect();
                     anyhow::ensure!(show.all || !shown.is_empty(), "there is no pool {wanted}");
-                    super::say(pool_text::print(&shown))
+                    super::print_stdout(pool_text::print(&shown))
                 })
             }
             Self::Generate(generate) => {
                 let config = generate.from.load()?;
-                super::in_system(async move {
+                super::run_in_system(async move {
                     let text = pool_text::print(&list(&config).await?);
                     match generate.file {
                         Some(path) => write_private(&path, &text)
-                            .with_context(|| format!("cannot write {}", path.display()))?,
-                        None => super::say(text)?,
+                            .with_context(|| format!("failed to write {}", path.display()))?,
+                        None => super::print_stdout(text)?,
                     }
                     Ok(())
                 })
             }
             Self::Recheck(recheck) => {
                 let config = recheck.from.load()?;
-                super::in_system(async move {
+                super::run_in_system(async move {
                     let pool = recheck.pool_id.unwrap_or(config.central.default_pool_id);
                     let zones = recheck::recheck(&open(&config).await?, pool).await?;
-                    super::say(format!("{zones} zones are looked for from now on\n"))
+                    super::print_stdout(format!("{zones} zones scheduled for a recheck\n"))
                 })
             }
         }
@@ -127,7 +122,7 @@ impl PoolCommand {
 impl Update {
     async fn apply(&self, config: &Config) -> anyhow::Result<()> {
         let file = self.file.as_ref().or(config.pools_file.as_ref());
-        let file = file.context("name a pool file with --file, or in [pools] of the configuration")?;
+        let file = file.context("no pool file: pass --file or set one in [pools] of the configuration")?;
         let specs = read_pools(&super::read(file)?)?;
         let store = open(config).await?;
         let default_pool = config.central.default_pool_id;
@@ -148,23 +143,23 @@ impl Update {
         let changes = singleton::alone(arbiter.as_deref(), &singleton::POOLS, ttl, apply).await?;
         let would = if self.dry_run { "would be " } else { "" };
         for change in &changes {
-            super::say(match change {
+            super::print_stdout(match change {
                 Change::Created(pool) => format!("{}: {would}created, id {}\n", pool.name, pool.id),
                 Change::Updated { pool, .. } if self.dry_run => format!("{}: would be updated\n", pool.name),
                 Change::Updated { pool, zones } => {
-                    format!("{}: updated, {} zones with it\n", pool.name, zones.len())
+                    format!("{}: updated, {} zones affected\n", pool.name, zones.len())
                 }
                 Change::Deleted(pool) => format!("{}: {would}deleted\n", pool.name),
             })?;
         }
         if changes.is_empty() {
-            super::say("the pools are as the file says\n")?;
+            super::print_stdout("the pools already match the file\n")?;
         }
         Ok(())
     }
 }
 
-/// The pool with stars for what opens doors; `generate` writes it all, since its file is to be used.
+/// Masks secret target options. `generate` does not, because its output must be usable.
 fn masked(mut pool: Pool) -> Pool {
     for target in &mut pool.targets {
         for (_, value) in target.options.iter_mut().filter(|(name, _)| pool_text::opens_doors(name)) {
@@ -174,11 +169,11 @@ fn masked(mut pool: Pool) -> Pool {
     pool
 }
 
-/// Writes a file that, if it is new, nobody else may read: it holds the secrets of targets.
+/// Writes a file with mode 0600, because it contains target secrets.
 fn write_private(path: &Path, text: &str) -> std::io::Result<()> {
     let mut options = OpenOptions::new();
     let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(path)?;
-    // It may have been there.
+    // `mode` only applies to newly created files.
     file.set_permissions(Permissions::from_mode(0o600))?;
     file.write_all(text.as_bytes())
 }

@@ -1,4 +1,4 @@
-//! `ordain service`: running services, as they last said of themselves.
+//! `ordain service`: lists service instances by their last heartbeat, and withdraws or readmits API instances.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,28 +17,28 @@ use ordain::transport::{Amqp, Cx, Message, ServiceRef};
 
 use super::Configured;
 
-/// Silence after which `clean` removes a status, in heartbeats.
-const SILENT_BEATS: u32 = 2;
-/// How long the broker may take, and then the instance.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// Number of missed heartbeats after which `clean` removes a status.
+const MAX_MISSED_HEARTBEATS: u32 = 2;
+/// Applies separately to connecting to the broker and to the call.
+const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// `ordain service …`
 #[derive(Debug, Subcommand)]
 pub(super) enum ServiceCommand {
-    /// Lists instances, one per line: service, host, status, seconds since the last sign of life, instance.
+    /// List instances, one per line: service, host, status, seconds since the last heartbeat, instance id.
     List(Configured),
-    /// Removes the statuses of instances that have been silent for two heartbeats.
+    /// Remove the statuses of instances that have missed two heartbeats.
     Clean(Configured),
-    /// Lets an API ask its clients to go elsewhere, before maintenance of its host; it goes on serving whoever comes.
+    /// Take an API instance out of rotation before maintenance. It signals clients to move elsewhere but still serves
+    /// requests.
     Withdraw(Addressed),
-    /// Takes `withdraw` back.
+    /// Put a withdrawn API instance back into rotation.
     Readmit(Addressed),
 }
 
-/// One running API, reached over the broker.
+/// An API instance, reached through the broker.
 #[derive(Debug, Args)]
 pub(super) struct Addressed {
-    /// Its instance, as `ordain service list` shows it.
+    /// Instance id, as shown by `ordain service list`.
     instance: InstanceId,
     #[command(flatten)]
     from: Configured,
@@ -47,46 +47,48 @@ pub(super) struct Addressed {
 impl ServiceCommand {
     pub(super) fn run(self) -> anyhow::Result<()> {
         match self {
-            Self::List(from) => rows(&from, false),
-            Self::Clean(from) => rows(&from, true),
-            Self::Withdraw(addressed) => tell(&addressed, Withdraw),
-            Self::Readmit(addressed) => tell(&addressed, Readmit),
+            Self::List(from) => list_or_clean(&from, false),
+            Self::Clean(from) => list_or_clean(&from, true),
+            Self::Withdraw(addressed) => call_api(&addressed, Withdraw),
+            Self::Readmit(addressed) => call_api(&addressed, Readmit),
         }
     }
 }
 
-/// Says something to one API, and then what goes through it.
-fn tell<M: Message<To = Api, Reply = Traffic>>(
+/// Sends `message` to one API instance and prints its traffic counters.
+fn call_api<M: Message<To = Api, Reply = Traffic>>(
     Addressed { instance, from }: &Addressed,
     message: M,
 ) -> anyhow::Result<()> {
     let config = from.load()?;
     anyhow::ensure!(
         config.transport.kind == TransportKind::Amqp,
-        "a service is reached from outside over a broker only: [transport] kind is not \"amqp\""
+        "this command needs a broker to reach the service: [transport] kind is not \"amqp\""
     );
-    super::in_system(async move {
+    super::run_in_system(async move {
         let amqp = Amqp::start(config.transport.amqp).await?;
-        amqp.ready(PATIENCE).await.context("no broker")?;
+        amqp.ready(CALL_TIMEOUT).await.context("failed to connect to the broker")?;
         let api = ServiceRef::<Api>::new(Arc::new(amqp)).at(*instance);
-        let told = api.call(&Cx::system(PATIENCE), message).await.context("the API did not answer")?;
-        let Traffic { withdrawn, connections, under_way, .. } = told;
+        let traffic = api.call(&Cx::system(CALL_TIMEOUT), message).await.context("the API did not answer")?;
+        let Traffic { withdrawn, connections, under_way, .. } = traffic;
         let state = if withdrawn { "withdrawn" } else { "admitted" };
-        super::say(format_args!("{state}\t{connections} connections\t{under_way} requests under way\n"))
+        super::print_stdout(format_args!(
+            "{state}\t{connections} connections\t{under_way} requests in flight\n"
+        ))
     })
 }
 
-/// Shows the statuses, or removes those of the silent.
-fn rows(from: &Configured, clean: bool) -> anyhow::Result<()> {
+/// Prints the service statuses or, with `clean`, removes the stale ones.
+fn list_or_clean(from: &Configured, clean: bool) -> anyhow::Result<()> {
     let config = from.load()?;
-    super::in_system(async move {
+    super::run_in_system(async move {
         let store = open_store(&config).await?;
         super::prepare(&config, &store).await?;
         let now = Clock::system().now();
         if clean {
-            let before = now.minus(config.heartbeat_interval * SILENT_BEATS);
+            let before = now.minus(config.heartbeat_interval * MAX_MISSED_HEARTBEATS);
             let removed = store.transact(|tx| Box::pin(statuses::delete_silent(tx, before))).await?;
-            return super::say(format_args!("{removed} removed\n"));
+            return super::print_stdout(format_args!("{removed} removed\n"));
         }
         let page = PageRequest {
             limit: u64::from(u32::MAX),
@@ -99,7 +101,9 @@ fn rows(from: &Configured, clean: bool) -> anyhow::Result<()> {
         for ServiceStatus { service_name, hostname, health, heartbeated_at, instance, .. } in found.items {
             let silent = now.since(heartbeated_at).as_secs();
             let health = health.as_str();
-            super::say(format_args!("{service_name}\t{hostname}\t{health}\t{silent}\t{instance}\n"))?;
+            super::print_stdout(format_args!(
+                "{service_name}\t{hostname}\t{health}\t{silent}\t{instance}\n"
+            ))?;
         }
         Ok(())
     })

@@ -1,8 +1,7 @@
-//! When to stop: at SIGTERM or SIGINT; at once if another comes while draining.
+//! Signal handling: SIGTERM and SIGINT stop the process, SIGHUP reloads it.
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// The signals that end or refresh a running deployment.
 #[derive(Debug)]
 pub(super) struct Signals {
     terminate: Signal,
@@ -10,12 +9,10 @@ pub(super) struct Signals {
     hangup: Signal,
 }
 
-/// What the signal asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Asked {
-    /// To finish and go.
+pub(super) enum SignalAction {
     Stop,
-    /// To read again what can be read again.
+    /// Reload the policy and pool files.
     Reload,
 }
 
@@ -28,17 +25,16 @@ impl Signals {
         })
     }
 
-    /// Waits for the next one.
-    pub(super) async fn next(&mut self) -> Asked {
+    pub(super) async fn next(&mut self) -> SignalAction {
         tokio::select! {
-            _ = self.terminate.recv() => Asked::Stop,
-            _ = self.interrupt.recv() => Asked::Stop,
-            _ = self.hangup.recv() => Asked::Reload,
+            _ = self.terminate.recv() => SignalAction::Stop,
+            _ = self.interrupt.recv() => SignalAction::Stop,
+            _ = self.hangup.recv() => SignalAction::Reload,
         }
     }
 
-    /// Waits for the next demand to stop.
+    /// Waits for the next stop signal, ignoring SIGHUP.
     pub(super) async fn stop(&mut self) {
-        while self.next().await != Asked::Stop {}
+        while self.next().await != SignalAction::Stop {}
     }
 }

@@ -1,4 +1,4 @@
-//! `ordain token`: tokens of the strategy "token".
+//! `ordain token`: manages API tokens for the "token" auth strategy.
 
 use std::time::Duration;
 
@@ -14,39 +14,38 @@ use ordain::store::repo::admin::static_tokens;
 
 use super::Configured;
 
-const DAY: u64 = 86_400;
+const SECONDS_PER_DAY: u64 = 86_400;
 
-/// `ordain token …`
 #[derive(Debug, Subcommand)]
 pub(super) enum TokenCommand {
-    /// Makes a token and prints it, which is the only time that it is shown: clients send it as X-Auth-Token.
+    /// Create a token and print it. It is shown only once; clients send it as X-Auth-Token.
     Create(Wanted),
-    /// Lists tokens, one per line: name, user, project, roles, creation, end.
+    /// List tokens, one per line: name, user, project, roles, creation time, expiry time.
     List(Configured),
-    /// Ends a token; it is of no use within seconds.
+    /// Revoke a token. Takes effect within seconds.
     Revoke {
-        /// Its name.
+        /// Name of the token.
         name: String,
         #[command(flatten)]
         from: Configured,
     },
 }
 
-/// What the token is to be.
+/// Properties of the new token.
 #[derive(Debug, Args)]
 pub(super) struct Wanted {
-    /// What it is called; no two have the same name.
+    /// Unique name of the token.
     name: String,
-    /// The project that it acts for.
+    /// Project that the token is scoped to.
     #[arg(long, value_name = "ID")]
     project: String,
-    /// The roles that it gives.
+    /// Roles that the token grants.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', default_value = "member,reader")]
     roles: Vec<String>,
-    /// The user id of whoever holds it; its name, if not given.
+    /// User id of the token's holder. Defaults to the token name.
     #[arg(long, value_name = "ID")]
     user: Option<String>,
-    /// It ends after so many days; never, if not given.
+    /// Lifetime in days. By default the token never expires.
     #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u16).range(1..))]
     days: Option<u16>,
     #[command(flatten)]
@@ -56,7 +55,7 @@ pub(super) struct Wanted {
 impl TokenCommand {
     pub(super) fn run(self) -> anyhow::Result<()> {
         match self {
-            Self::Create(wanted) => create(wanted),
+            Self::Create(args) => create(args),
             Self::List(from) => list(&from),
             Self::Revoke { name, from } => revoke(&name, &from),
         }
@@ -67,10 +66,10 @@ fn create(Wanted { name, project, roles, user, days, from }: Wanted) -> anyhow::
     let printable = |text: &str| !text.is_empty() && !text.contains(|c: char| c.is_control() || c == ',');
     let texts = [Some(&name), Some(&project), user.as_ref()].into_iter().flatten().chain(&roles);
     for text in texts {
-        anyhow::ensure!(printable(text), "{text:?} is empty or has commas or control characters in it");
+        anyhow::ensure!(printable(text), "{text:?} is empty or contains commas or control characters");
     }
     let config = from.load()?;
-    super::in_system(async move {
+    super::run_in_system(async move {
         let store = open_store(&config).await?;
         super::prepare(&config, &store).await?;
         let secret = SecretToken::of(rand::random());
@@ -82,29 +81,30 @@ fn create(Wanted { name, project, roles, user, days, from }: Wanted) -> anyhow::
             project: Some(ProjectId::new(project)),
             roles,
             created_at: now,
-            expires_at: days.map(|days| now.plus(Duration::from_secs(u64::from(days) * DAY))),
+            expires_at: days.map(|days| now.plus(Duration::from_secs(u64::from(days) * SECONDS_PER_DAY))),
         };
         let (token, hash) = (&token, &TokenHash::of(secret.reveal()));
-        let made = store.transact(|tx| Box::pin(static_tokens::insert(tx, token, hash))).await;
-        if made.as_ref().is_err_and(|error: &StoreError| error.is_unique(static_tokens::NAME_TAKEN)) {
-            anyhow::bail!("there is a token named {} already", token.name);
+        let inserted = store.transact(|tx| Box::pin(static_tokens::insert(tx, token, hash))).await;
+        if inserted.as_ref().is_err_and(|error: &StoreError| error.is_unique(static_tokens::NAME_TAKEN)) {
+            anyhow::bail!("a token named {} already exists", token.name);
         }
-        made?;
-        super::say(format_args!("{}\n", secret.reveal()))
+        inserted?;
+        super::print_stdout(format_args!("{}\n", secret.reveal()))
     })
 }
 
 fn list(from: &Configured) -> anyhow::Result<()> {
     let config = from.load()?;
-    super::in_system(async move {
+    super::run_in_system(async move {
         let store = open_store(&config).await?;
         super::prepare(&config, &store).await?;
         for token in store.read(|tx| Box::pin(static_tokens::all(tx))).await? {
             let user = token.user.as_deref().unwrap_or(&token.name);
             let project = token.project.as_ref().map_or("-", ProjectId::as_str);
-            let (made, ends) = (day(token.created_at), token.expires_at.map_or("never".into(), day));
+            let (created, expires) =
+                (format_time(token.created_at), token.expires_at.map_or("never".into(), format_time));
             let (name, roles) = (&token.name, token.roles.join(","));
-            super::say(format_args!("{name}\t{user}\t{project}\t{roles}\t{made}\t{ends}\n"))?;
+            super::print_stdout(format_args!("{name}\t{user}\t{project}\t{roles}\t{created}\t{expires}\n"))?;
         }
         Ok(())
     })
@@ -112,14 +112,14 @@ fn list(from: &Configured) -> anyhow::Result<()> {
 
 fn revoke(name: &str, from: &Configured) -> anyhow::Result<()> {
     let config = from.load()?;
-    super::in_system(async move {
+    super::run_in_system(async move {
         let store = open_store(&config).await?;
         super::prepare(&config, &store).await?;
-        let there = store.transact(|tx| Box::pin(static_tokens::remove(tx, name))).await?;
-        there.then_some(()).with_context(|| format!("there is no token named {name}"))
+        let removed = store.transact(|tx| Box::pin(static_tokens::remove(tx, name))).await?;
+        removed.then_some(()).with_context(|| format!("there is no token named {name}"))
     })
 }
 
-fn day(time: Timestamp) -> String {
+fn format_time(time: Timestamp) -> String {
     jiff::Timestamp::from_second(time.seconds()).map_or_else(|_| String::from("-"), |time| time.to_string())
 }
