@@ -1,9 +1,10 @@
-//! This process's part in the cluster of coordinators: a node with a log, or a client of those that have one.
+//! This process's role in the coordinator cluster: a Raft node, or a client of the Raft nodes.
 //!
-//! Invariants: nothing here waits for a quorum: a process starts without one, and its guarded work begins when there is one.
-//! A cluster is made by one process only, that with the lowest address of those configured, and only of nodes that all
-//! answered and all are new; any of them that belongs to a cluster already forbids it. A new node that finds a cluster
-//! asks to be taken in, as one that does not vote.
+//! Invariants:
+//! - Start-up never waits for a quorum; work that needs a lease begins once there is one.
+//! - Only the node with the lowest configured address bootstraps a cluster, and only if all peers respond and none
+//!   belongs to a cluster.
+//! - A new node that finds an existing cluster requests to join as a learner.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,19 +19,16 @@ use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::StartError;
-use super::stale_sessions::{self, Heir};
+use super::stale_sessions::{self, SessionRecorder};
 use crate::config::{Config, RaftConfig};
 
-/// Between two looks at whether there is a cluster.
-const LOOK: Duration = Duration::from_millis(200);
-/// How long one node is given to say who it is.
-const ASKING: Duration = Duration::from_secs(2);
-/// How long a new node waits to be taken in by whoever makes the cluster before it asks for it.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// How long handing over leadership may take at the end.
-const HAND_OVER: Duration = Duration::from_secs(3);
+const BOOTSTRAP_POLL_INTERVAL: Duration = Duration::from_millis(200);
+const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a new node waits to be added by the bootstrapping node before it requests to join.
+const JOIN_DELAY: Duration = Duration::from_secs(5);
+/// Time limit for the leadership transfer at shutdown.
+const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A process's end of the cluster.
 #[derive(Debug)]
 pub(super) struct Cluster {
     coordinator: Arc<dyn Coordinator>,
@@ -38,17 +36,17 @@ pub(super) struct Cluster {
     member: Option<MemberParts>,
 }
 
-/// What a process has that keeps a part of the log.
+/// State that only a Raft node has.
 #[derive(Debug)]
 struct MemberParts {
     node: Arc<Node>,
     server: Server,
-    founding: JoinHandle<()>,
-    settling: JoinHandle<()>,
+    bootstrap: JoinHandle<()>,
+    session_cleanup: JoinHandle<()>,
 }
 
 impl Cluster {
-    /// Opens this process's part, as configured.
+    /// Starts a Raft node if a listen address and a state path are configured, otherwise a client.
     pub(super) async fn open(config: &Config) -> Result<Self, StartError> {
         let raft = &config.coordinator.raft;
         let name = raft.name.clone().unwrap_or_else(|| config.node.host.clone());
@@ -78,7 +76,7 @@ impl Cluster {
         };
         let node = Node::open(Arc::new(disk), me, link, timing).await?;
         let before = {
-            let file = folder.join(super::connect::TOKENS);
+            let file = folder.join(super::connect::TOKEN_FILE);
             let read = spawn_blocking(move || coordinator::last_token(&file)).await;
             read.map_err(std::io::Error::other).map_err(failed(path))??
         };
@@ -86,38 +84,41 @@ impl Cluster {
         let bound =
             TcpListener::bind(listen).await.and_then(|socket| network.serve(socket, node.id(), &serve));
         let server = bound.map_err(|source| StartError::ClusterListen { address: listen, source })?;
-        tracing::info!(listen = %server.address(), node = node.id(), "the coordinator listens");
-        // A node does not talk to itself, and this process may be one of the peers by a name that it does not know.
-        let stranger: Arc<dyn Link> = Arc::new(self::network(config).await?);
-        let founding =
-            tokio::spawn(found(Arc::clone(&node), stranger, peers(raft), before.unwrap_or_default()));
+        tracing::info!(listen = %server.address(), node = node.id(), "coordinator listening");
+        // A node's own link does not connect to itself, but the peer list may contain this node under another name.
+        let client_link: Arc<dyn Link> = Arc::new(self::network(config).await?);
+        let bootstrap = tokio::spawn(bootstrap_or_join(
+            Arc::clone(&node),
+            client_link,
+            peers(raft),
+            before.unwrap_or_default(),
+        ));
         let replica: Arc<dyn Replica> = node.clone();
-        let (coordinator, left) = Heir::of(folder.clone(), Arc::clone(&replica)).await;
-        let settling = tokio::spawn(stale_sessions::settle(Arc::clone(&replica), folder, left));
-        let member = MemberParts { node, server, founding, settling };
+        let (coordinator, stale) = SessionRecorder::open(folder.clone(), Arc::clone(&replica)).await;
+        let session_cleanup = tokio::spawn(stale_sessions::close_stale(Arc::clone(&replica), folder, stale));
+        let member = MemberParts { node, server, bootstrap, session_cleanup };
         Ok(Self { coordinator: Arc::new(coordinator), replica, member: Some(member) })
     }
 
-    /// The cluster's state as this process has it.
     pub(super) fn replica(&self) -> Arc<dyn Replica> {
         Arc::clone(&self.replica)
     }
 
-    /// What the services hold.
     pub(super) fn coordinator(&self) -> Arc<dyn Coordinator> {
         Arc::clone(&self.coordinator)
     }
 
-    /// Leaves in good order: another node leads, then this one ends.
+    /// Transfers leadership if this node has it, then stops the node.
     pub(super) async fn leave(self) {
-        let Some(MemberParts { node, server, founding, settling }) = self.member else { return };
-        founding.abort();
-        settling.abort();
+        let Some(MemberParts { node, server, bootstrap, session_cleanup }) = self.member else { return };
+        bootstrap.abort();
+        session_cleanup.abort();
         if node.leader().is_some_and(|(leader, _)| leader == node.id()) {
-            match timeout(HAND_OVER, node.operate(Operation::TransferLeader { to: None })).await {
-                Ok(Ok(_)) => tracing::info!("leadership is handed over"),
-                Ok(Err(error)) => tracing::info!(%error, "leadership was not handed over"),
-                Err(_) => tracing::info!("leadership was not handed over in time"),
+            match timeout(LEADER_TRANSFER_TIMEOUT, node.operate(Operation::TransferLeader { to: None })).await
+            {
+                Ok(Ok(_)) => tracing::info!("leadership transferred"),
+                Ok(Err(error)) => tracing::info!(%error, "failed to transfer leadership"),
+                Err(_) => tracing::info!("leadership transfer timed out"),
             }
         }
         drop(server);
@@ -125,10 +126,10 @@ impl Cluster {
     }
 }
 
-/// This process's network, as configured.
+/// Builds the cluster network from the configuration.
 ///
 /// # Errors
-/// If certificates are configured and cannot be used.
+/// If the configured certificates are unreadable or invalid.
 pub async fn network(config: &Config) -> Result<Network, StartError> {
     let raft = &config.coordinator.raft;
     let name = raft.name.clone().unwrap_or_else(|| config.node.host.clone());
@@ -142,7 +143,7 @@ pub async fn network(config: &Config) -> Result<Network, StartError> {
     network.map_err(|source| StartError::ClusterSecurity { source })
 }
 
-/// The configured addresses, lowest first.
+/// Returns the configured peers, sorted by address and deduplicated.
 #[must_use]
 pub fn peers(raft: &RaftConfig) -> Vec<Peer> {
     let mut peers: Vec<Peer> =
@@ -152,96 +153,97 @@ pub fn peers(raft: &RaftConfig) -> Vec<Peer> {
     peers
 }
 
-/// Makes the cluster if that falls to this node, or gets it taken into the one that there is. The link is that of a stranger, whom
-/// this node answers, too. This process gave out tokens up to `before` when it decided alone.
-async fn found(node: Arc<Node>, link: Arc<dyn Link>, peers: Vec<Peer>, before: Token) {
+/// Bootstraps the cluster if this node is responsible for that, or joins an existing one. `link` must not be bound to
+/// this node, so that it can reach this node too. `before` is the last token this process issued as a solo coordinator.
+async fn bootstrap_or_join(node: Arc<Node>, link: Arc<dyn Link>, peers: Vec<Peer>, before: Token) {
     let own = node.identity().peer.address;
-    let (mut met, mut told) = (None, false);
+    let (mut cluster_seen_at, mut logged_wait) = (None, false);
     while !node.is_member() {
         let claimed = node.identity().cluster;
-        // Claimed by whoever makes a cluster, or takes this node in: the rest comes by itself, unless he has failed over it.
-        let promised = claimed.is_some() && !node.is_founding();
-        let asked = peers.iter().map(async |peer| (peer, identify(&*link, peer).await));
-        let mut answers: Vec<(&Peer, Option<Identity>)> = futures::future::join_all(asked).await;
+        // Another node has claimed this one for a bootstrap or join. Membership follows unless that node fails midway.
+        let join_pending = claimed.is_some() && !node.is_founding();
+        let probes = peers.iter().map(async |peer| (peer, identify(&*link, peer).await));
+        let mut answers: Vec<(&Peer, Option<Identity>)> = futures::future::join_all(probes).await;
         let is_own = |(peer, answer): &(&Peer, Option<Identity>)| {
             peer.address == own || answer.as_ref().is_some_and(|one| one.node == node.id())
         };
-        let founder = answers.first().is_some_and(is_own);
+        let is_bootstrapper = answers.first().is_some_and(is_own);
         answers.retain(|answer| !is_own(answer));
         let others = answers.len();
-        let is_in = |identity: &&Identity| match promised {
+        let is_clustered = |identity: &&Identity| match join_pending {
             true => identity.cluster == claimed && identity.leader.is_some(),
             false => identity.cluster.is_some(),
         };
-        let member = answers.iter().filter_map(|(_, answer)| answer.as_ref()).find(is_in);
-        if let Some(member) = member.filter(|_| promised || claimed.is_none()) {
-            let since = *met.get_or_insert_with(Instant::now);
-            if since.elapsed() >= PATIENCE {
-                ask_in(&node, &*link, &member.peer).await;
-                met = None;
+        let member = answers.iter().filter_map(|(_, answer)| answer.as_ref()).find(is_clustered);
+        if let Some(member) = member.filter(|_| join_pending || claimed.is_none()) {
+            let since = *cluster_seen_at.get_or_insert_with(Instant::now);
+            if since.elapsed() >= JOIN_DELAY {
+                request_join(&node, &*link, &member.peer).await;
+                cluster_seen_at = None;
             }
-        } else if promised {
-            met = None;
-        } else if (founder || claimed.is_some())
-            && let Some(peers) = answers.into_iter().map(found_at).collect()
+        } else if join_pending {
+            cluster_seen_at = None;
+        } else if (is_bootstrapper || claimed.is_some())
+            && let Some(peers) = answers.into_iter().map(responding_peer).collect()
         {
             node.outrank(before);
             match node.operate(Operation::Init { peers }).await {
-                Ok(_) => tracing::info!("a new cluster is made"),
-                Err(error) => tracing::info!(%error, "the cluster cannot be made yet"),
+                Ok(_) => tracing::info!("bootstrapped a new cluster"),
+                Err(error) => tracing::info!(%error, "failed to bootstrap the cluster; retrying"),
             }
-        } else if !told {
-            told = true;
+        } else if !logged_wait {
+            logged_wait = true;
             tracing::info!(peers = others, "waiting for the other nodes of the cluster");
         }
-        sleep(LOOK).await;
+        sleep(BOOTSTRAP_POLL_INTERVAL).await;
     }
 }
 
-/// A node that answers, where it was asked.
-fn found_at((at, answer): (&Peer, Option<Identity>)) -> Option<Peer> {
+/// Pairs a responding node's own name with the address it was reached at.
+fn responding_peer((at, answer): (&Peer, Option<Identity>)) -> Option<Peer> {
     Some(Peer { name: answer?.peer.name, address: at.address.clone() })
 }
 
 async fn identify(link: &dyn Link, peer: &Peer) -> Option<Identity> {
     let call = Call { cluster: None, from: None, to: None, request: Request::Identify };
-    match link.call(peer, call, ASKING).await {
+    match link.call(peer, call, IDENTIFY_TIMEOUT).await {
         Ok(Response::Identity(identity)) => Some(identity),
         _ => None,
     }
 }
 
-async fn ask_in(node: &Node, link: &dyn Link, member: &Peer) {
+async fn request_join(node: &Node, link: &dyn Link, member: &Peer) {
     let request = Request::Operate(Operation::Add { peer: node.identity().peer });
     let call = Call { cluster: None, from: None, to: None, request };
-    match link.call(member, call, PATIENCE * 2).await {
+    match link.call(member, call, JOIN_DELAY * 2).await {
         Ok(Response::Operated(Ok(_))) => {
-            tracing::info!("taken into the cluster; `ordain cluster promote` makes this node a voter");
+            tracing::info!(
+                "joined the cluster as a learner; `ordain cluster promote` makes this node a voter"
+            );
         }
-        Ok(Response::Operated(Err(error))) => tracing::warn!(%error, "not taken into the cluster yet"),
-        Ok(other) => tracing::warn!(answer = ?other, "not taken into the cluster yet"),
-        Err(error) => tracing::warn!(%error, "not taken into the cluster yet"),
+        Ok(Response::Operated(Err(error))) => tracing::warn!(%error, "failed to join the cluster; retrying"),
+        Ok(other) => tracing::warn!(answer = ?other, "failed to join the cluster; retrying"),
+        Err(error) => tracing::warn!(%error, "failed to join the cluster; retrying"),
     }
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used, reason = "a test fails loudly")]
+#[allow(clippy::unwrap_used, reason = "tests may panic")]
 pub(super) mod tests {
     use coordinator::testing::{LIMIT, MemoryDisk};
 
     use super::*;
 
-    /// The network of somebody who is no node.
-    pub(in super::super) async fn stranger() -> Network {
+    /// A network that is not bound to any node.
+    pub(in super::super) async fn client_network() -> Network {
         let secret = Secret::new(b"the secret of this test");
         Network::new("c".into(), "n".into(), Security { secret, tls: None }).await.unwrap()
     }
 
-    /// A fresh node that listens.
     pub(in super::super) async fn start(name: &str, address: &str) -> (Arc<Node>, Server) {
         let socket = TcpListener::bind(address).await.unwrap();
         let me = Peer { name: name.to_owned(), address: socket.local_addr().unwrap().to_string() };
-        let (network, disk) = (stranger().await, MemoryDisk::default().attach());
+        let (network, disk) = (client_network().await, MemoryDisk::default().attach());
         let node = Node::open(disk, me, Arc::new(network.clone()), Timing::default()).await.unwrap();
         let serve: Arc<dyn Serve> = node.clone();
         let server = network.serve(socket, node.id(), &serve).unwrap();
@@ -249,7 +251,7 @@ pub(super) mod tests {
     }
 
     #[tokio::test]
-    async fn a_cluster_is_made_of_processes_that_are_listed_by_other_names_than_their_own() {
+    async fn bootstraps_when_peers_are_listed_under_aliases() {
         let (mut nodes, mut peers) = (Vec::new(), Vec::new());
         for name in ["a", "b", "c"] {
             let (node, server) = start(name, "127.0.0.1:0").await;
@@ -257,17 +259,18 @@ pub(super) mod tests {
             peers.push(Peer { name: address.clone(), address });
             nodes.push((node, server));
         }
-        let founding = nodes.iter().map(async |(node, _)| {
-            found(Arc::clone(node), Arc::new(stranger().await), peers.clone(), Token::ZERO).await;
+        let bootstrap = nodes.iter().map(async |(node, _)| {
+            bootstrap_or_join(Arc::clone(node), Arc::new(client_network().await), peers.clone(), Token::ZERO)
+                .await;
         });
-        timeout(LIMIT, futures::future::join_all(founding)).await.unwrap();
+        timeout(LIMIT, futures::future::join_all(bootstrap)).await.unwrap();
         for (node, _) in &nodes {
-            let whole = async {
+            let all_joined = async {
                 while node.status().members.len() < 3 {
                     sleep(Duration::from_millis(5)).await;
                 }
             };
-            timeout(LIMIT, whole).await.unwrap();
+            timeout(LIMIT, all_joined).await.unwrap();
         }
         for (node, _) in &nodes {
             node.stop().await;

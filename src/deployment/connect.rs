@@ -1,7 +1,7 @@
-//! Opening what services stand on: the database, the coordinator, the transport.
+//! Opens the database, the coordinator and the transport.
 //!
-//! Invariants: opening reads files and nothing else of the world, so it fails only for what is wrong here; whether a
-//! database or a broker is there is found out later, by those who can wait.
+//! Invariant: opening touches only local files, so it fails only on local problems. An unavailable database or broker
+//! is detected later, by callers that can retry.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -16,18 +16,18 @@ use crate::health::Health;
 use crate::store::{Connections, Store, Vault};
 use crate::transport::{Amqp, InProcess, Mixed, SchemaCeilings, Transport};
 
-/// The file in which a process that decides alone keeps how far its tokens have got.
-pub(super) const TOKENS: &str = "tokens";
+/// File in which a solo coordinator persists its fencing token counter.
+pub(super) const TOKEN_FILE: &str = "tokens";
 
-/// Opens the configured database, as it is.
+/// Opens the configured database without checking or migrating its schema.
 ///
 /// # Errors
-/// If it cannot be opened. A PostgreSQL database need not be there yet.
+/// If it cannot be opened. A PostgreSQL server need not be reachable yet.
 pub async fn open_store(config: &Config) -> Result<Store, StartError> {
     let url = match &config.database.url {
         DatabaseUrl::SqliteFile(path) => {
             if let Some(folder) = path.parent().filter(|folder| !folder.as_os_str().is_empty()) {
-                make_folder(folder).await?;
+                create_dir(folder).await?;
             }
             format!("sqlite:{}", path.display())
         }
@@ -48,34 +48,34 @@ pub async fn open_store(config: &Config) -> Result<Store, StartError> {
     Ok(Store::open_with(&url, connections).await?.with_vault(Vault::new(keys)))
 }
 
-/// Who gives out leases, and what this process has of it.
-pub(super) struct Opened {
+/// A coordinator and this process's replica of its state.
+pub(super) struct OpenedCoordinator {
     pub(super) coordinator: Arc<dyn Coordinator>,
     pub(super) replica: Arc<dyn Replica>,
-    /// This process's part in the cluster, if it is one.
+    /// `None` for a solo coordinator.
     pub(super) cluster: Option<Cluster>,
 }
 
-impl Opened {
+impl OpenedCoordinator {
     fn solo(solo: Solo) -> Self {
         Self { replica: solo.replica(), coordinator: Arc::new(solo), cluster: None }
     }
 }
 
-/// Opens the configured coordinator.
-pub(super) async fn open_coordinator(config: &Config) -> Result<Opened, StartError> {
-    // A database remembers the tokens that it has seen, also if nobody else does any more. No process gives out one a millisecond.
+pub(super) async fn open_coordinator(config: &Config) -> Result<OpenedCoordinator, StartError> {
+    // The database remembers tokens even if the coordinator's state is lost. Fewer than one token is issued per
+    // millisecond, so the current time is a safe floor.
     let millis = Clock::system().now().millis();
     let floor = Token::new(0, Index(millis));
     match (config.coordinator.kind, &config.coordinator.state_path) {
-        (CoordinatorKind::Solo, None) => Ok(Opened::solo(Solo::ephemeral_after(floor))),
+        (CoordinatorKind::Solo, None) => Ok(OpenedCoordinator::solo(Solo::ephemeral_after(floor))),
         (CoordinatorKind::Solo, Some(folder)) => {
-            make_folder(folder).await?;
-            Ok(Opened::solo(Solo::open_after(folder.join(TOKENS), floor).await?))
+            create_dir(folder).await?;
+            Ok(OpenedCoordinator::solo(Solo::open_after(folder.join(TOKEN_FILE), floor).await?))
         }
         (CoordinatorKind::Raft, _) => {
             let cluster = Cluster::open(config).await?;
-            Ok(Opened {
+            Ok(OpenedCoordinator {
                 coordinator: cluster.coordinator(),
                 replica: cluster.replica(),
                 cluster: Some(cluster),
@@ -84,7 +84,7 @@ pub(super) async fn open_coordinator(config: &Config) -> Result<Opened, StartErr
     }
 }
 
-/// Opens the configured transport. A broker need not be there yet.
+/// Opens the configured transport. The broker need not be reachable yet.
 pub(super) async fn open_transport(
     config: &Config,
     health: &Health,
@@ -104,7 +104,7 @@ pub(super) async fn open_transport(
     })
 }
 
-async fn make_folder(folder: &Path) -> Result<(), StartError> {
-    let made = tokio::fs::create_dir_all(folder).await;
-    made.map_err(|source| StartError::DataFolder { path: folder.display().to_string(), source })
+async fn create_dir(folder: &Path) -> Result<(), StartError> {
+    let created = tokio::fs::create_dir_all(folder).await;
+    created.map_err(|source| StartError::DataFolder { path: folder.display().to_string(), source })
 }

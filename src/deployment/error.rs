@@ -1,6 +1,6 @@
-//! Why a deployment did not start.
+//! Start-up errors.
 //!
-//! Invariant: a text does not repeat its cause, so that the chain of causes reads as one sentence.
+//! Invariant: a message does not repeat its source, so the error chain reads as one sentence.
 
 use std::io;
 use std::net::SocketAddr;
@@ -17,137 +17,137 @@ use crate::store::StoreError;
 use crate::transport::amqp::AmqpError;
 use crate::transport::{Fault, NoSystem};
 
-/// What could not be had.
+/// Why a deployment failed to start.
 #[derive(Debug, Error)]
 pub enum StartError {
-    /// A folder for data.
-    #[error("cannot use the folder {path}")]
+    /// A data directory cannot be created or opened.
+    #[error("cannot use the directory {path}")]
     DataFolder {
-        /// Which.
+        /// Name or path of the resource.
         path: String,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// The database.
+    /// A database operation failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// The tokens given out so far.
+    /// The fencing token counter cannot be opened.
     #[error(transparent)]
     Coordinator(#[from] coordinator::CounterError),
-    /// This process's part of the cluster.
+    /// The local Raft node cannot be opened.
     #[error(transparent)]
     Cluster(#[from] coordinator::cluster::OpenError),
-    /// The address for the other processes of the cluster.
+    /// The cluster listen address cannot be bound.
     #[error("the coordinator cannot listen on {address}")]
     ClusterListen {
-        /// Where.
+        /// The configured listen address or addresses.
         address: SocketAddr,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// The certificates of the cluster.
-    #[error("the cluster's certificates cannot be used")]
+    /// The cluster's TLS certificates cannot be loaded.
+    #[error("failed to load the cluster certificates")]
     ClusterSecurity {
-        /// Why.
+        /// The cause.
         source: io::Error,
     },
-    /// A lock that somebody else has, or got because this process could not keep it.
-    #[error("the lock {lock} was not had: {reason}")]
+    /// Another process holds a cluster lock, or this process lost it repeatedly.
+    #[error("failed to acquire or keep cluster lock {lock}: {reason}")]
     Occupied {
-        /// Which.
+        /// Name or path of the resource.
         lock: coordinator::LockName,
-        /// Why.
+        /// The cause.
         reason: String,
     },
-    /// The policy file.
+    /// A policy file or directory cannot be read.
     #[error("cannot read the policy file {path}")]
     PolicyFile {
-        /// Which.
+        /// Name or path of the resource.
         path: String,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// The policy file's form.
+    /// A policy file is malformed.
     #[error("policy file {path}")]
     PolicyFileForm {
-        /// Which.
+        /// Name or path of the resource.
         path: String,
-        /// What is wrong.
+        /// The validation error.
         source: PolicyFileError,
     },
-    /// The rules in it.
+    /// A policy rule is invalid.
     #[error("policy: {at}")]
     Policy {
-        /// File and line.
+        /// File and line of the rule.
         at: String,
-        /// What is wrong.
+        /// The validation error.
         source: PolicyError,
     },
-    /// What Keystone is known by.
+    /// The TLS trust settings for Keystone cannot be loaded.
     #[error(transparent)]
     Trust(#[from] TrustError),
-    /// The pool file.
+    /// The pool file cannot be read.
     #[error("cannot read the pool file {path}")]
     PoolFile {
-        /// Which.
+        /// Name or path of the resource.
         path: String,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// What the pool file says.
+    /// The pool file is invalid.
     #[error(transparent)]
     PoolFileForm(#[from] PoolFileError),
-    /// The pools that it asks for.
+    /// The pool file cannot be applied.
     #[error(transparent)]
     Pools(#[from] PoolUpdateError),
-    /// An address for DNS.
+    /// A DNS listen address cannot be bound.
     #[error(transparent)]
     Dns(#[from] BindError),
-    /// An address for the API.
+    /// An API listen address cannot be bound.
     #[error("the API cannot listen on {addresses}")]
     Api {
-        /// Where.
+        /// The configured listen address or addresses.
         addresses: String,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// An address for questions about health.
+    /// A health check listen address cannot be bound.
     #[error("/healthcheck cannot listen on {addresses}")]
     Health {
-        /// Where.
+        /// The configured listen address or addresses.
         addresses: String,
-        /// What the system said.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// The way to the broker.
+    /// The AMQP transport cannot be started.
     #[error("broker: {0}")]
     Broker(#[from] AmqpError),
-    /// A service.
-    #[error("{service} did not start: {fault}")]
+    /// A service cannot be mounted on the transport.
+    #[error("{service} failed to start: {fault}")]
     Service {
-        /// Which.
+        /// Name or path of the resource.
         service: &'static str,
-        /// Why.
+        /// The cause.
         fault: Fault,
     },
-    /// The start itself.
-    #[error("the start was interrupted: {reason}")]
+    /// The start-up task panicked or was cancelled.
+    #[error("start-up was interrupted: {reason}")]
     Interrupted {
-        /// How.
+        /// The task's join error.
         reason: String,
     },
-    /// An actix system around the deployment.
+    /// The deployment was started outside an actix system.
     #[error(transparent)]
     NoSystem(#[from] NoSystem),
 }
 
 impl StartError {
-    /// True if somebody else may set right what is in the way: a database that is not there or refuses us, a lock that
-    /// another process holds.
+    /// Returns true if a retry may succeed: the database is unavailable or rejects the login, or another process holds
+    /// a lock.
     #[must_use]
     pub fn may_pass(&self) -> bool {
         match self {
-            // A newer holder of the lock was here: it may be had again.
+            // Fenced by a newer lock holder; the lock can be acquired again.
             Self::Store(StoreError::Fenced { .. })
             | Self::Pools(PoolUpdateError::Store(StoreError::Fenced { .. }))
             | Self::Occupied { .. } => true,
@@ -164,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_chain_of_causes_says_nothing_twice() {
+    fn error_chain_has_no_repeated_messages() {
         let denied = || io::Error::from(io::ErrorKind::PermissionDenied);
         let address = SocketAddr::from(([127, 0, 0, 1], 53));
         let errors = [

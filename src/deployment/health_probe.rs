@@ -1,6 +1,6 @@
-//! Looks at what this process depends on, so that its health is true also while nobody uses it.
+//! Probes the database periodically, so that the health report is accurate even while the process is idle.
 //!
-//! Invariants: one look at a time, each bounded; a look costs next to nothing.
+//! Invariant: probes are cheap, run one at a time and have a timeout.
 
 use std::time::Duration;
 
@@ -9,23 +9,21 @@ use tokio_util::sync::CancellationToken;
 use crate::health::Condition;
 use crate::store::Store;
 
-/// The pause between two looks.
-const EVERY: Duration = Duration::from_secs(2);
-/// How long one look may take.
-const LOOK: Duration = Duration::from_secs(5);
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Looks at the database until `stop`.
+/// Probes the database until `stop` is cancelled.
 pub(super) async fn database(store: Store, condition: Condition, stop: CancellationToken) {
     loop {
         tokio::select! {
             biased;
-            () = tokio::time::sleep(EVERY) => {}
+            () = tokio::time::sleep(PROBE_INTERVAL) => {}
             () = stop.cancelled() => return,
         }
-        match tokio::time::timeout(LOOK, store.check()).await {
+        match tokio::time::timeout(PROBE_TIMEOUT, store.check()).await {
             Ok(Ok(())) => condition.fine(),
             Ok(Err(error)) => condition.wants(error.to_string()),
-            Err(_elapsed) => condition.wants("the database does not answer in time"),
+            Err(_elapsed) => condition.wants("the database health probe timed out"),
         }
     }
 }

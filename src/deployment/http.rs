@@ -1,4 +1,4 @@
-//! What answers HTTP: the API, how it knows its callers, and questions about health.
+//! Sets up the HTTP side of a deployment: the API, its authentication and the health check listener.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -13,20 +13,14 @@ use crate::http::{Api, ApiServer, ApiSettings, Authentication, HealthCheck, Heal
 use crate::remote::neutron::Neutron;
 use crate::transport::TransportExt as _;
 
-/// Refuses addresses for questions about health that others have, before anything is begun that would have to be ended.
-///
-/// # Errors
-/// If one cannot be had.
-pub(super) fn expect_free(listen: &[SocketAddr]) -> Result<(), StartError> {
-    let tried = listen.iter().try_for_each(|at| std::net::TcpListener::bind(at).map(drop));
-    tried.map_err(|source| StartError::Health { addresses: listed(listen), source })
+/// Fails if a health check address cannot be bound. Runs before anything is started that would need stopping.
+pub(super) fn check_addresses_free(listen: &[SocketAddr]) -> Result<(), StartError> {
+    let bound = listen.iter().try_for_each(|at| std::net::TcpListener::bind(at).map(drop));
+    bound.map_err(|source| StartError::Health { addresses: join_addresses(listen), source })
 }
 
 impl Assembly {
-    /// Makes the API, which can be called from then on.
-    ///
-    /// # Errors
-    /// If a file that the identity service is known by cannot be used.
+    /// Builds the API, which accepts in-process calls from then on. Fails if a TLS trust file cannot be loaded.
     pub(super) fn make_api(&self) -> Result<Arc<Api>, StartError> {
         let auth = self.authentication()?;
         let neutron = Neutron::new(self.config.neutron.clone(), self.runtime().clone())?;
@@ -35,7 +29,7 @@ impl Assembly {
         Ok(Api::new(self.transport.service_ref(), self.referee.clone(), auth, neutron, settings, check))
     }
 
-    /// How the API knows its callers, and what is to be done beside it.
+    /// Builds the configured authentication and starts its revocation poller, if any.
     fn authentication(&self) -> Result<Authentication, StartError> {
         let (config, clock, runtime) = (&self.config.auth, self.edges.clock, self.runtime().clone());
         let auth = match config.strategy {
@@ -53,45 +47,45 @@ impl Assembly {
         Ok(auth)
     }
 
-    /// Answers requests on the configured addresses. To be called inside the actix system.
+    /// Serves the API on the configured addresses. Must be called inside the actix system.
     pub(super) fn listen(&self, api: &Arc<Api>) -> Result<Vec<SocketAddr>, StartError> {
         let listen = &self.config.api.listen;
         if listen.is_empty() {
             return Ok(Vec::new());
         }
         if self.config.auth.strategy == AuthStrategy::None && !listen.iter().all(|at| at.ip().is_loopback()) {
-            tracing::warn!("everybody who reaches the API is an admin: [auth] strategy is none");
+            tracing::warn!("every client that can reach the API has admin rights: [auth] strategy is none");
         }
         let drain = self.config.node.graceful_shutdown_timeout;
         let threads = std::thread::available_parallelism().map_or(1, usize::from);
         let server = ApiServer::bind(api, listen, threads, drain)
-            .map_err(|source| StartError::Api { addresses: listed(listen), source })?;
+            .map_err(|source| StartError::Api { addresses: join_addresses(listen), source })?;
         let addresses = server.addresses().to_vec();
         let handle = server.handle();
         let running = self.runtime().spawn(server.run());
-        self.at_the_end(Tier::Api, "api listeners", async move {
+        self.on_shutdown(Tier::Api, "api listeners", async move {
             handle.stop(true).await;
             if let Ok(Err(error)) = running.await {
-                tracing::error!(%error, "the API's listener failed");
+                tracing::error!(%error, "API listener failed");
             }
         });
         Ok(addresses)
     }
 
-    /// Answers questions about health on addresses of its own, if there are any. To be called inside the actix system.
-    pub(super) fn tell_health(&self) -> Result<Vec<SocketAddr>, StartError> {
+    /// Serves health checks on `health.listen`, if set. Must be called inside the actix system.
+    pub(super) fn serve_health(&self) -> Result<Vec<SocketAddr>, StartError> {
         let listen = &self.config.health.listen;
         if listen.is_empty() {
             return Ok(Vec::new());
         }
         let server = HealthServer::bind(&self.health_check(true), listen)
-            .map_err(|source| StartError::Health { addresses: listed(listen), source })?;
+            .map_err(|source| StartError::Health { addresses: join_addresses(listen), source })?;
         let (addresses, handle) = (server.addresses().to_vec(), server.handle());
         let running = self.runtime().spawn(server.run());
-        self.at_the_end(Tier::Ground, "health listeners", async move {
+        self.on_shutdown(Tier::Ground, "health listeners", async move {
             handle.stop(true).await;
             if let Ok(Err(error)) = running.await {
-                tracing::error!(%error, "the listener for questions about health failed");
+                tracing::error!(%error, "health check listener failed");
             }
         });
         Ok(addresses)
@@ -103,7 +97,7 @@ impl Assembly {
     }
 }
 
-fn listed(addresses: &[SocketAddr]) -> String {
+fn join_addresses(addresses: &[SocketAddr]) -> String {
     let addresses: Vec<_> = addresses.iter().map(ToString::to_string).collect();
     addresses.join(", ")
 }

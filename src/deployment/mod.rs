@@ -1,9 +1,12 @@
-//! The composition root: the only place that knows every concrete type, and what starts and ends in which order.
+//! The composition root: wires up the concrete types and defines the start-up and shutdown order.
 //!
-//! Invariants: a deployment is ready when [`Deployment::start`] returns; one that is launched waits for what is missing,
-//! says so in its health, and serves once it is there, in whatever order that comes. A service opens only what it needs:
-//! the API and the producer no database, all but the producer no coordinator. Nothing is process-global, so several
-//! deployments may live in one process; whoever is called outlives its callers.
+//! Invariants:
+//! - A deployment is ready when [`Deployment::start`] returns. After [`Deployment::launch`] it waits for unavailable
+//!   dependencies in any order and reports them in its health.
+//! - A service opens only what it needs: the API and the producer need no database, and only the producer needs a
+//!   coordinator.
+//! - There is no global state, so one process can run several deployments.
+//! - A service is stopped after its callers.
 
 pub mod cluster;
 mod connect;
@@ -45,29 +48,29 @@ use crate::http::Api;
 use crate::store::Store;
 use crate::transport::Transport;
 
-/// How long the API's listener waits for what is beside and behind it before it opens all the same.
-const HEAD_START: Duration = Duration::from_secs(2);
+/// How long [`Deployment::launch`] waits for readiness before it opens the API listener anyway.
+const API_LISTEN_DELAY: Duration = Duration::from_secs(2);
 
-/// One of the services.
+/// A service that a process can run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ServiceKind {
     /// The REST API.
     Api,
-    /// Business rules and writes.
+    /// Business rules and database writes.
     Central,
-    /// The name server.
+    /// The built-in name server.
     Mdns,
-    /// Propagation.
+    /// Propagation of zones to name servers.
     Worker,
     /// Periodic tasks.
     Producer,
 }
 
 impl ServiceKind {
-    /// All of them.
+    /// All services.
     pub const ALL: [Self; 5] = [Self::Api, Self::Central, Self::Mdns, Self::Worker, Self::Producer];
 
-    /// The name in command lines and service statuses.
+    /// Returns the name used on the command line and in service statuses.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -80,11 +83,11 @@ impl ServiceKind {
     }
 }
 
-/// A name that is no service's.
+/// Error returned when parsing an unknown service name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unknown service {name}; known: api, central, mdns, worker, producer")]
 pub struct UnknownService {
-    /// The name.
+    /// The rejected name.
     pub name: String,
 }
 
@@ -97,27 +100,27 @@ impl FromStr for ServiceKind {
     }
 }
 
-/// What a deployment touches of the world outside: real by default, exchanged in tests.
+/// External dependencies of a deployment, which tests can replace.
 #[derive(Debug, Clone)]
 pub struct Edges {
-    /// Wall time.
+    /// Source of wall-clock time.
     pub clock: Clock,
-    /// The way to name servers.
+    /// DNS client for queries and NOTIFY messages to name servers.
     pub exchange: Arc<dyn Exchange>,
-    /// The way to the masters of secondary zones.
+    /// Zone transfer client for the masters of secondary zones.
     pub transfers: Arc<dyn Transfers>,
-    /// The drivers of pool targets.
+    /// Drivers for pool targets.
     pub backends: Backends,
-    /// Who gives out leases; as configured if absent.
+    /// Replaces the configured coordinator, if set.
     pub coordinator: Option<Arc<dyn Coordinator>>,
-    /// The database; as configured if absent.
+    /// Replaces the configured database, if set.
     pub store: Option<Store>,
-    /// What services talk over; as configured if absent.
+    /// Replaces the configured transport, if set.
     pub transport: Option<Arc<dyn Transport>>,
 }
 
 impl Edges {
-    /// The machine's clock, sockets, and the drivers that come with the program.
+    /// Returns the production dependencies: the system clock, real sockets and the built-in drivers.
     #[must_use]
     pub fn real() -> Self {
         let clock = Clock::system();
@@ -134,7 +137,7 @@ impl Edges {
     }
 }
 
-/// Running services, and those that wait for what they need.
+/// The services of one process, running or waiting for their dependencies.
 #[derive(Debug)]
 #[must_use = "dropping it stops the services without draining them"]
 pub struct Deployment {
@@ -146,35 +149,35 @@ pub struct Deployment {
 }
 
 impl Deployment {
-    /// Starts `services` in this process, inside an actix system, and waits until all of them serve.
+    /// Starts `services` and waits until all are ready. Must be called inside an actix system.
     ///
     /// # Errors
-    /// As [`Self::launch`] and [`Self::ready`].
+    /// See [`Self::launch`] and [`Self::ready`].
     pub async fn start(config: Config, services: &[ServiceKind], edges: Edges) -> Result<Self, StartError> {
         let mut deployment = Self::launch(config, services, edges).await?;
         deployment.ready().await?;
         Ok(deployment)
     }
 
-    /// Starts `services` in this process, inside an actix system. What is missing is waited for behind; meanwhile the API
-    /// listens, refuses what it cannot do and tells what is missing.
+    /// Starts `services` and waits for unavailable dependencies in the background. Meanwhile the API listens, rejects
+    /// requests it cannot serve and reports what is unavailable. Must be called inside an actix system.
     ///
     /// # Errors
-    /// What nobody else can set right: a file of the configuration, an address that cannot be had.
+    /// Local problems that a retry cannot fix, such as an invalid file or an address that cannot be bound.
     pub async fn launch(config: Config, services: &[ServiceKind], edges: Edges) -> Result<Self, StartError> {
         check_files(&config)?;
-        http::expect_free(&config.health.listen)?;
+        http::check_addresses_free(&config.health.listen)?;
         let health = Health::new();
         let transport = match &edges.transport {
             Some(transport) => Arc::clone(transport),
             None => connect::open_transport(&config, &health).await?,
         };
         let assembly = Arc::new(Assembly::new(config, transport, edges, health)?);
-        // Known before anybody can ask: nothing is ready that has not begun.
+        // Register the conditions before the health listener opens, so that it never reports ready too early.
         for service in services {
-            let _begins = assembly.health().condition(service.as_str());
+            let _registered = assembly.health().condition(service.as_str());
         }
-        let health_addresses = assembly.tell_health()?;
+        let health_addresses = assembly.serve_health()?;
         let api = services.contains(&ServiceKind::Api).then(|| assembly.make_api()).transpose()?;
         let starting = assembly.runtime().spawn(Arc::clone(&assembly).start(services.to_vec(), api.clone()));
         let mut deployment = Self {
@@ -184,8 +187,8 @@ impl Deployment {
             api_addresses: Vec::new(),
             health_addresses,
         };
-        if let Ok(ended) = tokio::time::timeout(HEAD_START, deployment.ready()).await {
-            ended?;
+        if let Ok(result) = tokio::time::timeout(API_LISTEN_DELAY, deployment.ready()).await {
+            result?;
         }
         if let Some(api) = &deployment.api {
             deployment.api_addresses = deployment.assembly.listen(api)?;
@@ -193,70 +196,71 @@ impl Deployment {
         Ok(deployment)
     }
 
-    /// Resolves once all services serve, at once if they do already. May be dropped and called again.
+    /// Waits until all services are ready. Cancel-safe.
     ///
     /// # Errors
-    /// What nobody else can set right, and shows only now: a database of a newer program, an address for DNS.
+    /// Permanent failures found late in start-up, such as a newer database schema or a DNS address that cannot be
+    /// bound.
     pub async fn ready(&mut self) -> Result<(), StartError> {
         let Some(starting) = &mut self.starting else { return Ok(()) };
-        let ended = starting.await;
+        let result = starting.await;
         self.starting = None;
-        ended.unwrap_or_else(|error: JoinError| Err(StartError::Interrupted { reason: error.to_string() }))
+        result.unwrap_or_else(|error: JoinError| Err(StartError::Interrupted { reason: error.to_string() }))
     }
 
-    /// How things stand.
+    /// Returns the health state of this deployment.
     #[must_use]
     pub fn health(&self) -> &Health {
         self.assembly.health()
     }
 
-    /// Where the API listens, if it does.
+    /// Returns the API's first listen address, if any.
     #[must_use]
     pub fn api_address(&self) -> Option<SocketAddr> {
         self.api_addresses.first().copied()
     }
 
-    /// Where questions about health are answered besides the API, if that is so.
+    /// Returns the first address of the dedicated health check listener, if any.
     #[must_use]
     pub fn health_address(&self) -> Option<SocketAddr> {
         self.health_addresses.first().copied()
     }
 
-    /// Where the name server listens, if it does by now.
+    /// Returns the name server's first listen address, once it is listening.
     #[must_use]
     pub fn dns_address(&self) -> Option<SocketAddr> {
         self.assembly.dns_addresses().first().copied()
     }
 
-    /// The API, to be called without a socket.
+    /// Returns the API for in-process calls.
     #[must_use]
     pub const fn api(&self) -> Option<&Arc<Api>> {
         self.api.as_ref()
     }
 
-    /// The name server, to be asked without a socket.
+    /// Returns the DNS responder for in-process queries.
     #[must_use]
     pub fn responder(&self) -> Option<Arc<Responder>> {
         self.assembly.responder()
     }
 
-    /// What the services talk over.
+    /// Returns the transport between the services.
     #[must_use]
     pub fn transport(&self) -> Arc<dyn Transport> {
         self.assembly.transport()
     }
 
-    /// Reads again what can be read again: the policy and pool files.
+    /// Reloads the policy and pool files.
     ///
     /// # Errors
-    /// If one cannot be used; then everything stays as it is, unless the database fails in the middle.
+    /// If a file is invalid, in which case nothing changes. A database failure can leave the reload partly applied.
     pub async fn reload(&self) -> Result<(), StartError> {
         self.assembly.reload_policy()?;
-        self.assembly.settle_pools().await
+        self.assembly.reconcile_pools().await
     }
 
-    /// Asks clients of the API to go elsewhere and gives them time to, then stops taking work, lets what was accepted
-    /// finish for the configured time, and ends.
+    /// Shuts down gracefully: reports not ready, waits `api.drain_delay` for clients to move away, stops accepting
+    /// work, and gives in-flight work `node.graceful_shutdown_timeout` to finish.
     pub async fn drain(mut self) {
         self.assembly.health().drain();
         if !self.api_addresses.is_empty() {
@@ -267,19 +271,19 @@ impl Deployment {
             drop(starting.await);
         }
         for part in self.assembly.drain().await.iter().filter(|part| !part.complete) {
-            tracing::warn!(part = part.part, "did not finish in time");
+            tracing::warn!(part = part.part, "component did not shut down in time");
         }
-        // One that was given to it may carry for others, too.
+        // An injected transport may be shared with other deployments.
         if self.assembly.edges.transport.is_none() {
             self.assembly.transport.close().await;
         }
     }
 }
 
-/// Reads the files that the configuration names, and the database's URL, so that their mistakes are told before anything is started.
+/// Validates the database URL, the policy files and the pool file, so that errors surface before anything starts.
 ///
 /// # Errors
-/// The first that cannot be used.
+/// The first error found.
 pub fn check_files(config: &Config) -> Result<(), StartError> {
     if let DatabaseUrl::Postgres(url) = &config.database.url {
         Store::check_url(url.secret())?;

@@ -1,7 +1,9 @@
-//! The pool that a deployment without a pool file serves zones from: its own name server.
+//! The default pool of a deployment without a pool file, served by the built-in name server.
 //!
-//! Invariants: a pool that an operator described is never touched; the one made here follows the address that the name
-//! server listens on, unless there may be other processes with name servers of their own.
+//! Invariants:
+//! - A pool defined by an operator is never modified.
+//! - The default pool tracks the DNS listen addresses, unless other processes may run name servers too (AMQP
+//!   transport).
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
@@ -13,29 +15,30 @@ use crate::domain::pool::Pool;
 use crate::store::repo::pools;
 use crate::store::{Store, StoreError};
 
-/// The name of the pool made here.
-const NAME: &str = "default";
-/// The NS record of its zones; a name reserved for such use (RFC 6761).
+const POOL_NAME: &str = "default";
+/// NS record of the pool's zones, under a reserved TLD (RFC 6761).
 const NAMESERVER: &str = "ns1.ordain.test.";
 
-/// What the pools should be: one of our own name server, unless there are others or no name server listens here.
-pub(super) async fn wanted(
+/// Returns the spec of the default pool, or nothing if other pools exist or this process has no DNS listener.
+pub(super) async fn desired_specs(
     store: &Store,
     config: &Config,
     listening: &[SocketAddr],
 ) -> Result<Vec<PoolSpec>, StoreError> {
     let known = store.read(|tx| Box::pin(pools::list(tx))).await?;
-    let alone = config.transport.kind != TransportKind::Amqp;
-    let ours = |pool: &Pool| {
-        alone && pool.name == NAME && pool.targets.iter().all(|target| target.driver == "native")
+    let single_process = config.transport.kind != TransportKind::Amqp;
+    let is_default_pool = |pool: &Pool| {
+        single_process
+            && pool.name == POOL_NAME
+            && pool.targets.iter().all(|target| target.driver == "native")
     };
-    if listening.is_empty() || !known.iter().all(ours) {
+    if listening.is_empty() || !known.iter().all(is_default_pool) {
         return Ok(Vec::new());
     }
     let nameservers =
         listening.iter().map(|at| NameserverSpec { at: reachable(*at), tsigkey_id: None }).collect();
     let ns_records = match known.first() {
-        // Whatever it shows by now is the operator's choice.
+        // Keep the existing NS records: the operator may have changed them.
         Some(_) => None,
         None => Name::parse(NAMESERVER).ok().map(|hostname| vec![NsRecordSpec { hostname, priority: 1 }]),
     };
@@ -48,7 +51,7 @@ pub(super) async fn wanted(
     };
     Ok(vec![PoolSpec {
         id: Some(config.central.default_pool_id),
-        name: NAME.to_owned(),
+        name: POOL_NAME.to_owned(),
         description: None,
         attributes: None,
         ns_records,
@@ -59,7 +62,7 @@ pub(super) async fn wanted(
     }])
 }
 
-/// The address at which this machine reaches a listener.
+/// Replaces a wildcard listen address with loopback.
 fn reachable(at: SocketAddr) -> HostPort {
     let ip = match at.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),

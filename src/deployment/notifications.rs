@@ -1,4 +1,4 @@
-//! The way of notifications out of a deployment, as it is configured.
+//! Builds the configured notification publisher.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use crate::actors::producer::{AmqpOutlet, Emission, LogOutlet, Outlet};
 use crate::config::{Config, NotificationDriver};
 use crate::transport::amqp::{Destination, Notifier};
 
-/// `None` if nobody is told anything. Nothing is connected yet.
+/// Returns `None` for the `noop` driver. Does not connect yet.
 pub(super) fn open(config: &Config) -> Option<Emission> {
     let notifications = &config.notifications;
     let amqp = |enveloped| {

@@ -1,7 +1,8 @@
-//! What an operator does with the cluster of coordinators, from any machine that has the configuration.
+//! Administration client for the coordinator cluster, usable from any host that has the configuration.
 //!
-//! Invariants: an operation is asked of one node after another only while it certainly was not carried out. Nothing is
-//! changed to say how things stand.
+//! Invariants:
+//! - An operation is retried on another node only if it certainly was not executed.
+//! - Status queries change nothing.
 
 use std::time::Duration;
 
@@ -16,72 +17,71 @@ use thiserror::Error;
 use super::{StartError, cluster};
 use crate::config::{Config, CoordinatorKind};
 
-/// How long one node is given for a question.
-const ASKING: Duration = Duration::from_secs(3);
-/// How long it is given for a change, which may bring a new node up to date first.
-const CHANGING: Duration = Duration::from_secs(90);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
+/// Long, because a membership change may have to wait for a new node to catch up.
+const OPERATION_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Why something could not be done.
+/// Why a cluster operation failed.
 #[derive(Debug, Error)]
 pub enum OperatorError {
-    /// There is no cluster in the configuration.
+    /// The configured coordinator is not a Raft cluster.
     #[error("[coordinator] kind is not \"raft\": there is no cluster")]
     NoCluster,
-    /// The configuration's certificates.
+    /// The configured certificates cannot be loaded.
     #[error(transparent)]
     Start(#[from] StartError),
-    /// No node could be asked.
-    #[error("no node of the cluster answers: {reason}")]
+    /// No node could be reached.
+    #[error("no cluster node is reachable: {reason}")]
     Silent {
-        /// What was tried last.
+        /// The error of the last attempt.
         reason: String,
     },
-    /// It was asked and there was no answer.
-    #[error("it may have been done: {reason}")]
+    /// The request was sent but no valid response arrived, so it may have been executed.
+    #[error("outcome unknown, the operation may have been applied: {reason}")]
     Unknown {
-        /// What happened.
+        /// The cause.
         reason: String,
     },
-    /// The cluster says no.
+    /// The cluster rejected the operation.
     #[error(transparent)]
     Refused(#[from] OperateError),
-    /// Several members are called that.
-    #[error("{name} is what several members are called: name the one that is meant by its id: {found}")]
+    /// The name matches several members.
+    #[error("{name} matches several members; specify one by id: {found}")]
     Ambiguous {
-        /// What was given.
+        /// The requested name.
         name: String,
-        /// Who is called so.
+        /// The matching members.
         found: String,
     },
-    /// No node is called that.
+    /// The name matches no member.
     #[error("{name} is not the name, address or id of a node; known: {known}")]
     NoSuchNode {
-        /// What was given.
+        /// The requested name.
         name: String,
-        /// All names.
+        /// All members.
         known: String,
     },
 }
 
-/// How a cluster stands, and who of it answers.
+/// Cluster status and the reachability of each node.
 #[derive(Debug, Clone, Serialize)]
 pub struct Overview {
-    /// As the leader says, or whoever answers if there is no leader.
+    /// Status reported by the leader or, failing that, by the most up-to-date node.
     pub status: Status,
-    /// The members and the configured processes that answer.
+    /// Probe results for all members and configured peers.
     pub answering: Vec<Answering>,
 }
 
-/// Whether a process answers.
+/// Result of probing one node.
 #[derive(Debug, Clone, Serialize)]
 pub struct Answering {
-    /// Where it was asked.
+    /// The probed address.
     pub address: String,
-    /// Who it is; none if it does not answer.
+    /// The node's identity, or `None` if it did not respond.
     pub identity: Option<Identity>,
 }
 
-/// The way to a cluster.
+/// Administration client for a cluster.
 #[derive(Debug)]
 pub struct Operator {
     network: Network,
@@ -89,10 +89,10 @@ pub struct Operator {
 }
 
 impl Operator {
-    /// The way to the configured cluster; `at` is asked first.
+    /// Creates a client for the configured cluster. `at` is put first in the peer list.
     ///
     /// # Errors
-    /// If there is none, or its certificates cannot be used.
+    /// If no cluster is configured or its certificates cannot be loaded.
     pub async fn new(config: &Config, at: Option<String>) -> Result<Self, OperatorError> {
         if config.coordinator.kind != CoordinatorKind::Raft {
             return Err(OperatorError::NoCluster);
@@ -106,14 +106,14 @@ impl Operator {
         Ok(Self { network, peers })
     }
 
-    /// Has something done by whichever node can.
+    /// Runs an operation on the first node that can execute it.
     ///
     /// # Errors
-    /// What the cluster says, or that nobody could be asked.
+    /// If the cluster rejects it, no node is reachable or the outcome is unknown.
     pub async fn operate(&self, operation: &Operation) -> Result<Operated, OperatorError> {
         let mut refused = None;
-        for (_, peer) in self.informed().await? {
-            match self.ask(peer, operation.clone(), CHANGING).await {
+        for (_, peer) in self.statuses_by_recency().await? {
+            match self.send(peer, operation.clone(), OPERATION_TIMEOUT).await {
                 Ok(Err(error @ OperateError::NoCluster)) => refused = Some(error.into()),
                 Ok(answer) => return Ok(answer?),
                 Err(error @ OperatorError::Silent { .. }) => refused = Some(error),
@@ -123,10 +123,10 @@ impl Operator {
         Err(refused.unwrap_or_else(|| OperatorError::Silent { reason: "no node is configured".to_owned() }))
     }
 
-    /// Makes a cluster of all configured processes, whatever they themselves wait for.
+    /// Bootstraps a cluster from all configured peers, without waiting for the automatic bootstrap.
     ///
     /// # Errors
-    /// As [`Self::operate`]; also if one of them belongs to a cluster or does not answer.
+    /// See [`Self::operate`]. Also fails if a peer is unreachable or already belongs to a cluster.
     pub async fn init(&self) -> Result<Operated, OperatorError> {
         let Some((first, others)) = self.peers.split_first() else {
             return Err(OperatorError::Silent { reason: "no node is configured".to_owned() });
@@ -136,19 +136,19 @@ impl Operator {
             let name = self.identify(peer).await.map_or_else(|| peer.name.clone(), |one| one.peer.name);
             peers.push(Peer { name, address: peer.address.clone() });
         }
-        Ok(self.ask(first, Operation::Init { peers }, CHANGING).await??)
+        Ok(self.send(first, Operation::Init { peers }, OPERATION_TIMEOUT).await??)
     }
 
-    /// How things stand.
+    /// Returns the cluster status and probes every node.
     ///
     /// # Errors
-    /// If nobody answers.
+    /// If no node responds.
     pub async fn overview(&self) -> Result<Overview, OperatorError> {
         let mut status = self.status().await?;
         let leader = status.members.iter().find(|member| Some(member.node) == status.leader);
         if let Some(leader) = leader.filter(|leader| leader.node != status.node)
             && let Ok(Ok(Operated::Status(better))) =
-                self.ask(&leader.peer.clone(), Operation::Status, ASKING).await
+                self.send(&leader.peer.clone(), Operation::Status, QUERY_TIMEOUT).await
         {
             status = *better;
         }
@@ -156,57 +156,60 @@ impl Operator {
         addresses.extend(self.peers.iter());
         addresses.sort_by(|one, other| one.address.cmp(&other.address));
         addresses.dedup_by(|one, other| one.address == other.address);
-        let asked = addresses.into_iter().map(async |peer| Answering {
+        let requests = addresses.into_iter().map(async |peer| Answering {
             address: peer.address.clone(),
             identity: self.identify(peer).await,
         });
-        let answering = futures::future::join_all(asked).await;
+        let answering = futures::future::join_all(requests).await;
         Ok(Overview { status, answering })
     }
 
-    /// The id of a member named by id, name or address.
+    /// Resolves a member's id, name or address to its id.
     ///
     /// # Errors
-    /// If there is none, or more than one.
+    /// Unless exactly one member matches.
     pub async fn member(&self, name: &str) -> Result<NodeId, OperatorError> {
-        only(name, &self.called(name).await?)
+        single_match(name, &self.matching_members(name).await?)
     }
 
-    /// The same of a member that is to go. Of several it is the one that is not there any more: a new process in the place of a dead
-    /// one has its name and its address.
+    /// Like [`Self::member`], for a member to be removed. If several match, picks the one that no longer responds,
+    /// since a replacement node reuses the dead node's name and address.
     ///
     /// # Errors
-    /// As [`Self::member`].
+    /// See [`Self::member`].
     pub async fn member_to_go(&self, name: &str) -> Result<NodeId, OperatorError> {
-        let found = self.called(name).await?;
+        let found = self.matching_members(name).await?;
         if found.len() == 1 {
-            return only(name, &found);
+            return single_match(name, &found);
         }
         let answers = futures::future::join_all(found.iter().map(|member| self.identify(&member.peer))).await;
-        let is_there = |(member, answer): &(&MemberStatus, Option<Identity>)| {
+        let is_alive = |(member, answer): &(&MemberStatus, Option<Identity>)| {
             answer.as_ref().is_some_and(|one| one.node == member.node)
         };
-        let mut gone = found.iter().zip(answers).filter(|asked| !is_there(asked));
+        let mut gone = found.iter().zip(answers).filter(|probe| !is_alive(probe));
         match (gone.next(), gone.next()) {
             (Some((one, _)), None) => Ok(one.node),
-            _ => only(name, &found),
+            _ => single_match(name, &found),
         }
     }
 
-    /// The members that an id, a name or an address fits; at least one.
-    async fn called(&self, name: &str) -> Result<Vec<MemberStatus>, OperatorError> {
+    /// Returns the members with this id, name or address; never empty.
+    async fn matching_members(&self, name: &str) -> Result<Vec<MemberStatus>, OperatorError> {
         let members = self.status().await?.members;
-        let fits = |member: &&MemberStatus| {
+        let is_match = |member: &&MemberStatus| {
             member.node.to_string() == name || member.peer.name == name || member.peer.address == name
         };
-        let found: Vec<MemberStatus> = members.iter().filter(fits).cloned().collect();
+        let found: Vec<MemberStatus> = members.iter().filter(is_match).cloned().collect();
         if found.is_empty() {
-            return Err(OperatorError::NoSuchNode { name: name.to_owned(), known: listed(&members) });
+            return Err(OperatorError::NoSuchNode {
+                name: name.to_owned(),
+                known: describe_members(&members),
+            });
         }
         Ok(found)
     }
 
-    /// The process at an address, with the name that it gives itself.
+    /// Returns the peer at `address`, with the name it reports if it responds.
     pub async fn peer_at(&self, address: &str) -> Peer {
         let peer = Peer { name: address.to_owned(), address: address.to_owned() };
         match self.identify(&peer).await {
@@ -215,40 +218,40 @@ impl Operator {
         }
     }
 
-    /// What the nodes say that answer, first the one that knows most: one that has just started, or was removed, may not know who leads,
-    /// nor what was decided meanwhile.
-    async fn informed(&self) -> Result<Vec<(Status, &Peer)>, OperatorError> {
-        let asked = self.peers.iter().map(|peer| self.ask(peer, Operation::Status, ASKING));
-        let (mut found, mut silent) = (Vec::new(), "no node is configured".to_owned());
-        for (answer, peer) in futures::future::join_all(asked).await.into_iter().zip(&self.peers) {
+    /// Returns the status of each responding node, most up-to-date first. A node that has just started or was removed
+    /// may not know the leader or the latest entries.
+    async fn statuses_by_recency(&self) -> Result<Vec<(Status, &Peer)>, OperatorError> {
+        let requests = self.peers.iter().map(|peer| self.send(peer, Operation::Status, QUERY_TIMEOUT));
+        let (mut found, mut unreachable) = (Vec::new(), "no node is configured".to_owned());
+        for (answer, peer) in futures::future::join_all(requests).await.into_iter().zip(&self.peers) {
             match answer {
                 Ok(Ok(Operated::Status(status))) => found.push((*status, peer)),
-                Ok(Ok(_)) => silent = "a node answered something else".to_owned(),
-                Ok(Err(error)) => silent = error.to_string(),
-                Err(error) => silent = error.to_string(),
+                Ok(Ok(_)) => unreachable = "unexpected response from a node".to_owned(),
+                Ok(Err(error)) => unreachable = error.to_string(),
+                Err(error) => unreachable = error.to_string(),
             }
         }
-        let knows =
+        let recency =
             |status: &Status| (status.cluster.is_some(), status.leader.is_some(), status.term, status.index);
-        found.sort_by_key(|(status, _)| std::cmp::Reverse(knows(status)));
-        if found.is_empty() { Err(OperatorError::Silent { reason: silent }) } else { Ok(found) }
+        found.sort_by_key(|(status, _)| std::cmp::Reverse(recency(status)));
+        if found.is_empty() { Err(OperatorError::Silent { reason: unreachable }) } else { Ok(found) }
     }
 
     async fn status(&self) -> Result<Status, OperatorError> {
-        let first = self.informed().await?.into_iter().next();
-        let silent = || OperatorError::Silent { reason: "no node is configured".to_owned() };
-        first.map(|(status, _)| status).ok_or_else(silent)
+        let first = self.statuses_by_recency().await?.into_iter().next();
+        let unreachable = || OperatorError::Silent { reason: "no node is configured".to_owned() };
+        first.map(|(status, _)| status).ok_or_else(unreachable)
     }
 
     async fn identify(&self, peer: &Peer) -> Option<Identity> {
         let call = Call { cluster: None, from: None, to: None, request: Request::Identify };
-        match self.network.call(peer, call, ASKING).await {
+        match self.network.call(peer, call, QUERY_TIMEOUT).await {
             Ok(Response::Identity(identity)) => Some(identity),
             _ => None,
         }
     }
 
-    async fn ask(
+    async fn send(
         &self,
         peer: &Peer,
         operation: Operation,
@@ -258,66 +261,67 @@ impl Operator {
         match self.network.call(peer, call, limit).await {
             Ok(Response::Operated(outcome)) => Ok(outcome),
             Ok(Response::Refused(refusal)) => Err(OperatorError::Silent { reason: refusal.to_string() }),
-            Ok(_) => Err(OperatorError::Unknown { reason: format!("{peer} answered something else") }),
+            Ok(_) => Err(OperatorError::Unknown { reason: format!("unexpected response from {peer}") }),
             Err(error @ LinkError::Lost { .. }) => Err(OperatorError::Unknown { reason: error.to_string() }),
             Err(error) => Err(OperatorError::Silent { reason: error.to_string() }),
         }
     }
 }
 
-fn only(name: &str, found: &[MemberStatus]) -> Result<NodeId, OperatorError> {
+fn single_match(name: &str, found: &[MemberStatus]) -> Result<NodeId, OperatorError> {
     match found {
         [one] => Ok(one.node),
-        _ => Err(OperatorError::Ambiguous { name: name.to_owned(), found: listed(found) }),
+        _ => Err(OperatorError::Ambiguous { name: name.to_owned(), found: describe_members(found) }),
     }
 }
 
-fn listed(members: &[MemberStatus]) -> String {
-    let listed: Vec<String> = members.iter().map(|one| format!("{} (id {})", one.peer, one.node)).collect();
-    listed.join(", ")
+fn describe_members(members: &[MemberStatus]) -> String {
+    let describe_members: Vec<String> =
+        members.iter().map(|one| format!("{} (id {})", one.peer, one.node)).collect();
+    describe_members.join(", ")
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used, reason = "a test fails loudly")]
+#[allow(clippy::unwrap_used, reason = "tests may panic")]
 mod tests {
     use coordinator::cluster::Node;
     use coordinator::testing::LIMIT;
     use tokio::time::{sleep, timeout};
 
-    use super::super::cluster::tests::{start, stranger};
+    use super::super::cluster::tests::{client_network, start};
     use super::*;
 
-    /// Has it done as soon as there is a leader and he reaches everybody.
-    async fn done(node: &Node, operation: Operation) -> Operated {
-        let done = async {
+    /// Retries the operation until there is a leader that reaches all members.
+    async fn operate_with_retry(node: &Node, operation: Operation) -> Operated {
+        let attempts = async {
             loop {
                 match node.operate(operation.clone()).await {
-                    Ok(done) => return done,
+                    Ok(outcome) => return outcome,
                     Err(_) => sleep(Duration::from_millis(5)).await,
                 }
             }
         };
-        timeout(LIMIT, done).await.unwrap()
+        timeout(LIMIT, attempts).await.unwrap()
     }
 
     #[tokio::test]
-    async fn of_two_members_at_one_place_the_one_that_is_gone_is_to_go() {
+    async fn removal_picks_the_dead_member_of_two_at_one_address() {
         let (first, _served) = start("first", "127.0.0.1:0").await;
-        done(&first, Operation::Init { peers: Vec::new() }).await;
+        operate_with_retry(&first, Operation::Init { peers: Vec::new() }).await;
         let (dead, server) = start("other", "127.0.0.1:0").await;
         let peer = dead.identity().peer;
-        done(&first, Operation::Add { peer: peer.clone() }).await;
+        operate_with_retry(&first, Operation::Add { peer: peer.clone() }).await;
         drop(server);
         dead.stop().await;
-        let operator = Operator { network: stranger().await, peers: vec![first.identity().peer] };
+        let operator = Operator { network: client_network().await, peers: vec![first.identity().peer] };
         assert_eq!(operator.member_to_go("other").await.unwrap(), dead.id());
 
         let (fresh, _served) = start("other", &peer.address).await;
-        done(&first, Operation::Add { peer: peer.clone() }).await;
+        operate_with_retry(&first, Operation::Add { peer: peer.clone() }).await;
         for name in ["other", &peer.address] {
             assert_eq!(operator.member_to_go(name).await.unwrap(), dead.id());
-            let unclear = operator.member(name).await.unwrap_err().to_string();
-            assert!(unclear.contains(&fresh.id().to_string()), "{unclear}");
+            let ambiguous = operator.member(name).await.unwrap_err().to_string();
+            assert!(ambiguous.contains(&fresh.id().to_string()), "{ambiguous}");
         }
         let replace = Operation::Replace { dead: dead.id(), peer };
         assert_eq!(operator.operate(&replace).await.unwrap(), Operated::Added(fresh.id()));

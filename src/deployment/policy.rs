@@ -1,4 +1,4 @@
-//! The policy that a deployment goes by: the built-in rules, and those of the operator's files.
+//! Loads the access policy: the built-in rules, overridden by the operator's policy files.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,12 +10,12 @@ use crate::config::Config;
 use crate::config::files::policy_file::{self, RuleLine};
 use crate::domain::auth::policy::Policy;
 
-/// Where a rule is from.
+/// The location at which a rule is defined.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Origin {
-    /// The file.
+    /// Path of the policy file.
     pub file: PathBuf,
-    /// The line, from 1.
+    /// Line number, starting at 1.
     pub line: usize,
 }
 
@@ -25,18 +25,18 @@ impl fmt::Display for Origin {
     }
 }
 
-/// The policy as it is configured.
+/// Loads the configured policy.
 ///
 /// # Errors
-/// The first thing in its files that is wrong, with file and line.
+/// The first error in the policy files, with its file and line.
 pub fn load(config: &Config) -> Result<Policy, StartError> {
     load_with_origins(config).map(|(policy, _)| policy)
 }
 
-/// As [`load`], and where the rules are from that are not built in.
+/// Like [`load`], but also returns the origin of each rule that comes from a file.
 ///
 /// # Errors
-/// As [`load`].
+/// See [`load`].
 pub fn load_with_origins(config: &Config) -> Result<(Policy, BTreeMap<String, Origin>), StartError> {
     let mut texts = Vec::new();
     let mut origins = BTreeMap::new();
@@ -58,7 +58,7 @@ pub fn load_with_origins(config: &Config) -> Result<(Policy, BTreeMap<String, Or
     }
 }
 
-/// The files in the order they are read.
+/// Lists the policy files in load order.
 fn files(config: &Config) -> Result<Vec<PathBuf>, StartError> {
     let mut files: Vec<PathBuf> = config.policy.file.iter().cloned().collect();
     for folder in &config.policy.dirs {
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn folders_are_read_after_the_file_and_in_order() {
+    fn policy_dirs_load_after_the_file_in_name_order() {
         let folder = tempfile::tempdir().unwrap();
         let files = [
             ("policy.yaml", "get_zone: '!'\nget_tld: '!'\n"),
@@ -112,8 +112,8 @@ mod tests {
         ];
         let (policy, origins) = load_with_origins(&with(folder.path(), &files)).unwrap();
         let x = Identity { roles: vec!["x".into()], ..Identity::default() };
-        let says = |rule| policy.check(rule, &x, &Target::default());
-        assert!(says(Rule::GetZone) && says(Rule::CreateZone) && !says(Rule::GetTld));
+        let allows = |rule| policy.check(rule, &x, &Target::default());
+        assert!(allows(Rule::GetZone) && allows(Rule::CreateZone) && !allows(Rule::GetTld));
         assert_eq!(
             origins["get_zone"].to_string(),
             format!("{}, line 1", folder.path().join("policy.d/20.yaml").display())
@@ -121,8 +121,8 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_are_told_with_file_and_line() {
-        for (text, line, said) in [
+    fn errors_include_file_and_line() {
+        for (text, line, expected) in [
             ("get_zone: '@'\n\nget_tld: 'role:'\n", "line 3", "get_tld"),
             ("get_tld: 'rule:absent'\n", "line 1", "absent"),
             ("a: 'rule:b'\nb: 'rule:a'\n", "line 1", "circle"),
@@ -132,8 +132,11 @@ mod tests {
         ] {
             let folder = tempfile::tempdir().unwrap();
             let error = load(&with(folder.path(), &[("policy.yaml", text)])).unwrap_err();
-            let told = format!("{:#}", anyhow::Error::from(error));
-            assert!(told.contains(line) && told.contains(said) && told.contains("policy.yaml"), "{told}");
+            let message = format!("{:#}", anyhow::Error::from(error));
+            assert!(
+                message.contains(line) && message.contains(expected) && message.contains("policy.yaml"),
+                "{message}"
+            );
         }
     }
 }

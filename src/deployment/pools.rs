@@ -1,7 +1,8 @@
-//! The pools that a deployment serves zones from: those of its pool file or, without one, its own name server.
+//! Reconciles the pools in the database with the pool file or, without one, with the built-in name server.
 //!
-//! Invariants: several processes may do it at once; where there is neither a pool file nor a name server here, pools stay
-//! as they are.
+//! Invariants:
+//! - Several processes may reconcile concurrently.
+//! - A process with neither a pool file nor a name server leaves the pools unchanged.
 
 use std::net::SocketAddr;
 
@@ -13,10 +14,10 @@ use crate::config::files::pool_file::{self, PoolFileError, PoolSpec};
 use crate::config::{Config, Mistake};
 use crate::store::{Store, StoreError};
 
-/// How often somebody else may have made the same pool in between.
-const ATTEMPTS: usize = 5;
+/// Bounds the retries when another process creates the same pool concurrently.
+const MAX_ATTEMPTS: usize = 5;
 
-/// What the pool file wants, if one is configured.
+/// Reads the pool file, if one is configured.
 pub(super) fn specs(config: &Config) -> Result<Option<Vec<PoolSpec>>, StartError> {
     let Some(path) = &config.pools_file else { return Ok(None) };
     let text = std::fs::read_to_string(path)
@@ -24,10 +25,10 @@ pub(super) fn specs(config: &Config) -> Result<Option<Vec<PoolSpec>>, StartError
     Ok(Some(read(&text)?))
 }
 
-/// Reads a pool file that can be followed: [`pool_file::parse`] knows its form, this also what its drivers can do.
+/// Parses a pool file with [`pool_file::parse`] and validates its targets against the drivers.
 ///
 /// # Errors
-/// All mistakes, or all that its drivers cannot do.
+/// All format errors or, if there are none, all settings that the drivers do not support.
 pub fn read(text: &str) -> Result<Vec<PoolSpec>, PoolFileError> {
     let specs = pool_file::parse(text)?;
     let (backends, mut mistakes) = (Backends::standard(Clock::system()), Vec::new());
@@ -46,8 +47,8 @@ pub fn read(text: &str) -> Result<Vec<PoolSpec>, PoolFileError> {
     if mistakes.is_empty() { Ok(specs) } else { Err(PoolFileError::Mistakes { mistakes }) }
 }
 
-/// Makes the pools what the pool file says; without one, sees to it that there is a pool of our own name server.
-pub(super) async fn settle(
+/// Applies the pool file or, without one, ensures that the default pool exists.
+pub(super) async fn reconcile(
     store: &Store,
     clock: Clock,
     config: &Config,
@@ -56,7 +57,7 @@ pub(super) async fn settle(
 ) -> Result<(), StartError> {
     let specs = match specs(config)? {
         Some(specs) => specs,
-        None => native_pool::wanted(store, config, listening).await?,
+        None => native_pool::desired_specs(store, config, listening).await?,
     };
     let options = Options {
         default_pool: config.central.default_pool_id,
@@ -64,16 +65,19 @@ pub(super) async fn settle(
         notices: Notices::new(&config.notifications, &config.node.host),
         ..Options::default()
     };
-    let mut attempts = 1..=ATTEMPTS;
+    let mut attempts = 1..=MAX_ATTEMPTS;
     let changes = loop {
         attempts.next();
         match apply::apply(store, clock, &specs, options.clone()).await {
             Err(PoolUpdateError::Store(StoreError::Unique { .. })) if !attempts.is_empty() => {}
             Err(PoolUpdateError::Overtaken { name }) => {
-                tracing::info!(pool = name, "somebody else has updated the pool since");
+                tracing::info!(
+                    pool = name,
+                    "pool update skipped: another process updated the pool in the meantime"
+                );
                 return Ok(());
             }
-            done => break done?,
+            result => break result?,
         }
     };
     for change in changes {

@@ -1,10 +1,12 @@
-//! Work that one process of a deployment does at a time: making the pools what they should be, changing the schema.
+//! Runs work that only one process may do at a time: pool updates and schema migrations.
 //!
-//! It is done under a lock of the coordinator, whose token goes into each transaction, so that the database refuses whoever
-//! was overtaken.
+//! The work runs under a cluster lock. Each transaction carries the lock's fencing token, so the database rejects a
+//! stale holder.
 //!
-//! Invariants: a lock that is lost ends the work, which begins anew under the next. Where no coordinator is, or none answers, the database alone keeps two
-//! from doing it at once: it has to be possible without a quorum, and before there is one.
+//! Invariants:
+//! - Losing the lock cancels the work, which restarts under a new lock.
+//! - Without a reachable coordinator, the database alone provides mutual exclusion: the work must be possible without a
+//!   quorum.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,25 +20,23 @@ use super::{StartError, cluster};
 use crate::config::{Config, CoordinatorKind};
 use crate::store::Store;
 
-/// The lock of whoever changes the schema.
+/// Lock held during a schema migration.
 pub static SCHEMA: LockName = LockName::literal("schema");
-/// The lock of whoever changes pools.
+/// Lock held during a pool update.
 pub static POOLS: LockName = LockName::literal("pools");
-/// How long others may take with theirs before it is tried anew.
-const WAIT: Duration = Duration::from_secs(60);
-/// How long a coordinator that does not answer is waited for.
-const SILENCE: Duration = Duration::from_secs(15);
-/// How often the work is begun: a lock may be lost to an election that takes long.
-const ATTEMPTS: usize = 5;
-/// The pause before it is asked again.
-const PAUSE: Duration = Duration::from_millis(200);
+/// How long to wait for another holder to release the lock.
+const LOCK_WAIT_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long to retry an unresponsive coordinator before proceeding without the lock.
+const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(15);
+/// Bounds the restarts after a lost lock, which a slow election can cause.
+const MAX_ATTEMPTS: usize = 5;
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// Who gives out locks to a program that is started for one task: the cluster, if one is configured.
-///
-/// A coordinator of the kind `solo` belongs to the process that serves.
+/// Returns the lock provider for a one-shot command: a client of the Raft cluster, if one is configured. A `solo`
+/// coordinator is private to the serving process.
 ///
 /// # Errors
-/// If the cluster's certificates cannot be used.
+/// If the cluster's certificates cannot be loaded.
 pub async fn arbiter(config: &Config) -> Result<Option<Arc<dyn Coordinator>>, StartError> {
     if config.coordinator.kind != CoordinatorKind::Raft {
         return Ok(None);
@@ -46,12 +46,12 @@ pub async fn arbiter(config: &Config) -> Result<Option<Arc<dyn Coordinator>>, St
     Ok(Some(Arc::new(Client::new(remote))))
 }
 
-/// Does the work while nobody else does, given the token of the lock if there is one.
+/// Runs `work` under `lock` and passes it the fencing token, or `None` if no coordinator is available.
 ///
-/// The work may be begun several times, and each but the last be ended anywhere.
+/// `work` may run several times, and must be safe to cancel at any await point.
 ///
 /// # Errors
-/// What the work says; [`StartError::Occupied`] if somebody else has the lock for long, or took it over again and again.
+/// The error of `work`, or [`StartError::Occupied`] if the lock is not granted within 60 s or is lost five times.
 pub async fn alone<T, E: From<StartError>, W: Future<Output = Result<T, E>>>(
     arbiter: Option<&dyn Coordinator>,
     lock: &LockName,
@@ -67,25 +67,25 @@ pub async fn alone<T, E: From<StartError>, W: Future<Output = Result<T, E>>>(
             biased;
             done = work(Some(token)) => {
                 if let Err(error) = lease.release().await {
-                    tracing::debug!(%lock, %error, "the lock will expire by itself");
+                    tracing::debug!(%lock, %error, "failed to release the lock; it will expire");
                 }
                 return done;
             }
             lost = lease.lost() => {
-                if attempt == ATTEMPTS {
+                if attempt == MAX_ATTEMPTS {
                     return Err(occupied(lock, &lost).into());
                 }
-                tracing::warn!(%lock, %lost, "the lock was lost: the work begins anew");
+                tracing::warn!(%lock, %lost, "lock lost; restarting the operation");
                 attempt += 1;
             }
         }
     }
 }
 
-/// Brings the schema to this program's version, under the token of [`SCHEMA`] if there is one.
+/// Migrates the schema to this binary's version, fenced by the token of [`SCHEMA`] if given.
 ///
 /// # Errors
-/// If the database refuses.
+/// If the migration fails.
 pub async fn migrate(store: &Store, token: Option<u64>) -> Result<(), StartError> {
     match token {
         Some(token) => store.migrate_under(token).await?,
@@ -94,7 +94,7 @@ pub async fn migrate(store: &Store, token: Option<u64>) -> Result<(), StartError
     Ok(())
 }
 
-/// The lock; none if no coordinator answers.
+/// Acquires the lock. Returns `None` if the coordinator does not respond.
 async fn lease(
     arbiter: &dyn Coordinator,
     lock: &LockName,
@@ -102,12 +102,12 @@ async fn lease(
 ) -> Result<Option<Lease>, StartError> {
     let since = Instant::now();
     loop {
-        match arbiter.acquire(lock, Terms::waiting(WAIT).with_ttl(ttl)).await {
+        match arbiter.acquire(lock, Terms::waiting(LOCK_WAIT_TIMEOUT).with_ttl(ttl)).await {
             Ok(lease) => return Ok(Some(lease)),
-            Err(CoordError::NotGranted { .. }) => return Err(occupied(lock, &"others have it")),
-            Err(_) if since.elapsed() < SILENCE => tokio::time::sleep(PAUSE).await,
+            Err(CoordError::NotGranted { .. }) => return Err(occupied(lock, &"held by another process")),
+            Err(_) if since.elapsed() < COORDINATOR_TIMEOUT => tokio::time::sleep(RETRY_DELAY).await,
             Err(error) => {
-                tracing::warn!(%lock, %error, "no lock can be had: the database alone keeps others out");
+                tracing::warn!(%lock, %error, "failed to acquire the lock; relying on the database for mutual exclusion");
                 return Ok(None);
             }
         }
@@ -132,14 +132,14 @@ mod tests {
     const TTL: Duration = Duration::from_secs(9);
 
     #[tokio::test(start_paused = true)]
-    async fn one_after_the_other_under_growing_tokens() {
+    async fn work_is_serialized_with_increasing_tokens() {
         let solo = Solo::ephemeral();
-        let under_way = Mutex::new(0);
+        let running = Mutex::new(0);
         let work = async |token: Option<u64>| {
-            *under_way.lock().unwrap() += 1;
-            assert_eq!(*under_way.lock().unwrap(), 1, "two at once");
+            *running.lock().unwrap() += 1;
+            assert_eq!(*running.lock().unwrap(), 1, "work ran concurrently");
             tokio::time::sleep(Duration::from_secs(30)).await;
-            *under_way.lock().unwrap() -= 1;
+            *running.lock().unwrap() -= 1;
             Ok::<_, StartError>(token)
         };
         let (one, other) =
@@ -147,11 +147,11 @@ mod tests {
         let (one, other) = (one.unwrap(), other.unwrap());
         assert!(one.is_some() && other > one, "{one:?} {other:?}");
         let third = alone(Some(&solo), &POOLS, TTL, async |token| Ok::<_, StartError>(token)).await;
-        assert!(third.unwrap() > other, "it was released");
+        assert!(third.unwrap() > other, "the lock was released");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn whoever_waits_for_too_long_says_so_and_may_try_again() {
+    async fn lock_wait_timeout_is_retryable() {
         let solo = Solo::ephemeral();
         let held = solo.acquire(&POOLS, Terms::at_once()).await.unwrap();
         let refused = alone(Some(&solo), &POOLS, TTL, async |token| Ok::<_, StartError>(token)).await;
@@ -159,12 +159,12 @@ mod tests {
         drop(held);
     }
 
-    /// Nobody decides after so many commands.
+    /// A replica that becomes unavailable after a given number of commands.
     #[derive(Debug)]
-    struct Silent(Ledger, Mutex<(u64, u64)>);
+    struct FailingReplica(Ledger, Mutex<(u64, u64)>);
 
     #[async_trait]
-    impl Replica for Silent {
+    impl Replica for FailingReplica {
         async fn submit(&self, command: Command) -> Result<Applied, CoordError> {
             let mut count = self.1.lock().unwrap();
             if count.0 == count.1 {
@@ -184,32 +184,32 @@ mod tests {
         }
     }
 
-    fn replica(commands: u64) -> Arc<Silent> {
-        Arc::new(Silent(Ledger::new(State::default()), Mutex::new((0, commands))))
+    fn replica(commands: u64) -> Arc<FailingReplica> {
+        Arc::new(FailingReplica(Ledger::new(State::default()), Mutex::new((0, commands))))
     }
 
-    fn silent_after(commands: u64) -> Client {
+    fn failing_after(commands: u64) -> Client {
         Client::new(replica(commands))
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_lock_that_cannot_be_kept_ends_the_work_which_begins_anew() {
-        let begun = Instant::now();
+    async fn failed_renewal_restarts_the_work() {
+        let start = Instant::now();
         let tokens = Mutex::new(Vec::new());
         let work = async |token: Option<u64>| {
-            tokens.lock().unwrap().push((token, begun.elapsed()));
+            tokens.lock().unwrap().push((token, start.elapsed()));
             if token.is_some() {
                 tokio::time::sleep(TTL).await;
             }
             Ok::<_, StartError>(())
         };
-        alone(Some(&silent_after(1)), &POOLS, TTL, work).await.unwrap();
+        alone(Some(&failing_after(1)), &POOLS, TTL, work).await.unwrap();
         let tokens = tokens.into_inner().unwrap();
         assert!(matches!(tokens[..], [(Some(_), _), (None, _)]), "{tokens:?}");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_lock_that_is_lost_is_taken_again() {
+    async fn lost_lock_is_reacquired() {
         let replica = replica(u64::MAX);
         let client = Client::new(replica.clone());
         let tokens = Mutex::new(Vec::new());
@@ -229,8 +229,9 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn without_a_quorum_the_database_alone_decides() {
-        let done = alone(Some(&silent_after(0)), &POOLS, TTL, async |token| Ok::<_, StartError>(token)).await;
+    async fn runs_without_token_when_there_is_no_quorum() {
+        let done =
+            alone(Some(&failing_after(0)), &POOLS, TTL, async |token| Ok::<_, StartError>(token)).await;
         assert_eq!(done.unwrap(), None);
         assert_eq!(alone(None, &POOLS, TTL, async |token| Ok::<_, StartError>(token)).await.unwrap(), None);
     }

@@ -1,10 +1,11 @@
-//! What a process that was killed has left: seats that nobody sits on, which would hold their shards until they expire.
+//! Closes the sessions of a killed process, which would otherwise hold their shards until they expire.
 //!
-//! The seats of a process are written to a file in its folder, which one process at a time has locked. Whoever opens the
-//! folder next knows that those in the file are nobody's, and ends them.
+//! A process records its sessions in a file in its state directory, which it locks exclusively. The next process to
+//! lock the directory therefore knows that the recorded sessions are stale.
 //!
-//! Invariants: only sessions of this folder's own former processes are ended. The file is a hint: without it, or with part of
-//! it, they expire.
+//! Invariants:
+//! - Only sessions of earlier processes in the same directory are closed.
+//! - The file is only a hint: sessions missing from it expire normally.
 
 use std::fs::File;
 use std::io::{self, Write as _};
@@ -21,28 +22,26 @@ use coordinator::{
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 
-/// The file's name in the folder.
-const FILE: &str = "seats";
-/// The pause before ending a seat is tried again.
-const PAUSE: Duration = Duration::from_millis(200);
+const SESSION_FILE: &str = "seats";
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// A coordinator that writes down which seats are taken through it.
+/// A coordinator that records the session of every group membership it creates.
 #[derive(Debug)]
-pub(super) struct Heir {
+pub(super) struct SessionRecorder {
     client: Client,
     file: PathBuf,
 }
 
-impl Heir {
-    /// A coordinator over `replica` for the process that has `folder`, and the sessions that former processes left.
-    pub(super) async fn of(folder: PathBuf, replica: Arc<dyn Replica>) -> (Self, Vec<SessionId>) {
-        let file = folder.join(FILE);
+impl SessionRecorder {
+    /// Returns the coordinator and the stale sessions recorded in `folder`.
+    pub(super) async fn open(folder: PathBuf, replica: Arc<dyn Replica>) -> (Self, Vec<SessionId>) {
+        let file = folder.join(SESSION_FILE);
         let read = tokio::fs::read_to_string(&file).await.unwrap_or_default();
-        let left = read.lines().filter_map(|line| Some(SessionId(line.parse().ok()?))).collect();
-        (Self { client: Client::new(replica), file }, left)
+        let stale = read.lines().filter_map(|line| Some(SessionId(line.parse().ok()?))).collect();
+        (Self { client: Client::new(replica), file }, stale)
     }
 
-    fn note(&self, session: SessionId) {
+    fn record(&self, session: SessionId) {
         let file = self.file.clone();
         drop(spawn_blocking(move || {
             let written = || -> io::Result<()> {
@@ -50,42 +49,42 @@ impl Heir {
                 file.write_all(format!("{session}\n").as_bytes())
             };
             if let Err(error) = written() {
-                tracing::debug!(%error, "a seat was not written down");
+                tracing::debug!(%error, "failed to record the session");
             }
         }));
     }
 }
 
-/// Ends what former processes of this folder have left, then forgets it.
-pub(super) async fn settle(replica: Arc<dyn Replica>, folder: PathBuf, left: Vec<SessionId>) {
-    for &session in &left {
+/// Closes the stale sessions, then removes them from the file.
+pub(super) async fn close_stale(replica: Arc<dyn Replica>, folder: PathBuf, stale: Vec<SessionId>) {
+    for &session in &stale {
         while replica.submit(Command::Close { session }).await.is_err() {
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
-    if !left.is_empty() {
-        tracing::info!(seats = left.len(), "what a former process had left is given back");
+    if !stale.is_empty() {
+        tracing::info!(seats = stale.len(), "closed stale sessions of a previous process");
     }
-    let forgotten = spawn_blocking(move || {
-        let file = folder.join(FILE);
+    let pruned = spawn_blocking(move || {
+        let file = folder.join(SESSION_FILE);
         let read = std::fs::read_to_string(&file)?;
-        let ended = |line: &&str| !left.iter().any(|session| session.to_string() == *line);
-        let kept: Vec<&str> = read.lines().filter(ended).collect();
-        std::fs::write(&file, kept.iter().map(|line| format!("{line}\n")).collect::<String>())
+        let is_live = |line: &&str| !stale.iter().any(|session| session.to_string() == *line);
+        let live: Vec<&str> = read.lines().filter(is_live).collect();
+        std::fs::write(&file, live.iter().map(|line| format!("{line}\n")).collect::<String>())
     });
-    if let Ok(Err(error)) = forgotten.await
+    if let Ok(Err(error)) = pruned.await
         && error.kind() != io::ErrorKind::NotFound
     {
-        tracing::debug!(%error, "former seats stay written down");
+        tracing::debug!(%error, "failed to remove stale sessions from the session file");
     }
 }
 
 #[async_trait]
-impl Coordinator for Heir {
+impl Coordinator for SessionRecorder {
     async fn join(&self, group: &Group, me: Member) -> Result<Membership, CoordError> {
-        let seat = self.client.join(group, me).await?;
-        self.note(seat.session());
-        Ok(seat)
+        let membership = self.client.join(group, me).await?;
+        self.record(membership.session());
+        Ok(membership)
     }
 
     fn watch(&self, group: &Group) -> watch::Receiver<Arc<View>> {
@@ -118,7 +117,7 @@ mod tests {
 
     use super::*;
 
-    /// A log in memory that outlives its processes.
+    /// An in-memory log that survives simulated restarts.
     #[derive(Debug)]
     struct Log(Ledger, Mutex<u64>);
 
@@ -141,20 +140,20 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_next_process_ends_the_seats_of_a_killed_one_and_no_others() {
+    async fn restart_closes_only_its_own_stale_sessions() {
         const GROUP: Group = Group::sharded(GroupName::literal("g"), 8);
         let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
         let log: Arc<dyn Replica> = Arc::new(Log(Ledger::new(State::default()), Mutex::new(0)));
         let member = |name: &str| Member::new(MemberId::new(name).unwrap(), "here");
         let [mine, other] = folders.each_ref().map(|folder| folder.path().to_owned());
-        let (first, left) = Heir::of(mine.clone(), log.clone()).await;
-        assert!(left.is_empty());
+        let (first, stale) = SessionRecorder::open(mine.clone(), log.clone()).await;
+        assert!(stale.is_empty());
         let killed = first.join(&GROUP, member("killed")).await.unwrap();
-        let (second, _) = Heir::of(other, log.clone()).await;
+        let (second, _) = SessionRecorder::open(other, log.clone()).await;
         let stays = second.join(&GROUP, member("stays")).await.unwrap();
         let written = async |sessions: usize| {
             loop {
-                let text = std::fs::read_to_string(mine.join(FILE)).unwrap_or_default();
+                let text = std::fs::read_to_string(mine.join(SESSION_FILE)).unwrap_or_default();
                 if text.lines().count() == sessions {
                     return;
                 }
@@ -163,12 +162,12 @@ mod tests {
         };
         tokio::time::timeout(Duration::from_secs(60), written(1)).await.unwrap();
 
-        let (again, left) = Heir::of(mine.clone(), log.clone()).await;
-        assert_eq!(left, [killed.session()]);
-        settle(log.clone(), mine.clone(), left).await;
+        let (again, stale) = SessionRecorder::open(mine.clone(), log.clone()).await;
+        assert_eq!(stale, [killed.session()]);
+        close_stale(log.clone(), mine.clone(), stale).await;
         let view = again.read(&GROUP).await.unwrap().view;
         assert!(view.has(stays.session()) && !view.has(killed.session()));
         written(0).await;
-        assert!(Heir::of(mine, log).await.1.is_empty());
+        assert!(SessionRecorder::open(mine, log).await.1.is_empty());
     }
 }

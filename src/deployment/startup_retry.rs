@@ -1,7 +1,8 @@
-//! Waiting for what is missing.
+//! Retries start-up steps while a dependency is unavailable.
 //!
-//! Invariants: only what somebody else can set right is waited for; what is wrong with this process's own files,
-//! addresses or program ends the start at once. Pauses grow up to a limit, and attempts of several processes part.
+//! Invariants:
+//! - Only external failures are retried. A problem with this process's files, addresses or version fails immediately.
+//! - The backoff is capped, and jittered so that processes do not retry in lockstep.
 
 use std::error::Error as _;
 use std::time::Duration;
@@ -14,8 +15,8 @@ use crate::sync::backoff::Backoff;
 /// Delays between attempts, before jitter.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(3));
 
-/// Attempts until it succeeds or fails for a reason that waiting cannot help; `condition` tells what is waited for.
-pub(super) async fn patiently<T, F: Future<Output = Result<T, StartError>>>(
+/// Retries `attempt` until it succeeds or fails permanently, reporting each transient error in `condition`.
+pub(super) async fn retry_with_backoff<T, F: Future<Output = Result<T, StartError>>>(
     condition: &Condition,
     attempt: impl Fn() -> F,
 ) -> Result<T, StartError> {
@@ -28,23 +29,23 @@ pub(super) async fn patiently<T, F: Future<Output = Result<T, StartError>>>(
         if !error.may_pass() {
             return Err(error);
         }
-        condition.wants(chain(&error));
-        let part = 0.5 + rng::random::<f64>() / 2.0;
-        tokio::time::sleep(backoff.next_delay().mul_f64(part)).await;
+        condition.wants(format_chain(&error));
+        let jitter = 0.5 + rng::random::<f64>() / 2.0;
+        tokio::time::sleep(backoff.next_delay().mul_f64(jitter)).await;
     }
 }
 
-/// What went wrong and why.
-fn chain(error: &StartError) -> String {
-    let (mut told, mut cause) = (error.to_string(), error.source());
+/// Formats the error chain without repeating a cause.
+fn format_chain(error: &StartError) -> String {
+    let (mut message, mut cause) = (error.to_string(), error.source());
     while let Some(error) = cause {
         let text = error.to_string();
-        if !told.contains(&text) {
-            told = format!("{told}: {text}");
+        if !message.contains(&text) {
+            message = format!("{message}: {text}");
         }
         cause = error.source();
     }
-    told
+    message
 }
 
 #[cfg(test)]
@@ -57,19 +58,19 @@ mod tests {
     use crate::health::Health;
     use crate::store::StoreError;
 
-    fn away() -> StartError {
+    fn unavailable() -> StartError {
         StoreError::Unavailable { reason: "connection refused".into() }.into()
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_may_pass_is_waited_for_and_shown() {
+    async fn transient_errors_are_retried_and_reported() {
         let health = Health::new();
         let condition = health.condition("database");
         let (attempts, start) = (Cell::new(0), Instant::now());
-        let done = patiently(&condition, || async {
+        let done = retry_with_backoff(&condition, || async {
             attempts.set(attempts.get() + 1);
             match attempts.get() {
-                1..=50 => Err(away()),
+                1..=50 => Err(unavailable()),
                 _ => {
                     let wants = health.report().parts[0].1.clone().unwrap();
                     assert!(wants.contains("connection refused"), "{wants}");
@@ -83,9 +84,10 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_cannot_pass_ends_it_at_once() {
+    async fn permanent_error_fails_immediately() {
         let newer = || StartError::from(StoreError::Migration { reason: "newer".into() });
-        let failed = patiently::<(), _>(&Condition::alone("database"), || async { Err(newer()) }).await;
+        let failed =
+            retry_with_backoff::<(), _>(&Condition::alone("database"), || async { Err(newer()) }).await;
         assert!(matches!(failed, Err(StartError::Store(StoreError::Migration { .. }))));
     }
 }

@@ -1,8 +1,11 @@
-//! Greater tokens than the coordinator gives out, which the database has seen: of a cluster whose data is lost, or of a process that decided
-//! alone. It refuses whoever has a smaller one, so they are raised.
+//! Raises the coordinator's fencing tokens above those the database has seen.
 //!
-//! Invariants: what was given out is known before it is compared, so that no session ends without need; each raise takes the next
-//! incarnation after the one that was seen, however many processes raise at once.
+//! The database may hold higher tokens from a cluster whose state was lost or from a solo coordinator, and rejects
+//! lower ones.
+//!
+//! Invariants:
+//! - The replica catches up before the comparison, so sessions are never ended needlessly.
+//! - The new incarnation is the observed one plus one, even if several processes raise it concurrently.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,58 +22,60 @@ use crate::store::repo::fences;
 use crate::store::{Store, StoreError};
 use crate::transport::{Cx, ServiceRef};
 
-/// The pause before something is tried again.
-const PAUSE: Duration = Duration::from_millis(200);
-/// The pause after an answer that will not change soon.
-const LONG_PAUSE: Duration = Duration::from_secs(60);
-/// How long central is given for an answer.
-const LIMIT: Duration = Duration::from_secs(10);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
+/// Retry delay after an error that is unlikely to clear soon.
+const LONG_RETRY_DELAY: Duration = Duration::from_secs(60);
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Has the coordinator give out greater tokens than this one.
-async fn outrank(replica: &dyn Replica, before: Token) {
+/// Ensures that the coordinator's future tokens exceed `before`.
+async fn raise_above(replica: &dyn Replica, before: Token) {
     loop {
-        // A process that has just started may not know yet what was given out.
+        // A process that has just started may not know the latest token yet.
         if replica.catch_up().await.is_ok() {
             if replica.ledger().look(State::last_token) >= before {
                 return;
             }
             let incarnation = before.incarnation().saturating_add(1);
             if replica.submit(Command::Incarnate { incarnation }).await.is_ok() {
-                tracing::info!(incarnation, "greater tokens were given out before: it goes on above them");
+                tracing::info!(
+                    incarnation,
+                    "database holds higher fencing tokens; raised the coordinator's incarnation"
+                );
                 continue;
             }
         }
-        sleep(PAUSE).await;
+        sleep(RETRY_DELAY).await;
     }
 }
 
-/// The same if a database has refused work that central waits for, which could tell which tokens there were.
-pub(super) async fn outrank_if_fenced<T>(
+/// Raises the tokens if `result` was fenced. Reads the database directly, because central is waiting for that work.
+pub(super) async fn raise_if_fenced<T>(
     replica: Option<Arc<dyn Replica>>,
     store: &Store,
-    done: Result<T, StartError>,
+    result: Result<T, StartError>,
 ) -> Result<T, StartError> {
-    if let (Err(StartError::Store(StoreError::Fenced { .. })), Some(replica)) = (&done, replica) {
+    if let (Err(StartError::Store(StoreError::Fenced { .. })), Some(replica)) = (&result, replica) {
         let seen = store.read(|tx| Box::pin(fences::greatest(tx))).await?;
-        // Without a quorum it is tried again with the work.
-        let _later = timeout(LIMIT, outrank(&*replica, Token::from_i64(seen.cast_signed()))).await;
+        // Without a quorum this times out, and is retried together with the work.
+        let _timed_out =
+            timeout(CALL_TIMEOUT, raise_above(&*replica, Token::from_i64(seen.cast_signed()))).await;
     }
-    done
+    result
 }
 
-/// The same by asking central: the database refuses whoever has a smaller token, as those of a cluster that is made anew would be for
-/// ever.
-pub(super) async fn outrank_seen(replica: &dyn Replica, central: &ServiceRef<Central>) {
+/// Raises the tokens above the highest one that central finds in the database. Otherwise a rebuilt cluster would be
+/// fenced forever.
+pub(super) async fn raise_above_database(replica: &dyn Replica, central: &ServiceRef<Central>) {
     let seen = loop {
-        match central.call(&Cx::system(LIMIT), FindGreatestToken {}).await {
+        match central.call(&Cx::system(CALL_TIMEOUT), FindGreatestToken {}).await {
             Ok(seen) => break seen,
-            Err(fault) if fault.code.is_silence() => sleep(PAUSE).await,
-            // An older central does not know the question; a newer one will be there soon.
+            Err(fault) if fault.code.is_silence() => sleep(RETRY_DELAY).await,
+            // An older central lacks this method; wait for it to be upgraded.
             Err(fault) => {
-                tracing::info!(%fault, "the tokens that the database has seen are not known yet");
-                sleep(LONG_PAUSE).await;
+                tracing::info!(%fault, "failed to get the highest fencing token from central; retrying");
+                sleep(LONG_RETRY_DELAY).await;
             }
         }
     };
-    outrank(replica, Token::from_i64(seen.cast_signed())).await;
+    raise_above(replica, Token::from_i64(seen.cast_signed())).await;
 }

@@ -11,11 +11,11 @@ use crate::http::Api;
 use crate::transport::{Service, TransportExt};
 
 impl Assembly {
-    /// Mounts the API's actor, whose heart is yet to beat.
+    /// Mounts the API's actor and returns its heartbeat, not yet started.
     pub(super) async fn api(&self, front: &Arc<Api>) -> Result<Heartbeat, StartError> {
         let at = api::api::Api::endpoint();
         let service = Arc::new(ApiService::new(Arc::clone(front) as _));
         self.serve(Tier::Api, at, service, api::api::routes()).await?;
-        Ok(self.heart(at).describing(&self.transport.service_ref()))
+        Ok(self.heartbeat(at).describing(&self.transport.service_ref()))
     }
 }

@@ -13,62 +13,60 @@ use crate::actors::producer::SERVICES;
 use crate::config::CoordinatorKind;
 use crate::transport::{Cx, Endpoint, TransportExt};
 
-/// How long saying goodbye may take.
-const GOODBYE: Duration = Duration::from_secs(2);
+const SHUTDOWN_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The pause before a lease is asked for again.
-const LEASE_PAUSE: Duration = Duration::from_millis(500);
+const LEASE_RETRY_DELAY: Duration = Duration::from_millis(500);
 
 impl Assembly {
-    pub(super) fn heart(&self, at: Endpoint) -> Heartbeat {
+    pub(super) fn heartbeat(&self, at: Endpoint) -> Heartbeat {
         let host = self.config.node.host.clone();
-        let heart = Heartbeat::new(self.transport.service_ref(), at.service, host, at.instance);
+        let heartbeat = Heartbeat::new(self.transport.service_ref(), at.service, host, at.instance);
         match &self.state.lock().central {
-            Some(central) => heart.reaching(central.clone()),
-            None => heart,
+            Some(central) => heartbeat.reaching(central.clone()),
+            None => heartbeat,
         }
     }
 
-    /// Lets an instance tell central that it is there, and at the end that it goes.
-    pub(super) fn beat(&self, heart: Heartbeat) {
+    /// Sends heartbeats to central, and reports the instance as stopped at shutdown.
+    pub(super) fn start_heartbeat(&self, heartbeat: Heartbeat) {
         if self.config.coordinator.kind == CoordinatorKind::Raft {
-            self.hold_lease(&heart);
+            self.hold_lease(&heartbeat);
         }
-        let beating = heart.start(self.config.heartbeat_interval, &self.draining, self.runtime());
-        self.at_the_end(Tier::Hearts, "goodbye", async move {
-            if let Err(fault) = heart.stopped(&Cx::system(GOODBYE)).await {
-                tracing::debug!(%fault, "nobody took the goodbye");
+        let sender = heartbeat.start(self.config.heartbeat_interval, &self.draining, self.runtime());
+        self.on_shutdown(Tier::Hearts, "shutdown report", async move {
+            if let Err(fault) = heartbeat.stopped(&Cx::system(SHUTDOWN_REPORT_TIMEOUT)).await {
+                tracing::debug!(%fault, "failed to report shutdown to central");
             }
         });
-        self.state.lock().lifecycle.reconcile(Tier::Hearts, beating);
+        self.state.lock().lifecycle.reconcile(Tier::Hearts, sender);
     }
 
-    /// Keeps a seat among the services for an instance, so that its end is noticed as soon as its lease is over.
-    fn hold_lease(&self, heart: &Heartbeat) {
-        let (leased, (service, instance)) = (heart.leased(), heart.instance());
+    /// Holds a membership in the services group for the instance, so that a crash is detected when its lease expires.
+    fn hold_lease(&self, heartbeat: &Heartbeat) {
+        let (leased, (service, instance)) = (heartbeat.leased(), heartbeat.instance());
         let name = MemberId::new(format!("{service}:{instance}"));
         let name = name.unwrap_or_else(|_| MemberId::literal("service"));
         let me = Member::new(name, self.config.node.host.clone()).with_ttl(self.config.coordinator.lease_ttl);
         let stop = CancellationToken::new();
         let (stopped, coordinator) = (stop.clone(), self.coordinator.clone());
         let task = self.runtime().spawn(async move {
-            let keep = async {
+            let hold = async {
                 loop {
-                    // Opened by whoever starts a service; until then there is nothing to hold.
+                    // The coordinator is opened during service start-up and may not exist yet.
                     if let Some(coordinator) = coordinator.get()
-                        && let Ok(seat) = coordinator.join(&SERVICES, me.clone()).await
+                        && let Ok(membership) = coordinator.join(&SERVICES, me.clone()).await
                     {
                         leased.store(true, Ordering::Relaxed);
-                        let lost = seat.lost().await;
+                        let lost = membership.lost().await;
                         leased.store(false, Ordering::Relaxed);
-                        tracing::info!(service, %lost, "the lease of a service is lost and will be taken anew");
+                        tracing::info!(service, %lost, "service lease lost; reacquiring");
                     }
-                    tokio::time::sleep(LEASE_PAUSE).await;
+                    tokio::time::sleep(LEASE_RETRY_DELAY).await;
                 }
             };
             tokio::select! {
                 biased;
-                () = keep => {}
+                () = hold => {}
                 () = stopped.cancelled() => {}
             }
         });

@@ -10,7 +10,7 @@ use crate::actors::mdns::api::Mdns;
 use crate::actors::mdns::{self, MdnsService};
 use crate::actors::reconcile::{Cadence, Reconciler};
 use crate::deployment::StartError;
-use crate::deployment::startup_retry::patiently;
+use crate::deployment::startup_retry::retry_with_backoff;
 use crate::health::Condition;
 use crate::store::Store;
 use crate::transport::{Service, TransportExt};
@@ -23,14 +23,14 @@ impl Assembly {
             self.config.mdns.clone(),
             Some(self.transport.service_ref()),
         ));
-        let zones = patiently(condition, || async { Ok(service.load().await?) }).await?;
-        tracing::info!(zones, "published zones are loaded");
+        let zones = retry_with_backoff(condition, || async { Ok(service.load().await?) }).await?;
+        tracing::info!(zones, "published zones loaded");
         self.state.lock().responder = Some(Arc::clone(service.responder()));
         if !self.config.mdns.listen.is_empty() {
             let server = service.listen().await?;
             self.state.lock().dns_addresses = server.addresses().to_vec();
             let grace = self.config.node.graceful_shutdown_timeout;
-            self.at_the_end(Tier::Mdns, "dns listeners", async move {
+            self.on_shutdown(Tier::Mdns, "dns listeners", async move {
                 server.drain(Instant::now() + grace).await;
             });
         }

@@ -1,7 +1,8 @@
-//! Starting each service.
+//! Starts the services of a deployment.
 //!
-//! Invariants: a service is mounted only when it is ready to work; whatever runs is registered with the lifecycle, so
-//! that nothing outlives a drain.
+//! Invariants:
+//! - A service is mounted on the transport only when it is ready for work.
+//! - Every task is registered with the lifecycle, so none outlives a drain.
 
 mod api;
 mod central;
@@ -20,7 +21,7 @@ use tokio::runtime::Handle;
 use tokio::sync::OnceCell;
 use tokio_util::sync::CancellationToken;
 
-use super::startup_retry::patiently;
+use super::startup_retry::retry_with_backoff;
 use super::{Edges, ServiceKind, StartError, connect, health_probe, pools, singleton, token_floor};
 use crate::actors::lifecycle::{Ended, Lifecycle, Tier};
 use crate::config::{Config, CoordinatorKind};
@@ -32,7 +33,7 @@ use crate::remote::policy::Referee;
 use crate::store::Store;
 use crate::transport::{Endpoint, Host, HostConfig, Place, QueueLimits, Routes, Transport};
 
-/// The services of a deployment, as far as they are there.
+/// State shared by the services of a deployment, filled in as they start.
 #[derive(Debug)]
 pub(super) struct Assembly {
     pub(super) config: Config,
@@ -40,12 +41,12 @@ pub(super) struct Assembly {
     pub(super) edges: Edges,
     policy: PolicyInForce,
     pub(super) referee: Referee,
-    place: Place,
+    executor: Place,
     health: Health,
     coordinator: Arc<OnceCell<Arc<dyn Coordinator>>>,
     /// Cancelled at the start of a drain.
     draining: CancellationToken,
-    /// Cancelled as soon as central can be reached, if it is to be in this process; at once otherwise.
+    /// Cancelled once central is mounted, or immediately if central runs in another process.
     central_reachable: CancellationToken,
     pub(super) state: Mutex<State>,
 }
@@ -54,14 +55,14 @@ pub(super) struct Assembly {
 pub(super) struct State {
     pub(super) lifecycle: Lifecycle,
     store: Option<Store>,
-    /// Whether central can be reached, where it is not in this process.
+    /// Reachability of central, if it runs in another process.
     central: Option<Condition>,
     responder: Option<Arc<Responder>>,
     dns_addresses: Vec<SocketAddr>,
-    /// What this process has of the coordinator, if it was opened here.
+    /// The coordinator's replica, unless the coordinator was injected.
     replica: Option<Arc<dyn Replica>>,
-    /// Whether this process asks a coordinator whose tokens outlive it.
-    arbitrated: bool,
+    /// Whether to take cluster locks, which requires a coordinator whose tokens survive a restart.
+    uses_locks: bool,
 }
 
 impl Assembly {
@@ -73,14 +74,14 @@ impl Assembly {
     ) -> Result<Self, StartError> {
         let state = State::default();
         let policy = PolicyInForce::new(super::policy::load(&config)?);
-        let place = Place::current()?;
+        let executor = Place::current()?;
         Ok(Self {
-            referee: Referee::new(policy.clone(), &config.policy, place.runtime().clone())?,
+            referee: Referee::new(policy.clone(), &config.policy, executor.runtime().clone())?,
             policy,
             config,
             transport,
             edges,
-            place,
+            executor,
             health,
             coordinator: Arc::default(),
             draining: state.lifecycle.draining().clone(),
@@ -90,7 +91,7 @@ impl Assembly {
     }
 
     pub(super) const fn runtime(&self) -> &Handle {
-        self.place.runtime()
+        self.executor.runtime()
     }
 
     pub(super) const fn health(&self) -> &Health {
@@ -113,26 +114,29 @@ impl Assembly {
         self.state.lock().dns_addresses.clone()
     }
 
-    /// Starts the services, each as soon as what it needs is there.
+    /// Starts each service as soon as its dependencies are available.
     pub(super) async fn start(
         self: Arc<Self>,
         services: Vec<ServiceKind>,
         front: Option<Arc<Api>>,
     ) -> Result<(), StartError> {
-        let wanted =
+        let condition_for =
             |kind: ServiceKind| services.contains(&kind).then(|| self.health.condition(kind.as_str()));
-        let (central, mdns, worker) =
-            (wanted(ServiceKind::Central), wanted(ServiceKind::Mdns), wanted(ServiceKind::Worker));
-        let (producer, api) = (wanted(ServiceKind::Producer), wanted(ServiceKind::Api));
+        let (central, mdns, worker) = (
+            condition_for(ServiceKind::Central),
+            condition_for(ServiceKind::Mdns),
+            condition_for(ServiceKind::Worker),
+        );
+        let (producer, api) = (condition_for(ServiceKind::Producer), condition_for(ServiceKind::Api));
         if central.is_none() {
             self.state.lock().central = Some(self.health.condition(ServiceKind::Central.as_str()));
             self.central_reachable.cancel();
         }
         let coordinator = &self.config.coordinator;
-        let lasting = coordinator.state_path.is_some() || self.edges.coordinator.is_some();
-        let arbitrated = coordinator.kind == CoordinatorKind::Raft || (producer.is_some() && lasting);
-        self.state.lock().arbitrated = arbitrated;
-        let on_the_database = async {
+        let durable = coordinator.state_path.is_some() || self.edges.coordinator.is_some();
+        let uses_locks = coordinator.kind == CoordinatorKind::Raft || (producer.is_some() && durable);
+        self.state.lock().uses_locks = uses_locks;
+        let database_services = async {
             if central.is_none() && mdns.is_none() && worker.is_none() {
                 return Ok(());
             }
@@ -152,64 +156,64 @@ impl Assembly {
             }
             if central.is_some() {
                 let condition = self.health.condition("pools");
-                patiently(&condition, || self.settle_pools()).await?;
+                retry_with_backoff(&condition, || self.reconcile_pools()).await?;
                 condition.over();
             }
             Ok(())
         };
-        let on_the_coordinator = async {
+        let producer_service = async {
             let Some(condition) = &producer else { return Ok(()) };
             self.producer(condition).await?;
             condition.fine();
             Ok(())
         };
-        let before_the_rest = async {
+        let api_service = async {
             if let (Some(condition), Some(front)) = (&api, &front) {
-                let heart = self.api(front).await?;
+                let heartbeat = self.api(front).await?;
                 condition.fine();
                 self.central_reachable.cancelled().await;
-                self.beat(heart);
+                self.start_heartbeat(heartbeat);
             }
             Ok(())
         };
-        let alone = producer.is_none() && self.config.coordinator.kind == CoordinatorKind::Raft;
+        let needs_coordinator = producer.is_none() && self.config.coordinator.kind == CoordinatorKind::Raft;
         let leases = async {
-            if alone {
+            if needs_coordinator {
                 let condition = self.health.condition("coordinator");
                 self.coordinator(&condition).await?;
                 condition.over();
             }
             Ok(())
         };
-        tokio::try_join!(on_the_database, on_the_coordinator, before_the_rest, leases).map(drop)
+        tokio::try_join!(database_services, producer_service, api_service, leases).map(drop)
     }
 
-    /// Reads the policy files again, if all files can be used.
+    /// Reloads the policy, provided that all configured files are valid.
     pub(super) fn reload_policy(&self) -> Result<(), StartError> {
         super::check_files(&self.config)?;
         self.policy.replace(super::policy::load(&self.config)?);
         Ok(())
     }
 
-    /// Makes the pools what they should be, where that is for this process to do.
-    pub(super) async fn settle_pools(&self) -> Result<(), StartError> {
+    /// Reconciles the pools, if this process has opened the database.
+    pub(super) async fn reconcile_pools(&self) -> Result<(), StartError> {
         let (store, listening) = {
             let state = self.state.lock();
             (state.store.clone(), state.dns_addresses.clone())
         };
         let Some(store) = store else { return Ok(()) };
         let (clock, config) = (self.edges.clock, &self.config);
-        let settle = |token| pools::settle(&store, clock, config, &listening, token);
-        self.alone(&singleton::POOLS, settle).await
+        let reconcile = |token| pools::reconcile(&store, clock, config, &listening, token);
+        self.with_lock(&singleton::POOLS, reconcile).await
     }
 
-    /// Does what one process of the deployment does at a time.
-    async fn alone<T, W: Future<Output = Result<T, StartError>>>(
+    /// Runs `work` under a cluster lock, if this process uses them.
+    async fn with_lock<T, W: Future<Output = Result<T, StartError>>>(
         &self,
         lock: &LockName,
         work: impl Fn(Option<u64>) -> W,
     ) -> Result<T, StartError> {
-        let arbiter = if self.state.lock().arbitrated {
+        let arbiter = if self.state.lock().uses_locks {
             Some(self.coordinator(&self.health.condition("coordinator")).await?)
         } else {
             None
@@ -217,13 +221,13 @@ impl Assembly {
         singleton::alone(arbiter.as_deref(), lock, self.config.coordinator.lease_ttl, work).await
     }
 
-    /// Ends everything within the configured time.
+    /// Stops all tasks within the graceful shutdown timeout.
     pub(super) async fn drain(&self) -> Vec<Ended> {
         let lifecycle = std::mem::take(&mut self.state.lock().lifecycle);
         lifecycle.drain(self.config.node.graceful_shutdown_timeout).await
     }
 
-    /// The database with its schema, once it is there.
+    /// Waits for the database, migrates or checks its schema, and starts the health probe.
     async fn store(&self) -> Result<Store, StartError> {
         let condition = self.health.condition("database");
         let store = match self.edges.store.clone() {
@@ -231,42 +235,43 @@ impl Assembly {
             None => connect::open_store(&self.config).await?,
         };
         let migrate = self.config.database.migrate;
-        patiently(&condition, || async {
+        retry_with_backoff(&condition, || async {
             if !migrate || store.schema_version().await? >= Some(Store::latest_version()) {
                 return Ok(store.expect_schema().await?);
             }
-            let migrated = self.alone(&singleton::SCHEMA, |token| singleton::migrate(&store, token)).await;
+            let migrated =
+                self.with_lock(&singleton::SCHEMA, |token| singleton::migrate(&store, token)).await;
             let replica = self.state.lock().replica.clone();
-            token_floor::outrank_if_fenced(replica, &store, migrated).await
+            token_floor::raise_if_fenced(replica, &store, migrated).await
         })
         .await?;
         condition.fine();
         self.state.lock().store = Some(store.clone());
         let stop = CancellationToken::new();
-        let watching = self.runtime().spawn(health_probe::database(store.clone(), condition, stop.clone()));
-        self.state.lock().lifecycle.task(Tier::Ground, "database watch", stop, watching);
+        let probe = self.runtime().spawn(health_probe::database(store.clone(), condition, stop.clone()));
+        self.state.lock().lifecycle.task(Tier::Ground, "database watch", stop, probe);
         Ok(store)
     }
 
-    /// Who gives out leases, opened for whoever asks first.
+    /// Returns the coordinator, opening it on first use.
     async fn coordinator(&self, condition: &Condition) -> Result<Arc<dyn Coordinator>, StartError> {
         let opened = self.coordinator.get_or_try_init(async || {
             if let Some(coordinator) = self.edges.coordinator.clone() {
                 return Ok(coordinator);
             }
-            let connect::Opened { coordinator, replica, cluster } =
-                patiently(condition, || connect::open_coordinator(&self.config)).await?;
+            let connect::OpenedCoordinator { coordinator, replica, cluster } =
+                retry_with_backoff(condition, || connect::open_coordinator(&self.config)).await?;
             self.state.lock().replica = Some(replica);
             if let Some(cluster) = cluster {
-                // Leases are given back before the one that they are kept with ends.
-                self.at_the_end(Tier::Ground, "coordinator", cluster.leave());
+                // The last tier, so that leases are released before the node stops.
+                self.on_shutdown(Tier::Ground, "coordinator", cluster.leave());
             }
             Ok(coordinator)
         });
         opened.await.cloned()
     }
 
-    /// Mounts an instance; it has a heart from here on.
+    /// Serves an instance and starts its heartbeat.
     async fn mount<H: Send + Sync + 'static>(
         &self,
         tier: Tier,
@@ -275,11 +280,11 @@ impl Assembly {
         routes: Routes<H>,
     ) -> Result<(), StartError> {
         self.serve(tier, at, state, routes).await?;
-        self.beat(self.heart(at));
+        self.start_heartbeat(self.heartbeat(at));
         Ok(())
     }
 
-    /// Puts an instance on the transport.
+    /// Registers an instance with the transport.
     async fn serve<H: Send + Sync + 'static>(
         &self,
         tier: Tier,
@@ -290,7 +295,7 @@ impl Assembly {
         let transport = &self.config.transport;
         let queue = QueueLimits { capacity: transport.queue_capacity, patience: transport.queue_timeout };
         let config = HostConfig { permits: transport.permits, queue, ..HostConfig::default() };
-        let inbox = Host::start(state, routes, config, &self.place);
+        let inbox = Host::start(state, routes, config, &self.executor);
         let serving = self
             .transport
             .serve(at, inbox)
@@ -301,8 +306,8 @@ impl Assembly {
         Ok(())
     }
 
-    /// Runs `work` when the lifecycle comes to this part.
-    pub(super) fn at_the_end(
+    /// Runs `work` when the shutdown reaches `tier`.
+    pub(super) fn on_shutdown(
         &self,
         tier: Tier,
         part: &'static str,

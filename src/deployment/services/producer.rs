@@ -29,13 +29,13 @@ impl Assembly {
             clock: self.edges.clock,
             emission: notifications::open(&self.config),
         };
-        // Its shards are given up as soon as a drain begins, while the rest says goodbye.
+        // Release the shards as soon as a drain begins, while the other services are still stopping.
         let stop = self.draining.child_token();
         let running =
             ProducerService::start(coordinator, me, &peers, &self.config.producer, &stop, self.runtime());
-        let told = Arc::clone(&running.service);
+        let service_stats = Arc::clone(&running.service);
         self.serve(Tier::Producer, at, running.service, producer::api::routes()).await?;
-        self.beat(self.heart(at).telling(Tell::new(move || told.stats())));
+        self.start_heartbeat(self.heartbeat(at).telling(Tell::new(move || service_stats.stats())));
         let lifecycle = &mut self.state.lock().lifecycle;
         for task in running.tasks {
             lifecycle.reconcile(Tier::Producer, task);
@@ -44,13 +44,14 @@ impl Assembly {
         Ok(())
     }
 
-    /// Sees to it that the database takes the coordinator's tokens.
+    /// Raises the coordinator's fencing tokens above those the database has seen.
     fn raise_tokens(&self) {
         let Some(replica) = self.state.lock().replica.clone() else { return };
         let (central, stop) = (self.transport.service_ref(), self.draining.child_token());
         let raising = stop.clone();
         let raising = self.runtime().spawn(async move {
-            let _ended = raising.run_until_cancelled(token_floor::outrank_seen(&*replica, &central)).await;
+            let _ended =
+                raising.run_until_cancelled(token_floor::raise_above_database(&*replica, &central)).await;
         });
         self.state.lock().lifecycle.task(Tier::Producer, "token floor", stop, raising);
     }

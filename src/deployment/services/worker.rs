@@ -27,9 +27,9 @@ impl Assembly {
             mdns: self.transport.service_ref(),
             workers: self.transport.service_ref(),
         }));
-        // Registered before its mount, so that it goes on propagating until no more messages come.
+        // Registered before the mount, so that propagation continues until the worker stops receiving messages.
         let stopped = Arc::clone(&service);
-        self.at_the_end(Tier::Worker, "worker propagations", async move { stopped.stop().await });
+        self.on_shutdown(Tier::Worker, "worker propagations", async move { stopped.stop().await });
         self.mount(Tier::Worker, at, service, worker::api::routes()).await
     }
 }
