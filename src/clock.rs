@@ -1,7 +1,9 @@
-//! Wall time, as the deployment sees it.
+//! Wall-clock time, replaceable in tests.
 //!
-//! Invariants: the only place that reads the system clock; a clock made by [`Clock::following_tokio`] moves exactly as
-//! tokio's clock does, so a paused test governs wall time too; one made by `Clock::by_hand` moves only as its hand is.
+//! Invariants:
+//! - No other module reads the system clock.
+//! - [`Clock::following_tokio`] advances exactly with tokio's clock, so pausing tokio also pauses wall-clock time.
+//! - `Clock::by_hand` advances only when the test advances it.
 
 #[cfg(feature = "testing")]
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -11,7 +13,7 @@ use tokio::time::Instant;
 
 use crate::domain::time::Timestamp;
 
-/// A source of wall time; cheap to clone.
+/// A source of wall-clock time. Cheap to copy.
 #[derive(Debug, Clone, Copy)]
 pub struct Clock(Source);
 
@@ -23,45 +25,44 @@ enum Source {
         since: Instant,
     },
     #[cfg(feature = "testing")]
-    ByHand(&'static AtomicI64),
+    Manual(&'static AtomicI64),
 }
 
-/// Moves a clock that was made by [`Clock::by_hand`].
+/// Controls a manual clock created by [`Clock::by_hand`].
 #[cfg(feature = "testing")]
 #[derive(Debug, Clone, Copy)]
 pub struct Hand(&'static AtomicI64);
 
 #[cfg(feature = "testing")]
 impl Hand {
-    /// Moves the clock on.
+    /// Advances the clock by `time`.
     pub fn advance(&self, time: Duration) {
         self.0.fetch_add(micros(time), Ordering::SeqCst);
     }
 }
 
 impl Clock {
-    /// The machine's clock.
+    /// Returns the system clock.
     #[must_use]
     pub const fn system() -> Self {
         Self(Source::System)
     }
 
-    /// A clock that shows `start` now and follows tokio's clock from here, also while that is paused or advanced.
+    /// Returns a clock that starts at `start` and follows tokio's clock, including pauses and advances.
     #[must_use]
     pub fn following_tokio(start: Timestamp) -> Self {
         Self(Source::FollowingTokio { start, since: Instant::now() })
     }
 
-    /// A clock that shows `start` until its hand is moved, whatever time it is elsewhere. Its number is never freed: a
-    /// handful of bytes for each such clock.
+    /// Returns a manual clock that stays at `start` until its [`Hand`] advances it. Leaks 8 bytes per clock.
     #[cfg(feature = "testing")]
     #[must_use]
     pub fn by_hand(start: Timestamp) -> (Self, Hand) {
-        let shown: &'static AtomicI64 = Box::leak(Box::new(AtomicI64::new(start.micros())));
-        (Self(Source::ByHand(shown)), Hand(shown))
+        let current: &'static AtomicI64 = Box::leak(Box::new(AtomicI64::new(start.micros())));
+        (Self(Source::Manual(current)), Hand(current))
     }
 
-    /// The present moment.
+    /// Returns the current time.
     #[must_use]
     pub fn now(&self) -> Timestamp {
         match self.0 {
@@ -70,12 +71,12 @@ impl Clock {
                 Timestamp::from_micros(start.micros().saturating_add(micros(since.elapsed())))
             }
             #[cfg(feature = "testing")]
-            Source::ByHand(shown) => Timestamp::from_micros(shown.load(Ordering::SeqCst)),
+            Source::Manual(current) => Timestamp::from_micros(current.load(Ordering::SeqCst)),
         }
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "the one reading of the system clock")]
+#[expect(clippy::disallowed_methods, reason = "the only place that reads the system clock")]
 fn system_now() -> Timestamp {
     match std::time::SystemTime::now().duration_since(UNIX_EPOCH) {
         Ok(after) => Timestamp::from_micros(micros(after)),
@@ -100,7 +101,7 @@ mod tests {
 
     #[test]
     #[cfg(feature = "testing")]
-    fn a_clock_moved_by_hand_stands_still_otherwise() {
+    fn manual_clock_moves_only_when_advanced() {
         let (clock, hand) = Clock::by_hand(Timestamp::from_micros(5));
         let (other, _) = Clock::by_hand(Timestamp::from_micros(9));
         assert_eq!((clock.now().micros(), other.now().micros()), (5, 9));

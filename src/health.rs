@@ -1,7 +1,9 @@
-//! What a process needs and whether it has it: told in the log when it changes, and to whoever asks at any time.
+//! Tracks the state of a process's dependencies, for health checks and the log.
 //!
-//! Invariants: a condition is told when it changes and then rarely, however often it is looked at; nothing here waits;
-//! a text never holds a secret, since it is shown to everybody.
+//! Invariants:
+//! - A condition is logged when it changes and then at most once a minute, however often it is updated.
+//! - No method waits for I/O.
+//! - A failure reason must not contain secrets, because health reports are public.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,12 +13,12 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// How often something that lasts is told again.
-const AGAIN: Duration = Duration::from_secs(60);
-/// How many different reasons are remembered as told.
-const REASONS: usize = 16;
+/// Interval at which a persisting failure is logged again.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(60);
+/// Number of distinct failure reasons remembered for rate limiting.
+const MAX_REASONS: usize = 16;
 
-/// The conditions of one process; cheap to clone.
+/// The health conditions of one process. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub struct Health(Arc<Shared>);
 
@@ -33,17 +35,17 @@ struct Part {
     complaint: Complaint,
 }
 
-/// How things stand at one moment.
+/// A snapshot of the process's health.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Report {
-    /// Every condition in the order of its name; `None` if it is as it should be, otherwise what it wants.
+    /// All conditions, sorted by name, each with its failure reason or `None` if healthy.
     pub parts: Vec<(&'static str, Option<String>)>,
-    /// Whoever has a choice should go elsewhere: an operator says so, or the process is about to end.
+    /// Clients should use another instance, because an operator withdrew this one or it is draining.
     pub withdrawn: bool,
 }
 
 impl Report {
-    /// True if nothing is wanting and nobody should go elsewhere.
+    /// Returns true if all conditions are healthy and the process is not withdrawn.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         !self.withdrawn && self.parts.iter().all(|(_, wants)| wants.is_none())
@@ -51,43 +53,43 @@ impl Report {
 }
 
 impl Health {
-    /// Everything is as it should be, there being nothing yet.
+    /// Creates a healthy state with no conditions.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// A condition that this process depends on; it wants to begin.
+    /// Returns the named condition. A new one is unhealthy, with the reason "starting".
     #[must_use]
     pub fn condition(&self, name: &'static str) -> Condition {
-        let begin = Part { wants: Some(String::from("starting")), complaint: Complaint::default() };
-        self.0.parts.lock().entry(name).or_insert(begin);
+        let initial = Part { wants: Some(String::from("starting")), complaint: Complaint::default() };
+        self.0.parts.lock().entry(name).or_insert(initial);
         Condition { health: self.clone(), name }
     }
 
-    /// From here on the process is about to end.
+    /// Marks the process as shutting down. Cannot be undone.
     pub fn drain(&self) {
         self.0.draining.store(true, Ordering::Release);
     }
 
-    /// Asks whoever has a choice to go elsewhere, or takes that back.
+    /// Takes the process out of rotation, or puts it back.
     pub fn withdraw(&self, withdrawn: bool) {
         self.0.withdrawn.store(withdrawn, Ordering::Release);
     }
 
-    /// True if whoever has a choice should go elsewhere.
+    /// Returns true if the process is withdrawn or draining.
     #[must_use]
     pub fn is_withdrawn(&self) -> bool {
         self.0.withdrawn.load(Ordering::Acquire) || self.0.draining.load(Ordering::Acquire)
     }
 
-    /// True if this condition is known and wants something.
+    /// Returns true if the named condition is registered and unhealthy.
     #[must_use]
     pub fn is_missing(&self, name: &str) -> bool {
         self.0.parts.lock().get(name).is_some_and(|part| part.wants.is_some())
     }
 
-    /// How things stand.
+    /// Returns a snapshot of all conditions.
     #[must_use]
     pub fn report(&self) -> Report {
         let parts = self.0.parts.lock();
@@ -96,7 +98,7 @@ impl Health {
     }
 }
 
-/// One thing that a process depends on; cheap to clone.
+/// Handle for reporting the state of one dependency. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Condition {
     health: Health,
@@ -104,36 +106,38 @@ pub struct Condition {
 }
 
 impl Condition {
-    /// One that nobody asks for; it is told in the log alone.
+    /// Creates a standalone condition that is logged but appears in no health report.
     #[must_use]
     pub fn alone(name: &'static str) -> Self {
         Health::new().condition(name)
     }
 
-    /// It is as it should be.
+    /// Marks the dependency as healthy.
     pub fn fine(&self) {
         self.update(|part| {
             part.wants = None;
             if let Some(lasted) = part.complaint.settled() {
-                tracing::info!(part = self.name, after = ?lasted, "is there again");
+                tracing::info!(part = self.name, after = ?lasted, "dependency recovered");
             }
         });
     }
 
-    /// It is not as it should be, for this reason.
+    /// Marks the dependency as unhealthy for `reason`.
     pub fn wants(&self, reason: impl Into<String>) {
         let reason = reason.into();
         self.update(|part| {
             match part.complaint.about(&reason) {
-                Some(Duration::ZERO) => tracing::warn!(part = self.name, reason, "is missing"),
-                Some(lasted) => tracing::warn!(part = self.name, reason, since = ?lasted, "is still missing"),
+                Some(Duration::ZERO) => tracing::warn!(part = self.name, reason, "dependency unavailable"),
+                Some(lasted) => {
+                    tracing::warn!(part = self.name, reason, since = ?lasted, "dependency still unavailable");
+                }
                 None => {}
             }
             part.wants = Some(reason);
         });
     }
 
-    /// It is out of use, and nobody depends on it any more.
+    /// Removes the condition, once the process no longer depends on it.
     pub fn over(&self) {
         self.health.0.parts.lock().remove(self.name);
     }
@@ -143,40 +147,40 @@ impl Condition {
     }
 }
 
-/// Something that goes wrong again and again, and when it should be told.
+/// Rate limiter for logging a recurring failure.
 #[derive(Debug, Default)]
 pub struct Complaint {
-    current: Option<Current>,
+    outage: Option<Outage>,
 }
 
 #[derive(Debug)]
-struct Current {
+struct Outage {
     since: Instant,
-    /// What was told, and when last.
-    told: Vec<(String, Instant)>,
+    /// Each reason with the time it was last logged.
+    logged: Vec<(String, Instant)>,
 }
 
 impl Complaint {
-    /// It went wrong for this reason. If that should be told: for how long it has gone wrong already, zero if this
-    /// reason is news. Reasons may take turns.
+    /// Records a failure. If it should be logged, returns how long the outage has lasted, or zero for a new reason.
+    /// Each reason is rate-limited separately.
     pub fn about(&mut self, reason: &str) -> Option<Duration> {
         let now = Instant::now();
-        let current = self.current.get_or_insert_with(|| Current { since: now, told: Vec::new() });
-        if let Some((_, last)) = current.told.iter_mut().find(|(told, _)| told == reason) {
-            let due = now.saturating_duration_since(*last) >= AGAIN;
+        let outage = self.outage.get_or_insert_with(|| Outage { since: now, logged: Vec::new() });
+        if let Some((_, last)) = outage.logged.iter_mut().find(|(known, _)| known == reason) {
+            let due = now.saturating_duration_since(*last) >= REPEAT_INTERVAL;
             *last = if due { now } else { *last };
-            return due.then(|| now.saturating_duration_since(current.since));
+            return due.then(|| now.saturating_duration_since(outage.since));
         }
-        if current.told.len() == REASONS {
-            current.told.remove(0);
+        if outage.logged.len() == MAX_REASONS {
+            outage.logged.remove(0);
         }
-        current.told.push((reason.to_owned(), now));
+        outage.logged.push((reason.to_owned(), now));
         Some(Duration::ZERO)
     }
 
-    /// It went well. If it had gone wrong before: for how long.
+    /// Records a success. Returns the duration of the outage that it ends, if any.
     pub fn settled(&mut self) -> Option<Duration> {
-        self.current.take().map(|current| current.since.elapsed())
+        self.outage.take().map(|outage| outage.since.elapsed())
     }
 }
 
@@ -185,25 +189,25 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_complaint_is_told_when_it_changes_and_then_rarely() {
+    async fn failure_is_logged_on_change_then_rate_limited() {
         let mut complaint = Complaint::default();
         assert_eq!(complaint.settled(), None);
         assert_eq!(complaint.about("refused"), Some(Duration::ZERO));
-        let mut told = 0;
+        let mut logged = 0;
         for _ in 0..600 {
             tokio::time::advance(Duration::from_secs(1)).await;
-            told += usize::from(complaint.about("refused").is_some());
+            logged += usize::from(complaint.about("refused").is_some());
         }
-        assert_eq!(told, 10);
+        assert_eq!(logged, 10);
         assert_eq!(complaint.about("wrong password"), Some(Duration::ZERO));
         assert_eq!(complaint.about("wrong password"), None);
-        assert_eq!(complaint.about("refused"), None, "reasons may take turns");
+        assert_eq!(complaint.about("refused"), None, "alternating reasons stay rate-limited");
         assert_eq!(complaint.settled(), Some(Duration::from_secs(600)));
         assert_eq!(complaint.settled(), None);
     }
 
     #[test]
-    fn ready_means_that_nothing_is_wanting_and_the_end_is_not_near() {
+    fn ready_requires_healthy_conditions_and_no_withdrawal() {
         let health = Health::new();
         assert!(health.report().is_ready());
         let (database, broker) = (health.condition("database"), health.condition("broker"));

@@ -1,8 +1,10 @@
-//! Where log lines for machines go: many at a time while many come, so that no request waits until its line is written.
+//! Buffers JSON log lines and writes them in batches, so that requests do not wait for log I/O.
 //!
-//! Invariants: lines keep their order. A warning or an error is written before whoever logs it goes on, with all before it; anything
-//! else within [`REST`], so that a process that is killed loses no more than that. Nothing is dropped: who logs more than can wait
-//! writes it himself, and what waits when [`Logging`] is dropped is written then.
+//! Invariants:
+//! - Lines keep their order and are never dropped: a caller that overfills the buffer flushes it, as does dropping
+//!   [`Logging`].
+//! - Warnings and errors are flushed synchronously, together with all earlier lines.
+//! - Other lines are flushed within [`FLUSH_INTERVAL`], which bounds the loss if the process is killed.
 
 use std::fmt;
 use std::io::{self, Write};
@@ -15,46 +17,44 @@ use parking_lot::{Condvar, Mutex};
 use tracing::{Level, Metadata};
 use tracing_subscriber::fmt::MakeWriter;
 
-/// Between two times that lines are written.
-const REST: Duration = Duration::from_millis(10);
-/// So many octets may wait.
-const MOST: usize = 1 << 20;
+const FLUSH_INTERVAL: Duration = Duration::from_millis(10);
+const MAX_BUFFERED_BYTES: usize = 1 << 20;
 
-/// Takes lines; clones share what waits.
+/// Clones share one buffer.
 #[derive(Clone)]
-pub(super) struct Lines(Arc<Shared>);
+pub(super) struct LogBuffer(Arc<Shared>);
 
-/// Has the lines written that still wait when it is dropped.
-#[must_use = "lines that wait are written when it is dropped"]
+/// Guard that flushes buffered log lines when dropped.
+#[must_use = "buffered log lines are flushed when this guard is dropped"]
 pub struct Logging(Option<Arc<Shared>>);
 
 struct Shared {
     out: Mutex<Out>,
-    waiting: Mutex<Waiting>,
-    /// There are lines, or there will be no more.
-    news: Condvar,
-    /// There will be no more: nothing else ends a rest.
-    end: Condvar,
+    pending: Mutex<Pending>,
+    /// Signalled on new lines and on close.
+    wake: Condvar,
+    /// Signalled only on close, so that new lines do not cut the flush interval short.
+    closed: Condvar,
 }
 
 struct Out {
     writer: Box<dyn Write + Send>,
-    /// Room for the next lines.
+    /// Empty buffer that is swapped in on the next flush.
     spare: Vec<u8>,
 }
 
 #[derive(Default)]
-struct Waiting {
+struct Pending {
     lines: Vec<u8>,
-    is_over: bool,
+    is_closed: bool,
 }
 
-impl Lines {
-    /// Starts a thread that writes lines there until the second value is dropped.
+impl LogBuffer {
+    /// Starts a thread that flushes to `writer` until the returned guard is dropped.
     pub(super) fn start(writer: impl Write + Send + 'static) -> io::Result<(Self, Logging)> {
         let out = Mutex::new(Out { writer: Box::new(writer), spare: Vec::new() });
-        let (news, end) = (Condvar::new(), Condvar::new());
-        let shared = Arc::new(Shared { out, waiting: Mutex::default(), news, end });
+        let (wake, closed) = (Condvar::new(), Condvar::new());
+        let shared = Arc::new(Shared { out, pending: Mutex::default(), wake, closed });
         let writing = shared.clone();
         thread::Builder::new().name("lines".to_owned()).spawn(move || writing.run())?;
         Ok((Self(shared.clone()), Logging(Some(shared))))
@@ -62,8 +62,8 @@ impl Lines {
 }
 
 impl Logging {
-    /// Of lines that are written at once.
-    pub(super) const fn directly() -> Self {
+    /// A no-op guard for unbuffered logging.
+    pub(super) const fn unbuffered() -> Self {
         Self(None)
     }
 }
@@ -71,20 +71,19 @@ impl Logging {
 impl Drop for Logging {
     fn drop(&mut self) {
         let Some(shared) = &self.0 else { return };
-        shared.waiting.lock().is_over = true;
-        shared.news.notify_one();
-        shared.end.notify_one();
-        // Nobody is left to tell.
+        shared.pending.lock().is_closed = true;
+        shared.wake.notify_one();
+        shared.closed.notify_one();
+        // A failure to write the log cannot be reported anywhere.
         drop(shared.flush());
     }
 }
 
 impl Shared {
-    /// Writes what waits.
     fn flush(&self) -> io::Result<()> {
-        // Held first: what is taken later is written later.
+        // Lock the output first, so that batches are written in the order they are taken.
         let Out { writer, spare } = &mut *self.out.lock();
-        let mut lines = mem::replace(&mut self.waiting.lock().lines, mem::take(spare));
+        let mut lines = mem::replace(&mut self.pending.lock().lines, mem::take(spare));
         let written = writer.write_all(&lines).and_then(|()| writer.flush());
         lines.clear();
         *spare = lines;
@@ -93,47 +92,51 @@ impl Shared {
 
     fn run(&self) {
         loop {
-            let mut waiting = self.waiting.lock();
-            self.news.wait_while(&mut waiting, |waiting| waiting.lines.is_empty() && !waiting.is_over);
-            if waiting.is_over {
+            let mut pending = self.pending.lock();
+            self.wake.wait_while(&mut pending, |pending| pending.lines.is_empty() && !pending.is_closed);
+            if pending.is_closed {
                 return;
             }
-            drop(waiting);
-            // As with any log: whoever cannot write it has nobody to tell.
+            drop(pending);
+            // A failure to write the log cannot be reported anywhere.
             drop(self.flush());
-            self.end.wait_while_for(&mut self.waiting.lock(), |waiting| !waiting.is_over, REST);
+            self.closed.wait_while_for(
+                &mut self.pending.lock(),
+                |pending| !pending.is_closed,
+                FLUSH_INTERVAL,
+            );
         }
     }
 }
 
-impl<'a> MakeWriter<'a> for Lines {
-    type Writer = Line<'a>;
+impl<'a> MakeWriter<'a> for LogBuffer {
+    type Writer = LineWriter<'a>;
 
-    fn make_writer(&'a self) -> Line<'a> {
-        Line { shared: &self.0, is_urgent: true }
+    fn make_writer(&'a self) -> LineWriter<'a> {
+        LineWriter { shared: &self.0, is_urgent: true }
     }
 
-    fn make_writer_for(&'a self, about: &Metadata<'_>) -> Line<'a> {
-        Line { shared: &self.0, is_urgent: *about.level() <= Level::WARN }
+    fn make_writer_for(&'a self, metadata: &Metadata<'_>) -> LineWriter<'a> {
+        LineWriter { shared: &self.0, is_urgent: *metadata.level() <= Level::WARN }
     }
 }
 
-/// Takes one line, whole.
-pub(super) struct Line<'a> {
+/// Writer that expects one complete line per `write`.
+pub(super) struct LineWriter<'a> {
     shared: &'a Shared,
     is_urgent: bool,
 }
 
-impl Write for Line<'_> {
+impl Write for LineWriter<'_> {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        let mut waiting = self.shared.waiting.lock();
-        waiting.lines.extend_from_slice(line);
-        if self.is_urgent || waiting.is_over || waiting.lines.len() > MOST {
-            drop(waiting);
+        let mut pending = self.shared.pending.lock();
+        pending.lines.extend_from_slice(line);
+        if self.is_urgent || pending.is_closed || pending.lines.len() > MAX_BUFFERED_BYTES {
+            drop(pending);
             self.shared.flush()?;
         } else {
-            drop(waiting);
-            self.shared.news.notify_one();
+            drop(pending);
+            self.shared.wake.notify_one();
         }
         Ok(line.len())
     }
@@ -143,9 +146,9 @@ impl Write for Line<'_> {
     }
 }
 
-impl fmt::Debug for Lines {
+impl fmt::Debug for LogBuffer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Lines").finish_non_exhaustive()
+        f.debug_struct("LogBuffer").finish_non_exhaustive()
     }
 }
 
@@ -161,10 +164,9 @@ mod tests {
 
     use super::*;
 
-    /// Tells what is written at a time.
-    struct Told(mpsc::Sender<String>);
+    struct ChannelWriter(mpsc::Sender<String>);
 
-    impl Write for Told {
+    impl Write for ChannelWriter {
         fn write(&mut self, lines: &[u8]) -> io::Result<usize> {
             self.0.send(String::from_utf8_lossy(lines).into_owned()).map_err(io::Error::other)?;
             Ok(lines.len())
@@ -175,67 +177,67 @@ mod tests {
         }
     }
 
-    fn lines() -> (Lines, Logging, mpsc::Receiver<String>) {
-        let (sender, told) = mpsc::channel();
-        let (lines, logging) = Lines::start(Told(sender)).unwrap();
-        (lines, logging, told)
+    fn lines() -> (LogBuffer, Logging, mpsc::Receiver<String>) {
+        let (sender, writes) = mpsc::channel();
+        let (lines, logging) = LogBuffer::start(ChannelWriter(sender)).unwrap();
+        (lines, logging, writes)
     }
 
-    fn log(lines: &Lines, is_urgent: bool, line: &str) {
-        Line { shared: &lines.0, is_urgent }.write_all(line.as_bytes()).unwrap();
+    fn log(lines: &LogBuffer, is_urgent: bool, line: &str) {
+        LineWriter { shared: &lines.0, is_urgent }.write_all(line.as_bytes()).unwrap();
     }
 
     #[test]
-    fn lines_are_written_without_being_asked_for() {
-        let (lines, _logging, told) = lines();
+    fn lines_are_flushed_in_the_background() {
+        let (lines, _logging, writes) = lines();
         for line in ["one\n", "two\n"] {
             log(&lines, false, line);
-            assert_eq!(told.recv().unwrap(), line);
+            assert_eq!(writes.recv().unwrap(), line);
         }
     }
 
     #[test]
-    fn many_are_written_at_a_time_and_in_order() {
-        let (lines, logging, told) = lines();
+    fn lines_are_batched_in_order() {
+        let (lines, logging, writes) = lines();
         let all: Vec<String> = (0..10_000).map(|number| format!("{number}\n")).collect();
         for line in &all {
             log(&lines, false, line);
         }
         drop(logging);
-        let written: Vec<String> = told.try_iter().collect();
+        let written: Vec<String> = writes.try_iter().collect();
         assert_eq!(written.concat(), all.concat());
         assert!(written.len() < all.len() / 2, "{} times", written.len());
     }
 
     #[test]
-    fn what_is_urgent_is_there_at_once_with_all_before_it() {
-        let (lines, _logging, told) = lines();
+    fn urgent_line_flushes_synchronously() {
+        let (lines, _logging, writes) = lines();
         for round in 0..100 {
             log(&lines, false, "before\n");
             log(&lines, true, "urgent\n");
-            let written: String = told.try_iter().collect();
+            let written: String = writes.try_iter().collect();
             assert_eq!(written, "before\nurgent\n", "round {round}");
         }
     }
 
     #[test]
-    fn nothing_is_lost_at_the_end_or_after_it() {
-        let (lines, logging, told) = lines();
+    fn no_line_is_lost_at_or_after_close() {
+        let (lines, logging, writes) = lines();
         log(&lines, false, "last\n");
         drop(logging);
         log(&lines, false, "after\n");
-        assert_eq!(told.try_iter().collect::<String>(), "last\nafter\n");
+        assert_eq!(writes.try_iter().collect::<String>(), "last\nafter\n");
     }
 
     #[test]
-    fn no_more_waits_than_may() {
-        let (lines, logging, told) = lines();
-        let line = "x".repeat(MOST / 2);
+    fn buffer_size_is_bounded() {
+        let (lines, logging, writes) = lines();
+        let line = "x".repeat(MAX_BUFFERED_BYTES / 2);
         for _ in 0..5 {
             log(&lines, false, &line);
-            assert!(lines.0.waiting.lock().lines.len() <= MOST);
+            assert!(lines.0.pending.lock().lines.len() <= MAX_BUFFERED_BYTES);
         }
         drop(logging);
-        assert_eq!(told.try_iter().map(|lines| lines.len()).sum::<usize>(), 5 * line.len());
+        assert_eq!(writes.try_iter().map(|lines| lines.len()).sum::<usize>(), 5 * line.len());
     }
 }

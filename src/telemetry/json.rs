@@ -1,11 +1,13 @@
-//! Log lines for machines: one JSON object per line, with the fields of the event beside the time, the level, the message and the
-//! target, and those of the innermost span in `span`.
+//! JSON log format: one object per line with the timestamp, level, message, target and event fields, and the innermost
+//! span's fields under `span`.
 //!
-//! Every request of the API makes a line, and every message between services a span, so their text is written as it is told,
-//! without values or tables in between, as the library's own formatter has them; `docs/performance.md` says what that gains.
+//! Every API request logs a line and every RPC opens a span, so fields are streamed to the output without the
+//! intermediate values and maps of `tracing-subscriber`'s formatter. `docs/performance.md` has the measurements.
 //!
-//! Invariants: a line is valid JSON whatever the values are; numbers of up to 64 bits and truth values stay what they are, anything else is text. That no
-//! field is called as what is there anyway (`message`, `level`, `target`; `name` of a span) is up to who logs.
+//! Invariants:
+//! - A line is valid JSON for any field value. Booleans and numbers of up to 64 bits keep their type; everything else
+//!   is a string.
+//! - Callers must avoid the reserved field names `message`, `level` and `target`, and `name` on spans.
 
 use std::fmt::{self, Write as _};
 
@@ -17,15 +19,14 @@ use tracing_subscriber::fmt::time::{FormatTime as _, SystemTime};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, FormattedFields};
 use tracing_subscriber::registry::LookupSpan;
 
-/// Writes a line.
 #[derive(Debug)]
-pub(super) struct Line;
+pub(super) struct JsonEvent;
 
-/// Writes fields as members of an object that has some already.
+/// Appends fields to a JSON object that already has at least one member.
 #[derive(Debug)]
-pub(super) struct Members;
+pub(super) struct JsonFields;
 
-impl<S, N> FormatEvent<S, N> for Line
+impl<S, N> FormatEvent<S, N> for JsonEvent
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'w> FormatFields<'w> + 'static,
@@ -38,11 +39,11 @@ where
     ) -> fmt::Result {
         writer.write_str("{\"timestamp\":\"")?;
         SystemTime.format_time(&mut writer)?;
-        let about = event.metadata();
-        write!(writer, "\",\"level\":\"{}\"", about.level())?;
+        let metadata = event.metadata();
+        write!(writer, "\",\"level\":\"{}\"", metadata.level())?;
         context.format_fields(writer.by_ref(), event)?;
         writer.write_str(",\"target\":")?;
-        text(&mut writer, about.target())?;
+        text(&mut writer, metadata.target())?;
         if let Some(span) = context.lookup_current() {
             writer.write_str(",\"span\":{\"name\":")?;
             text(&mut writer, span.name())?;
@@ -55,21 +56,20 @@ where
     }
 }
 
-impl<'w> FormatFields<'w> for Members {
+impl<'w> FormatFields<'w> for JsonFields {
     fn format_fields<R: RecordFields>(&self, writer: Writer<'w>, fields: R) -> fmt::Result {
-        let mut told = Told { writer, result: Ok(()) };
-        fields.record(&mut told);
-        told.result
+        let mut visitor = FieldVisitor { writer, result: Ok(()) };
+        fields.record(&mut visitor);
+        visitor.result
     }
 }
 
-/// Takes down what it is told.
-struct Told<'w> {
+struct FieldVisitor<'w> {
     writer: Writer<'w>,
     result: fmt::Result,
 }
 
-impl Told<'_> {
+impl FieldVisitor<'_> {
     fn member(&mut self, field: &Field, value: impl FnOnce(&mut Writer<'_>) -> fmt::Result) {
         let writer = &mut self.writer;
         self.result = self.result.and_then(|()| {
@@ -81,7 +81,7 @@ impl Told<'_> {
     }
 }
 
-impl Visit for Told<'_> {
+impl Visit for FieldVisitor<'_> {
     fn record_str(&mut self, field: &Field, value: &str) {
         self.member(field, |writer| text(writer, value));
     }
@@ -114,14 +114,13 @@ impl Visit for Told<'_> {
     }
 }
 
-/// Writes a string of JSON.
 fn text(writer: &mut Writer<'_>, text: &str) -> fmt::Result {
     writer.write_char('"')?;
     Escaped(writer).write_str(text)?;
     writer.write_char('"')
 }
 
-/// Writes what is part of a string of JSON (RFC 8259, section 7).
+/// Escapes the contents of a JSON string (RFC 8259, section 7).
 struct Escaped<'a, 'w>(&'a mut Writer<'w>);
 
 impl fmt::Write for Escaped<'_, '_> {

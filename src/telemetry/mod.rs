@@ -1,7 +1,8 @@
-//! Log lines: pretty for people, one JSON object per line for machines, always on standard error.
+//! Logging to stderr, in human-readable or JSON format.
 //!
-//! Invariants: only [`init`] touches the process-wide subscriber, and only `main` calls it, so that a test may have
-//! one of its own; a bad level is an error before the first line is written.
+//! Invariants:
+//! - Only [`init`] sets the global subscriber, and only the binary calls it, so tests can install their own.
+//! - An invalid level is rejected before the first line is written.
 
 mod buffer;
 mod json;
@@ -16,36 +17,29 @@ use tracing_subscriber::fmt::format::FmtSpan;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry, fmt};
 
-use self::buffer::Lines;
+use self::buffer::LogBuffer;
 pub use self::buffer::Logging;
 use crate::config::{LogConfig, LogFormat};
 
-/// The broker client writes whole messages, and at its finest the way it logs in: none of it is for a log.
-const SILENT: &str = "lapin";
+/// The AMQP client logs whole messages and, at trace level, credentials, so it is always filtered out.
+const SUPPRESSED_TARGET: &str = "lapin";
 
 /// Logging could not be set up.
 #[derive(Debug, thiserror::Error)]
 pub enum TelemetryError {
-    /// `log.level` or `RUST_LOG` holds no directives.
-    #[error("\"{directives}\" is no log level or list of levels per module: {reason}")]
-    Level {
-        /// What was given.
-        directives: String,
-        /// Why it is none.
-        reason: String,
-    },
-    /// Nothing can write the lines.
-    #[error("the log cannot be written")]
+    /// `log.level` or `RUST_LOG` is not a valid filter.
+    #[error("\"{directives}\" is not a log level or a list of per-module levels: {reason}")]
+    Level { directives: String, reason: String },
+    #[error("failed to start the log writer thread")]
     Thread(#[source] io::Error),
-    /// The process has a subscriber already.
-    #[error("logging is set up already")]
+    #[error("logging is already set up")]
     Twice(#[from] SetGlobalDefaultError),
 }
 
-/// Sets up logging for the whole process, until its end or that of the value; the variable `RUST_LOG` overrides the level.
+/// Sets up logging for the process. Keep the returned guard until exit. `RUST_LOG` overrides the configured level.
 ///
 /// # Errors
-/// If the level cannot be parsed, no thread can be started or logging is set up already.
+/// If the level is invalid, the writer thread cannot be started or logging is already set up.
 pub fn init(log: &LogConfig) -> Result<Logging, TelemetryError> {
     let pretty = match log.format {
         LogFormat::Pretty => true,
@@ -56,24 +50,24 @@ pub fn init(log: &LogConfig) -> Result<Logging, TelemetryError> {
     let directives = rust_log.as_deref().unwrap_or(&log.level);
     if pretty {
         tracing::subscriber::set_global_default(subscriber(true, directives, io::stderr)?)?;
-        return Ok(Logging::directly());
+        return Ok(Logging::unbuffered());
     }
-    let (lines, logging) = Lines::start(io::stderr()).map_err(TelemetryError::Thread)?;
+    let (lines, logging) = LogBuffer::start(io::stderr()).map_err(TelemetryError::Thread)?;
     tracing::subscriber::set_global_default(subscriber(false, directives, lines)?)?;
     Ok(logging)
 }
 
-/// Tells whether `directives` may stand as a level.
+/// Validates a log filter.
 ///
 /// # Errors
-/// If they cannot be parsed.
+/// If `directives` cannot be parsed.
 pub fn check(directives: &str) -> Result<(), TelemetryError> {
     filter(directives).map(drop)
 }
 
 fn filter(directives: &str) -> Result<EnvFilter, TelemetryError> {
-    // The consensus engine tells of each of its steps, the AMQP library shows whole messages that come back; what matters
-    // of them is told by their owners. Later directives win.
+    // openraft logs every step and lapin logs whole returned messages; their callers log what matters. Later directives
+    // take precedence.
     let quiet = "openraft=off,lapin::returned_messages=off";
     EnvFilter::builder().parse(format!("{quiet},{directives}")).map_err(|error| TelemetryError::Level {
         directives: directives.to_owned(),
@@ -89,13 +83,13 @@ fn subscriber<W>(
 where
     W: for<'w> MakeWriter<'w> + Send + Sync + 'static,
 {
-    let filter = filter(directives)?.and(filter_fn(|line| !line.target().starts_with(SILENT)));
+    let filter = filter(directives)?.and(filter_fn(|line| !line.target().starts_with(SUPPRESSED_TARGET)));
     let colours = io::stderr().is_terminal();
     let lines = fmt::layer().with_writer(writer).with_ansi(colours).with_span_events(FmtSpan::NONE);
     let lines: Box<dyn Layer<Registry> + Send + Sync> = if pretty {
         lines.with_filter(filter).boxed()
     } else {
-        lines.fmt_fields(json::Members).event_format(json::Line).with_filter(filter).boxed()
+        lines.fmt_fields(json::JsonFields).event_format(json::JsonEvent).with_filter(filter).boxed()
     };
     Ok(Registry::default().with(lines))
 }
@@ -177,13 +171,13 @@ mod tests {
     }
 
     #[test]
-    fn pretty_lines_are_for_people() {
+    fn pretty_format_is_not_json() {
         let text = logged(true, "info");
         assert!(text.contains("zone created") && serde_json::from_str::<serde_json::Value>(&text).is_err());
     }
 
     #[test]
-    fn the_broker_client_is_never_shown() {
+    fn amqp_client_logs_are_suppressed() {
         let written = Written::default();
         let writer = written.clone();
         let subscriber = subscriber(false, "trace,lapin::io_loop=trace", move || writer.clone()).unwrap();
@@ -194,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn directives_govern_what_is_shown() {
+    fn directives_filter_log_lines() {
         assert_eq!(logged(false, "warn"), "");
         assert_eq!(logged(false, "warn,ordain::telemetry=debug").lines().count(), 2);
         let error = subscriber(true, "info,ordain=loud", io::sink).err().unwrap();
