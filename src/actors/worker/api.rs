@@ -1,7 +1,7 @@
-//! What can be said to the worker.
+//! The worker's RPC messages.
 //!
-//! Invariants: every message may be lost, doubled or late: it says where to look, not what to do; what is to be done
-//! stands in the database.
+//! Invariant: any message may be lost, duplicated or delayed. A message only names what to check; the work to do is in
+//! the database.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +12,7 @@ use crate::domain::service::tick::Tick;
 use crate::rpcs;
 use crate::transport::Service;
 
-/// The worker, as callers name it.
+/// Marker type for addressing the worker service.
 #[derive(Debug, Clone, Copy)]
 pub struct Worker;
 
@@ -27,47 +27,47 @@ rpcs! { Worker;
     "refresh_shards" RefreshShards => Recovered, repeatable;
 }
 
-/// The zone was changed, created or deleted: bring it to the name servers. Answered once that is under way.
+/// Propagates a created, changed or deleted zone to its name servers. Returns once the work has been started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PublishZone {
-    /// The zone.
+    /// Id of the zone.
     pub zone: ZoneId,
 }
 
-/// Take up again whatever lags in these shards and was not tried lately.
+/// Resumes propagation of the lagging zones in these shards that were not attempted recently.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecoverShards {
-    /// Only zones in these shards; their tokens are claimed in the transaction that takes zones up.
+    /// The shards to scan. Their fencing tokens are checked in the transaction that claims the zones.
     pub leases: Vec<ShardLease>,
-    /// The most zones to take up.
+    /// Maximum number of zones to claim.
     pub limit: u32,
-    /// Done once under this name.
+    /// Deduplicates the request: each tick is executed once.
     pub tick: Tick,
 }
 
-/// The masters of the secondary zone may have something new. Answered once somebody looks.
+/// Checks the masters of a secondary zone for a newer serial. Returns once the refresh has been started.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RefreshZone {
-    /// The zone.
+    /// Id of the zone.
     pub zone: ZoneId,
-    /// The master that said so, to be asked first.
+    /// The master that sent the NOTIFY, which is queried first.
     pub from: Option<HostPort>,
 }
 
-/// Look after the secondary zones in these shards whose time has come.
+/// Refreshes the secondary zones in these shards that are due.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RefreshShards {
-    /// Only zones in these shards; their tokens are claimed in the transaction that takes zones up.
+    /// The shards to scan. Their fencing tokens are checked in the transaction that claims the zones.
     pub leases: Vec<ShardLease>,
-    /// The most zones to take up.
+    /// Maximum number of zones to claim.
     pub limit: u32,
-    /// Done once under this name.
+    /// Deduplicates the request: each tick is executed once.
     pub tick: Tick,
 }
 
-/// What was found in the shards.
+/// Result of a shard scan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recovered {
-    /// Zones that were taken up.
+    /// Number of zones claimed.
     pub zones: u32,
 }

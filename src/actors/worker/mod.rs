@@ -1,9 +1,11 @@
-//! The worker: brings zones to the name servers of their pool and finds out whether they arrived.
+//! The worker service: propagates zones to their pool's name servers and verifies that they arrive.
 //!
-//! A message only says which zone to look at; what is to be done stands in the database.
+//! A message only names a zone; the work to do is read from the database.
 //!
-//! Invariants: one task per zone at a time; a thousand zones may wait for their name servers without a thread or a
-//! transaction between them; everything begun here is found again by recovery if it is cut short.
+//! Invariants:
+//! - Each zone has at most one task.
+//! - A zone that waits for its name servers holds no thread and no transaction.
+//! - Recovery resumes any work that is interrupted.
 
 pub mod api;
 pub mod backends;
@@ -24,16 +26,16 @@ use tracing::Instrument as _;
 
 use self::api::{PublishZone, Worker};
 use self::backends::Backends;
-use self::backends::pool_cache::PoolKits;
-use self::context::Core;
-use self::propagate::context::Tools;
-use self::propagate::master_health::Masters;
-use self::propagate::tsig::Signers;
-use self::publish::queue::Looks;
-use self::publish::throttle::Pace;
-use self::secondary::Inbound;
-use self::task_registry::{Desk, Rung, Turn};
-use self::zone_task::Attendance;
+use self::backends::pool_cache::PoolCache;
+use self::context::WorkerContext;
+use self::propagate::context::PropagationContext;
+use self::propagate::master_health::MasterHealth;
+use self::propagate::tsig::SignerCache;
+use self::publish::queue::PublishQueue;
+use self::publish::throttle::Throttle;
+use self::secondary::Secondaries;
+use self::task_registry::{TaskGuard, TaskRegistry, WakeResult};
+use self::zone_task::ZoneTask;
 use crate::actors::central::api::{Central, Emitter};
 use crate::actors::mdns::api::Mdns;
 use crate::clock::Clock;
@@ -41,77 +43,77 @@ use crate::config::{NotificationsConfig, RecoveryConfig, WorkerConfig};
 use crate::dns::client::{Exchange, Transfers};
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::store::Store;
-use crate::sync::keyed_semaphore::Places;
+use crate::sync::keyed_semaphore::KeyedSemaphore;
 use crate::transport::{Cx, Fault, Handle, RetryPolicy, Service as _, ServiceRef};
 
-/// Zones attended to for each one that may be propagated at the same time; the others publish and wait.
-const DESK_FACTOR: usize = 16;
+/// Zone tasks per propagation permit. Tasks without a permit publish, then wait.
+const TASKS_PER_PERMIT: usize = 16;
 
-/// What a worker is made of.
+/// Dependencies and settings of a worker.
 #[derive(Debug)]
 pub struct WorkerParts {
-    /// The instance that it is mounted as.
+    /// The worker's instance id on the transport.
     pub instance: InstanceId,
     /// The database.
     pub store: Store,
-    /// Wall time.
+    /// Source of wall-clock time.
     pub clock: Clock,
-    /// Its settings.
+    /// The `[worker]` settings.
     pub config: WorkerConfig,
-    /// When what lags is taken up again.
+    /// Retry intervals for lagging zones.
     pub recovery: RecoveryConfig,
-    /// The way to the name servers.
+    /// DNS client for queries and NOTIFY messages.
     pub exchange: Arc<dyn Exchange>,
-    /// The way to the masters of secondary zones.
+    /// Zone transfer client for the masters of secondary zones.
     pub transfers: Arc<dyn Transfers>,
-    /// How others are told what came from there, and the name of this host.
+    /// Notification settings and this host's name, for events about secondary zones.
     pub notifications: (NotificationsConfig, String),
-    /// The drivers of targets.
+    /// Drivers for pool targets.
     pub backends: Backends,
-    /// Takes reports.
+    /// Receives propagation reports.
     pub central: ServiceRef<Central>,
-    /// Is told what was published.
+    /// Is notified of each published version.
     pub mdns: ServiceRef<Mdns>,
-    /// The other workers.
+    /// Used to forward a zone to the worker that has claimed it.
     pub workers: ServiceRef<Worker>,
 }
 
-/// The state of one worker.
+/// One instance of the worker service.
 #[derive(Debug)]
 pub struct WorkerService {
-    core: Arc<Core>,
+    core: Arc<WorkerContext>,
 }
 
 impl WorkerService {
-    /// A worker that attends to nothing yet.
+    /// Creates an idle worker.
     #[must_use]
     pub fn new(parts: WorkerParts) -> Self {
-        let most = parts.config.max_propagations.clamp(1, Semaphore::MAX_PERMITS);
-        let pace = Pace::new(parts.config.batch_window_max);
+        let limit = parts.config.max_propagations.clamp(1, Semaphore::MAX_PERMITS);
+        let throttle = Throttle::new(parts.config.batch_window_max);
         let (notifications, host) = &parts.notifications;
         let emitter = Emitter::new(notifications, host);
-        let inbound = Inbound::new(parts.transfers, emitter, parts.config.xfr.max_running);
-        let tools = Arc::new(Tools {
+        let secondaries = Secondaries::new(parts.transfers, emitter, parts.config.xfr.max_running);
+        let ctx = Arc::new(PropagationContext {
             store: parts.store.clone(),
             exchange: parts.exchange,
-            signers: Signers::new(parts.store.clone(), parts.clock),
-            masters: Masters::default(),
+            signers: SignerCache::new(parts.store.clone(), parts.clock),
+            masters: MasterHealth::default(),
             config: parts.config,
             tasks: TaskTracker::new(),
             stop: CancellationToken::new(),
         });
-        let core = Core {
+        let core = WorkerContext {
             instance: parts.instance,
             store: parts.store,
             clock: parts.clock,
-            tools,
+            ctx,
             recovery: parts.recovery,
-            kits: PoolKits::new(parts.backends),
-            pace,
-            looks: Looks::default(),
-            desk: Desk::new(most.saturating_mul(DESK_FACTOR)),
-            permits: Places::of_each(most),
-            inbound,
+            pool_cache: PoolCache::new(parts.backends),
+            throttle,
+            publish_queue: PublishQueue::default(),
+            registry: TaskRegistry::new(limit.saturating_mul(TASKS_PER_PERMIT)),
+            permits: KeyedSemaphore::new(limit),
+            secondaries,
             central: parts.central,
             mdns: parts.mdns,
             workers: parts.workers.retrying(RetryPolicy::NEVER),
@@ -119,50 +121,49 @@ impl WorkerService {
         Self { core: Arc::new(core) }
     }
 
-    /// Stops attending to zones, in the midst of it: the database knows how far each is. Resolves when all is quiet.
+    /// Cancels all zone tasks and waits for them to exit. Their progress is in the database.
     pub async fn stop(&self) {
-        self.core.tools.stop.cancel();
-        self.core.tools.tasks.close();
-        self.core.tools.tasks.wait().await;
+        self.core.ctx.stop.cancel();
+        self.core.ctx.tasks.close();
+        self.core.ctx.tasks.wait().await;
     }
 
-    fn attend(&self, zone: ZoneId) -> Result<(), Fault> {
-        attend(&self.core, zone)
+    fn schedule_zone(&self, zone: ZoneId) -> Result<(), Fault> {
+        schedule_zone(&self.core, zone)
     }
 }
 
-/// Sees to it that somebody attends to the zone.
-fn attend(core: &Arc<Core>, zone: ZoneId) -> Result<(), Fault> {
-    match core.desk.ring(zone) {
-        Rung::Begins(turn) => {
-            core.tools.tasks.spawn(attend_in_turn(Arc::clone(core), turn));
+/// Starts, wakes or queues the task for `zone`.
+fn schedule_zone(core: &Arc<WorkerContext>, zone: ZoneId) -> Result<(), Fault> {
+    match core.registry.wake(zone) {
+        WakeResult::Started(guard) => {
+            core.ctx.tasks.spawn(run_zone_tasks(Arc::clone(core), guard));
             Ok(())
         }
-        Rung::Heard | Rung::Waits => Ok(()),
-        Rung::Full => Err(Fault::overloaded(Worker::NAME)),
+        WakeResult::Notified | WakeResult::Queued => Ok(()),
+        WakeResult::Full => Err(Fault::overloaded(Worker::NAME)),
     }
 }
 
-/// Attends to a zone, then to those in line while there is room.
-async fn attend_in_turn(core: Arc<Core>, turn: Turn) {
-    let mut next = Some(turn);
-    while let Some(turn) = next {
-        let span = tracing::info_span!("attendance", zone_id = %turn.zone());
-        Attendance::new(Arc::clone(&core), turn).run().instrument(span).await;
-        next = if core.tools.stop.is_cancelled() { None } else { core.desk.next() };
+/// Processes one zone, then queued zones while the registry has capacity.
+async fn run_zone_tasks(core: Arc<WorkerContext>, guard: TaskGuard) {
+    let mut next = Some(guard);
+    while let Some(guard) = next {
+        let span = tracing::info_span!("zone_task", zone_id = %guard.zone());
+        ZoneTask::new(Arc::clone(&core), guard).run().instrument(span).await;
+        next = if core.ctx.stop.is_cancelled() { None } else { core.registry.next() };
     }
 }
 
 impl Drop for WorkerService {
-    /// A worker that is gone attends to nothing.
     fn drop(&mut self) {
-        self.core.tools.stop.cancel();
+        self.core.ctx.stop.cancel();
     }
 }
 
 impl Handle<PublishZone> for WorkerService {
     async fn handle(&self, _cx: &Cx, message: PublishZone) -> Result<(), Fault> {
-        self.attend(message.zone)
+        self.schedule_zone(message.zone)
     }
 }
 

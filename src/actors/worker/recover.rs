@@ -1,7 +1,9 @@
-//! Taking up again what lags, whatever message got lost and whoever failed.
+//! Resumes propagation of lagging zones after lost messages or failed workers.
 //!
-//! Invariants: a zone is taken up at most once per pause, and the pauses grow while it lags; a zone that this worker
-//! attends to is left alone; one that there is no room for stays due.
+//! Invariants:
+//! - A zone is retried at most once per backoff interval, which grows while it lags.
+//! - A zone that already has a task in this worker is not restarted.
+//! - A zone that this worker has no capacity for stays due.
 
 use std::time::Duration;
 
@@ -18,53 +20,54 @@ use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<RecoverShards> for WorkerService {
     async fn handle(&self, _cx: &Cx, message: RecoverShards) -> Result<Recovered, Fault> {
-        let taken = self.take_due(&message).await.map_err(|error| match error {
+        let started = self.resume_due(&message).await.map_err(|error| match error {
             StoreError::Fenced { .. } => Fault::conflict("fenced", error.to_string()),
             error => Fault::unavailable("database_unavailable", error.to_string()),
         })?;
-        Ok(Recovered { zones: u32::try_from(taken).unwrap_or(u32::MAX) })
+        Ok(Recovered { zones: u32::try_from(started).unwrap_or(u32::MAX) })
     }
 }
 
 impl WorkerService {
-    /// Takes up the zones that are due and schedules them anew, under the tokens of their shards. Answers how many.
-    async fn take_due(&self, message: &RecoverShards) -> Result<usize, StoreError> {
+    /// Starts tasks for the due zones and reschedules them, fenced by the shard tokens. Returns how many were started.
+    async fn resume_due(&self, message: &RecoverShards) -> Result<usize, StoreError> {
         let RecoverShards { leases, limit, tick } = message;
         let ranges: Vec<_> = leases.iter().map(ShardLease::range).collect();
         let (core, ranges, limit) = (&self.core, &ranges, *limit);
         let now = core.clock.now();
-        // A change is due at once: the first attempt is given its time.
+        // A change is due immediately, so give its first attempt time to finish.
         let due_by = now.minus(core.recovery.retry_first);
-        // Nobody whose clock agrees with this one schedules anything later.
+        // A later due time can only come from a skewed clock.
         let latest = now.plus(core.recovery.retry_max.saturating_mul(2));
         let found = core
             .store
             .read(|tx| Box::pin(async move { zones::lagging(tx, ranges, due_by, latest, limit).await }))
             .await?;
-        // Those attended to are only put back in the queue, lest they hide the others.
-        let (attended, mut due): (Vec<Lagging>, Vec<Lagging>) =
-            found.into_iter().partition(|lagging| core.desk.attends(lagging.zone.id));
-        // Those that there is no room for were not tried: they stay as they are, first in the queue.
-        due.retain(|lagging| self.attend(lagging.zone.id).is_ok());
-        let (attended, due, recovery) = (&attended, &due, core.recovery);
-        if !attended.is_empty() || !due.is_empty() {
+        // Zones that have a task are only rescheduled, so that they do not crowd out the others.
+        let (active, mut due): (Vec<Lagging>, Vec<Lagging>) =
+            found.into_iter().partition(|lagging| core.registry.contains(lagging.zone.id));
+        // Zones rejected for lack of capacity keep their place at the head of the queue.
+        due.retain(|lagging| self.schedule_zone(lagging.zone.id).is_ok());
+        let (active, due, recovery) = (&active, &due, core.recovery);
+        if !active.is_empty() || !due.is_empty() {
             core.store
                 .transact(|tx| {
                     Box::pin(async move {
-                        let all = attended.iter().chain(due);
+                        let all = active.iter().chain(due);
                         let shards = all.map(|lagging| Shard::of(lagging.zone.id)).collect();
                         fences::claim_shards(tx, leases, shards).await?;
                         if !idempotency::claim(tx, tick.as_str(), now).await? {
                             return Ok(());
                         }
-                        for Lagging { zone, attempts, .. } in attended {
-                            zones::schedule(tx, zone.id, *attempts, due_by.plus(pause(recovery, 0))).await?;
+                        for Lagging { zone, attempts, .. } in active {
+                            zones::schedule(tx, zone.id, *attempts, due_by.plus(retry_delay(recovery, 0)))
+                                .await?;
                         }
                         for Lagging { zone, attempts, .. } in due {
-                            // Whoever ends over an attempt reports nothing, and that is no reason to wait long.
+                            // A worker that died during an attempt reported no failure, so keep the backoff short.
                             let has_failed = zone.progress.failed == zone.progress.generation;
                             let failed = if has_failed { *attempts } else { (*attempts).min(2) };
-                            let next = due_by.plus(pause(recovery, failed));
+                            let next = due_by.plus(retry_delay(recovery, failed));
                             zones::schedule(tx, zone.id, failed.saturating_add(1), next).await?;
                         }
                         Ok::<_, StoreError>(())
@@ -76,7 +79,6 @@ impl WorkerService {
     }
 }
 
-/// The pause after so many attempts.
-fn pause(config: RecoveryConfig, attempts: u32) -> Duration {
+fn retry_delay(config: RecoveryConfig, attempts: u32) -> Duration {
     jitter(Backoff::new(config.retry_first, config.retry_max).delay(attempts.saturating_add(1)))
 }

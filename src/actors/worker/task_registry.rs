@@ -1,8 +1,11 @@
-//! Which zones are being attended to, each by one task, and which stand in line for that.
+//! Registry of per-zone tasks, with a queue for zones that exceed the task limit.
 //!
-//! Invariants: a zone has at most one turn; a ring is never lost: it begins a turn, reaches the one there is before that
-//! can end, keeps or gets the zone a place in the line, or is refused; a turn that is dropped, however that comes, frees
-//! the zone; the line is as long as there are turns at most.
+//! Invariants:
+//! - A zone has at most one task.
+//! - A wake-up is never lost: it starts a task, reaches the running task before that can finish, leaves the zone
+//!   queued, or is rejected.
+//! - Dropping a task's guard frees the zone, even on a panic or cancellation.
+//! - The queue has the same limit as the tasks.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -12,140 +15,135 @@ use tokio::sync::Notify;
 
 use crate::domain::ids::ZoneId;
 
-/// All turns of a worker.
 #[derive(Debug)]
-pub(super) struct Desk {
+pub(super) struct TaskRegistry {
     zones: Mutex<Zones>,
-    most: usize,
+    limit: usize,
 }
 
 #[derive(Debug, Default)]
 struct Zones {
-    attended: HashMap<ZoneId, Ringing>,
-    line: VecDeque<ZoneId>,
-    in_line: HashSet<ZoneId>,
+    active: HashMap<ZoneId, WakeState>,
+    queue: VecDeque<ZoneId>,
+    queued: HashSet<ZoneId>,
 }
 
 #[derive(Debug)]
-struct Ringing {
-    rung: bool,
-    bell: Arc<Notify>,
+struct WakeState {
+    woken: bool,
+    notify: Arc<Notify>,
 }
 
-/// What a ring did.
 #[derive(Debug)]
-pub(super) enum Rung {
-    /// Nobody attended to the zone: now the holder of the turn does.
-    Begins(Turn),
-    /// Whoever attends to it has heard.
-    Heard,
-    /// There are too many turns for one more: the zone stands in line.
-    Waits,
-    /// The line is full, too.
+pub(super) enum WakeResult {
+    /// The zone had no task; the caller must run one with this guard.
+    Started(TaskGuard),
+    /// The running task was woken.
+    Notified,
+    /// The task limit is reached, so the zone is queued.
+    Queued,
+    /// The queue is full too.
     Full,
 }
 
-/// The right and duty to attend to one zone. It starts out rung.
+/// Exclusive ownership of a zone's task. Starts with the wake-up flag set.
 #[derive(Debug)]
-pub(super) struct Turn {
-    desk: Arc<Desk>,
+pub(super) struct TaskGuard {
+    registry: Arc<TaskRegistry>,
     zone: ZoneId,
-    bell: Arc<Notify>,
+    notify: Arc<Notify>,
     ended: bool,
 }
 
-impl Desk {
-    /// A desk with room for `most` zones, and as many in line.
-    pub(super) fn new(most: usize) -> Arc<Self> {
-        Arc::new(Self { zones: Mutex::default(), most })
+impl TaskRegistry {
+    /// Creates a registry for `limit` tasks and as many queued zones.
+    pub(super) fn new(limit: usize) -> Arc<Self> {
+        Arc::new(Self { zones: Mutex::default(), limit })
     }
 
-    /// Asks for attention to a zone.
-    pub(super) fn ring(self: &Arc<Self>, zone: ZoneId) -> Rung {
+    pub(super) fn wake(self: &Arc<Self>, zone: ZoneId) -> WakeResult {
         let mut zones = self.zones.lock();
-        if let Some(ringing) = zones.attended.get_mut(&zone) {
-            ringing.rung = true;
-            ringing.bell.notify_one();
-            return Rung::Heard;
+        if let Some(state) = zones.active.get_mut(&zone) {
+            state.woken = true;
+            state.notify.notify_one();
+            return WakeResult::Notified;
         }
-        if zones.in_line.contains(&zone) {
-            return Rung::Waits;
+        if zones.queued.contains(&zone) {
+            return WakeResult::Queued;
         }
-        if zones.attended.len() < self.most {
-            return Rung::Begins(self.seat(&mut zones, zone));
+        if zones.active.len() < self.limit {
+            return WakeResult::Started(self.register(&mut zones, zone));
         }
-        if zones.line.len() < self.most {
-            zones.line.push_back(zone);
-            zones.in_line.insert(zone);
-            return Rung::Waits;
+        if zones.queue.len() < self.limit {
+            zones.queue.push_back(zone);
+            zones.queued.insert(zone);
+            return WakeResult::Queued;
         }
-        Rung::Full
+        WakeResult::Full
     }
 
-    /// The turn of the next zone in line, if there is room for it.
-    pub(super) fn next(self: &Arc<Self>) -> Option<Turn> {
+    /// Dequeues the next zone, if the task limit allows.
+    pub(super) fn next(self: &Arc<Self>) -> Option<TaskGuard> {
         let mut zones = self.zones.lock();
-        if zones.attended.len() >= self.most {
+        if zones.active.len() >= self.limit {
             return None;
         }
-        let zone = zones.line.pop_front()?;
-        zones.in_line.remove(&zone);
-        Some(self.seat(&mut zones, zone))
+        let zone = zones.queue.pop_front()?;
+        zones.queued.remove(&zone);
+        Some(self.register(&mut zones, zone))
     }
 
-    fn seat(self: &Arc<Self>, zones: &mut Zones, zone: ZoneId) -> Turn {
-        let bell = Arc::new(Notify::new());
-        zones.attended.insert(zone, Ringing { rung: true, bell: Arc::clone(&bell) });
-        Turn { desk: Arc::clone(self), zone, bell, ended: false }
+    fn register(self: &Arc<Self>, zones: &mut Zones, zone: ZoneId) -> TaskGuard {
+        let notify = Arc::new(Notify::new());
+        zones.active.insert(zone, WakeState { woken: true, notify: Arc::clone(&notify) });
+        TaskGuard { registry: Arc::clone(self), zone, notify, ended: false }
     }
 
-    /// Takes note of all rings for a zone so far; what they were for must be looked at after this.
-    pub(super) fn heed(&self, zone: ZoneId) {
-        if let Some(ringing) = self.zones.lock().attended.get_mut(&zone) {
-            ringing.rung = false;
+    /// Clears the zone's wake-up flag. The caller must read the zone afterwards.
+    pub(super) fn clear_wakeup(&self, zone: ZoneId) {
+        if let Some(state) = self.zones.lock().active.get_mut(&zone) {
+            state.woken = false;
         }
     }
 
-    /// True if somebody attends to the zone, or it stands in line.
-    pub(super) fn attends(&self, zone: ZoneId) -> bool {
+    /// Returns true if the zone has a task or is queued.
+    pub(super) fn contains(&self, zone: ZoneId) -> bool {
         let zones = self.zones.lock();
-        zones.attended.contains_key(&zone) || zones.in_line.contains(&zone)
+        zones.active.contains_key(&zone) || zones.queued.contains(&zone)
     }
 }
 
-impl Turn {
-    /// The zone.
+impl TaskGuard {
     pub(super) const fn zone(&self) -> ZoneId {
         self.zone
     }
 
-    /// Waits until the zone is rung for. May be dropped and called again.
-    pub(super) async fn rung(&self) {
+    /// Waits until the wake-up flag is set. Cancel-safe.
+    pub(super) async fn woken(&self) {
         loop {
-            let ringing = self.bell.notified();
-            if self.desk.zones.lock().attended.get(&self.zone).is_none_or(|ringing| ringing.rung) {
+            let notified = self.notify.notified();
+            if self.registry.zones.lock().active.get(&self.zone).is_none_or(|state| state.woken) {
                 return;
             }
-            ringing.await;
+            notified.await;
         }
     }
 
-    /// As [`Desk::heed`].
-    pub(super) fn heed(&self) {
-        self.desk.heed(self.zone);
+    pub(super) fn clear_wakeup(&self) {
+        self.registry.clear_wakeup(self.zone);
     }
 
-    /// Ends the turn, unless the zone was rung for: then it is given back.
+    /// Releases the zone, or returns the guard if the wake-up flag is set.
     pub(super) fn end(mut self) -> Option<Self> {
-        let rung = {
-            let mut zones = self.desk.zones.lock();
-            let rung = zones.attended.get(&self.zone).is_some_and(|ringing| ringing.rung);
-            if !rung {
-                zones.attended.remove(&self.zone);
+        let woken = {
+            let mut zones = self.registry.zones.lock();
+            let woken = zones.active.get(&self.zone).is_some_and(|state| state.woken);
+            if !woken {
+                zones.active.remove(&self.zone);
             }
-            rung
+            woken
         };
-        if rung {
+        if woken {
             return Some(self);
         }
         self.ended = true;
@@ -153,11 +151,11 @@ impl Turn {
     }
 }
 
-impl Drop for Turn {
+impl Drop for TaskGuard {
     fn drop(&mut self) {
-        // After an orderly end the entry may be there anew, for another turn.
+        // After `end`, the entry may already belong to a new task.
         if !self.ended {
-            self.desk.zones.lock().attended.remove(&self.zone);
+            self.registry.zones.lock().active.remove(&self.zone);
         }
     }
 }
@@ -168,72 +166,74 @@ mod tests {
 
     use super::*;
 
-    fn begin(desk: &Arc<Desk>, zone: ZoneId) -> Turn {
-        match desk.ring(zone) {
-            Rung::Begins(turn) => turn,
+    fn begin(registry: &Arc<TaskRegistry>, zone: ZoneId) -> TaskGuard {
+        match registry.wake(zone) {
+            WakeResult::Started(guard) => guard,
             other => panic!("{other:?}"),
         }
     }
 
     #[test]
-    fn one_turn_per_zone_and_no_ring_is_lost() {
-        let desk = Desk::new(10);
+    fn one_task_per_zone_and_no_lost_wakeups() {
+        let registry = TaskRegistry::new(10);
         let zone = ZoneId::random();
-        let turn = begin(&desk, zone);
-        assert!(turn.rung().now_or_never().is_some());
-        turn.heed();
-        assert!(turn.rung().now_or_never().is_none());
+        let guard = begin(&registry, zone);
+        assert!(guard.woken().now_or_never().is_some());
+        guard.clear_wakeup();
+        assert!(guard.woken().now_or_never().is_none());
 
-        assert!(matches!(desk.ring(zone), Rung::Heard));
-        assert!(turn.rung().now_or_never().is_some());
-        let turn = turn.end().unwrap();
-        turn.heed();
-        assert!(turn.end().is_none());
-        assert!(!desk.attends(zone));
+        assert!(matches!(registry.wake(zone), WakeResult::Notified));
+        assert!(guard.woken().now_or_never().is_some());
+        let guard = guard.end().unwrap();
+        guard.clear_wakeup();
+        assert!(guard.end().is_none());
+        assert!(!registry.contains(zone));
     }
 
     #[tokio::test]
-    async fn a_ring_wakes_who_waits() {
-        let desk = Desk::new(10);
+    async fn wake_resumes_a_waiting_task() {
+        let registry = TaskRegistry::new(10);
         let zone = ZoneId::random();
-        let turn = begin(&desk, zone);
-        turn.heed();
-        let ring = async {
+        let guard = begin(&registry, zone);
+        guard.clear_wakeup();
+        let waker = async {
             tokio::task::yield_now().await;
-            desk.ring(zone)
+            registry.wake(zone)
         };
-        let ((), rung) = tokio::join!(turn.rung(), ring);
-        assert!(matches!(rung, Rung::Heard));
+        let ((), woken) = tokio::join!(guard.woken(), waker);
+        assert!(matches!(woken, WakeResult::Notified));
     }
 
     #[test]
-    fn a_dropped_turn_frees_its_zone_and_room_is_limited() {
-        let desk = Desk::new(1);
+    fn dropped_guard_frees_its_slot_for_the_queue() {
+        let registry = TaskRegistry::new(1);
         let zone = ZoneId::random();
-        let turn = begin(&desk, zone);
+        let guard = begin(&registry, zone);
         let waiting = ZoneId::random();
-        assert!(matches!(desk.ring(waiting), Rung::Waits));
-        assert!(matches!(desk.ring(waiting), Rung::Waits), "once in line is enough");
-        assert!(matches!(desk.ring(ZoneId::random()), Rung::Full));
-        assert!(desk.next().is_none() && desk.attends(waiting));
-        drop(turn);
-        let turn = desk.next().unwrap();
-        assert_eq!(turn.zone(), waiting);
-        assert!(turn.rung().now_or_never().is_some() && matches!(desk.ring(waiting), Rung::Heard));
-        assert!(desk.next().is_none());
-        drop(turn);
-        assert!(desk.next().is_none() && !desk.attends(waiting));
-        begin(&desk, ZoneId::random());
+        assert!(matches!(registry.wake(waiting), WakeResult::Queued));
+        assert!(matches!(registry.wake(waiting), WakeResult::Queued), "a zone is queued only once");
+        assert!(matches!(registry.wake(ZoneId::random()), WakeResult::Full));
+        assert!(registry.next().is_none() && registry.contains(waiting));
+        drop(guard);
+        let guard = registry.next().unwrap();
+        assert_eq!(guard.zone(), waiting);
+        assert!(
+            guard.woken().now_or_never().is_some() && matches!(registry.wake(waiting), WakeResult::Notified)
+        );
+        assert!(registry.next().is_none());
+        drop(guard);
+        assert!(registry.next().is_none() && !registry.contains(waiting));
+        begin(&registry, ZoneId::random());
     }
 
     #[test]
-    fn an_ended_turn_leaves_the_next_one_alone() {
-        let desk = Desk::new(10);
+    fn ended_guard_does_not_remove_its_successor() {
+        let registry = TaskRegistry::new(10);
         let zone = ZoneId::random();
-        let turn = begin(&desk, zone);
-        turn.heed();
-        assert!(turn.end().is_none());
-        let _next = begin(&desk, zone);
-        assert!(desk.attends(zone));
+        let guard = begin(&registry, zone);
+        guard.clear_wakeup();
+        assert!(guard.end().is_none());
+        let _next = begin(&registry, zone);
+        assert!(registry.contains(zone));
     }
 }

@@ -1,13 +1,15 @@
-//! Attending to one zone, from the first ring until nothing is left to do.
+//! The task that processes one zone, from the first wake-up until no work is left.
 //!
 //! ```text
-//!   rung ──► line ──► look (publishes) ──► permit ──► propagation ──► reports to central
-//!     ▲                  │ too soon: timer              │ rung: look again, versions join
-//!     └──────────────────┴──────────────────────────────┘
+//!   wake ──► queue ──► evaluate, publish ──► permit ──► propagation ──► reports to central
+//!     ▲                  │ too soon: timer                │ wake: evaluate again, add versions
+//!     └──────────────────┴────────────────────────────────┘
 //! ```
 //!
-//! Invariants: one task per zone, so its steps never overlap; between steps it holds a timer or a socket, never a thread
-//! or a transaction; whatever goes wrong here is found again by recovery, so nothing is repeated without end.
+//! Invariants:
+//! - There is one task per zone, so its steps never overlap.
+//! - Between steps it holds only timers and sockets, never a thread or a transaction.
+//! - Retries are bounded; recovery picks up whatever fails here.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,13 +20,13 @@ use tokio::time::{Instant, sleep_until};
 
 use super::api::PublishZone;
 use super::backends::ZoneSpec;
-use super::backends::pool_cache::PoolKit;
-use super::context::Core;
+use super::backends::pool_cache::BoundPool;
+use super::context::WorkerContext;
 use super::propagate::notify::soa_record;
 use super::propagate::propagation::{Propagation, Report};
-use super::publish::evaluate::{CLAIM_SPARE, Finding, look};
-use super::publish::queue::{Looked, stand_in_line};
-use super::task_registry::Turn;
+use super::publish::evaluate::{CLAIM_MARGIN, Evaluation, evaluate_zone};
+use super::publish::queue::{EvaluationResult, enqueue};
+use super::task_registry::TaskGuard;
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::mdns::api::ZonePublished;
 use crate::domain::ids::{InstanceId, NameserverId};
@@ -34,267 +36,270 @@ use crate::domain::zone::status::Outcome;
 use crate::sync::backoff::{Backoff, jitter};
 use crate::transport::Cx;
 
-/// Looks that the database may fail in a row before the zone is left to recovery.
-const LOOKS: u32 = 5;
-const LOOK_FIRST: Duration = Duration::from_millis(50);
-const LOOK_LONGEST: Duration = Duration::from_secs(1);
-/// After how long it is looked whether a propagation still needs its permit. One that waits for a name server which is away, with ever
-/// longer pauses, keeps nobody from others.
-const LIVELY: Duration = Duration::from_secs(3);
-/// Time for central and the others to take a message.
-const BUDGET: Duration = Duration::from_secs(10);
+/// Consecutive database failures after which the zone is left to recovery.
+const MAX_FAILURES: u32 = 5;
+const RETRY_FIRST_DELAY: Duration = Duration::from_millis(50);
+const RETRY_MAX_DELAY: Duration = Duration::from_secs(1);
+/// Interval at which a propagation that has met an unreachable server gives up its permit, so that its backoff does not
+/// block other zones.
+const PERMIT_CHECK_INTERVAL: Duration = Duration::from_secs(3);
+const RPC_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// One zone being attended to.
-pub(super) struct Attendance {
-    core: Arc<Core>,
-    turn: Turn,
-    /// When to look again, whether rung or not; rings wait for it.
-    look_at: Option<Instant>,
-    /// It stands in line to be looked at.
-    looking: Option<BoxFuture<'static, Option<Looked>>>,
+pub(super) struct ZoneTask {
+    core: Arc<WorkerContext>,
+    guard: TaskGuard,
+    /// Time of the next scheduled evaluation. Wake-ups are deferred until then.
+    evaluate_at: Option<Instant>,
+    /// The queued evaluation, if any.
+    evaluation: Option<BoxFuture<'static, Option<EvaluationResult>>>,
     failures: u32,
-    pauses: Backoff,
-    /// Found, and waiting for a permit.
-    found: Option<Found>,
-    waiting: Option<BoxFuture<'static, Option<OwnedSemaphorePermit>>>,
-    /// And when it is to be looked whether it is still needed.
+    backoff: Backoff,
+    /// Work that is waiting for a permit.
+    work: Option<PendingWork>,
+    permit_request: Option<BoxFuture<'static, Option<OwnedSemaphorePermit>>>,
+    /// The propagation permit and the time of its next check.
     permit: Option<(OwnedSemaphorePermit, Instant)>,
-    propagation: Option<(Arc<PoolKit>, Propagation)>,
-    /// When the oldest version that is under way was published.
+    propagation: Option<(Arc<BoundPool>, Propagation)>,
+    /// Publish time of the oldest version in flight.
     since: Option<Instant>,
 }
 
-/// The newest thing to do.
-struct Found {
+/// The latest work found for the zone.
+struct PendingWork {
     zone: Box<Zone>,
-    kit: Arc<PoolKit>,
+    bound_pool: Arc<BoundPool>,
     soa: Option<String>,
     at: Instant,
 }
 
 enum Event {
-    Rung,
+    Woken,
     Due,
-    Looked(Option<Looked>),
+    Evaluated(Option<EvaluationResult>),
     Permit(Option<OwnedSemaphorePermit>),
-    Slow,
+    PermitCheck,
     Report(Option<Report>),
     Stop,
 }
 
-impl Attendance {
-    pub(super) fn new(core: Arc<Core>, turn: Turn) -> Self {
+impl ZoneTask {
+    pub(super) fn new(core: Arc<WorkerContext>, guard: TaskGuard) -> Self {
         Self {
             core,
-            turn,
-            look_at: None,
-            looking: None,
+            guard,
+            evaluate_at: None,
+            evaluation: None,
             failures: 0,
-            pauses: Backoff::new(LOOK_FIRST, LOOK_LONGEST),
-            found: None,
-            waiting: None,
+            backoff: Backoff::new(RETRY_FIRST_DELAY, RETRY_MAX_DELAY),
+            work: None,
+            permit_request: None,
             permit: None,
             propagation: None,
             since: None,
         }
     }
 
-    /// Attends to the zone until nothing is left to do.
     pub(super) async fn run(mut self) {
         loop {
             match self.event().await {
-                Event::Rung | Event::Due => self.stand_in_line(),
-                Event::Looked(Some(found)) => self.looked(found).await,
+                Event::Woken | Event::Due => self.enqueue(),
+                Event::Evaluated(Some(result)) => self.on_evaluated(result).await,
                 Event::Permit(permit) => {
-                    self.waiting = None;
-                    self.permit = permit.map(|permit| (permit, Instant::now() + LIVELY));
-                    // Meanwhile the claim may have run out, and another worker may have done it.
-                    if self.found.as_ref().is_some_and(|found| found.at.elapsed() >= CLAIM_SPARE) {
-                        self.stand_in_line();
+                    self.permit_request = None;
+                    self.permit = permit.map(|permit| (permit, Instant::now() + PERMIT_CHECK_INTERVAL));
+                    // The claim may have expired during the wait, and another worker may have done the work.
+                    if self.work.as_ref().is_some_and(|work| work.at.elapsed() >= CLAIM_MARGIN) {
+                        self.enqueue();
                     } else {
                         self.propagate();
                     }
                 }
-                Event::Slow => {
-                    let waits =
-                        self.propagation.as_ref().is_some_and(|(_, under_way)| under_way.meets_silence());
-                    let permit = self.permit.take().filter(|_| !waits);
-                    self.permit = permit.map(|(permit, _)| (permit, Instant::now() + LIVELY));
+                Event::PermitCheck => {
+                    let is_stalled =
+                        self.propagation.as_ref().is_some_and(|(_, running)| running.saw_unreachable());
+                    let permit = self.permit.take().filter(|_| !is_stalled);
+                    self.permit = permit.map(|(permit, _)| (permit, Instant::now() + PERMIT_CHECK_INTERVAL));
                 }
                 Event::Report(Some(report)) => self.report(report).await,
                 Event::Report(None) => self.propagation = None,
-                Event::Looked(None) | Event::Stop => return,
+                Event::Evaluated(None) | Event::Stop => return,
             }
             let is_busy = self.propagation.as_ref().is_some_and(|(_, propagation)| !propagation.is_decided());
-            if !is_busy && self.found.is_none() {
+            if !is_busy && self.work.is_none() {
                 self.permit = None;
             }
-            let is_waiting = self.look_at.is_some() || self.looking.is_some();
-            if !is_waiting && self.found.is_none() && self.propagation.is_none() {
-                match self.turn.end() {
-                    Some(turn) => self.turn = turn,
+            let is_waiting = self.evaluate_at.is_some() || self.evaluation.is_some();
+            if !is_waiting && self.work.is_none() && self.propagation.is_none() {
+                match self.guard.end() {
+                    Some(guard) => self.guard = guard,
                     None => return,
                 }
             }
         }
     }
 
-    /// Gets the zone looked at; whatever it is rung for until then will be seen.
-    fn stand_in_line(&mut self) {
-        self.look_at = None;
-        let (core, zone) = (&self.core, self.turn.zone());
-        self.looking.get_or_insert_with(|| Box::pin(stand_in_line(Arc::clone(core), zone)));
+    /// Queues an evaluation, which covers all wake-ups until it runs.
+    fn enqueue(&mut self) {
+        self.evaluate_at = None;
+        let (core, zone) = (&self.core, self.guard.zone());
+        self.evaluation.get_or_insert_with(|| Box::pin(enqueue(Arc::clone(core), zone)));
     }
 
     async fn event(&mut self) -> Event {
-        let (look_at, now) = (self.look_at, Instant::now());
-        let lively_until = self.permit.as_ref().map(|(_, until)| *until);
+        let (evaluate_at, now) = (self.evaluate_at, Instant::now());
+        let permit_check_at = self.permit.as_ref().map(|(_, until)| *until);
         let report = async {
             match &mut self.propagation {
                 Some((_, propagation)) => propagation.next_report().await,
                 None => std::future::pending().await,
             }
         };
-        let is_waiting = look_at.is_some() || self.looking.is_some();
-        let looked = async {
-            match &mut self.looking {
-                Some(looking) => looking.await,
+        let is_waiting = evaluate_at.is_some() || self.evaluation.is_some();
+        let evaluated = async {
+            match &mut self.evaluation {
+                Some(evaluation) => evaluation.await,
                 None => std::future::pending().await,
             }
         };
         let permit = async {
-            match &mut self.waiting {
-                Some(waiting) => waiting.await,
+            match &mut self.permit_request {
+                Some(permit_request) => permit_request.await,
                 None => std::future::pending().await,
             }
         };
         tokio::select! {
             biased;
-            () = self.core.tools.stop.cancelled() => Event::Stop,
+            () = self.core.ctx.stop.cancelled() => Event::Stop,
             report = report => Event::Report(report),
             permit = permit => Event::Permit(permit),
-            found = looked => Event::Looked(found),
-            () = sleep_until(look_at.unwrap_or(now)), if look_at.is_some() => Event::Due,
-            () = sleep_until(lively_until.unwrap_or(now)), if lively_until.is_some() => Event::Slow,
-            () = self.turn.rung(), if !is_waiting => Event::Rung,
+            result = evaluated => Event::Evaluated(result),
+            () = sleep_until(evaluate_at.unwrap_or(now)), if evaluate_at.is_some() => Event::Due,
+            () = sleep_until(permit_check_at.unwrap_or(now)), if permit_check_at.is_some() => Event::PermitCheck,
+            () = self.guard.woken(), if !is_waiting => Event::Woken,
         }
     }
 
-    /// The zone was looked at: takes up what is to be done.
-    async fn looked(&mut self, mut finding: Looked) {
-        self.looking = None;
-        let zone_id = self.turn.zone();
-        if let Ok(Finding::HeldBy(holder)) = finding {
-            if self.pass_on(holder).await {
+    async fn on_evaluated(&mut self, mut result: EvaluationResult) {
+        self.evaluation = None;
+        let zone_id = self.guard.zone();
+        if let Ok(Evaluation::HeldBy(holder)) = result {
+            if self.forward(holder).await {
                 self.abandon(true);
                 return;
             }
-            finding = look(&self.core, zone_id, true).await;
+            result = evaluate_zone(&self.core, zone_id, true).await;
         }
-        match finding {
-            Ok(Finding::Settled | Finding::HeldBy(_)) => self.abandon(true),
-            Ok(Finding::Gone) => self.abandon(false),
-            Ok(Finding::TooSoon(wait)) => self.look_at = Some(Instant::now() + wait),
-            Ok(Finding::NoPool(generation)) => {
+        match result {
+            Ok(Evaluation::Settled | Evaluation::HeldBy(_)) => self.abandon(true),
+            Ok(Evaluation::Gone) => self.abandon(false),
+            Ok(Evaluation::TooSoon(wait)) => self.evaluate_at = Some(Instant::now() + wait),
+            Ok(Evaluation::NoPool(generation)) => {
                 tracing::error!(%zone_id, "the zone's pool does not exist");
                 self.report(Report { generation, outcome: Outcome::Failed }).await;
             }
-            Ok(Finding::Version { zone, kit, soa }) => {
-                self.take_up(Found { zone, kit, soa, at: Instant::now() }).await;
+            Ok(Evaluation::Version { zone, bound_pool, soa }) => {
+                self.accept_work(PendingWork { zone, bound_pool, soa, at: Instant::now() }).await;
             }
-            Ok(Finding::Deletion { zone, kit }) => {
-                self.take_up(Found { zone, kit, soa: None, at: Instant::now() }).await;
+            Ok(Evaluation::Deletion { zone, bound_pool }) => {
+                self.accept_work(PendingWork { zone, bound_pool, soa: None, at: Instant::now() }).await;
             }
             Err(error) => {
-                tracing::warn!(%zone_id, %error, "cannot look at the zone");
+                tracing::warn!(%zone_id, %error, "failed to evaluate and publish zone");
                 self.failures += 1;
-                if self.failures < LOOKS {
-                    self.look_at = Some(Instant::now() + jitter(self.pauses.next_delay()));
-                } else if self.waiting.is_none() {
-                    self.found = None;
+                if self.failures < MAX_FAILURES {
+                    self.evaluate_at = Some(Instant::now() + jitter(self.backoff.next_delay()));
+                } else if self.permit_request.is_none() {
+                    self.work = None;
                 }
                 return;
             }
         }
         self.failures = 0;
-        self.pauses = Backoff::new(LOOK_FIRST, LOOK_LONGEST);
+        self.backoff = Backoff::new(RETRY_FIRST_DELAY, RETRY_MAX_DELAY);
     }
 
-    /// Leaves what is not decided yet: somebody else has done it or does it, or it is nobody's business any more. What
-    /// goes on for the targets beyond the threshold does so, unless it is to serve a zone that is gone.
-    fn abandon(&mut self, stands: bool) {
-        self.found = None;
-        self.waiting = None;
+    /// Drops unfinished work that another worker has taken over or that is obsolete. Pushes to targets beyond the
+    /// threshold continue, unless they would add a zone that no longer exists.
+    fn abandon(&mut self, zone_exists: bool) {
+        self.work = None;
+        self.permit_request = None;
         let lingers =
-            |propagation: &Propagation| propagation.is_decided() && (stands || propagation.removes());
+            |propagation: &Propagation| propagation.is_decided() && (zone_exists || propagation.removes());
         if self.propagation.as_ref().is_some_and(|(_, propagation)| !lingers(propagation)) {
             self.propagation = None;
         }
     }
 
-    /// Rings at the worker that has the zone. False if it is not there any more.
-    async fn pass_on(&mut self, holder: InstanceId) -> bool {
-        let message = PublishZone { zone: self.turn.zone() };
-        let passed = self.core.workers.at(holder).cast(&Cx::system(BUDGET), message).await;
-        passed.inspect_err(|fault| tracing::info!(%holder, %fault, "takes over a zone")).is_ok()
+    /// Forwards the wake-up to the worker that holds the claim. Returns false if it is unreachable.
+    async fn forward(&mut self, holder: InstanceId) -> bool {
+        let message = PublishZone { zone: self.guard.zone() };
+        let passed = self.core.workers.at(holder).cast(&Cx::system(RPC_TIMEOUT), message).await;
+        passed
+            .inspect_err(|fault| tracing::info!(%holder, %fault, "claim holder unreachable; taking over"))
+            .is_ok()
     }
 
-    async fn take_up(&mut self, found: Found) {
-        let progress = &found.zone.progress;
+    async fn accept_work(&mut self, work: PendingWork) {
+        let progress = &work.zone.progress;
         let generation = (!progress.is_deleting()).then_some(progress.published);
-        let message = ZonePublished { zone: found.zone.id, generation };
-        if let Err(fault) = self.core.mdns.fanout(&Cx::system(BUDGET), message).await {
-            tracing::debug!(%fault, "our own name servers will find the change by themselves");
+        let message = ZonePublished { zone: work.zone.id, generation };
+        if let Err(fault) = self.core.mdns.fanout(&Cx::system(RPC_TIMEOUT), message).await {
+            tracing::debug!(%fault, "failed to notify mdns; it will pick up the change from the feed");
         }
-        let pool = found.kit.pool.id;
-        let before = self.found.replace(found);
+        let pool = work.bound_pool.pool.id;
+        let before = self.work.replace(work);
         if self.permit.is_some() {
             self.propagate();
-        } else if self.waiting.is_none() || before.is_some_and(|before| before.kit.pool.id != pool) {
+        } else if self.permit_request.is_none()
+            || before.is_some_and(|before| before.bound_pool.pool.id != pool)
+        {
             let core = Arc::clone(&self.core);
-            self.waiting = Some(Box::pin(async move { core.permits.take(pool).await }));
+            self.permit_request = Some(Box::pin(async move { core.permits.acquire(pool).await }));
         }
     }
 
-    /// Begins with what was found, or lets it join what is under way.
+    /// Starts propagating the pending work, or adds it to the running propagation.
     fn propagate(&mut self) {
-        let Some(Found { zone, kit, soa, at }) = self.found.take() else { return };
+        let Some(PendingWork { zone, bound_pool, soa, at }) = self.work.take() else { return };
         self.since.get_or_insert(at);
         let generation = zone.progress.published;
         let spec = ZoneSpec { id: zone.id, name: zone.name.clone() };
-        let tools = Arc::clone(&self.core.tools);
+        let ctx = Arc::clone(&self.core.ctx);
         if zone.progress.is_deleting() {
             let generation = zone.progress.generation;
-            let begun = Propagation::of_deletion(tools, Arc::clone(&kit), spec, generation, zone.hard_delete);
-            self.propagation = Some((kit, begun));
+            let started =
+                Propagation::for_deletion(ctx, Arc::clone(&bound_pool), spec, generation, zone.hard_delete);
+            self.propagation = Some((bound_pool, started));
             return;
         }
         let version = (generation, zone.serial);
         let soa = soa.and_then(|text| soa_record(&zone.name, &text));
         match &mut self.propagation {
-            Some((_, propagation)) if propagation.can_take(&kit) => propagation.add_version(version, soa),
+            Some((_, propagation)) if propagation.can_join(&bound_pool) => {
+                propagation.add_version(version, soa);
+            }
             _ => {
-                let begun = Propagation::of_version(tools, Arc::clone(&kit), spec, version, soa);
-                self.propagation = Some((kit, begun));
+                let started = Propagation::for_version(ctx, Arc::clone(&bound_pool), spec, version, soa);
+                self.propagation = Some((bound_pool, started));
             }
         }
     }
 
-    /// Tells central how it went, and what each name server said.
+    /// Reports the outcome and each name server's answer to central.
     async fn report(&mut self, report: Report) {
         let Report { generation, outcome } = report;
         if let Some(since) = self.since.take().filter(|_| outcome == Outcome::Propagated) {
-            self.core.pace.arrived(since.elapsed());
+            self.core.throttle.record_latency(since.elapsed());
         }
-        let zone_id = self.turn.zone();
+        let zone_id = self.guard.zone();
         let message = ReportZone { zone_id, generation, outcome, answers: self.answers() };
-        if let Err(fault) = self.core.central.call(&Cx::system(BUDGET), message).await {
-            tracing::warn!(%zone_id, %generation, %fault, "central did not take the report");
+        if let Err(fault) = self.core.central.call(&Cx::system(RPC_TIMEOUT), message).await {
+            tracing::warn!(%zone_id, %generation, %fault, "failed to report propagation result to central");
         }
     }
 
     fn answers(&self) -> Vec<(NameserverId, Answer)> {
-        let Some((kit, propagation)) = &self.propagation else { return Vec::new() };
-        kit.pool.nameservers.iter().map(|server| server.id).zip(propagation.answers()).collect()
+        let Some((bound_pool, propagation)) = &self.propagation else { return Vec::new() };
+        bound_pool.pool.nameservers.iter().map(|server| server.id).zip(propagation.answers()).collect()
     }
 }

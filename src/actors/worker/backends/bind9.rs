@@ -1,10 +1,11 @@
-//! The driver for BIND 9: adds, repairs and removes secondary zones over the control channel.
+//! BIND 9 driver: adds, updates and removes secondary zones over the rndc control channel.
 //!
-//! The server needs `allow-new-zones yes` and a `controls` statement that lets us in. Keys for the transfers are the
-//! server's own business (`server … { keys …; };`).
+//! The server needs `allow-new-zones yes` and a `controls` statement that admits the worker. TSIG keys for transfers
+//! are configured on the server (`server … { keys …; };`).
 //!
-//! Invariants: a zone that exists is looked at and changed only if its masters differ; a zone of that name that is not a
-//! secondary is never touched; only text that cannot leave its quotes gets into a command.
+//! Invariants:
+//! - An existing zone is modified only if its masters differ, and never if it is not a secondary zone.
+//! - Commands contain only text that cannot escape its quoting.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -25,10 +26,10 @@ use crate::domain::rng;
 
 const DEFAULT_KEY_FILE: &str = "/etc/bind/rndc.key";
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
-/// No command is waited for longer, whatever the options say.
+/// Upper bound for `rndc_timeout`.
 const MAX_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A target that is a BIND 9 server.
+/// Driver for a BIND 9 target.
 #[derive(Debug)]
 pub struct Bind9 {
     client: RndcClient,
@@ -38,30 +39,30 @@ pub struct Bind9 {
 }
 
 impl Bind9 {
-    /// A driver from the target's options: `rndc_host`, `rndc_port`, `rndc_timeout` (seconds; 0 means the longest),
-    /// `view`, `clean_zonefile`, and the key by `rndc_config_file`, by `rndc_key_file` or by `rndc_key_name`,
-    /// `rndc_key_algorithm` and `rndc_key_secret`.
+    /// Builds the driver from the target's options: `rndc_host`, `rndc_port`, `rndc_timeout` (seconds; 0 means the
+    /// maximum of 60), `view` and `clean_zonefile`. The key comes from `rndc_config_file`, `rndc_key_file`, or
+    /// `rndc_key_name`, `rndc_key_algorithm` and `rndc_key_secret`.
     ///
     /// # Errors
-    /// An option is malformed, or the target has no masters.
+    /// If an option is malformed or the target has no masters.
     pub fn new(target: &Target, clock: Clock) -> Result<Self, BackendError> {
         let option =
             |name: &str| target.options.get(name).map(String::as_str).filter(|text| !text.is_empty());
         let misconfigured = |reason: String| BackendError::Misconfigured { reason };
-        let wrong = |name: &str, value: &str| misconfigured(format!("{name} cannot be {value:?}"));
+        let invalid = |name: &str, value: &str| misconfigured(format!("invalid {name}: {value:?}"));
         if target.masters.is_empty() {
-            return Err(misconfigured("there are no masters".to_owned()));
+            return Err(misconfigured("the target has no masters".to_owned()));
         }
         let port = match option("rndc_port") {
             None => 953,
-            Some(text) => text.parse().map_err(|_| wrong("rndc_port", text))?,
+            Some(text) => text.parse().map_err(|_| invalid("rndc_port", text))?,
         };
         let timeout = match option("rndc_timeout") {
             None => DEFAULT_TIMEOUT,
             Some(text) => match text.parse::<f64>().map(Duration::try_from_secs_f64) {
                 Ok(Ok(Duration::ZERO)) => MAX_TIMEOUT,
                 Ok(Ok(limit)) => limit.min(MAX_TIMEOUT),
-                _ => return Err(wrong("rndc_timeout", text)),
+                _ => return Err(invalid("rndc_timeout", text)),
             },
         };
         let key = match (option("rndc_config_file").or(option("rndc_key_file")), option("rndc_key_secret")) {
@@ -75,7 +76,7 @@ impl Bind9 {
             (file, _) => KeySource::File(PathBuf::from(file.unwrap_or(DEFAULT_KEY_FILE))),
         };
         let view = match option("view") {
-            Some(view) if !is_plain(view) => return Err(wrong("view", view)),
+            Some(view) if !is_plain(view) => return Err(invalid("view", view)),
             view => view.map(str::to_owned),
         };
         let host = option("rndc_host").unwrap_or("127.0.0.1").to_owned();
@@ -100,8 +101,8 @@ impl Bind9 {
         })
     }
 
-    /// The zone as commands name it; without a view a space remains.
-    fn subject(&self, zone: &ZoneSpec) -> Result<String, BackendError> {
+    /// Formats the zone argument of an rndc command. Ends in a space if there is no view.
+    fn zone_arg(&self, zone: &ZoneSpec) -> Result<String, BackendError> {
         let name = quoted(&zone.name)?;
         Ok(match &self.view {
             Some(view) => format!("{name} in {view}"),
@@ -133,81 +134,81 @@ async fn addresses(masters: &[HostPort]) -> Result<Vec<SocketAddr>, BackendError
 #[async_trait]
 impl Backend for Bind9 {
     async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
-        let subject = self.subject(zone)?;
+        let zone_arg = self.zone_arg(zone)?;
         let mut masters = self.masters().await?;
-        let shown = self.run(&format!("showzone {subject}")).await?;
-        let verb = match Verdict::of(&shown) {
-            Verdict::Done => match Shown::read(shown.text.as_deref().unwrap_or_default()) {
+        let shown = self.run(&format!("showzone {zone_arg}")).await?;
+        let verb = match ReplyKind::of(&shown) {
+            ReplyKind::Done => match ZoneConfig::read(shown.text.as_deref().unwrap_or_default()) {
                 Some(shown) if !shown.is_secondary => {
                     return Err(conflict(zone, "it is not a secondary zone"));
                 }
-                Some(shown) if is_same(&shown.masters, &masters) => {
+                Some(shown) if same_masters(&shown.masters, &masters) => {
                     return Ok(Effect::Unchanged);
                 }
                 _ => "modzone",
             },
-            Verdict::NoSuchZone => "addzone",
-            verdict => return Err(verdict.error(&shown)),
+            ReplyKind::NoSuchZone => "addzone",
+            outcome => return Err(outcome.error(&shown)),
         };
         masters.shuffle(&mut rng::here());
         let reply =
-            self.run(&format!("{verb} {subject} {}", body(zone, self.view.as_deref(), &masters)?)).await?;
-        match Verdict::of(&reply) {
-            Verdict::Done | Verdict::Exists => Ok(Effect::Changed),
-            verdict => Err(verdict.error(&reply)),
+            self.run(&format!("{verb} {zone_arg} {}", body(zone, self.view.as_deref(), &masters)?)).await?;
+        match ReplyKind::of(&reply) {
+            ReplyKind::Done | ReplyKind::Exists => Ok(Effect::Changed),
+            outcome => Err(outcome.error(&reply)),
         }
     }
 
     async fn turn_from(&self, zone: &ZoneSpec, silent: &[HostPort]) -> Result<Effect, BackendError> {
         let silent = addresses(silent).await?;
-        let subject = self.subject(zone)?;
-        let shown = self.run(&format!("showzone {subject}")).await?;
-        let verdict = Verdict::of(&shown);
-        let mut masters = match Shown::read(shown.text.as_deref().unwrap_or_default()) {
-            Some(shown) if verdict == Verdict::Done && shown.is_secondary => shown.masters,
-            // What it has is not what it should have: that is for `ensure_zone`.
+        let zone_arg = self.zone_arg(zone)?;
+        let shown = self.run(&format!("showzone {zone_arg}")).await?;
+        let outcome = ReplyKind::of(&shown);
+        let mut masters = match ZoneConfig::read(shown.text.as_deref().unwrap_or_default()) {
+            Some(shown) if outcome == ReplyKind::Done && shown.is_secondary => shown.masters,
+            // A missing or misconfigured zone is left to `ensure_zone`.
             _ => return Ok(Effect::Unchanged),
         };
-        let asks_first = masters.first().copied();
+        let first_master = masters.first().copied();
         masters.sort_by_key(|master| silent.contains(master));
-        if masters.first().copied() == asks_first {
+        if masters.first().copied() == first_master {
             return Ok(Effect::Unchanged);
         }
-        // It gives up what it asks the one it turns away from.
+        // `modzone` makes BIND abandon its pending query to the unresponsive master.
         let reply =
-            self.run(&format!("modzone {subject} {}", body(zone, self.view.as_deref(), &masters)?)).await?;
-        match Verdict::of(&reply) {
-            Verdict::Done => Ok(Effect::Changed),
-            verdict => Err(verdict.error(&reply)),
+            self.run(&format!("modzone {zone_arg} {}", body(zone, self.view.as_deref(), &masters)?)).await?;
+        match ReplyKind::of(&reply) {
+            ReplyKind::Done => Ok(Effect::Changed),
+            outcome => Err(outcome.error(&reply)),
         }
     }
 
     async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError> {
-        let subject = self.subject(zone)?;
-        let shown = self.run(&format!("showzone {subject}")).await?;
-        match Verdict::of(&shown) {
-            Verdict::Done => {
-                let shown = Shown::read(shown.text.as_deref().unwrap_or_default());
+        let zone_arg = self.zone_arg(zone)?;
+        let shown = self.run(&format!("showzone {zone_arg}")).await?;
+        match ReplyKind::of(&shown) {
+            ReplyKind::Done => {
+                let shown = ZoneConfig::read(shown.text.as_deref().unwrap_or_default());
                 if shown.is_some_and(|shown| !shown.is_secondary) {
                     return Err(conflict(zone, "it is not a secondary zone"));
                 }
             }
-            Verdict::NoSuchZone => return Ok(Effect::Unchanged),
-            verdict => return Err(verdict.error(&shown)),
+            ReplyKind::NoSuchZone => return Ok(Effect::Unchanged),
+            outcome => return Err(outcome.error(&shown)),
         }
         let clean = if self.clean || hard_delete { "-clean " } else { "" };
-        let reply = self.run(&format!("delzone {clean}{subject}")).await?;
-        match Verdict::of(&reply) {
-            Verdict::Done => Ok(Effect::Changed),
-            Verdict::NoSuchZone => Ok(Effect::Unchanged),
-            verdict => Err(verdict.error(&reply)),
+        let reply = self.run(&format!("delzone {clean}{zone_arg}")).await?;
+        match ReplyKind::of(&reply) {
+            ReplyKind::Done => Ok(Effect::Changed),
+            ReplyKind::NoSuchZone => Ok(Effect::Unchanged),
+            outcome => Err(outcome.error(&reply)),
         }
     }
 }
 
-/// What a reply means. The numbers of the results differ between versions, their texts do not.
+/// Classification of an rndc reply, by its text: result codes differ between BIND versions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Verdict {
+enum ReplyKind {
     Done,
     Exists,
     NoSuchZone,
@@ -215,7 +216,7 @@ enum Verdict {
     Failed,
 }
 
-impl Verdict {
+impl ReplyKind {
     fn of(reply: &Reply) -> Self {
         let text = reply.text.as_deref().unwrap_or_default();
         match reply.error.as_deref() {
@@ -240,15 +241,15 @@ impl Verdict {
     }
 }
 
-/// What `showzone` tells about a zone.
-struct Shown {
+/// Parsed output of `showzone`.
+struct ZoneConfig {
     is_secondary: bool,
-    /// In the order in which they are asked.
+    /// In the order BIND queries them.
     masters: Vec<SocketAddr>,
 }
 
-impl Shown {
-    /// `None` if the text is nothing we understand.
+impl ZoneConfig {
+    /// Returns `None` if the text cannot be parsed.
     fn read(text: &str) -> Option<Self> {
         let statements = syntax::parse(text).ok()?;
         let zone =
@@ -274,8 +275,7 @@ impl Shown {
     }
 }
 
-/// True if both are the same, in whatever order.
-fn is_same(some: &[SocketAddr], others: &[SocketAddr]) -> bool {
+fn same_masters(some: &[SocketAddr], others: &[SocketAddr]) -> bool {
     let set = |masters: &[SocketAddr]| masters.iter().copied().collect::<BTreeSet<_>>();
     set(some) == set(others)
 }
@@ -289,13 +289,13 @@ fn conflict(zone: &ZoneSpec, reason: &str) -> BackendError {
     BackendError::Conflict { name: zone.name.clone(), reason: reason.to_owned() }
 }
 
-/// The zone clause. Views of one server do not share a file.
+/// Builds the zone clause. Each view gets its own zone file.
 fn body(zone: &ZoneSpec, view: Option<&str>, masters: &[SocketAddr]) -> Result<String, BackendError> {
     let masters: Vec<String> =
         masters.iter().map(|master| format!("{} port {};", master.ip(), master.port())).collect();
     let name = quoted(&zone.name)?.trim_matches('"').replace('/', "_");
     let view = view.map_or_else(String::new, |view| format!(".{view}"));
-    // A file name has at most 255 octets; the id alone says enough.
+    // File names are limited to 255 octets, and the id alone is unique.
     let part = if name.len() + view.len() <= 200 { format!("{name}.") } else { String::new() };
     Ok(format!(
         "{{ type slave; masters {{ {}}}; file \"slave.{part}{}{view}\"; }};",
@@ -304,7 +304,7 @@ fn body(zone: &ZoneSpec, view: Option<&str>, masters: &[SocketAddr]) -> Result<S
     ))
 }
 
-/// The name as the server's parser reads it: without the final dot, quoted where a bare word cannot have its characters.
+/// Formats a zone name for BIND's parser: no trailing dot, and quoted if it is not a valid bare word.
 fn quoted(name: &Name) -> Result<String, BackendError> {
     let text = match name.as_str() {
         "." => ".",
@@ -316,7 +316,7 @@ fn quoted(name: &Name) -> Result<String, BackendError> {
         Ok(format!("\"{text}\""))
     } else {
         Err(BackendError::Misconfigured {
-            reason: format!("zone name {text:?} cannot be put into a command"),
+            reason: format!("zone name {text:?} contains characters that are not allowed in an rndc command"),
         })
     }
 }
@@ -329,7 +329,7 @@ const fn is_plain_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'_')
 }
 
-/// Options are stored as text, by whatever wrote the pool file.
+/// Accepts the usual spellings of true, since options are stored as the pool file wrote them.
 fn is_true(text: &str) -> bool {
     matches!(text.to_ascii_lowercase().as_str(), "1" | "true" | "yes" | "on" | "t" | "y")
 }

@@ -1,9 +1,10 @@
-//! A driver without a server: it remembers which zones it was asked for.
+//! A driver without a name server, which only records its zones.
 //!
-//! As a pool's driver it lets everything but the name servers be tried out; in tests it is told to fail or to hang, and
-//! counts.
+//! It lets operators try out a pool without name servers. Tests can make it fail or hang, and count its calls.
 //!
-//! Invariants: clones share their state; a call that hangs does so until its caller gives up or the script is changed.
+//! Invariants:
+//! - Clones share their state.
+//! - A hanging call continues until it is cancelled or the script changes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,79 +17,79 @@ use super::{Backend, BackendError, Effect, ZoneSpec};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 
-/// What the driver does when it is called.
+/// How a [`FakeBackend`] responds to calls.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Script {
-    /// Obeys.
+    /// Succeeds.
     #[default]
     Obey,
-    /// Gives this error.
+    /// Fails with this error.
     Fail(BackendError),
-    /// Gives no answer.
+    /// Never returns.
     Hang,
 }
 
-/// The driver.
+/// An in-memory driver with scriptable failures.
 #[derive(Debug, Clone)]
 pub struct FakeBackend {
     script: Arc<watch::Sender<Script>>,
-    memory: Arc<Mutex<Memory>>,
+    state: Arc<Mutex<FakeState>>,
 }
 
 #[derive(Debug, Default)]
-struct Memory {
+struct FakeState {
     zones: BTreeSet<Name>,
-    turned: BTreeSet<Name>,
+    reordered: BTreeSet<Name>,
     calls: usize,
 }
 
 impl Default for FakeBackend {
     fn default() -> Self {
-        Self { script: Arc::new(watch::channel(Script::Obey).0), memory: Arc::default() }
+        Self { script: Arc::new(watch::channel(Script::Obey).0), state: Arc::default() }
     }
 }
 
 impl FakeBackend {
-    /// Behaves so from now on; calls that hang take up the new script.
+    /// Sets the script, also for calls that are currently hanging.
     pub fn follow(&self, script: Script) {
         self.script.send_replace(script);
     }
 
-    /// True if the zone was asked for and not taken away again.
+    /// Returns true if the zone was added and not removed since.
     #[must_use]
     pub fn has(&self, zone: &Name) -> bool {
-        self.memory.lock().zones.contains(zone)
+        self.state.lock().zones.contains(zone)
     }
 
-    /// True if the zone's server was turned from a master.
+    /// Returns true if [`Backend::turn_from`] was called for the zone.
     #[must_use]
     pub fn has_turned(&self, zone: &Name) -> bool {
-        self.memory.lock().turned.contains(zone)
+        self.state.lock().reordered.contains(zone)
     }
 
-    /// How often it was called so far.
+    /// Returns the number of `ensure_zone` and `ensure_absent` calls so far.
     #[must_use]
     pub fn calls(&self) -> usize {
-        self.memory.lock().calls
+        self.state.lock().calls
     }
 
-    /// Forgets a zone, as a server that lost its disk.
+    /// Drops a zone, to simulate data loss on the server.
     pub fn lose(&self, zone: &Name) {
-        self.memory.lock().zones.remove(zone);
+        self.state.lock().zones.remove(zone);
     }
 
     async fn act(
         &self,
         change: impl FnOnce(&mut BTreeSet<Name>) -> bool + Send,
     ) -> Result<Effect, BackendError> {
-        self.memory.lock().calls += 1;
+        self.state.lock().calls += 1;
         let mut script = self.script.subscribe();
-        // The sender lives in `self`, so waiting ends with a script, never with an error.
+        // `self` owns the sender, so the wait cannot fail.
         let now = script.wait_for(|script| *script != Script::Hang).await.map(|script| script.clone());
         if let Ok(Script::Fail(error)) = now {
             return Err(error);
         }
-        let changed = change(&mut self.memory.lock().zones);
+        let changed = change(&mut self.state.lock().zones);
         Ok(if changed { Effect::Changed } else { Effect::Unchanged })
     }
 }
@@ -104,7 +105,7 @@ impl Backend for FakeBackend {
     }
 
     async fn turn_from(&self, zone: &ZoneSpec, _silent: &[HostPort]) -> Result<Effect, BackendError> {
-        let is_new = self.memory.lock().turned.insert(zone.name.clone());
+        let is_new = self.state.lock().reordered.insert(zone.name.clone());
         Ok(if is_new { Effect::Changed } else { Effect::Unchanged })
     }
 }
@@ -117,7 +118,7 @@ mod tests {
     use crate::domain::ids::ZoneId;
 
     #[tokio::test]
-    async fn it_follows_its_script() {
+    async fn fake_backend_follows_its_script() {
         let fake = FakeBackend::default();
         let zone = ZoneSpec { id: ZoneId::random(), name: Name::parse("example.org.").unwrap() };
         assert_eq!(fake.ensure_zone(&zone).await, Ok(Effect::Changed));

@@ -1,6 +1,6 @@
-//! The driver for name servers in memory: a zone is added to and removed from them as from real ones.
+//! Driver that adds zones to and removes them from the in-memory name servers of the tests.
 //!
-//! Invariants: a server that is told to be silent takes no orders either.
+//! Invariant: a server that is set to ignore queries also fails driver calls.
 
 use async_trait::async_trait;
 
@@ -8,7 +8,7 @@ use super::{Backend, BackendError, Backends, Effect, ZoneSpec};
 use crate::dns::fake_server::{FakeNet, FakeServer, Manner};
 
 impl Backends {
-    /// These, with `fake` for the servers of `net`: a target is the server where its NOTIFY goes.
+    /// Registers the `fake` driver for the servers of `net`. A target maps to the server at its NOTIFY address.
     #[must_use]
     pub fn with_fake_net(self, net: FakeNet) -> Self {
         self.with("fake", move |target| Ok(std::sync::Arc::new(net.server(&target.notify_at()))))

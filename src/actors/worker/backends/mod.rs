@@ -1,9 +1,9 @@
-//! The drivers of pool targets: how a name server is told which zones it has to serve.
+//! Drivers for pool targets, which configure the zones that a name server serves.
 //!
-//! A driver brings one server to a wanted state and may be asked for the same state any number of times.
-//!
-//! Invariants: no driver ever deletes a zone in order to create it; every call ends within a bounded time; an error says
-//! whether trying again can help.
+//! Invariants:
+//! - Every call is idempotent and completes within a bounded time.
+//! - No driver deletes a zone in order to recreate it.
+//! - An error states whether a retry can succeed.
 
 mod bind9;
 mod fake;
@@ -30,7 +30,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::Target;
 
-/// What a driver has to know about a zone.
+/// Identifies a zone to a driver.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ZoneSpec {
     /// Id of the zone.
@@ -39,48 +39,48 @@ pub struct ZoneSpec {
     pub name: Name,
 }
 
-/// What a driver found or did.
+/// Whether a driver call changed the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Effect {
-    /// The server was as wanted.
+    /// The server was already in the desired state.
     Unchanged,
-    /// The server was brought to the wanted state.
+    /// The server was changed to the desired state.
     Changed,
 }
 
-/// Why a server is not in the wanted state.
+/// Why a driver call failed.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum BackendError {
-    /// The server could not be asked, or gave no trustworthy answer.
+    /// The server was unreachable or its response was invalid.
     #[error("target is unreachable: {reason}")]
     Unreachable {
-        /// What happened.
+        /// The cause.
         reason: String,
     },
-    /// The server did not do it.
+    /// The server rejected the command.
     #[error("target refused: {reason}")]
     Refused {
-        /// What the server said.
+        /// The server's error message.
         reason: String,
     },
-    /// The server has a zone of that name that is not ours to change.
+    /// The server has a zone of the same name that Ordain does not manage.
     #[error("target already has another zone {name}: {reason}")]
     Conflict {
         /// Name of the zone.
         name: Name,
-        /// What is different.
+        /// How the existing zone differs.
         reason: String,
     },
-    /// The target's options cannot work.
+    /// The target's options are invalid.
     #[error("target is misconfigured: {reason}")]
     Misconfigured {
-        /// What is wrong.
+        /// The validation error.
         reason: String,
     },
 }
 
 impl BackendError {
-    /// True if the same call may succeed later without anybody changing the pool or the server's own zones.
+    /// Returns true if a retry may succeed without a change to the pool or to the server's own zones.
     #[must_use]
     pub const fn is_retryable(&self) -> bool {
         match self {
@@ -93,27 +93,27 @@ impl BackendError {
 /// A driver bound to one target.
 #[async_trait]
 pub trait Backend: Send + Sync + fmt::Debug {
-    /// Makes the server serve the zone, transferred from the target's masters.
+    /// Configures the server to serve the zone as a secondary of the target's masters.
     ///
     /// # Errors
-    /// The server does not serve it, or maybe not as wanted.
+    /// If the zone could not be confirmed to be configured correctly.
     async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError>;
 
-    /// Makes the server not serve the zone; with `hard_delete` its files there go too.
+    /// Removes the zone from the server. With `hard_delete`, also deletes its zone files.
     ///
     /// # Errors
-    /// The server may still serve it.
+    /// If the server may still serve the zone.
     async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError>;
 
-    /// Makes the server ask the target's other masters first if it begins with one of these, which do not answer.
+    /// Reorders the zone's masters if the server would first query one of the given unresponsive masters.
     ///
     /// # Errors
-    /// It may go on as before.
+    /// If the order could not be changed.
     async fn turn_from(&self, _zone: &ZoneSpec, _silent: &[HostPort]) -> Result<Effect, BackendError> {
         Ok(Effect::Unchanged)
     }
 
-    /// True if the server wants to be told of changes by NOTIFY.
+    /// Returns true if the server needs a NOTIFY when a zone changes.
     fn takes_notify(&self) -> bool {
         true
     }
@@ -121,14 +121,14 @@ pub trait Backend: Send + Sync + fmt::Debug {
 
 type Factory = dyn Fn(&Target) -> Result<Arc<dyn Backend>, BackendError> + Send + Sync;
 
-/// The known drivers by name.
+/// Registry of drivers by name.
 #[derive(Clone, Default)]
 pub struct Backends {
     factories: BTreeMap<String, Arc<Factory>>,
 }
 
 impl Backends {
-    /// The drivers that come with the program: `bind9`, `native` and `fake`.
+    /// Returns the built-in drivers: `bind9`, `native` and `fake`.
     #[must_use]
     pub fn standard(clock: Clock) -> Self {
         Self::default()
@@ -137,7 +137,7 @@ impl Backends {
             .with("fake", |_| Ok(Arc::new(FakeBackend::default())))
     }
 
-    /// These and one more, which takes the place of any of the same name.
+    /// Registers a driver, replacing any of the same name.
     #[must_use]
     pub fn with(
         mut self,
@@ -148,16 +148,16 @@ impl Backends {
         self
     }
 
-    /// True if there is a driver of that name.
+    /// Returns true if the driver is registered.
     #[must_use]
     pub fn knows(&self, driver: &str) -> bool {
         self.factories.contains_key(driver)
     }
 
-    /// A driver for the target. Nothing is connected yet.
+    /// Builds the driver for a target, without connecting.
     ///
     /// # Errors
-    /// The driver is unknown or the options are wrong.
+    /// If the driver is unknown or the options are invalid.
     pub fn build(&self, target: &Target) -> Result<Arc<dyn Backend>, BackendError> {
         match self.factories.get(&target.driver) {
             Some(factory) => factory(target),
@@ -174,7 +174,6 @@ impl fmt::Debug for Backends {
     }
 }
 
-/// Builds targets for the tests of the drivers.
 #[cfg(test)]
 fn target(driver: &str, options: &[(&str, &str)]) -> Target {
     use crate::domain::dns::host_port::HostPort;
@@ -194,7 +193,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn drivers_are_found_by_name_and_unknown_ones_named() {
+    fn drivers_are_looked_up_by_name() {
         let backends = Backends::standard(Clock::system());
         assert!(["bind9", "native", "fake"].into_iter().all(|driver| backends.knows(driver)));
         assert!(backends.build(&target("native", &[])).is_ok());

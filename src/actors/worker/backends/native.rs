@@ -1,10 +1,10 @@
-//! The driver for our own name servers: they read the database themselves, so there is nothing to push.
+//! Driver for the built-in name servers. They read the database directly, so there is nothing to push.
 
 use async_trait::async_trait;
 
 use super::{Backend, BackendError, Effect, ZoneSpec};
 
-/// A target that is one of our own mdns services.
+/// No-op driver for a target that is an mdns service.
 #[derive(Debug, Clone, Copy)]
 pub struct Native;
 

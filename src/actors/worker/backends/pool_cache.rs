@@ -1,10 +1,11 @@
-//! A pool as the worker uses it: its definition with a driver for every target.
+//! Cache of pools, each with a driver bound to every target.
 //!
-//! Drivers hold connections and remember which zones they have pushed, so they outlive a change of the pool as long as
-//! their own target stays the same.
+//! Drivers hold connections and remember which zones they pushed, so they are reused across pool versions while their
+//! target is unchanged.
 //!
-//! Invariants: a kit belongs to one version of a pool and is never used for another; what is remembered about a target
-//! is an optimisation, forgetting it costs one question to the server.
+//! Invariants:
+//! - A [`BoundPool`] is used for exactly one version of a pool.
+//! - The set of pushed zones is only an optimisation: losing an entry costs one query to the server.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -16,28 +17,27 @@ use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::pool::{Pool, Target};
 use crate::domain::time::Timestamp;
 
-/// Zones remembered per target; beyond it all are forgotten.
-const MEMORY: usize = 250_000;
+/// Per target. The set is cleared when it is full.
+const MAX_PUSHED_ZONES: usize = 250_000;
 
 /// One version of a pool with its drivers.
 #[derive(Debug)]
-pub(crate) struct PoolKit {
+pub(crate) struct BoundPool {
     pub(crate) pool: Pool,
     pub(crate) targets: Vec<Arc<BoundTarget>>,
 }
 
-impl PoolKit {
-    /// Which of all versions of pools with this id it is of.
+impl BoundPool {
+    /// Includes the creation time, because a deleted pool's id can be reused.
     const fn version(&self) -> (Timestamp, u64) {
         (self.pool.created_at, self.pool.version)
     }
 }
 
-/// A target with its driver.
 #[derive(Debug)]
 pub(crate) struct BoundTarget {
     pub(crate) target: Target,
-    /// The error says why the target cannot work as it is defined.
+    /// An error if the target is misconfigured.
     pub(crate) backend: Result<Arc<dyn Backend>, BackendError>,
     pushed: Mutex<HashSet<ZoneId>>,
 }
@@ -47,14 +47,14 @@ impl BoundTarget {
         Self { target: target.clone(), backend: backends.build(target), pushed: Mutex::default() }
     }
 
-    /// True if the server was seen to have the zone as this target wants it.
+    /// Returns true if the zone is known to be configured correctly on this target.
     pub(crate) fn has_pushed(&self, zone: ZoneId) -> bool {
         self.pushed.lock().contains(&zone)
     }
 
     pub(crate) fn remember(&self, zone: ZoneId) {
         let mut pushed = self.pushed.lock();
-        if pushed.len() >= MEMORY {
+        if pushed.len() >= MAX_PUSHED_ZONES {
             pushed.clear();
         }
         pushed.insert(zone);
@@ -64,41 +64,41 @@ impl BoundTarget {
         self.pushed.lock().remove(&zone);
     }
 
-    /// True if the server wants NOTIFY.
     pub(crate) fn takes_notify(&self) -> bool {
         self.backend.as_ref().is_ok_and(|backend| backend.takes_notify())
     }
 }
 
-/// The kits in use, the newest of each pool.
+/// The newest version of each pool in use.
 #[derive(Debug)]
-pub(crate) struct PoolKits {
+pub(crate) struct PoolCache {
     backends: Backends,
-    kits: Mutex<HashMap<PoolId, Arc<PoolKit>>>,
+    pools: Mutex<HashMap<PoolId, Arc<BoundPool>>>,
 }
 
-impl PoolKits {
+impl PoolCache {
     pub(crate) fn new(backends: Backends) -> Self {
-        Self { backends, kits: Mutex::default() }
+        Self { backends, pools: Mutex::default() }
     }
 
-    /// The kit of exactly that version (with the time that the pool was created), if there is one.
-    pub(crate) fn get(&self, pool: PoolId, version: (Timestamp, u64)) -> Option<Arc<PoolKit>> {
-        self.kits.lock().get(&pool).filter(|kit| kit.version() == version).cloned()
+    /// Returns the pool if exactly this creation time and version are cached.
+    pub(crate) fn get(&self, pool: PoolId, version: (Timestamp, u64)) -> Option<Arc<BoundPool>> {
+        self.pools.lock().get(&pool).filter(|bound_pool| bound_pool.version() == version).cloned()
     }
 
-    /// Makes a kit of a pool just read, with the drivers of those targets that are unchanged.
-    pub(crate) fn put(&self, pool: Pool) -> Arc<PoolKit> {
-        let mut kits = self.kits.lock();
-        let old = kits.get(&pool.id).cloned();
+    /// Binds and caches a freshly read pool, reusing the drivers of unchanged targets.
+    pub(crate) fn put(&self, pool: Pool) -> Arc<BoundPool> {
+        let mut pools = self.pools.lock();
+        let old = pools.get(&pool.id).cloned();
         let bound = |target: &Target| {
-            let same = old.iter().flat_map(|kit| &kit.targets).find(|bound| bound.target == *target);
+            let same =
+                old.iter().flat_map(|bound_pool| &bound_pool.targets).find(|bound| bound.target == *target);
             same.map_or_else(|| Arc::new(BoundTarget::new(target, &self.backends)), Arc::clone)
         };
-        let kit = Arc::new(PoolKit { targets: pool.targets.iter().map(bound).collect(), pool });
-        if old.is_none_or(|old| old.version() <= kit.version()) {
-            kits.insert(kit.pool.id, Arc::clone(&kit));
+        let bound_pool = Arc::new(BoundPool { targets: pool.targets.iter().map(bound).collect(), pool });
+        if old.is_none_or(|old| old.version() <= bound_pool.version()) {
+            pools.insert(bound_pool.pool.id, Arc::clone(&bound_pool));
         }
-        kit
+        bound_pool
     }
 }

@@ -1,4 +1,4 @@
-//! What every propagation of a worker works with.
+//! Dependencies shared by all propagations of a worker.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,8 +6,8 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::master_health::Masters;
-use super::tsig::Signers;
+use super::master_health::MasterHealth;
+use super::tsig::SignerCache;
 use crate::config::WorkerConfig;
 use crate::dns::client::{
     Exchange, Notify, NotifyError, NotifyPolicy, PollAnswer, Signed, notify, poll_serial,
@@ -18,40 +18,34 @@ use crate::domain::dns::name::Name;
 use crate::domain::ids::TsigKeyId;
 use crate::store::Store;
 
-/// Shared by all zones of a worker.
 #[derive(Debug)]
-pub(crate) struct Tools {
-    /// The database.
+pub(crate) struct PropagationContext {
     pub(crate) store: Store,
-    /// The way to the name servers.
     pub(crate) exchange: Arc<dyn Exchange>,
-    /// The keys of name servers and masters.
-    pub(crate) signers: Signers,
-    /// Our own name servers, as those of the pools know them.
-    pub(crate) masters: Masters,
-    /// The settings.
+    pub(crate) signers: SignerCache,
+    /// Responsiveness of the mdns servers that the pool targets transfer from.
+    pub(crate) masters: MasterHealth,
     pub(crate) config: WorkerConfig,
-    /// Everything that runs in the background.
+    /// Tracks all background tasks.
     pub(crate) tasks: TaskTracker,
-    /// Cancelled when the worker stops.
     pub(crate) stop: CancellationToken,
 }
 
-impl Tools {
-    /// Asks a name server for a zone's serial, signed by a key if there is to be one.
+impl PropagationContext {
+    /// Queries a name server for a zone's serial, signed with the TSIG key if one is given.
     pub(crate) async fn poll(&self, server: &HostPort, key: Option<TsigKeyId>, zone: &Name) -> PollAnswer {
         let (tcp, timeout) = (self.config.all_tcp, self.config.poll_timeout);
         match self.signers.get(key).await {
-            Ok(by) => self.poll_by(server, by, zone, tcp, timeout).await,
+            Ok(by) => self.poll_signed(server, by, zone, tcp, timeout).await,
             Err(error) => {
-                tracing::warn!(%zone, server = %server.host, %error, "a name server cannot be asked");
+                tracing::warn!(%zone, server = %server.host, %error, "failed to load the TSIG key for an SOA poll");
                 PollAnswer::NoAnswer(error)
             }
         }
     }
 
-    /// Likewise, with the key at hand.
-    pub(crate) async fn poll_by(
+    /// Like [`Self::poll`], with the signer already resolved.
+    pub(crate) async fn poll_signed(
         &self,
         server: &HostPort,
         by: Option<SignedBy>,
@@ -66,18 +60,18 @@ impl Tools {
         }
     }
 
-    /// Tells a server that a zone changed, signed by a key if there is to be one.
+    /// Sends a NOTIFY, signed with the TSIG key if one is given.
     pub(crate) async fn notify(
         &self,
         server: &HostPort,
         key: Option<TsigKeyId>,
-        what: &Notify,
+        message: &Notify,
         policy: NotifyPolicy,
     ) -> Result<(), NotifyError> {
         let through = self.exchange.as_ref();
         match self.signers.get(key).await {
-            Ok(Some(by)) => notify(&Signed { through, by }, server, what, policy).await,
-            Ok(None) => notify(through, server, what, policy).await,
+            Ok(Some(by)) => notify(&Signed { through, by }, server, message, policy).await,
+            Ok(None) => notify(through, server, message, policy).await,
             Err(source) => Err(NotifyError::NoAnswer { source, attempts: 0 }),
         }
     }

@@ -1,115 +1,128 @@
-//! Which masters of a target stand still: there, as far as anybody can tell, but without an answer.
+//! Detects masters of a target that are up but do not respond.
 //!
-//! Name servers that lag because there is much to do are best left alone; those that wait for such a master are not.
+//! A name server that lags from load is best left alone, but one that waits for a hung master should switch to another.
 //!
-//! Invariants: a master counts as silent only if it left two questions in a row without an answer, and then until it answers;
-//! whoever wants to know meanwhile waits for the same questions, but not for one that was silent before.
+//! Invariants:
+//! - A master is unresponsive after two consecutive unanswered queries, and until it answers again.
+//! - Concurrent callers share one probe, but do not wait for it if the master was already unresponsive.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::Mutex as Turn;
+use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::Instant;
 
-use super::context::Tools;
+use super::context::PropagationContext;
 use crate::dns::client::{ExchangeError, PollAnswer};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::TsigKeyId;
 use crate::domain::pool::Target;
 
-/// How long a master is taken to answer that did.
-const ANSWERS_FOR: Duration = Duration::from_secs(2);
-/// How long one that was silent is not asked: whoever leaves it meanwhile is served as well by others.
-const SILENT_FOR: Duration = Duration::from_secs(10);
-/// Which share the time for an answer.
-const QUESTIONS: u32 = 2;
-/// Masters remembered; beyond it all are forgotten.
-const MOST: usize = 10_000;
+/// How long a successful probe is cached.
+const RESPONSIVE_TTL: Duration = Duration::from_secs(2);
+/// How long a failed probe is cached. Avoiding a recovered master is harmless: the others serve the same zones.
+const UNRESPONSIVE_TTL: Duration = Duration::from_secs(10);
+/// The attempts share one `poll_timeout`.
+const PROBE_ATTEMPTS: u32 = 2;
+/// The map is cleared when it is full.
+const MAX_MASTERS: usize = 10_000;
 
-/// What is known of one.
 #[derive(Debug, Default)]
 struct Master {
-    /// When it was asked last, and whether it was silent.
-    seen: Mutex<Option<(Instant, bool)>>,
-    /// For whoever asks it.
-    asking: Turn<()>,
+    /// Time of the last probe, and whether the master was unresponsive.
+    last_probe: Mutex<Option<(Instant, bool)>>,
+    /// Held while probing.
+    probing: AsyncMutex<()>,
 }
 
 impl Master {
-    fn was_silent(&self) -> bool {
-        self.seen.lock().is_some_and(|(_, silent)| silent)
+    fn was_unresponsive(&self) -> bool {
+        self.last_probe.lock().is_some_and(|(_, unresponsive)| unresponsive)
     }
 
-    /// Whether it is silent, as far as it need not be asked.
-    fn is_known_to_be(&self) -> Option<bool> {
-        let lasts = |silent| if silent { SILENT_FOR } else { ANSWERS_FOR };
-        self.seen.lock().filter(|(at, silent)| at.elapsed() < lasts(*silent)).map(|(_, silent)| silent)
+    /// Returns whether the master is unresponsive, if the last probe is recent enough.
+    fn cached_result(&self) -> Option<bool> {
+        let ttl = |unresponsive| if unresponsive { UNRESPONSIVE_TTL } else { RESPONSIVE_TTL };
+        self.last_probe
+            .lock()
+            .filter(|(at, unresponsive)| at.elapsed() < ttl(*unresponsive))
+            .map(|(_, unresponsive)| unresponsive)
     }
 }
 
-/// What is known of masters.
 #[derive(Debug, Default)]
-pub(crate) struct Masters {
+pub(crate) struct MasterHealth {
     known: Mutex<HashMap<HostPort, Arc<Master>>>,
 }
 
-impl Masters {
-    /// True if one of a target's masters did not answer when it was asked last.
-    pub(crate) fn were_silent(&self, target: &Target) -> bool {
+impl MasterHealth {
+    /// Returns true if any of the target's masters failed its last probe.
+    pub(crate) fn any_unresponsive(&self, target: &Target) -> bool {
         let known = self.known.lock();
-        target.masters.iter().any(|master| known.get(master).is_some_and(|master| master.was_silent()))
+        target.masters.iter().any(|master| known.get(master).is_some_and(|master| master.was_unresponsive()))
     }
 
-    /// Those of a target that do not answer when they are asked about a zone.
-    pub(crate) async fn silent(&self, tools: &Tools, target: &Target, zone: &Name) -> Vec<HostPort> {
+    /// Probes the target's masters with an SOA query for `zone` and returns the unresponsive ones.
+    pub(crate) async fn unresponsive(
+        &self,
+        ctx: &PropagationContext,
+        target: &Target,
+        zone: &Name,
+    ) -> Vec<HostPort> {
         let masters = target.masters.iter();
-        let found = masters.map(|master| self.is_silent(tools, master, target.tsigkey_id, zone));
+        let found = masters.map(|master| self.is_unresponsive(ctx, master, target.tsigkey_id, zone));
         let found = futures::future::join_all(found).await;
         target
             .masters
             .iter()
             .zip(found)
-            .filter(|(_, silent)| *silent)
+            .filter(|(_, unresponsive)| *unresponsive)
             .map(|(master, _)| master.clone())
             .collect()
     }
 
-    async fn is_silent(&self, tools: &Tools, master: &HostPort, key: Option<TsigKeyId>, zone: &Name) -> bool {
+    async fn is_unresponsive(
+        &self,
+        ctx: &PropagationContext,
+        master: &HostPort,
+        key: Option<TsigKeyId>,
+        zone: &Name,
+    ) -> bool {
         let known = {
             let mut all = self.known.lock();
-            if all.len() >= MOST {
+            if all.len() >= MAX_MASTERS {
                 all.clear();
             }
             Arc::clone(all.entry(master.clone()).or_default())
         };
-        if let Some(silent) = known.is_known_to_be() {
-            return silent;
+        if let Some(unresponsive) = known.cached_result() {
+            return unresponsive;
         }
-        let _asking = match known.asking.try_lock() {
-            Ok(asking) => asking,
-            Err(_) if known.was_silent() => return true,
-            Err(_) => known.asking.lock().await,
+        let _probing = match known.probing.try_lock() {
+            Ok(probing) => probing,
+            Err(_) if known.was_unresponsive() => return true,
+            Err(_) => known.probing.lock().await,
         };
-        if let Some(silent) = known.is_known_to_be() {
-            return silent;
+        if let Some(unresponsive) = known.cached_result() {
+            return unresponsive;
         }
-        let mut silent = true;
-        for _ in 0..QUESTIONS {
-            silent = silent && !answers(tools, master, key, zone).await;
+        let mut unresponsive = true;
+        for _ in 0..PROBE_ATTEMPTS {
+            unresponsive = unresponsive && !responds(ctx, master, key, zone).await;
         }
-        *known.seen.lock() = Some((Instant::now(), silent));
-        silent
+        *known.last_probe.lock() = Some((Instant::now(), unresponsive));
+        unresponsive
     }
 }
 
-/// True if anything comes back, or if nothing can be asked.
-async fn answers(tools: &Tools, master: &HostPort, key: Option<TsigKeyId>, zone: &Name) -> bool {
-    let Ok(by) = tools.signers.get(key).await else { return true };
-    let (tcp, limit) = (tools.config.all_tcp, tools.config.poll_timeout / QUESTIONS);
-    let answer = tools.poll_by(master, by, zone, tcp, limit).await;
+/// Returns true on any response, and also if the TSIG key is unavailable.
+async fn responds(ctx: &PropagationContext, master: &HostPort, key: Option<TsigKeyId>, zone: &Name) -> bool {
+    let Ok(by) = ctx.signers.get(key).await else { return true };
+    let (tcp, limit) = (ctx.config.all_tcp, ctx.config.poll_timeout / PROBE_ATTEMPTS);
+    let answer = ctx.poll_signed(master, by, zone, tcp, limit).await;
     !matches!(answer, PollAnswer::NoAnswer(ExchangeError::TimedOut { .. } | ExchangeError::Io { .. }))
 }
 

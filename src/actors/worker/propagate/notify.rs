@@ -1,90 +1,89 @@
-//! NOTIFY to everybody who wants to know of a zone's new version.
+//! Sends NOTIFY for a zone's new version to all recipients.
 //!
-//! Invariants: at most one word to a place under one key is under way; word of a newer version takes the place of an older one; what
-//! is under way goes on when the announcer is dropped and ends by itself.
+//! Invariants:
+//! - At most one NOTIFY is in flight per address and key; one for a newer version replaces it.
+//! - An in-flight NOTIFY runs to completion after the sender is dropped.
 
 use std::sync::Arc;
 
 use hickory_proto::rr::{RData, Record, RecordType};
 use tokio::task::AbortHandle;
 
-use super::context::Tools;
+use super::context::PropagationContext;
 use crate::dns::client::{Notify, NotifyPolicy};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::TsigKeyId;
 
-/// Attempts of one word; the last one waits 15 times as long as the first.
-const ATTEMPTS: u32 = 4;
+/// Attempts per NOTIFY. The timeout doubles each time, for 15 times the first timeout in total.
+const MAX_ATTEMPTS: u32 = 4;
 
-/// Tells places of one zone.
 #[derive(Debug)]
-pub(crate) struct Announcer {
-    tools: Arc<Tools>,
-    what: Notify,
-    told: Vec<(HostPort, Option<TsigKeyId>, AbortHandle)>,
+pub(crate) struct NotifySender {
+    ctx: Arc<PropagationContext>,
+    message: Notify,
+    recipients: Vec<(HostPort, Option<TsigKeyId>, AbortHandle)>,
 }
 
-impl Announcer {
-    /// For the zone; nobody is told yet.
-    pub(crate) fn new(tools: Arc<Tools>, zone: Name) -> Self {
-        Self { tools, what: Notify { zone, soa: None }, told: Vec::new() }
+impl NotifySender {
+    pub(crate) fn new(ctx: Arc<PropagationContext>, zone: Name) -> Self {
+        Self { ctx, message: Notify { zone, soa: None }, recipients: Vec::new() }
     }
 
-    /// One of the same version that has told nobody.
-    pub(crate) fn again(&self) -> Self {
-        Self { tools: Arc::clone(&self.tools), what: self.what.clone(), told: Vec::new() }
+    /// Returns a sender for the same version, with no recipients.
+    pub(crate) fn fork(&self) -> Self {
+        Self { ctx: Arc::clone(&self.ctx), message: self.message.clone(), recipients: Vec::new() }
     }
 
-    /// The version to tell of from now on; everybody told so far is told again.
-    pub(crate) fn version(&mut self, soa: Option<Record>) {
-        self.what.soa = soa;
-        for (place, key, word) in std::mem::take(&mut self.told) {
-            word.abort();
-            self.tell(place, key);
+    /// Switches to a new version and notifies all previous recipients again.
+    pub(crate) fn set_version(&mut self, soa: Option<Record>) {
+        self.message.soa = soa;
+        for (addr, key, handle) in std::mem::take(&mut self.recipients) {
+            handle.abort();
+            self.notify_once(addr, key);
         }
     }
 
-    /// Tells `place`, unless it was told of this version; the word is signed by a key if there is to be one.
-    pub(crate) fn tell(&mut self, place: HostPort, key: Option<TsigKeyId>) {
-        // Views of one server are told apart by their keys.
-        if !self.told.iter().any(|(told, by, _)| (told, by) == (&place, &key)) {
-            let word = self.word(place.clone(), key);
-            self.told.push((place, key, word));
+    /// Notifies `addr`, unless it was already notified of this version.
+    pub(crate) fn notify_once(&mut self, addr: HostPort, key: Option<TsigKeyId>) {
+        // Views on one server are distinguished by their keys.
+        if !self.recipients.iter().any(|(known, by, _)| (known, by) == (&addr, &key)) {
+            let handle = self.spawn_notify(addr.clone(), key);
+            self.recipients.push((addr, key, handle));
         }
     }
 
-    /// Tells again whoever was told and has nothing under way.
+    /// Resends to every recipient that has no NOTIFY in flight.
     pub(crate) fn repeat(&mut self) {
-        for at in 0..self.told.len() {
-            let Some((place, key, word)) = self.told.get(at) else { return };
-            if word.is_finished() {
-                let word = self.word(place.clone(), *key);
-                if let Some(told) = self.told.get_mut(at) {
-                    told.2 = word;
+        for at in 0..self.recipients.len() {
+            let Some((addr, key, handle)) = self.recipients.get(at) else { return };
+            if handle.is_finished() {
+                let handle = self.spawn_notify(addr.clone(), *key);
+                if let Some(entry) = self.recipients.get_mut(at) {
+                    entry.2 = handle;
                 }
             }
         }
     }
 
-    fn word(&self, place: HostPort, key: Option<TsigKeyId>) -> AbortHandle {
-        let (tools, what) = (Arc::clone(&self.tools), self.what.clone());
+    fn spawn_notify(&self, addr: HostPort, key: Option<TsigKeyId>) -> AbortHandle {
+        let (ctx, message) = (Arc::clone(&self.ctx), self.message.clone());
         let policy = NotifyPolicy {
-            attempts: ATTEMPTS,
-            first_timeout: tools.config.notify_timeout,
-            tcp: tools.config.all_tcp,
+            attempts: MAX_ATTEMPTS,
+            first_timeout: ctx.config.notify_timeout,
+            tcp: ctx.config.all_tcp,
         };
         let task = async move {
-            let told = tools.notify(&place, key, &what, policy);
-            if let Some(Err(error)) = tools.stop.run_until_cancelled(told).await {
-                tracing::debug!(zone = %what.zone, server = %place.host, port = place.port, %error, "notify failed");
+            let sending = ctx.notify(&addr, key, &message, policy);
+            if let Some(Err(error)) = ctx.stop.run_until_cancelled(sending).await {
+                tracing::debug!(zone = %message.zone, server = %addr.host, port = addr.port, %error, "notify failed");
             }
         };
-        self.tools.tasks.spawn(task).abort_handle()
+        self.ctx.tasks.spawn(task).abort_handle()
     }
 }
 
-/// The SOA record of a zone from its text, as a hint in NOTIFY; without it NOTIFY works as well.
+/// Parses the SOA record for the optional hint in a NOTIFY.
 pub(crate) fn soa_record(zone: &Name, text: &str) -> Option<Record> {
     let name = hickory_proto::rr::Name::from_ascii(zone.as_str()).ok()?;
     let data = RData::try_from_str(RecordType::SOA, text).ok()?;
@@ -96,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_soa_hint_is_made_of_the_records_text() {
+    fn soa_hint_is_parsed_from_record_text() {
         let zone = Name::parse("example.org.").unwrap();
         let text = "ns1.example.net. host\\.master.example.org. 7 3501 600 86400 3600";
         let record = soa_record(&zone, text).unwrap();

@@ -1,69 +1,77 @@
-//! Zones that were removed while somebody brought them to a name server.
+//! Cleans up zones that were deleted while they were being pushed to a name server.
 //!
-//! Another worker may take a zone over from one that stands still, remove it, and see it gone everywhere. If the first one goes
-//! on then, it brings the zone back, and nobody would ever look for it there.
+//! Another worker can take over a zone from a stalled one, delete it and confirm that it is gone everywhere. If the
+//! stalled worker then resumes, it adds the zone again, and nothing would ever remove it.
 //!
-//! Invariants: whoever may have brought a zone to a server looks at the database afterwards, also if he was cut off meanwhile;
-//! what must not be there is taken away.
+//! Invariant: after any push that may have added a zone, even a cancelled one, the database is checked and a deleted
+//! zone is removed again.
 
 use std::sync::Arc;
 
 use tokio::runtime::Handle;
 use tokio::time::{sleep, timeout};
 
-use super::context::Tools;
-use super::push::{Order, is_wanted, push};
+use super::context::PropagationContext;
+use super::push::{PushAction, push, should_serve};
 use crate::actors::worker::backends::ZoneSpec;
 use crate::actors::worker::backends::pool_cache::BoundTarget;
 use crate::domain::ids::PoolId;
 use crate::sync::backoff::{Backoff, jitter};
 
-/// A zone that may be left on a server; its end looks whether it is.
-pub(crate) struct Leftover {
+/// Runs the orphan check when dropped.
+pub(crate) struct OrphanGuard {
     bound: Arc<BoundTarget>,
     zone: ZoneSpec,
     pool: PoolId,
-    tools: Arc<Tools>,
-    /// The server may have got the zone by this.
-    pub(crate) is_possible: bool,
+    ctx: Arc<PropagationContext>,
+    /// Set if the push may have added the zone.
+    pub(crate) armed: bool,
 }
 
-impl Leftover {
-    /// Nothing yet.
-    pub(crate) fn new(bound: &Arc<BoundTarget>, zone: &ZoneSpec, pool: PoolId, tools: &Arc<Tools>) -> Self {
-        let (bound, tools) = (Arc::clone(bound), Arc::clone(tools));
-        Self { bound, zone: zone.clone(), pool, tools, is_possible: false }
+impl OrphanGuard {
+    pub(crate) fn new(
+        bound: &Arc<BoundTarget>,
+        zone: &ZoneSpec,
+        pool: PoolId,
+        ctx: &Arc<PropagationContext>,
+    ) -> Self {
+        let (bound, ctx) = (Arc::clone(bound), Arc::clone(ctx));
+        Self { bound, zone: zone.clone(), pool, ctx, armed: false }
     }
 }
 
-impl Drop for Leftover {
+impl Drop for OrphanGuard {
     fn drop(&mut self) {
-        let Some(runtime) = Handle::try_current().ok().filter(|_| self.is_possible) else { return };
-        let (bound, zone, pool, tools) =
-            (Arc::clone(&self.bound), self.zone.clone(), self.pool, Arc::clone(&self.tools));
-        let looking = async move {
-            let stop = tools.stop.clone();
-            stop.run_until_cancelled(clear(bound, zone, pool, tools)).await;
+        let Some(runtime) = Handle::try_current().ok().filter(|_| self.armed) else { return };
+        let (bound, zone, pool, ctx) =
+            (Arc::clone(&self.bound), self.zone.clone(), self.pool, Arc::clone(&self.ctx));
+        let check = async move {
+            let stop = ctx.stop.clone();
+            stop.run_until_cancelled(remove_if_deleted(bound, zone, pool, ctx)).await;
         };
-        self.tools.tasks.spawn_on(looking, &runtime);
+        self.ctx.tasks.spawn_on(check, &runtime);
     }
 }
 
-/// Takes the zone away unless it is to be there.
-async fn clear(bound: Arc<BoundTarget>, zone: ZoneSpec, pool: PoolId, tools: Arc<Tools>) {
-    let config = &tools.config;
+async fn remove_if_deleted(
+    bound: Arc<BoundTarget>,
+    zone: ZoneSpec,
+    pool: PoolId,
+    ctx: Arc<PropagationContext>,
+) {
+    let config = &ctx.config;
     let mut backoff = Backoff::new(config.target_retry_first, config.target_retry_max);
-    let is_wanted = loop {
-        match is_wanted(&tools, &zone).await {
+    let should_serve = loop {
+        match should_serve(&ctx, &zone).await {
             Some(known) => break known,
             None => sleep(jitter(backoff.next_delay())).await,
         }
     };
-    if is_wanted {
+    if should_serve {
         return;
     }
-    tracing::info!(zone_id = %zone.id, target_id = %bound.target.id, "was removed while it was brought there");
+    tracing::info!(zone_id = %zone.id, target_id = %bound.target.id, "zone deleted during push; removing it from the target");
     let removing =
-        push(bound, zone, pool, Order::Remove { hard: false }, Arc::clone(&tools), true, Arc::default());
+        push(bound, zone, pool, PushAction::Remove { hard: false }, Arc::clone(&ctx), true, Arc::default());
     drop(timeout(config.propagation_timeout, removing).await);
 }

@@ -1,15 +1,16 @@
-//! Bringing one target to the wanted state, however often that takes.
+//! Adds a zone to one target or removes it, with retries.
 //!
-//! Invariants: gives up only where trying again cannot help; otherwise it is the caller who stops waiting. No zone stays where it
-//! was brought after others had removed it ([`Leftover`]).
+//! Invariants:
+//! - Only a non-retryable error ends the retries; the caller applies the deadline.
+//! - A zone that was deleted during its push does not stay on the target ([`OrphanGuard`]).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::time::{sleep, timeout};
 
-use super::context::Tools;
-use super::orphans::Leftover;
+use super::context::PropagationContext;
+use super::orphans::OrphanGuard;
 use super::removal::Removal;
 use crate::actors::worker::backends::pool_cache::BoundTarget;
 use crate::actors::worker::backends::{BackendError, Effect, ZoneSpec};
@@ -18,81 +19,79 @@ use crate::store::StoreError;
 use crate::store::repo::zones;
 use crate::sync::backoff::{Backoff, jitter};
 
-/// What is wanted of a target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Order {
-    /// Serve the zone. A server known to have it is not asked again.
+pub(crate) enum PushAction {
+    /// Add the zone, unless it is cached as pushed.
     Ensure,
-    /// Do not serve it.
     Remove {
-        /// Its files go too.
+        /// Also delete the zone files.
         hard: bool,
     },
 }
 
-/// Tries until it is done, and says so if it `failed` once; the error is one that trying again cannot mend. An order that is not fresh
-/// is looked at once more before a zone is brought anywhere.
+/// Retries until the push succeeds or fails permanently, and sets `failed` on a retryable error. Unless `is_fresh`,
+/// checks that the zone still exists before adding it.
 pub(crate) async fn push(
     bound: Arc<BoundTarget>,
     zone: ZoneSpec,
     pool: PoolId,
-    order: Order,
-    tools: Arc<Tools>,
+    action: PushAction,
+    ctx: Arc<PropagationContext>,
     is_fresh: bool,
     failed: Arc<AtomicBool>,
 ) -> Result<(), BackendError> {
     let backend = bound.backend.as_ref().map_err(|error| {
-        tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "target cannot be used");
+        tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "pool target is misconfigured");
         error.clone()
     })?;
-    if order == Order::Ensure && bound.has_pushed(zone.id) {
+    if action == PushAction::Ensure && bound.has_pushed(zone.id) {
         return Ok(());
     }
-    let mut removal = match order {
-        Order::Ensure => None,
-        Order::Remove { hard } => Some(Removal::new(zone.clone(), pool, hard)),
+    let mut removal = match action {
+        PushAction::Ensure => None,
+        PushAction::Remove { hard } => Some(Removal::new(zone.clone(), pool, hard)),
     };
-    let config = &tools.config;
-    // A state takes up to two commands.
+    let config = &ctx.config;
+    // One attempt takes up to two commands.
     let limit = config.target_timeout.saturating_mul(2);
     let mut backoff = Backoff::new(config.target_retry_first, config.target_retry_max);
     let mut attempt = 1_u32;
-    let mut leftover = Leftover::new(&bound, &zone, pool, &tools);
+    let mut orphan_guard = OrphanGuard::new(&bound, &zone, pool, &ctx);
     loop {
-        // Somebody else may have removed the zone meanwhile. A worker that cannot know does what it was told.
+        // Another worker may have deleted the zone by now. If the database is unavailable, push anyway.
         if (attempt > 1 || !is_fresh)
-            && order == Order::Ensure
-            && is_wanted(&tools, &zone).await == Some(false)
+            && action == PushAction::Ensure
+            && should_serve(&ctx, &zone).await == Some(false)
         {
             return Ok(());
         }
-        leftover.is_possible = order == Order::Ensure;
-        let acted = async {
+        orphan_guard.armed = action == PushAction::Ensure;
+        let call = async {
             match &mut removal {
                 None => {
-                    let had_it = backend.ensure_zone(&zone).await? == Effect::Unchanged;
-                    leftover.is_possible = !had_it || attempt > 1;
+                    let existed = backend.ensure_zone(&zone).await? == Effect::Unchanged;
+                    orphan_guard.armed = !existed || attempt > 1;
                     Ok(())
                 }
-                Some(removal) => removal.attempt(&tools.store, backend.as_ref()).await,
+                Some(removal) => removal.attempt(&ctx.store, backend.as_ref()).await,
             }
         };
-        let error = match timeout(limit, acted).await {
+        let error = match timeout(limit, call).await {
             Ok(Ok(())) => {
-                match order {
-                    Order::Ensure => bound.remember(zone.id),
-                    Order::Remove { .. } => bound.forget(zone.id),
+                match action {
+                    PushAction::Ensure => bound.remember(zone.id),
+                    PushAction::Remove { .. } => bound.forget(zone.id),
                 }
                 return Ok(());
             }
             Ok(Err(error)) => error,
             Err(_) => BackendError::Unreachable { reason: format!("no answer within {} s", limit.as_secs()) },
         };
-        // Once is enough to be seen: a server that is away is tried again for every zone, many times.
+        // Warn only once: an unreachable server is retried many times for every zone.
         if attempt == 1 {
-            tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "target is not as wanted");
+            tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "failed to update pool target");
         } else {
-            tracing::debug!(zone_id = %zone.id, target_id = %bound.target.id, attempt, %error, "still not as wanted");
+            tracing::debug!(zone_id = %zone.id, target_id = %bound.target.id, attempt, %error, "pool target retry failed");
         }
         if !error.is_retryable() {
             return Err(error);
@@ -103,8 +102,8 @@ pub(crate) async fn push(
     }
 }
 
-/// Whether a zone is still to be served; `None` if that cannot be known now.
-pub(crate) async fn is_wanted(tools: &Tools, zone: &ZoneSpec) -> Option<bool> {
-    let found: Result<_, StoreError> = tools.store.read(|tx| Box::pin(zones::get_any(tx, zone.id))).await;
+/// Returns whether the zone exists and is not being deleted, or `None` if the database is unavailable.
+pub(crate) async fn should_serve(ctx: &PropagationContext, zone: &ZoneSpec) -> Option<bool> {
+    let found: Result<_, StoreError> = ctx.store.read(|tx| Box::pin(zones::get_any(tx, zone.id))).await;
     found.ok().map(|zone| zone.is_some_and(|zone| !zone.progress.is_deleting()))
 }

@@ -1,34 +1,33 @@
-//! Taking a zone away from one target, unless its name belongs to another zone by then.
+//! Removes a zone from one target, unless a new zone has taken its name.
 //!
-//! A zone is gone once enough targets confirmed; the others are still worked on. Meanwhile a zone of the same name may
-//! come into being, and another worker may bring that one to the same target.
+//! A zone counts as deleted once enough targets confirm, while removal from the others continues. Meanwhile a zone of
+//! the same name can be created, and another worker can push it to the same target.
 //!
-//! Invariants: nothing is removed without a look at the database right before, so a removal that is late is dropped; one
-//! that was overtaken in the midst of it brings the new zone back before it ends.
+//! Invariants:
+//! - The database is checked immediately before each removal, so a late removal is skipped.
+//! - A removal that raced with the new zone's push restores that zone before it returns.
 
 use crate::actors::worker::backends::{Backend, BackendError, ZoneSpec};
 use crate::domain::ids::PoolId;
 use crate::store::repo::zones;
 use crate::store::{Store, StoreError};
 
-/// One zone's removal from one target.
 #[derive(Debug)]
 pub(crate) struct Removal {
     zone: ZoneSpec,
     pool: PoolId,
     hard: bool,
-    /// The target may have got the command.
+    /// The target may have received the delete command.
     touched: bool,
 }
 
 impl Removal {
-    /// The removal of a zone of `pool`; with `hard` its files go, too.
+    /// With `hard`, the zone files are deleted too.
     pub(crate) const fn new(zone: ZoneSpec, pool: PoolId, hard: bool) -> Self {
         Self { zone, pool, hard, touched: false }
     }
 
-    /// Tries once. Done if the target does not have the zone, or has the one that took its name. May be dropped at any
-    /// time and called again.
+    /// Makes one attempt, which succeeds if the target has no zone of this name or has the successor. Cancel-safe.
     pub(crate) async fn attempt(&mut self, store: &Store, backend: &dyn Backend) -> Result<(), BackendError> {
         loop {
             match self.successor(store).await? {
@@ -42,19 +41,19 @@ impl Removal {
                 Some(next) if self.touched => {
                     backend.ensure_zone(&next).await?;
                     if self.successor(store).await?.is_some_and(|now| now.id == next.id) {
-                        tracing::info!(zone_id = %next.id, "brought back after a late removal of its predecessor");
+                        tracing::info!(zone_id = %next.id, "restored zone after a late removal of its predecessor");
                         return Ok(());
                     }
                 }
                 Some(next) => {
-                    tracing::info!(zone_id = %next.id, "its predecessor is removed no more");
+                    tracing::info!(zone_id = %next.id, "skipped removal: a new zone has the same name");
                     return Ok(());
                 }
             }
         }
     }
 
-    /// The zone that the name stands for now.
+    /// Returns the live zone in the same pool that now has this name.
     async fn successor(&self, store: &Store) -> Result<Option<ZoneSpec>, BackendError> {
         let name = &self.zone.name;
         let found: Result<_, StoreError> =

@@ -1,16 +1,18 @@
-//! A look at zones in the database: what is to be done, and the part of it that is done there — publishing.
+//! Reads zones from the database, decides what each needs, and publishes its pending changes.
 //!
-//! To publish is to give everything accepted so far one serial: from then on transfers show it.
+//! Publishing assigns one new serial to all changes accepted so far, which makes them visible to transfers.
 //!
-//! Invariants: publishing is one transaction; a serial never goes back (RFC 1982) and never stands for two versions; a
-//! zone that another worker has claimed is not published here.
+//! Invariants:
+//! - A publish is one transaction.
+//! - A serial never decreases (RFC 1982) and never identifies two versions.
+//! - A zone claimed by another worker is not published here.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::actors::worker::backends::pool_cache::PoolKit;
-use crate::actors::worker::context::Core;
+use crate::actors::worker::backends::pool_cache::BoundPool;
+use crate::actors::worker::context::WorkerContext;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::soa;
 use crate::domain::ids::{InstanceId, ZoneId};
@@ -23,188 +25,186 @@ use crate::store::repo::publishing::{self, Sight};
 use crate::store::repo::{claims, journal, pools, recordsets, versions, zones};
 use crate::store::{StoreError, Tx};
 
-/// Left to a claim after the time that its zone may need; what was found longer ago must be looked at again before it is
-/// begun with.
-pub(crate) const CLAIM_SPARE: Duration = Duration::from_secs(30);
+/// How much longer a claim lasts than the propagation timeout. An evaluation older than this is repeated before
+/// propagation starts.
+pub(crate) const CLAIM_MARGIN: Duration = Duration::from_secs(30);
 
-/// What is to be done about a zone.
+/// The result of evaluating a zone.
 #[derive(Debug)]
-pub(crate) enum Finding {
-    /// Nothing, or nothing any more: its newest generation has arrived.
+pub(crate) enum Evaluation {
+    /// The newest generation is propagated; nothing to do.
     Settled,
-    /// There is no such zone, or not any more.
     Gone,
-    /// The change waits for so long, for others to share a serial with.
+    /// The batch window is open for this much longer, so that further changes can share the serial.
     TooSoon(Duration),
-    /// Another worker has it.
+    /// Another worker has claimed the zone.
     HeldBy(InstanceId),
-    /// Its pool cannot be found.
     NoPool(Generation),
-    /// Its published version is to be brought to the name servers.
+    /// The published version must be propagated.
     Version {
-        /// The zone as published.
         zone: Box<Zone>,
-        /// Its pool.
-        kit: Arc<PoolKit>,
-        /// The text of its SOA record, unless that is made where it is served.
+        bound_pool: Arc<BoundPool>,
+        /// Text of the SOA record, unless the name server generates it.
         soa: Option<String>,
     },
-    /// It is to be removed from the name servers.
+    /// The zone must be removed from the name servers.
     Deletion {
-        /// The zone.
         zone: Box<Zone>,
-        /// Its pool.
-        kit: Arc<PoolKit>,
+        bound_pool: Arc<BoundPool>,
     },
 }
 
-impl Finding {
-    /// True if changes of the zone are to be brought somewhere: more of them may follow, unlike with one that is new or goes.
+impl Evaluation {
+    /// Returns true for an update, which more changes may follow, as opposed to a creation or deletion.
     pub(crate) fn is_change(&self) -> bool {
         matches!(self, Self::Version { zone, .. } if zone.progress.generation != Generation::FIRST)
     }
 }
 
-/// What the transaction found of a zone; a pool that was read becomes a kit only after it is committed.
-enum Seen {
-    Finding(Finding),
+/// The result inside the transaction. A freshly read pool is cached only after the commit.
+enum TxResult {
+    Evaluation(Evaluation),
     Work {
         zone: Box<Zone>,
-        pool: Result<Arc<PoolKit>, Box<Pool>>,
-        given: Option<String>,
-        /// How many changes were published, and how long after those before.
+        pool: Result<Arc<BoundPool>, Box<Pool>>,
+        stored_soa: Option<String>,
+        /// Number of changes published, and the time since the previous publish.
         changes: (u64, Option<Duration>),
     },
 }
 
-/// Looks at a zone, and publishes what is due. With `steal` another worker's claim is taken over.
-pub(crate) async fn look(core: &Core, id: ZoneId, steal: bool) -> Result<Finding, StoreError> {
-    let seen = core.store.transact(|tx| {
+/// Evaluates a zone and publishes it if due. With `steal`, takes over another worker's claim.
+pub(crate) async fn evaluate_zone(
+    core: &WorkerContext,
+    id: ZoneId,
+    steal: bool,
+) -> Result<Evaluation, StoreError> {
+    let result = core.store.transact(|tx| {
         Box::pin(async move {
             let now = core.clock.now();
             let Some(sight) = publishing::sight(tx, id, now).await? else {
-                return Ok(Seen::Finding(Finding::Gone));
+                return Ok(TxResult::Evaluation(Evaluation::Gone));
             };
-            let seen = see(core, tx, sight, steal, now).await?;
-            if seen.is_work() && steal {
+            let result = evaluate_locked(core, tx, sight, steal, now).await?;
+            if result.is_work() && steal {
                 claims::seize(tx, id, core.instance, claimed_until(core, now)).await?;
-            } else if seen.is_work() {
+            } else if result.is_work() {
                 claims::hold(tx, &[id], core.instance, now, claimed_until(core, now)).await?;
             }
-            Ok::<_, StoreError>(seen)
+            Ok::<_, StoreError>(result)
         })
     });
-    Ok(find(core, seen.await?))
+    Ok(finish(core, result.await?))
 }
 
-/// The same for several zones in one transaction. Those that somebody else holds, or that are not there, are left out.
-pub(crate) async fn look_at_free(
-    core: &Core,
+/// Evaluates several zones in one transaction, skipping those that are locked or do not exist.
+pub(crate) async fn evaluate_unlocked(
+    core: &WorkerContext,
     ids: &[ZoneId],
-) -> Result<HashMap<ZoneId, Finding>, StoreError> {
-    let seen = core.store.transact(|tx| {
+) -> Result<HashMap<ZoneId, Evaluation>, StoreError> {
+    let result = core.store.transact(|tx| {
         Box::pin(async move {
             let now = core.clock.now();
-            let mut seen = Vec::with_capacity(ids.len());
+            let mut result = Vec::with_capacity(ids.len());
             for sight in publishing::free_sights(tx, ids, now).await? {
-                seen.push((sight.zone.id, see(core, tx, sight, false, now).await?));
+                result.push((sight.zone.id, evaluate_locked(core, tx, sight, false, now).await?));
             }
             let work: Vec<ZoneId> =
-                seen.iter().filter(|(_, seen)| seen.is_work()).map(|(id, _)| *id).collect();
+                result.iter().filter(|(_, result)| result.is_work()).map(|(id, _)| *id).collect();
             claims::hold(tx, &work, core.instance, now, claimed_until(core, now)).await?;
-            Ok::<_, StoreError>(seen)
+            Ok::<_, StoreError>(result)
         })
     });
-    Ok(seen.await?.into_iter().map(|(id, seen)| (id, find(core, seen))).collect())
+    Ok(result.await?.into_iter().map(|(id, result)| (id, finish(core, result))).collect())
 }
 
-fn claimed_until(core: &Core, now: Timestamp) -> Timestamp {
-    now.plus(core.tools.config.propagation_timeout + CLAIM_SPARE)
+fn claimed_until(core: &WorkerContext, now: Timestamp) -> Timestamp {
+    now.plus(core.ctx.config.propagation_timeout + CLAIM_MARGIN)
 }
 
-fn find(core: &Core, seen: Seen) -> Finding {
-    let (zone, pool, given) = match seen {
-        Seen::Finding(finding) => return finding,
-        Seen::Work { zone, pool, given, changes: (number, last) } => {
-            core.pace.publishes(number, last);
-            (zone, pool, given)
+fn finish(core: &WorkerContext, result: TxResult) -> Evaluation {
+    let (zone, pool, stored_soa) = match result {
+        TxResult::Evaluation(finding) => return finding,
+        TxResult::Work { zone, pool, stored_soa, changes: (number, last) } => {
+            core.throttle.record_publish(number, last);
+            (zone, pool, stored_soa)
         }
     };
-    let kit = pool.unwrap_or_else(|pool| core.kits.put(*pool));
+    let bound_pool = pool.unwrap_or_else(|pool| core.pool_cache.put(*pool));
     if zone.progress.is_deleting() {
-        Finding::Deletion { zone, kit }
+        Evaluation::Deletion { zone, bound_pool }
     } else {
-        let soa = soa_text(&zone, &kit.pool).or(given);
-        Finding::Version { zone, kit, soa }
+        let soa = soa_text(&zone, &bound_pool.pool).or(stored_soa);
+        Evaluation::Version { zone, bound_pool, soa }
     }
 }
 
-/// Decides what is to be done about a zone that is held, and publishes it if that is due. What is work is still to be claimed.
-async fn see(
-    core: &Core,
+/// Evaluates a locked zone and publishes it if due. The caller must claim the zone if there is work.
+async fn evaluate_locked(
+    core: &WorkerContext,
     tx: &mut dyn Tx,
     sight: Sight,
     steal: bool,
     now: Timestamp,
-) -> Result<Seen, StoreError> {
+) -> Result<TxResult, StoreError> {
     let Sight { mut zone, holder, pool: version, soa } = sight;
     if zone.progress.propagated == zone.progress.generation {
-        return Ok(Seen::Finding(Finding::Settled));
+        return Ok(TxResult::Evaluation(Evaluation::Settled));
     }
-    if is_awaited(&zone) {
-        return Ok(Seen::Finding(Finding::Settled));
+    if awaits_first_transfer(&zone) {
+        return Ok(TxResult::Evaluation(Evaluation::Settled));
     }
-    let given = soa.as_ref().filter(|_| zone.kind == ZoneKind::Secondary);
-    let given = given.and_then(|set| set.records.first().cloned());
+    let stored_soa = soa.as_ref().filter(|_| zone.kind == ZoneKind::Secondary);
+    let stored_soa = stored_soa.and_then(|set| set.records.first().cloned());
     let publishes = zone.progress.is_unpublished() && !zone.progress.is_deleting();
     if publishes {
-        let wait = wait(zone.published_at, now, core.tools.config.batch_window);
-        if !wait.is_zero() {
-            return Ok(Seen::Finding(Finding::TooSoon(wait)));
+        let remaining = remaining_window(zone.published_at, now, core.ctx.config.batch_window);
+        if !remaining.is_zero() {
+            return Ok(TxResult::Evaluation(Evaluation::TooSoon(remaining)));
         }
     }
     if let Some(holder) = holder.filter(|holder| *holder != core.instance && !steal) {
-        return Ok(Seen::Finding(Finding::HeldBy(holder)));
+        return Ok(TxResult::Evaluation(Evaluation::HeldBy(holder)));
     }
     let Some(version) = version else {
-        return Ok(Seen::Finding(Finding::NoPool(zone.progress.generation)));
+        return Ok(TxResult::Evaluation(Evaluation::NoPool(zone.progress.generation)));
     };
-    let pool = match core.kits.get(zone.pool_id, version) {
-        Some(kit) => Ok(kit),
+    let pool = match core.pool_cache.get(zone.pool_id, version) {
+        Some(bound_pool) => Ok(bound_pool),
         None => match pools::get(tx, zone.pool_id).await? {
             Some(pool) => Err(Box::new(pool)),
-            None => return Ok(Seen::Finding(Finding::NoPool(zone.progress.generation))),
+            None => return Ok(TxResult::Evaluation(Evaluation::NoPool(zone.progress.generation))),
         },
     };
     let progress = &zone.progress;
     let number = progress.generation.number().saturating_sub(progress.published.number());
-    // A new zone was published as it came into being, and has gathered nothing since.
+    // A new zone is published on creation, so it says nothing about the change rate.
     let changes = (number, zone.published_at.filter(|_| publishes).map(|at| now.since(at)));
     if publishes {
         let pool = match &pool {
-            Ok(kit) => &kit.pool,
+            Ok(bound_pool) => &bound_pool.pool,
             Err(pool) => pool,
         };
         publish(tx, &mut zone, soa, pool, now).await?;
     }
-    Ok(Seen::Work { zone: Box::new(zone), pool, given, changes })
+    Ok(TxResult::Work { zone: Box::new(zone), pool, stored_soa, changes })
 }
 
-impl Seen {
+impl TxResult {
     const fn is_work(&self) -> bool {
         matches!(self, Self::Work { .. })
     }
 }
 
-/// True for a zone that has yet to arrive from its masters: until then there is nothing to show.
-fn is_awaited(zone: &Zone) -> bool {
+/// Returns true for a secondary zone that has no content yet.
+fn awaits_first_transfer(zone: &Zone) -> bool {
     zone.kind == ZoneKind::Secondary && zone.transferred_at.is_none() && !zone.progress.is_deleting()
 }
 
-/// How long until the window that the last publishing began is over.
-fn wait(published_at: Option<Timestamp>, now: Timestamp, window: Duration) -> Duration {
+/// Returns the remaining time of the batch window that the last publish opened.
+fn remaining_window(published_at: Option<Timestamp>, now: Timestamp, window: Duration) -> Duration {
     match published_at {
-        // A clock that was set back must not hold anything up.
+        // Do not wait if the clock was set back.
         Some(at) if at <= now => window.saturating_sub(now.since(at)),
         _ => Duration::ZERO,
     }
@@ -232,7 +232,7 @@ async fn publish(
     zones::publish(tx, zone, now).await
 }
 
-/// A secondary zone's SOA record is its master's; a catalog's is made where it is served.
+/// Builds the SOA of a primary zone. A secondary zone uses its master's, and the name server generates a catalog's.
 fn soa_text(zone: &Zone, pool: &Pool) -> Option<String> {
     let first = pool.ns_in_order().first().map(|ns| ns.hostname.clone())?;
     (zone.kind == ZoneKind::Primary).then(|| soa::text(&first, &zone.email, zone.serial, zone.timers))
@@ -243,12 +243,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn changes_within_the_window_wait_for_its_end() {
+    fn changes_wait_for_the_end_of_the_batch_window() {
         let at = |millis: i64| Timestamp::from_micros(millis * 1000);
         let window = Duration::from_millis(100);
-        assert_eq!(wait(None, at(1000), window), Duration::ZERO);
-        assert_eq!(wait(Some(at(1000)), at(1030), window), Duration::from_millis(70));
-        assert_eq!(wait(Some(at(1000)), at(1100), window), Duration::ZERO);
-        assert_eq!(wait(Some(at(9000)), at(1000), window), Duration::ZERO);
+        assert_eq!(remaining_window(None, at(1000), window), Duration::ZERO);
+        assert_eq!(remaining_window(Some(at(1000)), at(1030), window), Duration::from_millis(70));
+        assert_eq!(remaining_window(Some(at(1000)), at(1100), window), Duration::ZERO);
+        assert_eq!(remaining_window(Some(at(9000)), at(1000), window), Duration::ZERO);
     }
 }

@@ -1,6 +1,8 @@
-//! One look at a secondary zone: its masters are asked one after the other until one gives what is newer.
+//! One refresh of a secondary zone: queries its masters in turn until one transfers a newer version.
 //!
-//! Invariants: no transaction is open while masters are asked; whatever comes of it, the zone has a next due time.
+//! Invariants:
+//! - No transaction is open while the masters are queried.
+//! - The zone has a next due time whatever the outcome.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,10 +12,10 @@ use tokio::time::sleep;
 
 use super::content::Content;
 use super::due;
-use super::write::{self, Written};
+use super::write::{self, WriteOutcome};
 use crate::actors::mdns::api::ZonePublished;
-use crate::actors::worker::attend;
-use crate::actors::worker::context::Core;
+use crate::actors::worker::context::WorkerContext;
+use crate::actors::worker::schedule_zone;
 use crate::dns::client::{Arrived, PollAnswer, TransferLimits};
 use crate::dns::tsig::SignedBy;
 use crate::domain::dns::host_port::HostPort;
@@ -26,75 +28,75 @@ use crate::store::StoreError;
 use crate::store::repo::{refreshes, zones};
 use crate::transport::Cx;
 
-/// How long the zone is left alone by others if nothing more is heard of this look, and how often that is renewed.
-const HOLD: Duration = Duration::from_secs(15);
-const RENEWAL: Duration = Duration::from_secs(5);
-/// Time for others to take a message.
-const BUDGET: Duration = Duration::from_secs(10);
+/// How far the due time is moved ahead during a refresh, to keep other workers off the zone.
+const HOLD_DURATION: Duration = Duration::from_secs(15);
+const HOLD_RENEW_INTERVAL: Duration = Duration::from_secs(5);
+const RPC_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A zone whose masters are to be asked.
 struct Job {
     zone: Zone,
     forced: bool,
     held: Timestamp,
 }
 
-/// What the masters said.
-enum Heard {
-    /// The zone.
+enum RefreshResult {
     Zone(Box<Arrived>),
-    /// That there is nothing newer, as far as they answered.
-    Nothing,
-    /// That one has nothing newer, while another one has something that could not be had.
+    /// No master that responded has a newer serial.
+    UpToDate,
+    /// One master has nothing newer; another has a newer serial but its transfer failed.
     Behind,
-    /// Nothing that could be used.
-    Silence,
+    /// No master gave a usable response.
+    Failed,
 }
 
-/// Asks the masters of a zone, `hint` first, and does what follows.
-pub(super) async fn attempt(core: &Arc<Core>, id: ZoneId, hint: Option<HostPort>) -> Result<(), StoreError> {
-    let Some(Job { zone, forced, mut held }) = take(core, id).await? else { return Ok(()) };
-    let heard = {
-        let mut asking = std::pin::pin!(ask_masters(core, &zone, forced, hint));
+/// Refreshes a zone, trying the master `hint` first, and stores and propagates the result.
+pub(super) async fn attempt(
+    core: &Arc<WorkerContext>,
+    id: ZoneId,
+    hint: Option<HostPort>,
+) -> Result<(), StoreError> {
+    let Some(Job { zone, forced, mut held }) = claim(core, id).await? else { return Ok(()) };
+    let result = {
+        let mut querying = std::pin::pin!(query_masters(core, &zone, forced, hint));
         loop {
             tokio::select! {
                 biased;
-                heard = &mut asking => break heard,
-                () = sleep(RENEWAL) => renew(core, id, &mut held).await,
+                result = &mut querying => break result,
+                () = sleep(HOLD_RENEW_INTERVAL) => renew(core, id, &mut held).await,
             }
         }
     };
-    let written = match heard {
-        Heard::Zone(arrived) => {
-            // Text for a large zone takes a while.
+    let written = match result {
+        RefreshResult::Zone(arrived) => {
+            // Converting a large zone to text is CPU-bound.
             let content = tokio::task::spawn_blocking(move || Content::of(*arrived)).await;
             let Ok(content) = content else { return Ok(()) };
             write::content(core, id, &content, forced, held).await?
         }
-        Heard::Nothing => write::no_news(core, id, held, false).await?,
-        Heard::Behind => write::no_news(core, id, held, true).await?,
-        Heard::Silence => write::silence(core, id, held).await?,
+        RefreshResult::UpToDate => write::unchanged(core, id, held, false).await?,
+        RefreshResult::Behind => write::unchanged(core, id, held, true).await?,
+        RefreshResult::Failed => write::failure(core, id, held).await?,
     };
     match written {
-        Written::Changed => {
-            if attend(core, id).is_err() {
-                tracing::info!("too busy to bring the zone to its name servers; recovery will");
+        WriteOutcome::Changed => {
+            if schedule_zone(core, id).is_err() {
+                tracing::info!("worker overloaded; leaving propagation of the zone to recovery");
             }
         }
-        Written::ServedOrNot => {
+        WriteOutcome::AvailabilityChanged => {
             let message = ZonePublished { zone: id, generation: None };
-            if let Err(fault) = core.mdns.fanout(&Cx::system(BUDGET), message).await {
-                tracing::debug!(%fault, "our own name servers will find the change by themselves");
+            if let Err(fault) = core.mdns.fanout(&Cx::system(RPC_TIMEOUT), message).await {
+                tracing::debug!(%fault, "failed to notify mdns; it will pick up the change from the feed");
             }
         }
-        Written::Noted => {}
+        WriteOutcome::Unchanged => {}
     }
     Ok(())
 }
 
-/// The zone, if its masters are to be asked; its due time is put ahead.
-async fn take(core: &Core, id: ZoneId) -> Result<Option<Job>, StoreError> {
-    let held = core.clock.now().plus(HOLD);
+/// Moves the zone's due time ahead and returns it, unless it needs no refresh.
+async fn claim(core: &WorkerContext, id: ZoneId) -> Result<Option<Job>, StoreError> {
+    let held = core.clock.now().plus(HOLD_DURATION);
     core.store
         .transact(|tx| {
             Box::pin(async move {
@@ -110,9 +112,9 @@ async fn take(core: &Core, id: ZoneId) -> Result<Option<Job>, StoreError> {
         .await
 }
 
-/// Puts the due time ahead once more, unless somebody asked for another look meanwhile.
-async fn renew(core: &Core, id: ZoneId, held: &mut Timestamp) {
-    let (before, until) = (*held, core.clock.now().plus(HOLD));
+/// Moves the due time ahead again, unless another refresh was requested meanwhile.
+async fn renew(core: &WorkerContext, id: ZoneId, held: &mut Timestamp) {
+    let (before, until) = (*held, core.clock.now().plus(HOLD_DURATION));
     let renewed = core
         .store
         .transact(|tx| Box::pin(async move { refreshes::hold_on(tx, id, before, until).await }))
@@ -122,33 +124,38 @@ async fn renew(core: &Core, id: ZoneId, held: &mut Timestamp) {
         Ok(false) => {}
         Err(error) => {
             let error: StoreError = error;
-            tracing::debug!(%error, "cannot say that the masters are still being asked");
+            tracing::debug!(%error, "failed to extend the refresh hold");
         }
     }
 }
 
-async fn ask_masters(core: &Core, zone: &Zone, forced: bool, hint: Option<HostPort>) -> Heard {
+async fn query_masters(
+    core: &WorkerContext,
+    zone: &Zone,
+    forced: bool,
+    hint: Option<HostPort>,
+) -> RefreshResult {
     let mut masters = zone.masters.clone();
     masters.shuffle(&mut rng::here());
     masters.sort_by_key(|master| Some(master) != hint.as_ref());
-    let config = core.tools.config.xfr;
+    let config = core.ctx.config.xfr;
     let limits = TransferLimits {
         wait: config.timeout,
         total: config.total_timeout,
         octets: config.max_size,
         records: config.max_records,
     };
-    let by = match core.tools.signers.of_zone(zone.id).await {
+    let by = match core.ctx.signers.of_zone(zone.id).await {
         Ok(by) => by,
         Err(error) => {
-            tracing::warn!(zone = %zone.name, %error, "the masters cannot be asked");
-            return Heard::Silence;
+            tracing::warn!(zone = %zone.name, %error, "failed to load the TSIG key for the zone's masters");
+            return RefreshResult::Failed;
         }
     };
-    let in_any_case = forced || zone.transferred_at.is_none();
+    let skip_serial_check = forced || zone.transferred_at.is_none();
     let (mut answered, mut behind) = (false, false);
     for master in &masters {
-        if !in_any_case {
+        if !skip_serial_check {
             match serial_at(core, master, zone, by.as_ref()).await {
                 Some(serial) if serial.is_newer_than(zone.serial) => behind = true,
                 Some(_) => {
@@ -158,30 +165,37 @@ async fn ask_masters(core: &Core, zone: &Zone, forced: bool, hint: Option<HostPo
                 None => continue,
             }
         }
-        match core.inbound.transfers.transfer(master, &zone.name, &limits, by.as_ref()).await {
+        match core.secondaries.transfers.transfer(master, &zone.name, &limits, by.as_ref()).await {
             Ok(arrived) => {
-                tracing::info!(zone = %zone.name, %master, serial = %arrived.soa.serial, "transferred");
-                return Heard::Zone(Box::new(arrived));
+                tracing::info!(zone = %zone.name, %master, serial = %arrived.soa.serial, "zone transferred");
+                return RefreshResult::Zone(Box::new(arrived));
             }
-            Err(error) => tracing::warn!(zone = %zone.name, %master, %error, "cannot transfer"),
+            Err(error) => tracing::warn!(zone = %zone.name, %master, %error, "zone transfer failed"),
         }
     }
     match (answered, behind) {
-        (false, _) => Heard::Silence,
-        (true, false) => Heard::Nothing,
-        (true, true) => Heard::Behind,
+        (false, _) => RefreshResult::Failed,
+        (true, false) => RefreshResult::UpToDate,
+        (true, true) => RefreshResult::Behind,
     }
 }
 
-/// The serial that a master shows, if it can be had: over UDP, and if nothing comes, over TCP.
-async fn serial_at(core: &Core, master: &HostPort, zone: &Zone, by: Option<&SignedBy>) -> Option<Serial> {
-    let (tools, timeout) = (&core.tools, core.tools.config.xfr.soa_timeout);
-    for tcp in [tools.config.all_tcp, true] {
-        match tools.poll_by(master, by.cloned(), &zone.name, tcp, timeout).await {
+/// Queries a master's serial, retrying over TCP if there is no response.
+async fn serial_at(
+    core: &WorkerContext,
+    master: &HostPort,
+    zone: &Zone,
+    by: Option<&SignedBy>,
+) -> Option<Serial> {
+    let (ctx, timeout) = (&core.ctx, core.ctx.config.xfr.soa_timeout);
+    for tcp in [ctx.config.all_tcp, true] {
+        match ctx.poll_signed(master, by.cloned(), &zone.name, tcp, timeout).await {
             PollAnswer::Serial(serial) => return Some(serial),
-            PollAnswer::NoAnswer(error) => tracing::info!(zone = %zone.name, %master, %error, "no serial"),
+            PollAnswer::NoAnswer(error) => {
+                tracing::info!(zone = %zone.name, %master, %error, "SOA query failed");
+            }
             answer => {
-                tracing::info!(zone = %zone.name, %master, ?answer, "no serial");
+                tracing::info!(zone = %zone.name, %master, ?answer, "SOA query failed");
                 return None;
             }
         }
@@ -189,7 +203,7 @@ async fn serial_at(core: &Core, master: &HostPort, zone: &Zone, by: Option<&Sign
     None
 }
 
-/// The next due time after a look that was worth it.
-pub(super) fn next_due(core: &Core, zone: &Zone, now: Timestamp) -> Timestamp {
-    now.plus(due::refresh(zone.timers, core.tools.config.xfr.min_interval))
+/// Returns the next due time after a successful refresh.
+pub(super) fn next_due(core: &WorkerContext, zone: &Zone, now: Timestamp) -> Timestamp {
+    now.plus(due::refresh(zone.timers, core.ctx.config.xfr.min_interval))
 }

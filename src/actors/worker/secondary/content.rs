@@ -1,6 +1,6 @@
-//! What a master gave, as rows hold it, and how it differs from the rows there are.
+//! Converts a transferred zone to recordsets and diffs it against the stored ones.
 //!
-//! Invariants: sets that say the same are not touched, whatever order their records came in.
+//! Invariant: a recordset with the same records in a different order is unchanged.
 
 use std::collections::HashMap;
 
@@ -18,13 +18,13 @@ use crate::domain::zone::generation::Generation;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::status::{Action, Status};
 
-/// A zone as it is to be.
+/// The transferred content of a zone.
 #[derive(Debug)]
 pub(super) struct Content {
     pub(super) soa: Soa,
     pub(super) soa_ttl: Ttl,
     sets: Vec<Set>,
-    places: HashMap<(String, RecordType), usize>,
+    index: HashMap<(String, RecordType), usize>,
 }
 
 #[derive(Debug)]
@@ -35,13 +35,13 @@ struct Set {
     records: Vec<String>,
 }
 
-/// What is to be done to the rows of a zone, the SOA set left out.
+/// Changes to a zone's recordsets, excluding the SOA.
 #[derive(Debug, Default)]
 pub(super) struct Difference {
     pub(super) gone: Vec<Recordset>,
     pub(super) changed: Vec<Recordset>,
     pub(super) new: Vec<Recordset>,
-    pub(super) lines: Vec<JournalEntry>,
+    pub(super) entries: Vec<JournalEntry>,
 }
 
 impl Content {
@@ -53,21 +53,21 @@ impl Content {
             records: records.iter().map(to_stored).collect(),
         };
         let sets: Vec<Set> = arrived.sets.into_iter().map(set).collect();
-        let places = sets.iter().enumerate().map(|(at, set)| ((set.name.key(), set.kind), at)).collect();
-        Self { soa: arrived.soa, soa_ttl: arrived.soa_ttl, sets, places }
+        let index = sets.iter().enumerate().map(|(at, set)| ((set.name.key(), set.kind), at)).collect();
+        Self { soa: arrived.soa, soa_ttl: arrived.soa_ttl, sets, index }
     }
 
-    /// Recordsets, the SOA set among them.
+    /// Number of recordsets, including the SOA.
     pub(super) fn recordsets(&self) -> u64 {
         self.sets.len() as u64 + 1
     }
 
-    /// Records without the SOA record.
+    /// Number of records, excluding the SOA.
     pub(super) fn records(&self) -> u64 {
         self.sets.iter().map(|set| set.records.len() as u64).sum()
     }
 
-    /// How `rows`, all of the zone, come to be this, as part of a generation.
+    /// Computes the changes that turn `rows`, all recordsets of the zone, into this content.
     pub(super) fn difference(
         &self,
         zone: &Zone,
@@ -76,22 +76,22 @@ impl Content {
         now: Timestamp,
     ) -> Difference {
         let mut difference = Difference::default();
-        let mut met = vec![false; self.sets.len()];
+        let mut matched = vec![false; self.sets.len()];
         for row in rows.into_iter().filter(|row| row.kind != RecordType::Soa) {
-            let place = self.places.get(&(row.name.key(), row.kind)).copied();
-            let wanted = place.and_then(|at| {
-                if let Some(met) = met.get_mut(at) {
-                    *met = true;
+            let position = self.index.get(&(row.name.key(), row.kind)).copied();
+            let wanted = position.and_then(|at| {
+                if let Some(matched) = matched.get_mut(at) {
+                    *matched = true;
                 }
                 self.sets.get(at)
             });
             match wanted {
                 None => difference.remove(row, generation),
-                Some(set) if set.is_like(&row) => {}
+                Some(set) if set.matches_row(&row) => {}
                 Some(set) => difference.change(row, set, zone, generation),
             }
         }
-        let new = self.sets.iter().zip(met).filter(|(_, met)| !met);
+        let new = self.sets.iter().zip(matched).filter(|(_, matched)| !matched);
         for (set, _) in new {
             difference.add(set, zone, generation, now);
         }
@@ -100,7 +100,7 @@ impl Content {
 }
 
 impl Set {
-    fn is_like(&self, row: &Recordset) -> bool {
+    fn matches_row(&self, row: &Recordset) -> bool {
         let sorted = |records: &[String]| {
             let mut records = records.to_vec();
             records.sort_unstable();
@@ -112,7 +112,7 @@ impl Set {
             && (row.records == self.records || sorted(&row.records) == sorted(&self.records))
     }
 
-    fn shown(&self) -> RrSet {
+    fn to_rrset(&self) -> RrSet {
         RrSet { ttl: Some(self.ttl), records: self.records.clone() }
     }
 }
@@ -122,7 +122,7 @@ impl Difference {
         self.gone.is_empty() && self.changed.is_empty() && self.new.is_empty()
     }
 
-    fn line(
+    fn add_entry(
         &mut self,
         of: (&Name, RecordType),
         generation: Generation,
@@ -131,26 +131,26 @@ impl Difference {
     ) {
         if before != after {
             let (name, kind) = (of.0.clone(), of.1);
-            self.lines.push(JournalEntry { generation, name, kind, before, after });
+            self.entries.push(JournalEntry { generation, name, kind, before, after });
         }
     }
 
     fn remove(&mut self, row: Recordset, generation: Generation) {
-        self.line((&row.name, row.kind), generation, shown(&row), None);
+        self.add_entry((&row.name, row.kind), generation, to_rrset(&row), None);
         self.gone.push(row);
     }
 
     fn change(&mut self, row: Recordset, set: &Set, zone: &Zone, generation: Generation) {
-        // The case of a name is no part of a row that could change.
+        // A row's name cannot be updated, so a change of case replaces the row.
         if row.name.as_str() != set.name.as_str() {
-            let before = shown(&row);
-            self.line((&set.name, set.kind), generation, before, Some(set.shown()));
+            let before = to_rrset(&row);
+            self.add_entry((&set.name, set.kind), generation, before, Some(set.to_rrset()));
             let created = row.created_at;
             self.gone.push(row);
-            self.new.push(fresh(set, zone, generation, created));
+            self.new.push(new_row(set, zone, generation, created));
             return;
         }
-        self.line((&row.name, row.kind), generation, shown(&row), Some(set.shown()));
+        self.add_entry((&row.name, row.kind), generation, to_rrset(&row), Some(set.to_rrset()));
         self.changed.push(Recordset {
             ttl: Some(set.ttl),
             records: set.records.clone(),
@@ -162,17 +162,17 @@ impl Difference {
     }
 
     fn add(&mut self, set: &Set, zone: &Zone, generation: Generation, now: Timestamp) {
-        self.line((&set.name, set.kind), generation, None, Some(set.shown()));
-        self.new.push(fresh(set, zone, generation, now));
+        self.add_entry((&set.name, set.kind), generation, None, Some(set.to_rrset()));
+        self.new.push(new_row(set, zone, generation, now));
     }
 }
 
-/// What DNS shows of a row; a set without records is none.
-fn shown(row: &Recordset) -> Option<RrSet> {
+/// Returns the row as DNS serves it, or `None` if it has no records.
+fn to_rrset(row: &Recordset) -> Option<RrSet> {
     (!row.records.is_empty()).then(|| RrSet { ttl: row.ttl, records: row.records.clone() })
 }
 
-fn fresh(set: &Set, zone: &Zone, generation: Generation, created: Timestamp) -> Recordset {
+fn new_row(set: &Set, zone: &Zone, generation: Generation, created: Timestamp) -> Recordset {
     Recordset {
         id: RecordsetId::made_at(created),
         zone_id: zone.id,

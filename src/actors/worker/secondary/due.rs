@@ -1,37 +1,36 @@
-//! When masters are asked again, by the timers of the zone's SOA record (RFC 1034, section 4.3.5).
+//! Refresh schedule of secondary zones, from their SOA timers (RFC 1034, section 4.3.5).
 //!
-//! Invariants: never sooner than the configured shortest time, never later than weeks, whatever the record says; a zone does
-//! not expire before its masters could be asked twice.
+//! Invariants:
+//! - Intervals are clamped between the configured minimum and four weeks (refresh) or two weeks (retry).
+//! - A zone does not expire before one refresh and one retry were possible.
 
 use std::time::Duration;
 
 use crate::domain::zone::SoaTimers;
 
-/// The longest times between two looks, after a good one and after one in vain.
-const LONGEST_REFRESH: Duration = Duration::from_secs(28 * 86_400);
-const LONGEST_RETRY: Duration = Duration::from_secs(14 * 86_400);
-/// The longest time between two attempts at a zone that never arrived.
-const LONGEST_FIRST: Duration = Duration::from_secs(300);
+const MAX_REFRESH: Duration = Duration::from_secs(28 * 86_400);
+const MAX_RETRY: Duration = Duration::from_secs(14 * 86_400);
+const MAX_INITIAL_RETRY: Duration = Duration::from_secs(300);
 
-/// After a look that was worth it.
-pub(super) fn refresh(timers: SoaTimers, shortest: Duration) -> Duration {
-    seconds(timers.refresh).min(LONGEST_REFRESH).max(shortest)
+/// Interval after a successful refresh.
+pub(super) fn refresh(timers: SoaTimers, min_interval: Duration) -> Duration {
+    seconds(timers.refresh).min(MAX_REFRESH).max(min_interval)
 }
 
-/// After a look in vain at a zone that arrived once.
-pub(super) fn retry(timers: SoaTimers, shortest: Duration) -> Duration {
-    seconds(timers.retry).min(LONGEST_RETRY).max(shortest)
+/// Interval after a failed refresh of a zone that was transferred before.
+pub(super) fn retry(timers: SoaTimers, min_interval: Duration) -> Duration {
+    seconds(timers.retry).min(MAX_RETRY).max(min_interval)
 }
 
-/// After so many looks in vain at a zone that never arrived.
-pub(super) fn retry_first(attempts: u32, shortest: Duration) -> Duration {
-    let grown = shortest.saturating_mul(2_u32.saturating_pow(attempts.saturating_sub(1).min(16)));
-    grown.min(LONGEST_FIRST).max(shortest)
+/// Interval after `attempts` failures for a zone that was never transferred.
+pub(super) fn retry_first(attempts: u32, min_interval: Duration) -> Duration {
+    let grown = min_interval.saturating_mul(2_u32.saturating_pow(attempts.saturating_sub(1).min(16)));
+    grown.min(MAX_INITIAL_RETRY).max(min_interval)
 }
 
-/// How long the zone may be served after the masters were last heard of.
-pub(super) fn expire(timers: SoaTimers, shortest: Duration) -> Duration {
-    seconds(timers.expire).max(refresh(timers, shortest) + retry(timers, shortest))
+/// How long the zone may be served after the last contact with a master.
+pub(super) fn expire(timers: SoaTimers, min_interval: Duration) -> Duration {
+    seconds(timers.expire).max(refresh(timers, min_interval) + retry(timers, min_interval))
 }
 
 const fn seconds(count: u32) -> Duration {
@@ -43,21 +42,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_timers_of_the_zone_decide_within_limits() {
+    fn soa_timers_are_clamped() {
         let timers = |refresh, retry, expire| SoaTimers { refresh, retry, expire, minimum: 1 };
-        let shortest = Duration::from_secs(5);
+        let min_interval = Duration::from_secs(5);
         let good = timers(3600, 600, 86_400);
-        assert_eq!((refresh(good, shortest), retry(good, shortest)), (seconds(3600), seconds(600)));
-        assert_eq!(expire(good, shortest), seconds(86_400));
+        assert_eq!((refresh(good, min_interval), retry(good, min_interval)), (seconds(3600), seconds(600)));
+        assert_eq!(expire(good, min_interval), seconds(86_400));
         let hasty = timers(0, 1, 0);
-        assert_eq!((refresh(hasty, shortest), retry(hasty, shortest)), (shortest, shortest));
-        assert_eq!(expire(hasty, shortest), seconds(10));
+        assert_eq!((refresh(hasty, min_interval), retry(hasty, min_interval)), (min_interval, min_interval));
+        assert_eq!(expire(hasty, min_interval), seconds(10));
         let lazy = timers(u32::MAX, u32::MAX, u32::MAX);
-        assert_eq!((refresh(lazy, shortest), retry(lazy, shortest)), (LONGEST_REFRESH, LONGEST_RETRY));
+        assert_eq!((refresh(lazy, min_interval), retry(lazy, min_interval)), (MAX_REFRESH, MAX_RETRY));
     }
 
     #[test]
-    fn a_zone_that_never_arrived_is_tried_again_at_growing_distances() {
+    fn initial_transfer_backs_off_exponentially() {
         let waits: Vec<_> = (1..=8).map(|n| retry_first(n, Duration::from_secs(5)).as_secs()).collect();
         assert_eq!(waits, [5, 10, 20, 40, 80, 160, 300, 300]);
         assert_eq!(retry_first(u32::MAX, Duration::from_secs(900)).as_secs(), 900);

@@ -1,14 +1,16 @@
-//! Secondary zones: asking their masters, and taking what they give.
+//! Refreshes secondary zones from their masters.
 //!
 //! ```text
-//!   create, new masters, tasks/xfr ──► due now ──┐ word from central
-//!   SOA timers ──► producer finds what is due ───┤
-//!   NOTIFY ──► mdns ─────────────────────────────┴─► turn ─► SOA of the masters ─► AXFR ─► written, published, pushed
+//!   create, new masters, tasks/xfr ──► central ──┐
+//!   SOA timers ──► producer finds due zones ─────┤
+//!   NOTIFY ──► mdns ─────────────────────────────┴─► task ─► SOA query ─► AXFR ─► store, publish, push
 //! ```
 //!
-//! Invariants: a zone has at most one turn here, and a word that comes during it leads to another look after it; while masters
-//! are asked, the zone's due time is a little ahead, so that another worker looks if this one is no more; whether what came
-//! is news is decided where it is written; zones of one project that wait for its masters leave room for those of others.
+//! Invariants:
+//! - A zone has at most one refresh task per worker. A request during a refresh causes another refresh afterwards.
+//! - During a refresh the due time is kept slightly ahead, so another worker takes over if this one dies.
+//! - Whether a transfer is newer is decided in the transaction that stores it.
+//! - One project's slow masters cannot use up the capacity for other projects.
 
 mod attempt;
 mod content;
@@ -25,8 +27,8 @@ use tracing::Instrument as _;
 
 use super::WorkerService;
 use super::api::{Recovered, RefreshShards, RefreshZone, Worker};
-use super::context::Core;
-use super::task_registry::{Desk, Rung, Turn};
+use super::context::WorkerContext;
+use super::task_registry::{TaskGuard, TaskRegistry, WakeResult};
 use crate::actors::central::api::Emitter;
 use crate::dns::client::Transfers;
 use crate::domain::dns::host_port::HostPort;
@@ -35,50 +37,48 @@ use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::store::StoreError;
 use crate::store::repo::{fences, idempotency, refreshes, zones};
-use crate::sync::keyed_semaphore::Places;
+use crate::sync::keyed_semaphore::KeyedSemaphore;
 use crate::transport::{Cx, Fault, Handle, Service as _};
 
-/// Zones that wait for each one whose masters are asked.
-const DESK_FACTOR: usize = 512;
-/// How long a zone that the producer found may wait here before it is found again.
-const WAITING: Duration = Duration::from_secs(60);
+/// Refresh tasks per concurrently running refresh.
+const TASKS_PER_PERMIT: usize = 512;
+/// How long a claimed zone may be queued here before it becomes due again.
+const QUEUE_HOLD: Duration = Duration::from_secs(60);
 
-/// What a worker needs for secondary zones.
 #[derive(Debug)]
-pub(super) struct Inbound {
+pub(super) struct Secondaries {
     transfers: Arc<dyn Transfers>,
-    /// Tells others what changed.
     emitter: Option<Emitter>,
-    desk: Arc<Desk>,
-    /// The turns that one project may have: slow masters of one are not to keep the others' waiting.
-    room_of_each: Places<Option<ProjectId>>,
+    registry: Arc<TaskRegistry>,
+    /// Per-project limit on refresh tasks.
+    project_tasks: KeyedSemaphore<Option<ProjectId>>,
     permits: Semaphore,
-    /// Likewise.
-    of_each: Places<Option<ProjectId>>,
-    /// The master that a zone's last word came from.
+    /// Per-project limit on running refreshes.
+    project_permits: KeyedSemaphore<Option<ProjectId>>,
+    /// The master that sent each zone's latest NOTIFY.
     hints: Mutex<HashMap<ZoneId, HostPort>>,
-    most_hints: usize,
+    max_hints: usize,
 }
 
-impl Inbound {
-    pub(super) fn new(transfers: Arc<dyn Transfers>, emitter: Option<Emitter>, most: usize) -> Self {
-        let most = most.clamp(1, Semaphore::MAX_PERMITS);
-        let room = most.saturating_mul(DESK_FACTOR);
+impl Secondaries {
+    pub(super) fn new(transfers: Arc<dyn Transfers>, emitter: Option<Emitter>, max_running: usize) -> Self {
+        let max_running = max_running.clamp(1, Semaphore::MAX_PERMITS);
+        let max_tasks = max_running.saturating_mul(TASKS_PER_PERMIT);
         Self {
             transfers,
             emitter,
-            desk: Desk::new(room),
-            room_of_each: Places::of_each(room / 4),
-            permits: Semaphore::new(most),
-            of_each: Places::of_each(most / 4),
+            registry: TaskRegistry::new(max_tasks),
+            project_tasks: KeyedSemaphore::new(max_tasks / 4),
+            permits: Semaphore::new(max_running),
+            project_permits: KeyedSemaphore::new(max_running / 4),
             hints: Mutex::default(),
-            most_hints: room.saturating_mul(2),
+            max_hints: max_tasks.saturating_mul(2),
         }
     }
 
     fn hint(&self, zone: ZoneId, from: HostPort) {
         let mut hints = self.hints.lock();
-        if hints.len() < self.most_hints || hints.contains_key(&zone) {
+        if hints.len() < self.max_hints || hints.contains_key(&zone) {
             hints.insert(zone, from);
         }
     }
@@ -87,36 +87,36 @@ impl Inbound {
 impl Handle<RefreshZone> for WorkerService {
     async fn handle(&self, _cx: &Cx, message: RefreshZone) -> Result<(), Fault> {
         if let Some(from) = message.from {
-            self.core.inbound.hint(message.zone, from);
+            self.core.secondaries.hint(message.zone, from);
         }
-        self.look_after(message.zone)
+        self.schedule_refresh(message.zone)
     }
 }
 
 impl Handle<RefreshShards> for WorkerService {
     async fn handle(&self, _cx: &Cx, message: RefreshShards) -> Result<Recovered, Fault> {
-        let taken = self.take_refreshes(&message).await.map_err(|error| match error {
+        let started = self.refresh_due(&message).await.map_err(|error| match error {
             StoreError::Fenced { .. } => Fault::conflict("fenced", error.to_string()),
             error => Fault::unavailable("database_unavailable", error.to_string()),
         })?;
-        Ok(Recovered { zones: u32::try_from(taken).unwrap_or(u32::MAX) })
+        Ok(Recovered { zones: u32::try_from(started).unwrap_or(u32::MAX) })
     }
 }
 
 impl WorkerService {
-    fn look_after(&self, zone: ZoneId) -> Result<(), Fault> {
-        match self.core.inbound.desk.ring(zone) {
-            Rung::Begins(turn) => {
-                self.core.tools.tasks.spawn(look_after_in_turn(Arc::clone(&self.core), turn));
+    fn schedule_refresh(&self, zone: ZoneId) -> Result<(), Fault> {
+        match self.core.secondaries.registry.wake(zone) {
+            WakeResult::Started(guard) => {
+                self.core.ctx.tasks.spawn(run_refresh_tasks(Arc::clone(&self.core), guard));
                 Ok(())
             }
-            Rung::Heard | Rung::Waits => Ok(()),
-            Rung::Full => Err(Fault::overloaded(Worker::NAME)),
+            WakeResult::Notified | WakeResult::Queued => Ok(()),
+            WakeResult::Full => Err(Fault::overloaded(Worker::NAME)),
         }
     }
 
-    /// Takes up the zones that are due, under the tokens of their shards. Answers how many.
-    async fn take_refreshes(&self, message: &RefreshShards) -> Result<usize, StoreError> {
+    /// Claims the due zones, fenced by the shard tokens, and starts their refreshes. Returns how many were started.
+    async fn refresh_due(&self, message: &RefreshShards) -> Result<usize, StoreError> {
         let RefreshShards { leases, limit, tick } = message;
         let ranges: Vec<_> = leases.iter().map(ShardLease::range).collect();
         let (core, ranges, limit) = (&self.core, &ranges, *limit);
@@ -138,7 +138,7 @@ impl WorkerService {
                     if !idempotency::claim(tx, tick.as_str(), now).await? {
                         return Ok(false);
                     }
-                    refreshes::hold(tx, due, now.plus(WAITING)).await?;
+                    refreshes::hold(tx, due, now.plus(QUEUE_HOLD)).await?;
                     Ok::<_, StoreError>(true)
                 })
             })
@@ -146,44 +146,46 @@ impl WorkerService {
         if !is_ours {
             return Ok(0);
         }
-        // Those that there is no room for are due again soon.
-        Ok(found.iter().filter(|zone| self.look_after(**zone).is_ok()).count())
+        // Zones rejected for lack of capacity become due again soon.
+        Ok(found.iter().filter(|zone| self.schedule_refresh(**zone).is_ok()).count())
     }
 }
 
-/// Looks after a zone, then after those in line while there is room.
-async fn look_after_in_turn(core: Arc<Core>, turn: Turn) {
-    let mut next = Some(turn);
-    while let Some(turn) = next {
-        let span = tracing::info_span!("refresh", zone_id = %turn.zone());
-        let looking = look_while_rung(&core, turn).instrument(span);
-        next = match core.tools.stop.run_until_cancelled(looking).await {
-            Some(()) => core.inbound.desk.next(),
+/// Refreshes one zone, then queued zones while the registry has capacity.
+async fn run_refresh_tasks(core: Arc<WorkerContext>, guard: TaskGuard) {
+    let mut next = Some(guard);
+    while let Some(guard) = next {
+        let span = tracing::info_span!("refresh", zone_id = %guard.zone());
+        let refreshing = refresh_while_woken(&core, guard).instrument(span);
+        next = match core.ctx.stop.run_until_cancelled(refreshing).await {
+            Some(()) => core.secondaries.registry.next(),
             None => None,
         };
     }
 }
 
-async fn look_while_rung(core: &Arc<Core>, turn: Turn) {
-    let mut turn = turn;
+async fn refresh_while_woken(core: &Arc<WorkerContext>, guard: TaskGuard) {
+    let mut guard = guard;
     loop {
         {
-            let zone = turn.zone();
+            let zone = guard.zone();
             let found: Result<_, StoreError> = core.store.read(|tx| Box::pin(zones::get_any(tx, zone))).await;
             let project = found.ok().flatten().and_then(|zone| zone.project_id);
-            // Whose project has too many already is found again when it is due.
-            let Some(_room) = core.inbound.room_of_each.take_free(project.clone()) else { return };
-            let _own = core.inbound.of_each.take(project).await;
-            let Ok(_permit) = core.inbound.permits.acquire().await else { return };
-            turn.heed();
-            let hint = core.inbound.hints.lock().remove(&zone);
-            // Apart, so that those who wait are small.
+            // If the project is at its limit, the zone is retried when it is next due.
+            let Some(_task_slot) = core.secondaries.project_tasks.try_acquire(project.clone()) else {
+                return;
+            };
+            let _project_permit = core.secondaries.project_permits.acquire(project).await;
+            let Ok(_permit) = core.secondaries.permits.acquire().await else { return };
+            guard.clear_wakeup();
+            let hint = core.secondaries.hints.lock().remove(&zone);
+            // Boxed to keep the futures of waiting tasks small.
             if let Err(error) = Box::pin(attempt::attempt(core, zone, hint)).await {
-                tracing::warn!(%error, "cannot look after a secondary zone");
+                tracing::warn!(%error, "failed to refresh secondary zone");
             }
         }
-        match turn.end() {
-            Some(again) => turn = again,
+        match guard.end() {
+            Some(again) => guard = again,
             None => return,
         }
     }

@@ -1,8 +1,9 @@
-//! What becomes of a look at a zone's masters, in the database.
+//! Stores the result of a secondary zone's refresh.
 //!
-//! Invariants: what a master gave replaces the zone in one transaction, with its journal, the word to others and the next due
-//! time; the serial is the master's; a version that is not newer changes nothing unless it was asked for whatever its serial
-//! is; a due time that somebody else set during the look stays.
+//! Invariants:
+//! - One transaction replaces the zone and writes its journal entries, notification and next due time.
+//! - The zone keeps the master's serial. A version that is not newer is ignored unless the refresh was forced.
+//! - A due time set by another request during the refresh is preserved.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use super::attempt::next_due;
 use super::content::Content;
 use super::due;
 use crate::actors::central::api::Event;
-use crate::actors::worker::context::Core;
+use crate::actors::worker::context::WorkerContext;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
@@ -23,167 +24,171 @@ use crate::store::repo::{journal, recordsets, versions, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::Cx;
 
-/// Rows read at a time.
-const PAGE: u32 = 2000;
-/// Longest text of a mail address.
-const MAX_EMAIL: usize = 255;
+const PAGE_SIZE: u32 = 2000;
+const MAX_EMAIL_LEN: usize = 255;
 
-/// What there is to do after it.
+/// What changed, and so what the caller must do next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Written {
-    /// The zone is another: it is to be brought to its name servers.
+pub(super) enum WriteOutcome {
+    /// The content changed and must be propagated.
     Changed,
-    /// The zone is as it was, but whether it is served is not.
-    ServedOrNot,
-    /// Nothing.
-    Noted,
+    /// The content is unchanged, but the zone expired or became servable again.
+    AvailabilityChanged,
+    /// Only the refresh state changed.
+    Unchanged,
 }
 
-/// Makes the zone what a master gave.
+/// Replaces the zone with the transferred content.
 pub(super) async fn content(
-    core: &Arc<Core>,
+    core: &Arc<WorkerContext>,
     id: ZoneId,
     content: &Content,
     forced: bool,
     held: Timestamp,
-) -> Result<Written, StoreError> {
+) -> Result<WriteOutcome, StoreError> {
     core.store
         .transact(|tx| {
             Box::pin(async move {
                 let now = core.clock.now();
-                let Some((mut zone, known)) = hold(tx, id).await? else { return Ok(Written::Noted) };
+                let Some((mut zone, stored)) = lock_secondary(tx, id).await? else {
+                    return Ok(WriteOutcome::Unchanged);
+                };
                 let is_first = zone.transferred_at.is_none();
                 if !is_first && !forced && !content.soa.serial.is_newer_than(zone.serial) {
-                    return heard_of(core, tx, zone, known, held, false).await;
+                    return record_contact(core, tx, zone, stored, held, false).await;
                 }
                 let before = zone.clone();
                 let changed = replace(tx, &mut zone, content, now).await?;
-                if !changed && known.expired {
+                if !changed && stored.expired {
                     zone.progress = zone.progress.heard_of_again();
                 }
                 zones::update(tx, &mut zone, now).await?;
-                if is_first || known.expired {
+                if is_first || stored.expired {
                     zones::tell_feed(tx, id, now).await?;
                 }
-                let next = Refresh { due_at: next_due(core, &zone, now), ..heard_at(now) };
-                refreshes::put(tx, id, &kept(next, known, held, forced)).await?;
-                if changed && let Some(emitter) = &core.inbound.emitter {
+                let next = Refresh { due_at: next_due(core, &zone, now), ..checked_state(now) };
+                refreshes::put(tx, id, &merge_state(next, stored, held, forced)).await?;
+                if changed && let Some(emitter) = &core.secondaries.emitter {
                     let cx = Cx::system(Duration::ZERO);
                     emitter.emit(tx, &cx, Event::ZoneUpdated(&before, &zone), now).await?;
                 }
-                Ok(match (changed, known.expired) {
-                    (true, _) => Written::Changed,
-                    (false, true) => Written::ServedOrNot,
-                    (false, false) => Written::Noted,
+                Ok(match (changed, stored.expired) {
+                    (true, _) => WriteOutcome::Changed,
+                    (false, true) => WriteOutcome::AvailabilityChanged,
+                    (false, false) => WriteOutcome::Unchanged,
                 })
             })
         })
         .await
 }
 
-/// Notes that a master was heard of and has nothing newer; if others have, they are asked again soon.
-pub(super) async fn no_news(
-    core: &Arc<Core>,
+/// Records that a master has nothing newer. If `behind`, another master does, so the retry interval applies.
+pub(super) async fn unchanged(
+    core: &Arc<WorkerContext>,
     id: ZoneId,
     held: Timestamp,
     behind: bool,
-) -> Result<Written, StoreError> {
+) -> Result<WriteOutcome, StoreError> {
     core.store
         .transact(|tx| {
             Box::pin(async move {
-                match hold(tx, id).await? {
-                    Some((zone, known)) => heard_of(core, tx, zone, known, held, behind).await,
-                    None => Ok(Written::Noted),
+                match lock_secondary(tx, id).await? {
+                    Some((zone, stored)) => record_contact(core, tx, zone, stored, held, behind).await,
+                    None => Ok(WriteOutcome::Unchanged),
                 }
             })
         })
         .await
 }
 
-/// Notes that the masters gave nothing that could be used. A zone of which they were not heard for long enough expires.
-pub(super) async fn silence(core: &Arc<Core>, id: ZoneId, held: Timestamp) -> Result<Written, StoreError> {
+/// Records a failed refresh, and expires the zone if no master has responded within its expire time.
+pub(super) async fn failure(
+    core: &Arc<WorkerContext>,
+    id: ZoneId,
+    held: Timestamp,
+) -> Result<WriteOutcome, StoreError> {
     core.store
         .transact(|tx| {
             Box::pin(async move {
                 let now = core.clock.now();
-                let shortest = core.tools.config.xfr.min_interval;
-                let Some((mut zone, known)) = hold(tx, id).await? else { return Ok(Written::Noted) };
-                let attempts = known.attempts.saturating_add(1);
+                let min_interval = core.ctx.config.xfr.min_interval;
+                let Some((mut zone, stored)) = lock_secondary(tx, id).await? else { return Ok(WriteOutcome::Unchanged) };
+                let attempts = stored.attempts.saturating_add(1);
                 let Some(transferred_at) = zone.transferred_at else {
-                    let due_at = now.plus(due::retry_first(attempts, shortest));
-                    let next = Refresh { due_at, attempts, ..known };
-                    refreshes::put(tx, id, &kept(next, known, held, false)).await?;
-                    return Ok(Written::Noted);
+                    let due_at = now.plus(due::retry_first(attempts, min_interval));
+                    let next = Refresh { due_at, attempts, ..stored };
+                    refreshes::put(tx, id, &merge_state(next, stored, held, false)).await?;
+                    return Ok(WriteOutcome::Unchanged);
                 };
-                let heard_at = known.checked_at.unwrap_or(transferred_at);
-                let end = heard_at.plus(due::expire(zone.timers, shortest));
+                let last_contact = stored.checked_at.unwrap_or(transferred_at);
+                let end = last_contact.plus(due::expire(zone.timers, min_interval));
                 let expired = end <= now;
-                let retry = now.plus(due::retry(zone.timers, shortest));
+                let retry = now.plus(due::retry(zone.timers, min_interval));
                 let due_at = if expired { retry } else { retry.min(end) };
-                let next = Refresh { due_at, attempts, expired, ..known };
-                refreshes::put(tx, id, &kept(next, known, held, false)).await?;
-                if !expired || known.expired {
-                    return Ok(Written::Noted);
+                let next = Refresh { due_at, attempts, expired, ..stored };
+                refreshes::put(tx, id, &merge_state(next, stored, held, false)).await?;
+                if !expired || stored.expired {
+                    return Ok(WriteOutcome::Unchanged);
                 }
-                tracing::error!(zone = %zone.name, "the zone has expired: none of its masters was heard of for too long");
+                tracing::error!(zone = %zone.name, "secondary zone expired: no master responded within the SOA expire time");
                 zone.progress = zone.progress.expired();
                 zones::advance(tx, &mut zone, now).await?;
                 zones::tell_feed(tx, id, now).await?;
-                Ok(Written::ServedOrNot)
+                Ok(WriteOutcome::AvailabilityChanged)
             })
         })
         .await
 }
 
-/// The zone, held, and what is known of its masters; `None` if nothing is to come from them any more.
-async fn hold(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<(Zone, Refresh)>, StoreError> {
+/// Locks the zone and returns it with its refresh state, or `None` if it is no longer a live secondary zone.
+async fn lock_secondary(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<(Zone, Refresh)>, StoreError> {
     let Some(zone) = zones::lock(tx, id).await? else { return Ok(None) };
     if zone.kind != ZoneKind::Secondary || zone.progress.is_deleting() {
         return Ok(None);
     }
-    Ok(refreshes::get(tx, id).await?.map(|known| (zone, known)))
+    Ok(refreshes::get(tx, id).await?.map(|stored| (zone, stored)))
 }
 
-/// The masters were heard of, and the zone is as it was.
-async fn heard_of(
-    core: &Core,
+/// Records a successful contact with a master that left the zone unchanged.
+async fn record_contact(
+    core: &WorkerContext,
     tx: &mut dyn Tx,
     mut zone: Zone,
-    known: Refresh,
+    stored: Refresh,
     held: Timestamp,
     behind: bool,
-) -> Result<Written, StoreError> {
+) -> Result<WriteOutcome, StoreError> {
     let now = core.clock.now();
     let due_at = match behind {
-        true => now.plus(due::retry(zone.timers, core.tools.config.xfr.min_interval)),
+        true => now.plus(due::retry(zone.timers, core.ctx.config.xfr.min_interval)),
         false => next_due(core, &zone, now),
     };
-    let next = Refresh { due_at, ..heard_at(now) };
-    refreshes::put(tx, zone.id, &kept(next, known, held, false)).await?;
-    if !known.expired {
-        return Ok(Written::Noted);
+    let next = Refresh { due_at, ..checked_state(now) };
+    refreshes::put(tx, zone.id, &merge_state(next, stored, held, false)).await?;
+    if !stored.expired {
+        return Ok(WriteOutcome::Unchanged);
     }
     zone.progress = zone.progress.heard_of_again();
     zones::advance(tx, &mut zone, now).await?;
     zones::tell_feed(tx, zone.id, now).await?;
-    Ok(Written::ServedOrNot)
+    Ok(WriteOutcome::AvailabilityChanged)
 }
 
-const fn heard_at(now: Timestamp) -> Refresh {
+const fn checked_state(now: Timestamp) -> Refresh {
     Refresh { due_at: now, forced: false, attempts: 0, checked_at: Some(now), expired: false }
 }
 
-/// What is to be written after a look that began with the due time `held`: what somebody asked for meanwhile stands, and so
-/// does what was to be forced and was not.
-fn kept(next: Refresh, known: Refresh, held: Timestamp, was_forced: bool) -> Refresh {
-    if known.due_at == held {
-        Refresh { forced: known.forced && !was_forced, ..next }
+/// Merges the next refresh state with the stored one, preserving a request made since `held` was set and a forced
+/// refresh that has not run yet.
+fn merge_state(next: Refresh, stored: Refresh, held: Timestamp, was_forced: bool) -> Refresh {
+    if stored.due_at == held {
+        Refresh { forced: stored.forced && !was_forced, ..next }
     } else {
-        Refresh { due_at: known.due_at, forced: known.forced, ..next }
+        Refresh { due_at: stored.due_at, forced: stored.forced, ..next }
     }
 }
 
-/// Writes the rows and changes the zone; false if they are like that already.
+/// Writes the recordsets and updates `zone`. Returns false if nothing changed.
 async fn replace(
     tx: &mut dyn Tx,
     zone: &mut Zone,
@@ -203,7 +208,7 @@ async fn replace(
         expire: content.soa.expire,
         minimum: content.soa.minimum,
     };
-    if let Some(email) = content.soa.email().filter(|email| email.len() <= MAX_EMAIL) {
+    if let Some(email) = content.soa.email().filter(|email| email.len() <= MAX_EMAIL_LEN) {
         zone.email = email;
     }
     zone.ttl = content.soa_ttl;
@@ -222,11 +227,11 @@ async fn replace(
     }
     recordsets::insert_many(tx, &difference.new).await?;
     if is_first {
-        // Nobody was ever shown what was there before.
+        // The earlier versions were never served.
         versions::forget(tx, zone.id).await?;
     } else {
-        let lines: Vec<_> = difference.lines.into_iter().chain(soa.map(|soa| soa.line)).collect();
-        journal::append(tx, zone.id, &lines, now).await?;
+        let entries: Vec<_> = difference.entries.into_iter().chain(soa.map(|soa| soa.line)).collect();
+        journal::append(tx, zone.id, &entries, now).await?;
     }
     zone.serial = content.soa.serial;
     zone.progress = progress.published();
@@ -240,8 +245,8 @@ async fn replace(
 async fn all_rows(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<Recordset>, StoreError> {
     let (mut rows, mut after) = (Vec::new(), None);
     loop {
-        let page = recordsets::page_after(tx, zone, after.as_ref(), PAGE).await?;
-        let is_last = page.len() < usize::try_from(PAGE).unwrap_or(usize::MAX);
+        let page = recordsets::page_after(tx, zone, after.as_ref(), PAGE_SIZE).await?;
+        let is_last = page.len() < usize::try_from(PAGE_SIZE).unwrap_or(usize::MAX);
         after = page.last().map(|row| Place::of(&row.name, row.kind));
         rows.extend(page);
         if is_last {

@@ -1,5 +1,5 @@
-//! The ground that workers are tested on: a real database and transport, name servers in memory, central faked but for
-//! what it does with reports.
+//! Test fixture for workers: a real database and transport, in-memory name servers, and a fake central whose reports
+//! the tests apply.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -35,16 +35,16 @@ use crate::transport::fake::{Fake, Faked};
 use crate::transport::{Host, HostConfig, InProcess, Place, Serving, Transport as _};
 
 const START: Timestamp = Timestamp::from_micros(1_700_000_000_000_000);
-pub(super) const PATIENCE: Duration = Duration::from_secs(3600);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// A producer's request to take up whatever lags, like no other before.
+/// Builds a recovery request for all shards with a unique tick.
 pub(super) fn recover_all(limit: u32) -> RecoverShards {
     let leases = vec![ShardLease { first: Shard::FIRST, last: Shard::LAST, token: 1 }];
     let tick = Tick::new("recovery", &leases, 0, rand::random());
     RecoverShards { leases, limit, tick }
 }
 
-/// Name servers transfer what is published in the database.
+/// Transfer source that serves the published SOA from the database.
 struct Published(Store);
 
 #[async_trait::async_trait]
@@ -65,8 +65,8 @@ impl TransferSource for Published {
     }
 }
 
-/// A deployment without an API: two name servers, one pool.
-pub(super) struct Ground {
+/// A deployment without an API, with one pool of two name servers.
+pub(super) struct Fixture {
     pub(super) store: Store,
     pub(super) clock: Clock,
     pub(super) transport: InProcess,
@@ -77,18 +77,17 @@ pub(super) struct Ground {
     pub(super) mdns: Faked,
 }
 
-/// A mounted worker.
 pub(super) struct Mounted {
     pub(super) service: Arc<WorkerService>,
     pub(super) serving: Serving,
 }
 
-pub(super) fn place(number: usize) -> HostPort {
+pub(super) fn addr(number: usize) -> HostPort {
     HostPort::new(format!("192.0.2.{number}"), 53)
 }
 
 pub(super) fn nameserver(number: usize) -> Nameserver {
-    Nameserver { id: NameserverId::random(), at: place(number), tsigkey_id: None }
+    Nameserver { id: NameserverId::random(), at: addr(number), tsigkey_id: None }
 }
 
 pub(super) fn pool() -> Pool {
@@ -97,7 +96,7 @@ pub(super) fn pool() -> Pool {
         driver: "fake".to_owned(),
         description: None,
         masters: vec![HostPort::new("192.0.2.100", 5354)],
-        options: [("host".to_owned(), place(number).host)].into(),
+        options: [("host".to_owned(), addr(number).host)].into(),
         tsigkey_id: None,
     };
     let hostname = Name::parse("ns1.example.net.").unwrap();
@@ -117,7 +116,7 @@ pub(super) fn pool() -> Pool {
     }
 }
 
-impl Ground {
+impl Fixture {
     pub(super) async fn new() -> Self {
         let store = Store::open("sqlite::memory:").await.unwrap();
         store.migrate().await.unwrap();
@@ -129,7 +128,7 @@ impl Ground {
             Ok(())
         });
         let mdns = Fake::<Mdns>::on(|_: ZonePublished| Ok(()));
-        let ground = Self {
+        let fx = Self {
             net: FakeNet::new(Arc::new(Published(store.clone()))),
             clock: Clock::following_tokio(START),
             pool: pool(),
@@ -139,8 +138,8 @@ impl Ground {
             store,
             transport,
         };
-        ground.put_pool().await;
-        ground
+        fx.put_pool().await;
+        fx
     }
 
     pub(super) async fn put_pool(&self) {
@@ -172,16 +171,16 @@ impl Ground {
             mdns: self.transport.service_ref(),
             workers: self.transport.service_ref(),
         }));
-        let place = Place::current().unwrap();
-        let inbox = Host::start(Arc::clone(&service), api::routes(), HostConfig::default(), &place);
+        let executor = Place::current().unwrap();
+        let inbox = Host::start(Arc::clone(&service), api::routes(), HostConfig::default(), &executor);
         Mounted { service, serving: self.transport.serve(endpoint, inbox).await.unwrap() }
     }
 
     pub(super) fn server(&self, number: usize) -> FakeServer {
-        self.net.server(&place(number))
+        self.net.server(&addr(number))
     }
 
-    /// A new zone as central makes it, nobody nudged.
+    /// Creates a zone as central does, without waking a worker.
     pub(super) async fn create(&self, name: &str) -> Zone {
         let now = self.clock.now();
         let zone = Zone {
@@ -267,31 +266,31 @@ impl Ground {
 
     pub(super) async fn nudge(&self, zone: &Zone) {
         let worker = self.transport.service_ref::<Worker>();
-        worker.cast(&Cx::system(PATIENCE), PublishZone { zone: zone.id }).await.unwrap();
+        worker.cast(&Cx::system(TIMEOUT), PublishZone { zone: zone.id }).await.unwrap();
     }
 
     pub(super) async fn recover(&self) -> u32 {
         let message = recover_all(100);
         let worker = self.transport.service_ref::<Worker>();
-        worker.call(&Cx::system(PATIENCE), message).await.unwrap().zones
+        worker.call(&Cx::system(TIMEOUT), message).await.unwrap().zones
     }
 
-    /// The next report, applied to the database as central does.
+    /// Waits for the next report and applies it to the database as central does.
     pub(super) async fn report(&self, zone: &Zone) -> (u64, Outcome) {
         let at = self.reports.lock().len() + 1;
         self.reported(zone, at).await
     }
 
-    /// The report number `count`, applied.
+    /// Waits for report number `count` and applies it.
     pub(super) async fn reported(&self, zone: &Zone, count: usize) -> (u64, Outcome) {
-        timeout(PATIENCE, self.central.answered::<ReportZone>(count)).await.unwrap();
+        timeout(TIMEOUT, self.central.answered::<ReportZone>(count)).await.unwrap();
         let report = self.reports.lock()[count - 1].clone();
         assert_eq!(report.zone_id, zone.id);
         self.alter(zone, |progress| progress.reported(report.generation, report.outcome)).await;
         (report.generation.number(), report.outcome)
     }
 
-    /// A zone that is ACTIVE.
+    /// Creates a zone and propagates it until it is ACTIVE.
     pub(super) async fn settled(&self, name: &str) -> Zone {
         let zone = self.create(name).await;
         let count = self.reports.lock().len() + 1;

@@ -1,25 +1,25 @@
-//! Secondary zones of several projects at one worker.
+//! Tests of fairness between projects when refreshing secondary zones.
 
-use super::fixture::place;
+use super::fixture::addr;
 use super::*;
 use crate::actors::worker::api::RefreshZone;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::{refreshes, zones};
 use crate::store::suite::fixtures;
 
-/// Zones of a project, each with the master at a place, that a worker was told to look after.
-async fn told(ground: &Ground, project: &str, count: usize, master: usize) {
-    let now = ground.clock.now();
+/// Creates `count` secondary zones in a project and requests their refresh.
+async fn request_refreshes(fx: &Fixture, project: &str, count: usize, master: usize) {
+    let now = fx.clock.now();
     let zone = |number| Zone {
         kind: ZoneKind::Secondary,
         project_id: Some(fixtures::project(project)),
-        masters: vec![place(master)],
-        // Otherwise they are transferred without a question before.
+        masters: vec![addr(master)],
+        // Without this, the transfer would skip the SOA query.
         transferred_at: Some(now),
         ..fixtures::zone(&format!("zone{number}.{project}.example."))
     };
     let all: Vec<Zone> = (0..count).map(zone).collect();
-    let storing = ground.store.transact(|tx| {
+    let storing = fx.store.transact(|tx| {
         let all = &all;
         Box::pin(async move {
             for zone in all {
@@ -30,26 +30,26 @@ async fn told(ground: &Ground, project: &str, count: usize, master: usize) {
         })
     });
     Result::<(), StoreError>::unwrap(storing.await);
-    let worker = ground.transport.service_ref::<Worker>();
+    let worker = fx.transport.service_ref::<Worker>();
     for zone in &all {
-        let word = RefreshZone { zone: zone.id, from: None };
-        worker.call(&Cx::system(PATIENCE), word).await.unwrap();
+        let request = RefreshZone { zone: zone.id, from: None };
+        worker.call(&Cx::system(TIMEOUT), request).await.unwrap();
     }
 }
 
 #[test]
-fn silent_masters_of_one_project_keep_no_zones_of_another_waiting() {
+fn unresponsive_masters_do_not_block_other_projects() {
     run_paused(async {
-        let ground = Ground::new().await;
+        let fx = Fixture::new().await;
         let mut config = Config::default().worker;
         config.xfr.max_running = 2;
-        let _worker = ground.worker_with(config).await;
-        let (silent, asked) = (ground.server(8), ground.server(9));
+        let _worker = fx.worker_with(config).await;
+        let (silent, healthy) = (fx.server(8), fx.server(9));
         silent.behave(Manner::Silent);
-        told(&ground, "slow", 1100, 8).await;
-        let begun = Instant::now();
-        told(&ground, "other", 1, 9).await;
-        until(|| asked.queries() > 0).await;
-        assert!(begun.elapsed() < Duration::from_secs(5), "{:?}", begun.elapsed());
+        request_refreshes(&fx, "slow", 1100, 8).await;
+        let start = Instant::now();
+        request_refreshes(&fx, "other", 1, 9).await;
+        until(|| healthy.queries() > 0).await;
+        assert!(start.elapsed() < Duration::from_secs(5), "{:?}", start.elapsed());
     });
 }

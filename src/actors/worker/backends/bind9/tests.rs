@@ -1,4 +1,4 @@
-//! The driver against a control channel that answers as told.
+//! Tests of the BIND 9 driver against a scripted control channel.
 
 use super::super::rndc::fake_channel::{FakeChannel, SECRET};
 use super::super::target;
@@ -30,7 +30,7 @@ fn driver(channel: &FakeChannel, options: &[(&str, &str)]) -> Bind9 {
 const MASTERS: &str = "192.0.2.1 port 5354; 2001:db8::1 port 53;";
 
 #[tokio::test]
-async fn a_missing_zone_is_added_with_all_masters() {
+async fn missing_zone_is_added_with_all_masters() {
     let channel = channel(|command| match command.split(' ').next() {
         Some("showzone") => failed("not found", "no matching zone 'example.org' in any view"),
         _ => done(""),
@@ -48,7 +48,7 @@ async fn a_missing_zone_is_added_with_all_masters() {
 }
 
 #[tokio::test]
-async fn a_zone_with_the_right_masters_is_left_alone() {
+async fn zone_with_matching_masters_is_unchanged() {
     for shown in [
         "zone \"example.org\" { type slave; file \"f\"; masters { 192.0.2.1 port 5354; 2001:db8::1; }; };",
         "zone \"example.org\" in \"inner\" { type secondary; primaries port 5354 { 2001:db8::1 port 53; 192.0.2.1 key \"k\"; }; };",
@@ -61,7 +61,7 @@ async fn a_zone_with_the_right_masters_is_left_alone() {
 }
 
 #[tokio::test]
-async fn other_masters_are_repaired_in_place() {
+async fn wrong_masters_are_fixed_with_modzone() {
     let channel = channel(|_| {
         done("zone \"example.org\" { type slave; file \"f\"; masters { 192.0.2.1 port 5354; }; };")
     })
@@ -73,16 +73,16 @@ async fn other_masters_are_repaired_in_place() {
 }
 
 #[tokio::test]
-async fn a_silent_master_becomes_the_last_one() {
+async fn unresponsive_master_is_moved_last() {
     let shown =
         r#"zone "example.org" { type slave; file "f"; masters { 192.0.2.1 port 5354; 2001:db8::1; }; };"#;
     let channel =
         channel(move |command| if command.starts_with("showzone") { done(shown) } else { done("") }).await;
-    let turned = driver(&channel, &[]).turn_from(&zone("example.org."), &[silent()]).await;
-    assert_eq!(turned, Ok(Effect::Changed));
+    let reordered = driver(&channel, &[]).turn_from(&zone("example.org."), &[silent()]).await;
+    assert_eq!(reordered, Ok(Effect::Changed));
     let file = r#"file "slave.example.org.a86dba58-0043-4cc6-a1bb-69d5e86f3ca3"; };"#;
-    let order = "2001:db8::1 port 53; 192.0.2.1 port 5354;";
-    let modified = format!("modzone example.org  {{ type slave; masters {{ {order}}}; {file}");
+    let action = "2001:db8::1 port 53; 192.0.2.1 port 5354;";
+    let modified = format!("modzone example.org  {{ type slave; masters {{ {action}}}; {file}");
     assert_eq!(channel.commands(), ["showzone example.org ", &*modified]);
 }
 
@@ -91,7 +91,7 @@ fn silent() -> HostPort {
 }
 
 #[tokio::test]
-async fn what_is_not_as_it_should_be_or_asks_another_master_first_is_not_turned() {
+async fn masters_are_reordered_only_when_it_helps() {
     for shown in [
         r#"zone "example.org" { type slave; file "f"; masters { 2001:db8::1; 192.0.2.1 port 5354; }; };"#,
         r#"zone "example.org" { type slave; file "f"; masters { 192.0.2.1 port 5354; }; };"#,
@@ -99,16 +99,16 @@ async fn what_is_not_as_it_should_be_or_asks_another_master_first_is_not_turned(
         r#"zone "example.org" { type master; file "f"; };"#,
     ] {
         let channel = channel(move |_| done(shown)).await;
-        let turned = driver(&channel, &[]).turn_from(&zone("example.org."), &[silent()]).await;
-        assert_eq!((turned, channel.commands().len()), (Ok(Effect::Unchanged), 1));
+        let reordered = driver(&channel, &[]).turn_from(&zone("example.org."), &[silent()]).await;
+        assert_eq!((reordered, channel.commands().len()), (Ok(Effect::Unchanged), 1));
     }
     let channel = channel(|_| failed("not found", "no matching zone 'example.org' in any view")).await;
-    let turned = driver(&channel, &[]).turn_from(&zone("example.org."), &[silent()]).await;
-    assert_eq!((turned, channel.commands().len()), (Ok(Effect::Unchanged), 1));
+    let reordered = driver(&channel, &[]).turn_from(&zone("example.org."), &[silent()]).await;
+    assert_eq!((reordered, channel.commands().len()), (Ok(Effect::Unchanged), 1));
 }
 
 #[tokio::test]
-async fn a_zone_of_another_type_is_not_touched() {
+async fn non_secondary_zone_is_a_conflict() {
     let channel = channel(|_| done("zone \"example.org\" { type primary; file \"f\"; };")).await;
     let error = driver(&channel, &[]).ensure_zone(&zone("example.org.")).await.unwrap_err();
     assert!(matches!(error, BackendError::Conflict { .. }) && !error.is_retryable());
@@ -118,7 +118,7 @@ async fn a_zone_of_another_type_is_not_touched() {
 }
 
 #[tokio::test]
-async fn a_zone_that_appears_meanwhile_counts_as_added() {
+async fn concurrently_added_zone_counts_as_added() {
     let channel = channel(|command| match command.split(' ').next() {
         Some("showzone") => failed("not found", ""),
         _ => failed("already exists", ""),
@@ -128,7 +128,7 @@ async fn a_zone_that_appears_meanwhile_counts_as_added() {
 }
 
 #[tokio::test]
-async fn deleting_is_done_once_the_zone_is_gone() {
+async fn delete_is_idempotent() {
     let channel = channel(|command| match command {
         "showzone gone.example " => failed("not found", "no matching zone 'gone.example' in any view"),
         "showzone example.org " => done("zone \"example.org\" { type slave; masters { 192.0.2.1; }; };"),
@@ -147,7 +147,7 @@ async fn deleting_is_done_once_the_zone_is_gone() {
 }
 
 #[tokio::test]
-async fn what_the_server_says_is_passed_on() {
+async fn server_errors_are_propagated() {
     let refusing = channel(|command| match command.split(' ').next() {
         Some("showzone") => failed("not found", ""),
         _ => failed("permission denied", "allow-new-zones is off"),
@@ -168,7 +168,7 @@ async fn what_the_server_says_is_passed_on() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_away_is_tried_again_later() {
+async fn unreachable_server_is_retryable() {
     let channel = channel(|_| done("")).await;
     let other = driver(&channel, &[("rndc_key_secret", "b3RoZXI=")]);
     let error = other.ensure_absent(&zone("example.org."), false).await.unwrap_err();
@@ -176,7 +176,7 @@ async fn a_server_that_is_away_is_tried_again_later() {
 }
 
 #[tokio::test]
-async fn names_cannot_break_out_of_the_command() {
+async fn zone_names_cannot_inject_commands() {
     assert_eq!(
         quoted(&zone("0/25.2.0.192.in-addr.arpa.").name),
         Ok("\"0/25.2.0.192.in-addr.arpa\"".to_owned())
@@ -193,7 +193,7 @@ async fn names_cannot_break_out_of_the_command() {
 }
 
 #[test]
-fn wrong_options_are_named() {
+fn invalid_options_are_rejected() {
     for (option, value) in
         [("rndc_port", "x"), ("rndc_timeout", "-1"), ("view", "a b"), ("rndc_key_secret", "?")]
     {

@@ -1,7 +1,9 @@
-//! The keys of BIND's control channel: which algorithms there are, how a message is signed and how a signature is checked.
+//! HMAC keys for BIND's control channel: algorithms, signing and verification.
 //!
-//! Invariants: a signature has the fixed width the protocol asks for (base64, cut or filled up with zero bytes);
-//! comparison takes the same time wherever the first difference is; a secret is never printed.
+//! Invariants:
+//! - Signatures are base64, truncated or zero-padded to the protocol's fixed width.
+//! - Verification runs in constant time.
+//! - Secrets are never printed.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,47 +13,31 @@ use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, Mac};
 use thiserror::Error;
 
-/// Width of an HMAC-MD5 signature on the wire.
 const MD5_WIDTH: usize = 22;
-/// Width of every HMAC-SHA signature on the wire, the algorithm byte before it not counted.
+/// Width of an HMAC-SHA signature on the wire, excluding the leading algorithm byte.
 const SHA_WIDTH: usize = 88;
 
-/// Why a key cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum KeyError {
-    /// The algorithm is none of the six that the control channel knows.
+    /// The algorithm is not one of the six that the control channel supports.
     #[error("unknown key algorithm {name:?}")]
-    UnknownAlgorithm {
-        /// As it was written.
-        name: String,
-    },
-    /// The secret is empty or not base64.
+    UnknownAlgorithm { name: String },
     #[error("the secret of key {key:?} is not base64")]
-    BadSecret {
-        /// Name of the key.
-        key: String,
-    },
+    BadSecret { key: String },
 }
 
-/// The signature algorithms of the control channel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Algorithm {
-    /// HMAC-MD5.
     Md5,
-    /// HMAC-SHA-1.
     Sha1,
-    /// HMAC-SHA-224.
     Sha224,
-    /// HMAC-SHA-256.
     Sha256,
-    /// HMAC-SHA-384.
     Sha384,
-    /// HMAC-SHA-512.
     Sha512,
 }
 
 impl Algorithm {
-    /// The byte that names the algorithm before an HMAC-SHA signature; HMAC-MD5 has a field of its own instead.
+    /// The algorithm byte that precedes an HMAC-SHA signature. HMAC-MD5 uses a separate field instead.
     pub(super) const fn code(self) -> u8 {
         match self {
             Self::Md5 => 157,
@@ -63,7 +49,6 @@ impl Algorithm {
         }
     }
 
-    /// Name of the field that carries the signature.
     pub(super) const fn field(self) -> &'static str {
         match self {
             Self::Md5 => "hmd5",
@@ -82,7 +67,7 @@ impl Algorithm {
 impl FromStr for Algorithm {
     type Err = KeyError;
 
-    /// Takes `hmac-sha256` and `sha256`, in any case.
+    /// Accepts names like `hmac-sha256` and `sha256`, case-insensitively.
     fn from_str(text: &str) -> Result<Self, KeyError> {
         let lower = text.trim().to_ascii_lowercase();
         match lower.strip_prefix("hmac-").unwrap_or(&lower) {
@@ -97,7 +82,7 @@ impl FromStr for Algorithm {
     }
 }
 
-/// A shared key of a control channel. The name is for messages only, the protocol does not carry it.
+/// A control channel key. The name appears only in error messages; the protocol does not transmit it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Key {
     name: String,
@@ -106,10 +91,10 @@ pub struct Key {
 }
 
 impl Key {
-    /// A key from its parts as they stand in a configuration file; `secret` is base64, white space in it is ignored.
+    /// Creates a key from its configuration values. `secret` is base64 and may contain whitespace.
     ///
     /// # Errors
-    /// The algorithm is unknown, or the secret is empty or not base64.
+    /// If the algorithm is unknown, or the secret is empty or not base64.
     pub fn new(name: &str, algorithm: &str, secret: &str) -> Result<Self, KeyError> {
         let algorithm = algorithm.parse()?;
         let compact: String = secret.split_whitespace().collect();
@@ -119,19 +104,17 @@ impl Key {
         }
     }
 
-    /// The algorithm.
     #[must_use]
     pub const fn algorithm(&self) -> Algorithm {
         self.algorithm
     }
 
-    /// The name.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// The content of the signature field for `data`.
+    /// Returns the value of the signature field for `data`.
     pub(super) fn signature(&self, data: &[u8]) -> Vec<u8> {
         let mut text = STANDARD.encode(self.digest(data)).into_bytes();
         text.resize(self.algorithm.width(), 0);
@@ -141,7 +124,7 @@ impl Key {
         text
     }
 
-    /// True if `field` is the content of a signature field made with this key for `data`.
+    /// Returns true if `field` is this key's signature of `data`.
     pub(super) fn verifies(&self, data: &[u8], field: &[u8]) -> bool {
         let expected = self.signature(data);
         expected.len() == field.len()
@@ -181,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_read_as_configuration_files_write_it() {
+    fn key_parses_config_file_values() {
         let key = Key::new("k", "HMAC-SHA256", "MTIz NDU2\n").unwrap();
         assert_eq!((key.algorithm(), key.secret.as_slice()), (Algorithm::Sha256, b"123456".as_slice()));
         assert_eq!(format!("{key:?}"), r#"Key { name: "k", algorithm: Sha256, .. }"#);
@@ -192,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn signatures_have_the_width_of_the_protocol() {
+    fn signatures_have_the_fixed_wire_width() {
         for (algorithm, width, first) in
             [("md5", 22, b'3'), ("sha1", 89, 161), ("sha224", 89, 162), ("sha256", 89, 163)]
                 .into_iter()

@@ -1,4 +1,4 @@
-//! A control channel on a loopback port that answers as a function says: the peer of the tests.
+//! A scripted rndc control channel on a loopback port, for tests.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,12 +10,11 @@ use tokio::net::{TcpListener, TcpStream};
 use super::wire::{Table, open, seal};
 use super::{Key, Reply};
 
-/// The key of every fake channel.
 pub(crate) const SECRET: &str = "MTIzNDU2Nzg5MGFiY2RlZg==";
 
 type Answer = dyn Fn(&str) -> Reply + Send + Sync;
 
-/// The channel; stops when dropped.
+/// Stops listening when dropped.
 pub(crate) struct FakeChannel {
     port: u16,
     commands: Arc<Mutex<Vec<String>>>,
@@ -41,7 +40,7 @@ impl FakeChannel {
         self.port
     }
 
-    /// The commands since the last time this was asked.
+    /// Returns the commands received since the previous call.
     pub(crate) fn commands(&self) -> Vec<String> {
         std::mem::take(&mut self.commands.lock())
     }

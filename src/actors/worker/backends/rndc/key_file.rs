@@ -1,7 +1,8 @@
-//! Reads keys from rndc's files: `rndc.key` (one `key` statement) and `rndc.conf` (several, with `options` and `server`).
+//! Reads keys from `rndc.key` (one `key` statement) and `rndc.conf` (several, with `options` and `server`).
 //!
-//! Invariants: only what decides about the key is understood, every other statement is skipped; malformed text is an
-//! error that says what is missing.
+//! Invariants:
+//! - Statements that do not affect key selection are ignored.
+//! - Errors for malformed files say what is missing.
 
 use std::collections::HashMap;
 
@@ -10,36 +11,23 @@ use thiserror::Error;
 use super::auth::{Key, KeyError};
 use super::syntax::{self, SyntaxError};
 
-/// Why no key could be taken from a file.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum KeyFileError {
-    /// The text is malformed.
     #[error(transparent)]
     Syntax(#[from] SyntaxError),
-    /// No `key` statement at all.
-    #[error("there is no key in it")]
+    #[error("the file defines no key")]
     NoKey,
-    /// Several keys, and nothing says which.
-    #[error("it has several keys and no default-key")]
+    #[error("the file defines several keys and no default-key")]
     WhichKey,
-    /// The key that is named is not there.
-    #[error("key {name:?} is not in it")]
-    Missing {
-        /// Name of the key.
-        name: String,
-    },
-    /// A `key` statement without algorithm or secret.
+    #[error("key {name:?} is not defined in the file")]
+    Missing { name: String },
     #[error("key {name:?} lacks its algorithm or its secret")]
-    Incomplete {
-        /// Name of the key.
-        name: String,
-    },
-    /// Algorithm or secret cannot be used.
+    Incomplete { name: String },
     #[error(transparent)]
     Key(#[from] KeyError),
 }
 
-/// The files that the text includes; none if it is malformed, which reading the keys will tell.
+/// Returns the paths of all `include` statements. Malformed text yields none; [`key_from_text`] reports the error.
 #[must_use]
 pub fn included_files(text: &str) -> Vec<String> {
     let statements = syntax::parse(text).unwrap_or_default();
@@ -50,11 +38,10 @@ pub fn included_files(text: &str) -> Vec<String> {
     includes.collect()
 }
 
-/// Picks the key for the server at `host` from the text of a key or configuration file: the one its `server` statement
-/// names, else the `default-key`, else the only one.
+/// Selects the key for `host`: the one in its `server` statement, else the `default-key`, else the only key.
 ///
 /// # Errors
-/// The text is malformed, no key can be picked, or the key cannot be used.
+/// If the text is malformed, no key can be selected or the key is invalid.
 pub fn key_from_text(text: &str, host: &str) -> Result<Key, KeyFileError> {
     let mut keys: Vec<(String, HashMap<String, String>)> = Vec::new();
     let (mut default, mut for_host) = (None, None);
@@ -98,7 +85,7 @@ mod tests {
     "#;
 
     #[test]
-    fn a_key_file_has_one_key() {
+    fn single_key_is_selected() {
         let key =
             key_from_text("key \"rndc-key\" {\n\talgorithm hmac-sha512;\n\tsecret \"c2VjcmV0\";\n};\n", "h")
                 .unwrap();
@@ -106,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_configuration_file_picks_by_server_then_by_default() {
+    fn server_key_takes_precedence_over_default_key() {
         assert_eq!(key_from_text(CONF, "127.0.0.1").unwrap().name(), "a");
         assert_eq!(key_from_text(CONF, "NS2.example").unwrap(), Key::new("b", "md5", "Yg==").unwrap());
         let without = CONF.replace("default-key \"a\";", "");
@@ -116,14 +103,14 @@ mod tests {
     }
 
     #[test]
-    fn included_files_are_named() {
+    fn includes_are_listed() {
         let text = "include \"/etc/bind/rndc.key\"; options { default-key k; }; include other;";
         assert_eq!(included_files(text), ["/etc/bind/rndc.key", "other"]);
         assert!(included_files("include \"x").is_empty());
     }
 
     #[test]
-    fn broken_files_say_what_is_wrong() {
+    fn malformed_files_return_specific_errors() {
         assert_eq!(key_from_text("", "h"), Err(KeyFileError::NoKey));
         let incomplete = key_from_text("key k { algorithm hmac-md5; };", "h");
         assert_eq!(incomplete, Err(KeyFileError::Incomplete { name: "k".to_owned() }));
@@ -138,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_file_does_not_tell_its_secret() {
+    fn syntax_error_does_not_leak_the_secret() {
         for broken in [
             "key k {\n algorithm hmac-md5; secret \"czNjcjN0\" };",
             "key k {\n algorithm hmac-md5; secret \"czNjcjN0; };",
@@ -153,7 +140,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn any_text_is_read_or_refused(text in "(key|options|server|default-key|algorithm|hmac-md5|secret|a|[{};\"#/* \n])*") {
+        fn arbitrary_text_never_panics(text in "(key|options|server|default-key|algorithm|hmac-md5|secret|a|[{};\"#/* \n])*") {
             let _ = key_from_text(&text, "a");
         }
     }

@@ -1,10 +1,11 @@
-//! One conversation with a control channel: connect, learn the nonce, then any number of commands.
+//! One control channel connection: connects, obtains the nonce, then runs any number of commands.
 //!
-//! `named` answers many commands on one connection under the nonce of the first; it closes a connection that is silent
-//! for about half a minute, older versions every connection after one minute.
+//! `named` keeps the first nonce for the whole connection. It closes a connection after about 30 s of inactivity, and
+//! older versions close every connection after 60 s.
 //!
-//! Invariants: a reply is used only if it is signed with the key and repeats the serial and the nonce of the request;
-//! after any error the session must not be used again (the caller drops it). Time limits are the caller's.
+//! Invariants:
+//! - A reply is accepted only if it is signed with the key and echoes the request's serial and nonce.
+//! - The caller applies timeouts, and must drop the session after any error.
 
 use std::io;
 use std::sync::Arc;
@@ -20,66 +21,46 @@ use super::auth::Key;
 use super::wire::{self, Table, WireError};
 use crate::clock::Clock;
 
-/// Longest request that `named` reads.
+/// Largest request that `named` accepts.
 const MAX_REQUEST: usize = 32 * 1024;
-/// Longest reply that is read.
 const MAX_REPLY: usize = 1024 * 1024;
-/// Seconds for which a request is valid.
-const VALID_FOR: u64 = 60;
+/// Validity of a request, in seconds.
+const REQUEST_LIFETIME_SECS: u64 = 60;
 
-/// What can go wrong between asking and answering.
 #[derive(Debug, Error)]
 pub enum SessionError {
-    /// No connection could be made.
     #[error("cannot connect: {source}")]
-    Connect {
-        /// What the system said.
-        source: io::Error,
-    },
-    /// The connection broke, or the frame on it was oversized.
+    Connect { source: io::Error },
+    /// The connection broke or a frame was too large.
     #[error("connection failed: {source}")]
-    Io {
-        /// What the system said.
-        source: io::Error,
-    },
-    /// The peer hung up instead of answering: it does that to wrong keys, clocks far off, and addresses not allowed.
+    Io { source: io::Error },
+    /// The server closed the connection without replying, as it does for a wrong key, clock skew or a disallowed
+    /// address.
     #[error(
         "the server closed the connection without an answer (wrong key, clock skew or address not allowed)"
     )]
     Closed,
-    /// The request is longer than the server reads.
     #[error("the command is too long ({length} bytes)")]
-    TooLong {
-        /// Bytes of the message.
-        length: usize,
-    },
-    /// The reply is malformed or not signed with the key.
+    TooLong { length: usize },
     #[error("bad reply: {source}")]
     Wire {
-        /// What is wrong with it.
         #[from]
         source: WireError,
     },
-    /// The reply lacks a field, or one of its fields does not fit the request.
+    /// A field of the reply is missing or does not match the request.
     #[error("bad reply: {field} is missing or wrong")]
-    Field {
-        /// Name of the field.
-        field: &'static str,
-    },
+    Field { field: &'static str },
 }
 
-/// What the server said to a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reply {
     /// The server's result code; 0 is success, other numbers differ between versions.
     pub result: u32,
-    /// The text of the result if it is no success.
+    /// The error text, if the command failed.
     pub error: Option<String>,
-    /// Output of the command.
     pub text: Option<String>,
 }
 
-/// An open connection that knows its nonce.
 #[derive(Debug)]
 pub(super) struct Session {
     frames: Framed<TcpStream, LengthDelimitedCodec>,
@@ -111,19 +92,17 @@ impl Session {
         Ok(session)
     }
 
-    /// When the connection was made.
     pub(super) const fn opened(&self) -> Instant {
         self.opened
     }
 
-    /// When the last reply came.
+    /// Time of the last reply.
     pub(super) const fn used(&self) -> Instant {
         self.used
     }
 
-    /// Runs one command and waits for its reply.
     pub(super) async fn command(&mut self, command: &str) -> Result<Reply, SessionError> {
-        // The server refuses a pair of serial and second it has seen before: every request takes a new serial.
+        // The server treats a repeated serial within one second as a replay.
         self.serial = self.serial.wrapping_add(1);
         let message = wire::seal(&self.key, &self.request(command))?;
         if message.len() > MAX_REQUEST {
@@ -144,7 +123,7 @@ impl Session {
         let mut control = Table::default()
             .with("_ser", u64::from(self.serial))
             .with("_tim", now)
-            .with("_exp", now.saturating_add(VALID_FOR));
+            .with("_exp", now.saturating_add(REQUEST_LIFETIME_SECS));
         if let Some(nonce) = self.nonce {
             control = control.with("_nonce", u64::from(nonce));
         }
@@ -167,7 +146,7 @@ impl Session {
         let error = data.text("err");
         let result = match (data.number("result"), &error) {
             (Some(result), _) => result,
-            // Versions before 9.11 send no number.
+            // BIND before 9.11 sends no result code.
             (None, None) => 0,
             (None, Some(_)) => u32::MAX,
         };

@@ -1,21 +1,20 @@
-//! The syntax of named.conf: words, quoted strings, braces, semicolons; comments as in C, C++ and shell.
+//! Parser for named.conf syntax: words, quoted strings, braces, semicolons, and C, C++ and shell comments.
 //!
-//! Invariants: malformed text is an error that says in which line reading stopped, never a panic; no word of the text is
-//! in it, because any may be a secret.
+//! Invariant: malformed text never panics. The error gives the line number but quotes no input, which may contain
+//! secrets.
 
 use std::collections::HashMap;
 
 use thiserror::Error;
 
-/// The text ends within a string, a comment or a statement, or its braces do not pair up.
+/// An unterminated string, comment or statement, or unbalanced braces.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error("malformed near line {line}")]
 pub struct SyntaxError {
-    /// The line where reading stopped, counted from 1.
+    /// Line at which parsing stopped, starting at 1.
     pub line: usize,
 }
 
-/// Splits a text into its statements.
 pub(crate) fn parse(text: &str) -> Result<Vec<Statement>, SyntaxError> {
     statements(&tokens(text)?)
 }
@@ -66,7 +65,7 @@ fn tokens(text: &str) -> Result<Vec<Token>, SyntaxError> {
     }
 }
 
-/// How many lines end between the beginning of `text` and `rest`, which is its end.
+/// Counts the newlines in `text` before its suffix `rest`.
 fn lines(text: &str, rest: &str) -> usize {
     let passed = text.len().saturating_sub(rest.len());
     text.bytes().take(passed).filter(|byte| *byte == b'\n').count()
@@ -81,21 +80,20 @@ fn punctuation(c: char) -> Option<Kind> {
     }
 }
 
-/// The words up to a semicolon, and what stood in braces.
+/// A semicolon-terminated statement with an optional block in braces.
 #[derive(Debug, Default)]
 pub(crate) struct Statement {
-    /// What stands outside the braces.
+    /// The words outside the block.
     pub(crate) words: Vec<String>,
     block: Vec<Token>,
 }
 
 impl Statement {
-    /// The statements of the block.
     pub(crate) fn inner(&self) -> Result<Vec<Self>, SyntaxError> {
         statements(&self.block)
     }
 
-    /// The simple statements of the block: first word to second word.
+    /// Maps the first word of each statement in the block to its second word.
     pub(crate) fn settings(&self) -> Result<HashMap<String, String>, SyntaxError> {
         let pairs = self.inner()?.into_iter().filter_map(|statement| {
             let mut words = statement.words.into_iter();

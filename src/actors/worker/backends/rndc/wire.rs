@@ -1,10 +1,11 @@
-//! The message format of BIND's control channel: nested tables of named binary values, signed as a whole.
+//! Wire format of BIND's control channel: nested tables of named binary values, signed as a whole.
 //!
-//! A message is the version (32 bits, 1), the table `_auth` with the signature, and everything signed by it. It travels
-//! behind a 32-bit length that the caller adds and removes.
+//! A message consists of a 32-bit version (1), the `_auth` table with the signature, and the signed body. The caller
+//! handles the 32-bit length prefix.
 //!
-//! Invariants: nothing received is believed before its signature was checked; no input makes this panic, recurse
-//! deeply or allocate more than a small multiple of its own size.
+//! Invariants:
+//! - The body is parsed only after its signature has been verified.
+//! - No input causes a panic, deep recursion or allocation beyond a small multiple of its size.
 
 use thiserror::Error;
 
@@ -14,48 +15,35 @@ const VERSION: u32 = 1;
 const BINARY: u8 = 1;
 const TABLE: u8 = 2;
 const LIST: u8 = 3;
-/// Deepest nesting that is read; real messages have two levels.
+/// Real messages nest two levels deep.
 const MAX_DEPTH: usize = 8;
 
-/// Why bytes are not an acceptable message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum WireError {
-    /// The message ends inside a value.
-    #[error("the message is cut short")]
+    #[error("the message is truncated")]
     CutShort,
-    /// Another version of the protocol.
     #[error("protocol version {version} is not known")]
-    UnknownVersion {
-        /// As received.
-        version: u32,
-    },
-    /// A value of a type that does not exist.
+    UnknownVersion { version: u32 },
     #[error("value type {tag} is not known")]
-    UnknownType {
-        /// As received.
-        tag: u8,
-    },
-    /// Tables within tables beyond reason.
+    UnknownType { tag: u8 },
     #[error("values are nested too deeply")]
     TooDeep,
-    /// A name or value too long for its length field.
     #[error("a name or value is too long")]
     TooLong,
-    /// The first entry is not the signature, or the signature is not made with the key.
+    /// The first entry is not a signature, or the signature does not match the key.
     #[error("the signature is missing or wrong")]
     BadSignature,
 }
 
-/// A value of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Value {
-    /// Text and numbers, too, are bytes; numbers are decimal.
+    /// Also used for text and for numbers, which are in decimal.
     Binary(Vec<u8>),
     Table(Table),
     List(Vec<Self>),
 }
 
-/// Named values in the order of the wire.
+/// Named values in wire order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Table(Vec<(Vec<u8>, Value)>);
 
@@ -83,7 +71,7 @@ impl Table {
         }
     }
 
-    /// Text, with a replacement character for what is not UTF-8.
+    /// Decodes a value as UTF-8, lossily.
     pub(super) fn text(&self, name: &str) -> Option<String> {
         self.bytes(name).map(|bytes| String::from_utf8_lossy(bytes).into_owned())
     }
@@ -111,7 +99,7 @@ impl From<Table> for Value {
     }
 }
 
-/// Writes `body`, signed with `key`.
+/// Encodes `body` and signs it with `key`.
 pub(super) fn seal(key: &Key, body: &Table) -> Result<Vec<u8>, WireError> {
     let mut signed = Vec::new();
     write_table(&mut signed, body)?;
@@ -124,7 +112,7 @@ pub(super) fn seal(key: &Key, body: &Table) -> Result<Vec<u8>, WireError> {
     Ok(message)
 }
 
-/// Reads a message and returns what its signature covers.
+/// Verifies a message's signature and decodes its body.
 pub(super) fn open(key: &Key, message: &[u8]) -> Result<Table, WireError> {
     let mut input = Input(message);
     let version = input.number()?;
@@ -173,7 +161,7 @@ fn write_value(out: &mut Vec<u8>, value: &Value) -> Result<(), WireError> {
     Ok(())
 }
 
-/// What is left to read.
+/// The unread part of a message.
 struct Input<'a>(&'a [u8]);
 
 impl<'a> Input<'a> {

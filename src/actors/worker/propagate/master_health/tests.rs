@@ -1,4 +1,4 @@
-//! Masters in memory, on a paused clock.
+//! Tests of master probing, with in-memory servers and a paused clock.
 
 use std::collections::BTreeMap;
 
@@ -9,63 +9,63 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::*;
-use crate::actors::worker::propagate::tsig::Signers;
+use crate::actors::worker::propagate::tsig::SignerCache;
 use crate::clock::Clock;
 use crate::config::Config;
 use crate::dns::fake_server::{FakeNet, Manner, TransferSource};
 use crate::domain::ids::TargetId;
 use crate::store::Store;
 
-struct Nothing;
+struct NoZones;
 
 #[async_trait]
-impl TransferSource for Nothing {
+impl TransferSource for NoZones {
     async fn transfer(&self, _zone: &Name) -> Option<Vec<Record>> {
         None
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_does_not_answer_is_silent_until_it_has_answered_again() {
-    let net = FakeNet::new(Arc::new(Nothing));
+async fn master_is_unresponsive_until_it_answers_again() {
+    let net = FakeNet::new(Arc::new(NoZones));
     let store = Store::open("sqlite::memory:").await.unwrap();
-    let tools = Tools {
-        signers: Signers::new(store.clone(), Clock::system()),
-        masters: Masters::default(),
+    let ctx = PropagationContext {
+        signers: SignerCache::new(store.clone(), Clock::system()),
+        masters: MasterHealth::default(),
         store,
         exchange: Arc::new(net.clone()),
         config: Config::default().worker,
         tasks: TaskTracker::new(),
         stop: CancellationToken::new(),
     };
-    let place = |number: u8| HostPort::new(format!("192.0.2.{number}"), 5354);
+    let addr = |number: u8| HostPort::new(format!("192.0.2.{number}"), 5354);
     let target = Target {
         id: TargetId::random(),
         driver: "fake".to_owned(),
         description: None,
-        masters: vec![place(1), place(2), place(3)],
+        masters: vec![addr(1), addr(2), addr(3)],
         options: BTreeMap::new(),
         tsigkey_id: None,
     };
     let zone = Name::parse("example.org.").unwrap();
-    let ask = || tools.masters.silent(&tools, &target, &zone);
-    let [_well, refusing, still] = [1, 2, 3].map(|number| net.server(&place(number)));
+    let probe = || ctx.masters.unresponsive(&ctx, &target, &zone);
+    let [_healthy, refusing, hung] = [1, 2, 3].map(|number| net.server(&addr(number)));
     refusing.behave(Manner::Refusing);
-    still.behave(Manner::Silent);
-    // Many ask at once, and each master is asked once for all of them, the silent one twice.
-    for silent in futures::future::join_all((0..50).map(|_| ask())).await {
-        assert_eq!(silent, [place(3)]);
+    hung.behave(Manner::Silent);
+    // Concurrent callers share one probe: one query per master, two for the unresponsive one.
+    for silent in futures::future::join_all((0..50).map(|_| probe())).await {
+        assert_eq!(silent, [addr(3)]);
     }
-    assert_eq!((refusing.queries(), still.queries()), (1, 2));
-    still.behave(Manner::Normal);
-    assert_eq!(ask().await, [place(3)], "it was silent a moment ago");
-    assert!(tools.masters.were_silent(&target));
-    tokio::time::advance(SILENT_FOR).await;
-    still.behave(Manner::Silent);
-    let mut asking = Box::pin(ask());
-    assert!(tokio::time::timeout(Duration::from_millis(10), &mut asking).await.is_err());
-    assert_eq!(ask().now_or_never().unwrap_or_default(), [place(3)], "somebody else is asking it");
-    still.behave(Manner::Normal);
-    assert_eq!(asking.await, []);
-    assert!(!tools.masters.were_silent(&target));
+    assert_eq!((refusing.queries(), hung.queries()), (1, 2));
+    hung.behave(Manner::Normal);
+    assert_eq!(probe().await, [addr(3)], "the failed probe is still cached");
+    assert!(ctx.masters.any_unresponsive(&target));
+    tokio::time::advance(UNRESPONSIVE_TTL).await;
+    hung.behave(Manner::Silent);
+    let mut probing = Box::pin(probe());
+    assert!(tokio::time::timeout(Duration::from_millis(10), &mut probing).await.is_err());
+    assert_eq!(probe().now_or_never().unwrap_or_default(), [addr(3)], "another probe is in flight");
+    hung.behave(Manner::Normal);
+    assert_eq!(probing.await, []);
+    assert!(!ctx.masters.any_unresponsive(&target));
 }

@@ -1,4 +1,4 @@
-//! Removals that a new zone of the same name overtakes at any point.
+//! Tests of removals that race with a new zone of the same name.
 
 use std::collections::BTreeMap;
 
@@ -59,18 +59,18 @@ async fn create(store: &Store, pool_id: PoolId, progress: Progress) -> ZoneSpec 
 }
 
 #[tokio::test]
-async fn a_removal_removes() {
+async fn removes_zone_without_successor() {
     let (store, backend, zone) = (store().await, FakeBackend::default(), spec());
     backend.ensure_zone(&zone).await.unwrap();
     create(&store, PoolId::random(), Progress::created()).await;
     create(&store, PoolId::DEFAULT, Progress::created().deleting()).await;
     let mut removal = Removal::new(zone.clone(), PoolId::DEFAULT, false);
     assert_eq!(removal.attempt(&store, &backend).await, Ok(()));
-    assert!(!backend.has(&zone.name), "neither another pool nor a zone that goes, too, keeps it");
+    assert!(!backend.has(&zone.name), "zones in other pools or being deleted are not successors");
 }
 
 #[tokio::test]
-async fn a_late_removal_is_dropped() {
+async fn late_removal_is_skipped() {
     let (store, backend, zone) = (store().await, FakeBackend::default(), spec());
     backend.ensure_zone(&zone).await.unwrap();
     create(&store, PoolId::DEFAULT, Progress::created()).await;
@@ -81,7 +81,7 @@ async fn a_late_removal_is_dropped() {
 }
 
 #[tokio::test]
-async fn an_overtaken_removal_brings_the_new_zone_back() {
+async fn racing_removal_restores_the_successor() {
     let (store, backend, zone) = (store().await, FakeBackend::default(), spec());
     backend.ensure_zone(&zone).await.unwrap();
     backend.follow(Script::Hang);
@@ -98,7 +98,7 @@ async fn an_overtaken_removal_brings_the_new_zone_back() {
 }
 
 #[tokio::test]
-async fn an_attempt_that_was_given_up_may_have_removed() {
+async fn retry_after_failed_attempt_restores_the_successor() {
     let (store, backend, zone) = (store().await, FakeBackend::default(), spec());
     backend.follow(Script::Fail(BackendError::Unreachable { reason: "silence".to_owned() }));
     let mut removal = Removal::new(zone.clone(), PoolId::DEFAULT, false);

@@ -1,4 +1,4 @@
-//! The wire form against requests and replies recorded from `named`, and against broken ones.
+//! Tests of the wire format against messages recorded from `named` and against corrupted ones.
 
 use super::*;
 
@@ -18,7 +18,7 @@ fn bytes(hex: &str) -> Vec<u8> {
     (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect()
 }
 
-/// A message whose body is given as bytes, with a right signature.
+/// Wraps a raw body in a validly signed message.
 fn signed(key: &Key, body: &[u8]) -> Vec<u8> {
     let mut message = seal(key, &Table::default()).unwrap();
     let at = message.len() - key.signature(b"").len();
@@ -28,7 +28,7 @@ fn signed(key: &Key, body: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn every_algorithm_writes_what_named_accepted() {
+fn encoding_matches_recorded_requests() {
     let recorded = recorded();
     assert_eq!(recorded.len(), 6);
     for (key, request, _) in recorded {
@@ -39,11 +39,11 @@ fn every_algorithm_writes_what_named_accepted() {
 }
 
 #[test]
-fn every_algorithm_reads_what_named_wrote() {
+fn recorded_replies_decode() {
     for (key, request, reply) in recorded() {
         let (request, reply) = (open(&key, &request).unwrap(), open(&key, &reply).unwrap());
-        let (asked, control) = (request.table("_ctrl").unwrap(), reply.table("_ctrl").unwrap());
-        assert_eq!(control.number("_ser"), asked.number("_ser"));
+        let (sent, control) = (request.table("_ctrl").unwrap(), reply.table("_ctrl").unwrap());
+        assert_eq!(control.number("_ser"), sent.number("_ser"));
         assert_eq!(control.bytes("_rpl"), Some(b"1".as_slice()));
         assert!(control.number("_nonce").unwrap() > 0);
         assert_eq!(reply.table("_data").unwrap().number("result"), Some(0));
@@ -51,7 +51,7 @@ fn every_algorithm_reads_what_named_wrote() {
 }
 
 #[test]
-fn every_cut_of_a_message_is_refused() {
+fn truncated_messages_are_rejected() {
     for (key, _, reply) in recorded() {
         for length in 0..reply.len() {
             assert!(open(&key, &reply[..length]).is_err(), "cut at {length}");
@@ -60,7 +60,7 @@ fn every_cut_of_a_message_is_refused() {
 }
 
 #[test]
-fn every_changed_bit_is_refused() {
+fn any_bit_flip_is_rejected() {
     for (key, _, reply) in recorded() {
         for at in 0..reply.len() * 8 {
             let mut changed = reply.clone();
@@ -72,7 +72,7 @@ fn every_changed_bit_is_refused() {
 }
 
 #[test]
-fn the_key_and_its_algorithm_must_match() {
+fn wrong_key_or_algorithm_is_rejected() {
     let recorded = recorded();
     for (signer, _, reply) in &recorded {
         let other = Key::new("k", "sha256", "b3RoZXI=").unwrap();
@@ -84,7 +84,7 @@ fn the_key_and_its_algorithm_must_match() {
 }
 
 #[test]
-fn damage_behind_a_right_signature_is_typed() {
+fn malformed_signed_body_returns_specific_errors() {
     let key = Key::new("k", "sha256", SECRET).unwrap();
     let nested = |levels: usize| {
         let mut value = Value::List(Vec::new());
@@ -110,19 +110,19 @@ fn damage_behind_a_right_signature_is_typed() {
 }
 
 #[test]
-fn a_name_too_long_for_the_wire_is_refused() {
+fn oversized_name_is_rejected() {
     let key = Key::new("k", "sha256", SECRET).unwrap();
     assert_eq!(seal(&key, &Table::default().with(&"x".repeat(256), "")), Err(WireError::TooLong));
 }
 
 proptest::proptest! {
     #[test]
-    fn any_body_behind_a_right_signature_is_read_or_refused(
+    fn arbitrary_signed_body_round_trips_or_fails(
         body in proptest::collection::vec(proptest::num::u8::ANY, 0..200),
     ) {
         let key = Key::new("k", "sha256", SECRET).unwrap();
         if let Ok(table) = open(&key, &signed(&key, &body)) {
-            // Whatever was read is written as it was.
+            // Whatever decodes must encode to the same bytes.
             proptest::prop_assert_eq!(seal(&key, &table).unwrap(), signed(&key, &body));
         }
     }
