@@ -1,7 +1,7 @@
-//! What can be said to our own name servers.
+//! RPC messages of the mdns service.
 //!
-//! Invariants: a nudge, to each of them: what they show comes from the database, and they find a change by themselves
-//! if the nudge is lost.
+//! Invariant: a message is only a wake-up, sent to every instance. Zone data comes from the database, and the change
+//! feed covers lost messages.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +10,7 @@ use crate::domain::zone::generation::Generation;
 use crate::rpcs;
 use crate::transport::{Older, Service, codec};
 
-/// Our own name servers, as callers name them.
+/// Marker type for addressing the mdns service.
 #[derive(Debug, Clone, Copy)]
 pub struct Mdns;
 
@@ -22,16 +22,17 @@ rpcs! { Mdns;
     "zone_published" ZonePublished => (), repeatable, key = zone, schema = 2, older = ZonePublishedV1;
 }
 
-/// What DNS is to show of the zone changed: a version of it was published, or it is being withdrawn.
+/// Announces that a version of the zone was published or that the zone is being withdrawn.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ZonePublished {
-    /// The zone.
+    /// Id of the zone.
     pub zone: ZoneId,
-    /// The generation that was published; whoever shows it, or a newer one, need not look. `None` if the zone is being withdrawn.
+    /// The published generation, or `None` for a withdrawal. An instance that has this generation or a newer one skips
+    /// the database read.
     pub generation: Option<Generation>,
 }
 
-/// As it was when it did not say what was published.
+/// Schema version 1, without the generation.
 #[derive(Debug, Serialize, Deserialize)]
 struct ZonePublishedV1 {
     zone: ZoneId,

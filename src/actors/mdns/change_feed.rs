@@ -1,7 +1,9 @@
-//! Following the change feed: what makes up for lost nudges.
+//! Polls the change feed, which covers lost wake-up messages.
 //!
-//! Invariants: every pass looks a little further back than the last one got, since a change may be committed after a
-//! later one, and from time to time as far back as the slowest transaction may have begun; now and then all of the feed is read, so that even a zone whose row is gone does not stay in memory.
+//! Invariants:
+//! - Each pass rereads the last 5 s, because changes can commit out of order.
+//! - Every 30 s a pass rereads 120 s, to cover the slowest transaction.
+//! - Every 10 min a pass reads the whole feed, which also evicts zones whose rows were purged.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -19,28 +21,25 @@ use crate::store::StoreError;
 use crate::store::repo::zones::{self, Published};
 use crate::transport::{Cx, Fault};
 
-/// Steps of the feed read at a time.
-const PAGE: u32 = 1000;
-/// How far back a pass looks, in positions of the feed, which are microseconds unless changes come faster.
+const PAGE_SIZE: u32 = 1000;
+/// In feed positions, which are microseconds unless changes arrive faster than that.
 const OVERLAP: i64 = 5_000_000;
-/// How far back one looks from time to time, and how often that is.
 const LONG_OVERLAP: i64 = 120_000_000;
-const LOOK_BACK_EVERY: Duration = Duration::from_secs(30);
-/// How often all of the feed is read.
-const SWEEP_EVERY: Duration = Duration::from_secs(600);
+const LONG_OVERLAP_INTERVAL: Duration = Duration::from_secs(30);
+const SWEEP_INTERVAL: Duration = Duration::from_secs(600);
 
-/// Keeps the zones in memory up to what is published.
+/// Keeps the in-memory zones in sync with the published ones.
 #[derive(Debug)]
 pub struct Follower {
     loader: Arc<Loader>,
     keys: Arc<Keys>,
-    reached: Mutex<Reached>,
+    cursor: Mutex<Cursor>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Reached {
+struct Cursor {
     position: i64,
-    looked_back: Option<Instant>,
+    last_long_pass: Option<Instant>,
     swept: Option<Instant>,
 }
 
@@ -49,18 +48,19 @@ impl Follower {
         Self {
             loader,
             keys,
-            reached: Mutex::new(Reached { position: i64::MIN, looked_back: None, swept: None }),
+            cursor: Mutex::new(Cursor { position: i64::MIN, last_long_pass: None, swept: None }),
         }
     }
 
-    /// Looks at the keys, reads the feed from where the last pass got, and loads what changed.
+    /// Refreshes the TSIG keys, reads the feed from the last position and loads the changed zones.
     pub(super) async fn catch_up(&self) -> Result<(), StoreError> {
         self.keys.refresh().await?;
-        let Reached { position, looked_back, swept } = *self.reached.lock();
-        let begun = Instant::now();
-        let is_due = |last: Option<Instant>, every| last.is_none_or(|at| begun.duration_since(at) >= every);
-        let (look_back, sweep) = (is_due(looked_back, LOOK_BACK_EVERY), is_due(swept, SWEEP_EVERY));
-        let from = match (sweep, look_back) {
+        let Cursor { position, last_long_pass, swept } = *self.cursor.lock();
+        let started = Instant::now();
+        let is_due = |last: Option<Instant>, every| last.is_none_or(|at| started.duration_since(at) >= every);
+        let (long_pass, sweep) =
+            (is_due(last_long_pass, LONG_OVERLAP_INTERVAL), is_due(swept, SWEEP_INTERVAL));
+        let from = match (sweep, long_pass) {
             (true, _) => i64::MIN,
             (false, true) => position.saturating_sub(LONG_OVERLAP),
             (false, false) => position.saturating_sub(OVERLAP),
@@ -72,18 +72,19 @@ impl Follower {
             let page = self
                 .loader
                 .store()
-                .read(|tx| Box::pin(zones::published_after(tx, position, zone, PAGE)))
+                .read(|tx| Box::pin(zones::published_after(tx, position, zone, PAGE_SIZE)))
                 .await?;
             let Some(last) = page.last() else { break };
             from = (last.position, last.id);
-            served.extend(page.iter().filter(|step| !step.withdrawn).map(|step| step.id));
-            missing.extend(page.iter().filter(|step| step.missing).map(|step| step.id));
-            // A zone is missing until it is in memory: none above it is to deny its names while it loads.
-            self.note(page.iter().filter(|step| step.missing));
-            let complete = page.len() < usize::try_from(PAGE).unwrap_or(usize::MAX);
-            self.load_all(page.iter().filter(|step| self.is_news(step)).map(|step| step.id)).await?;
-            self.note(page.iter().filter(|step| !step.missing && !self.is_news(step)));
-            self.reached.lock().position = last.position;
+            served.extend(page.iter().filter(|entry| !entry.withdrawn).map(|entry| entry.id));
+            missing.extend(page.iter().filter(|entry| entry.missing).map(|entry| entry.id));
+            // Mark zones as missing until they are loaded, so that a parent zone does not return NXDOMAIN for their
+            // names.
+            self.update_missing(page.iter().filter(|entry| entry.missing));
+            let complete = page.len() < usize::try_from(PAGE_SIZE).unwrap_or(usize::MAX);
+            self.load_all(page.iter().filter(|entry| self.needs_load(entry)).map(|entry| entry.id)).await?;
+            self.update_missing(page.iter().filter(|entry| !entry.missing && !self.needs_load(entry)));
+            self.cursor.lock().position = last.position;
             if complete {
                 break;
             }
@@ -93,28 +94,27 @@ impl Follower {
             let mut ids = self.loader.catalog().ids();
             ids.sort_unstable();
             self.load_all(ids.into_iter().filter(|id| !served.contains(id))).await?;
-            self.reached.lock().swept = Some(begun);
+            self.cursor.lock().swept = Some(started);
         }
-        if look_back || sweep {
-            self.reached.lock().looked_back = Some(begun);
+        if long_pass || sweep {
+            self.cursor.lock().last_long_pass = Some(started);
         }
         Ok(())
     }
 
-    /// Notes whether zones are missing.
-    fn note<'s>(&self, steps: impl Iterator<Item = &'s Published>) {
-        for step in steps {
-            self.loader.catalog().missing().set(step.id, step.pool_id, &step.name, step.missing);
+    fn update_missing<'s>(&self, entries: impl Iterator<Item = &'s Published>) {
+        for entry in entries {
+            self.loader.catalog().missing().set(entry.id, entry.pool_id, &entry.name, entry.missing);
         }
     }
 
-    /// True if memory differs from what a step says.
-    fn is_news(&self, step: &Published) -> bool {
-        match self.loader.catalog().zone(step.id) {
-            None => !step.withdrawn,
+    /// Returns true if the in-memory zone differs from the feed entry.
+    fn needs_load(&self, entry: &Published) -> bool {
+        match self.loader.catalog().zone(entry.id) {
+            None => !entry.withdrawn,
             Some(zone) => {
                 let version = zone.version();
-                step.withdrawn || version.serial != step.serial || version.pool_id != step.pool_id
+                entry.withdrawn || version.serial != entry.serial || version.pool_id != entry.pool_id
             }
         }
     }

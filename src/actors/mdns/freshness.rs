@@ -1,7 +1,8 @@
-//! Making sure that an answer is no older than the last committed publish, one look at the database for all who wait.
+//! Ensures that an answer is no older than the last committed publish, with one database read per batch of queries.
 //!
-//! Invariants: a look begins after those it is for have asked; at most one is under way; nobody waits longer than a
-//! second, and if the database does not answer by then, memory has to do.
+//! Invariants:
+//! - A read starts after all queries of its batch have arrived, and only one read is in flight.
+//! - A query waits at most one second, and is then answered from memory.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,10 +11,10 @@ use std::time::Duration;
 use async_trait::async_trait;
 use tokio::sync::oneshot;
 
-use super::ixfr::Changes;
+use super::ixfr::IxfrReader;
 use super::keys::Keys;
 use super::load::{Loader, Stale};
-use super::notify_in::Notified;
+use super::notify_in::NotifyHandler;
 use super::read::StoreReader;
 use crate::dns::authority::Peer;
 use crate::dns::server::{Backing, BackingError, ZoneReader};
@@ -24,42 +25,40 @@ use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
 use crate::sync::batcher::{Batcher, Runner};
 
-/// How long an answer waits for the database.
-const PATIENCE: Duration = Duration::from_secs(1);
-/// Who may wait at once; more are answered from memory.
-const MOST_WAITING: usize = 4096;
+const DATABASE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Queries beyond this limit are answered from memory.
+const MAX_WAITERS: usize = 4096;
 
-/// Told when memory is current; dropped when it cannot be.
-type Asker = oneshot::Sender<()>;
-/// Those who wait, by the name they ask about.
-type Waiting = BTreeMap<Box<[u8]>, (QName, Vec<Asker>)>;
+/// Signalled once memory is current; dropped on failure.
+type Waiter = oneshot::Sender<()>;
+type WaitersByName = BTreeMap<Box<[u8]>, (QName, Vec<Waiter>)>;
 
-/// The database behind the answers.
+/// The responder's access to the database.
 #[derive(Debug)]
 pub(super) struct Freshness {
     loader: Arc<Loader>,
-    queue: Batcher<(), (QName, Asker)>,
-    notified: Option<Notified>,
+    queue: Batcher<(), (QName, Waiter)>,
+    notify_handler: Option<NotifyHandler>,
     keys: Arc<Keys>,
-    changes: Changes,
+    changes: IxfrReader,
 }
 
 impl Freshness {
     pub(super) fn new(
         loader: Arc<Loader>,
-        notified: Option<Notified>,
+        notify_handler: Option<NotifyHandler>,
         keys: Arc<Keys>,
-        changes: Changes,
+        changes: IxfrReader,
     ) -> Self {
-        Self { loader, queue: Batcher::default(), notified, keys, changes }
+        Self { loader, queue: Batcher::default(), notify_handler, keys, changes }
     }
 
-    /// Queues a question; the receiver resolves once memory is current.
-    fn ask(&self, name: &QName) -> Option<oneshot::Receiver<()>> {
+    /// Queues a freshness check. The receiver resolves once memory is current.
+    fn enqueue(&self, name: &QName) -> Option<oneshot::Receiver<()>> {
         let (done, current) = oneshot::channel();
-        if let Some(runner) = self.queue.push(&(), (name.clone(), done), MOST_WAITING).ok()? {
-            // A task of its own, since any of those who wait may go away.
-            tokio::spawn(look_for_all(Arc::clone(&self.loader), runner));
+        if let Some(runner) = self.queue.push(&(), (name.clone(), done), MAX_WAITERS).ok()? {
+            // Run in a separate task, because any waiter may be cancelled.
+            tokio::spawn(run_batches(Arc::clone(&self.loader), runner));
         }
         Some(current)
     }
@@ -68,18 +67,18 @@ impl Freshness {
 #[async_trait]
 impl Backing for Freshness {
     async fn refresh(&self, name: &QName) {
-        let current = match self.ask(name) {
-            Some(current) => matches!(tokio::time::timeout(PATIENCE, current).await, Ok(Ok(()))),
+        let current = match self.enqueue(name) {
+            Some(current) => matches!(tokio::time::timeout(DATABASE_TIMEOUT, current).await, Ok(Ok(()))),
             None => false,
         };
         if !current {
-            tracing::warn!(%name, "cannot ask the database in time: answering from memory");
+            tracing::warn!(%name, "freshness check failed or timed out; answering from memory");
         }
     }
 
     async fn notified(&self, name: &QName, serial: Option<Serial>, peer: &Peer) -> Rcode {
-        match &self.notified {
-            Some(notified) => notified.hear(name, serial, peer.address.ip()).await,
+        match &self.notify_handler {
+            Some(handler) => handler.handle(name, serial, peer.address.ip()).await,
             None => Rcode::NotAuth,
         }
     }
@@ -89,10 +88,10 @@ impl Backing for Freshness {
     }
 
     async fn refresh_keys(&self) {
-        match tokio::time::timeout(PATIENCE, self.keys.look_again()).await {
+        match tokio::time::timeout(DATABASE_TIMEOUT, self.keys.refresh_coalesced()).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::warn!(%error, "cannot look at the TSIG keys"),
-            Err(_) => tracing::warn!("the database does not tell the TSIG keys in time"),
+            Ok(Err(error)) => tracing::warn!(%error, "failed to refresh TSIG keys"),
+            Err(_) => tracing::warn!("TSIG key refresh timed out"),
         }
     }
 
@@ -108,42 +107,42 @@ impl Backing for Freshness {
     }
 }
 
-/// Looks until nobody waits.
-async fn look_for_all(loader: Arc<Loader>, mut runner: Runner<(), (QName, Asker)>) {
+/// Processes batches until the queue is empty.
+async fn run_batches(loader: Arc<Loader>, mut runner: Runner<(), (QName, Waiter)>) {
     while let Some(batch) = runner.next_batch(usize::MAX) {
-        let mut by_name = Waiting::new();
+        let mut by_name = WaitersByName::new();
         for (name, done) in batch {
             by_name.entry(name.key().into()).or_insert_with(|| (name, Vec::new())).1.push(done);
         }
-        let (names, askers): (Vec<QName>, Vec<_>) = by_name.into_values().unzip();
+        let (names, waiters): (Vec<QName>, Vec<_>) = by_name.into_values().unzip();
         match loader.stale(&names).await {
             Ok(stale) => {
-                for (zones, askers) in stale.into_iter().zip(askers) {
+                for (zones, waiters) in stale.into_iter().zip(waiters) {
                     if zones.is_empty() {
-                        tell(askers);
+                        wake(waiters);
                     } else {
-                        tokio::spawn(load_and_tell(Arc::clone(&loader), zones, askers));
+                        tokio::spawn(load_and_wake(Arc::clone(&loader), zones, waiters));
                     }
                 }
             }
-            Err(error) => tracing::warn!(%error, "cannot look for newer versions"),
+            Err(error) => tracing::warn!(%error, "failed to check for newer zone versions"),
         }
     }
 }
 
-async fn load_and_tell(loader: Arc<Loader>, zones: Vec<Stale>, askers: Vec<Asker>) {
+async fn load_and_wake(loader: Arc<Loader>, zones: Vec<Stale>, waiters: Vec<Waiter>) {
     for zone in zones {
         if let Err(error) = loader.load_stale(&zone).await {
-            tracing::warn!(?zone, %error, "cannot load a zone");
+            tracing::warn!(?zone, %error, "failed to load zone");
             return;
         }
     }
-    tell(askers);
+    wake(waiters);
 }
 
-fn tell(askers: Vec<Asker>) {
-    for asker in askers {
-        // An error means that it waits no longer.
-        let _: Result<(), ()> = asker.send(());
+fn wake(waiters: Vec<Waiter>) {
+    for waiter in waiters {
+        // The waiter may have timed out.
+        let _: Result<(), ()> = waiter.send(());
     }
 }

@@ -1,15 +1,17 @@
-//! What clients of incremental transfers are told: the journal from the version they have to the published one, condensed to
-//! one difference (RFC 1995, section 5).
+//! Builds IXFR responses: the journal from the client's serial to the published one, condensed into one difference (RFC
+//! 1995, section 5).
 //!
-//! Invariants: read from one state of the database; all differences in memory are within a budget; whoever cannot be told is
-//! given the whole zone.
+//! Invariants:
+//! - A difference is read from one database snapshot.
+//! - All differences in memory share the `ixfr_memory` budget.
+//! - If no difference can be built, the client gets the whole zone.
 
 use std::any::Any;
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::ixfr_cache::Steps;
+use super::ixfr_cache::IxfrCache;
 use super::read;
 use crate::config::MdnsConfig;
 use crate::dns::xfr::ixfr::{Difference, SetChange};
@@ -24,38 +26,38 @@ use crate::store::repo::differences;
 use crate::store::repo::published::{self, PublishedSet, Renewal};
 use crate::store::{Store, StoreError, Tx};
 
-/// Octets that the budget is counted in.
-const UNIT: u64 = 1024;
-/// How much more memory a change takes than the characters of its line.
-const FACTOR: u64 = 4;
-/// What a line takes besides, in octets.
-const OF_LINE: u64 = 256;
+/// Octets per semaphore permit of the memory budget.
+const BUDGET_UNIT: u64 = 1024;
+/// Estimated memory per octet of journal text.
+const MEMORY_FACTOR: u64 = 4;
+/// Estimated fixed memory per journal entry, in octets.
+const ENTRY_OVERHEAD: u64 = 256;
 
-/// Reads differences.
 #[derive(Debug)]
-pub(super) struct Changes {
+pub(super) struct IxfrReader {
     store: Store,
-    steps: Arc<Steps>,
-    most_lines: u64,
+    cache: Arc<IxfrCache>,
+    max_entries: u64,
     budget: Arc<Semaphore>,
 }
 
-impl Changes {
-    pub(super) fn new(store: Store, steps: Arc<Steps>, config: &MdnsConfig) -> Self {
-        let units = usize::try_from(u64::from(config.ixfr_memory) / UNIT).unwrap_or(Semaphore::MAX_PERMITS);
+impl IxfrReader {
+    pub(super) fn new(store: Store, cache: Arc<IxfrCache>, config: &MdnsConfig) -> Self {
+        let units =
+            usize::try_from(u64::from(config.ixfr_memory) / BUDGET_UNIT).unwrap_or(Semaphore::MAX_PERMITS);
         Self {
             store,
-            steps,
-            most_lines: config.ixfr_max_changes.into(),
+            cache,
+            max_entries: config.ixfr_max_changes.into(),
             budget: Arc::new(Semaphore::new(units)),
         }
     }
 
-    /// What changed in a zone since a serial; `None` if that is unknown, or the zone itself is less.
+    /// Returns the changes since a serial, or `None` if they are unavailable or larger than the zone.
     pub(super) async fn since(&self, zone: ZoneId, since: Serial) -> Result<Option<Difference>, StoreError> {
-        match self.steps.since(zone, since) {
-            // A few changes are less than any zone, and take next to no memory.
-            Some(step) => Ok(difference(step, since, u64::MAX, Box::new(()))),
+        match self.cache.since(zone, since) {
+            // A cached change is small, so the zone size check and the memory budget do not apply.
+            Some(cached) => Ok(difference(cached, since, u64::MAX, Box::new(()))),
             None => self.store.read(|tx| Box::pin(self.read(tx, zone, since))).await,
         }
     }
@@ -66,30 +68,32 @@ impl Changes {
         zone: ZoneId,
         since: Serial,
     ) -> Result<Option<Difference>, StoreError> {
-        let Some(extent) = differences::extent(tx, zone, since, self.most_lines).await? else {
+        let Some(extent) = differences::extent(tx, zone, since, self.max_entries).await? else {
             return Ok(None);
         };
-        if extent.lines > self.most_lines {
+        if extent.lines > self.max_entries {
             return Ok(None);
         }
-        let Some(held) = self.hold(extent.size.saturating_mul(FACTOR) + extent.lines * OF_LINE) else {
-            tracing::info!(zone_id = %zone, "too many changes are being told of: the whole zone is sent");
+        let Some(held) =
+            self.reserve(extent.size.saturating_mul(MEMORY_FACTOR) + extent.lines * ENTRY_OVERHEAD)
+        else {
+            tracing::info!(zone_id = %zone, "IXFR memory budget exhausted; sending the whole zone");
             return Ok(None);
         };
         let known = (since, extent.generation);
-        let Some(renewal) = published::since(tx, zone, known, self.most_lines).await? else {
+        let Some(renewal) = published::since(tx, zone, known, self.max_entries).await? else {
             return Ok(None);
         };
         Ok(difference(renewal, since, extent.recordsets, Box::new(held)))
     }
 
-    fn hold(&self, octets: u64) -> Option<OwnedSemaphorePermit> {
-        let units = u32::try_from(octets / UNIT + 1).ok()?;
+    fn reserve(&self, octets: u64) -> Option<OwnedSemaphorePermit> {
+        let units = u32::try_from(octets / BUDGET_UNIT + 1).ok()?;
         Arc::clone(&self.budget).try_acquire_many_owned(units).ok()
     }
 }
 
-/// The difference that lines of the journal make.
+/// Condenses journal entries into one difference.
 fn difference(
     renewal: Renewal,
     since: Serial,

@@ -1,7 +1,8 @@
-//! The last small change of each zone, kept for name servers that were just told of it and are about to ask what it was.
+//! Caches the latest small change of each zone, for the IXFR requests that follow a NOTIFY.
 //!
-//! Invariants: a step leads to the version in memory, or to the one that is about to be; what is kept is bounded in number
-//! and size, and whoever asks for more is answered from the database.
+//! Invariants:
+//! - A cached change leads to the version that is in memory or about to be.
+//! - The cache is bounded in entries and size; a miss is served from the database.
 
 use std::collections::HashMap;
 
@@ -11,41 +12,41 @@ use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
 use crate::store::repo::published::Renewal;
 
-/// Zones whose step is kept; beyond it all are forgotten.
-const MOST_ZONES: usize = 1024;
-/// Lines of the journal in a step, and octets of all their records.
-const MOST_LINES: usize = 16;
-const MOST_OCTETS: usize = 8192;
+/// The cache is cleared when it is full.
+const MAX_ZONES: usize = 1024;
+/// Limits per cached change: journal entries, and total octets of their records.
+const MAX_ENTRIES: usize = 16;
+const MAX_OCTETS: usize = 8192;
 
-/// The last steps, each with the serial that it begins with.
+/// Each zone's latest change, with the serial it starts from.
 #[derive(Debug, Default)]
-pub(super) struct Steps(Mutex<HashMap<ZoneId, (Serial, Renewal)>>);
+pub(super) struct IxfrCache(Mutex<HashMap<ZoneId, (Serial, Renewal)>>);
 
-impl Steps {
-    /// The way from this serial to a version that is about to be in memory. `None` if it is not worth keeping, or unknown.
-    pub(super) fn set(&self, zone: ZoneId, step: Option<(Serial, Renewal)>) {
-        let mut steps = self.0.lock();
-        match step {
-            Some(step) => {
-                if steps.len() >= MOST_ZONES && !steps.contains_key(&zone) {
-                    steps.clear();
+impl IxfrCache {
+    /// Stores the change that leads to the version about to be loaded. `None` evicts the zone's entry.
+    pub(super) fn set(&self, zone: ZoneId, change: Option<(Serial, Renewal)>) {
+        let mut entries = self.0.lock();
+        match change {
+            Some(change) => {
+                if entries.len() >= MAX_ZONES && !entries.contains_key(&zone) {
+                    entries.clear();
                 }
-                steps.insert(zone, step);
+                entries.insert(zone, change);
             }
-            None => drop(steps.remove(&zone)),
+            None => drop(entries.remove(&zone)),
         }
     }
 
-    /// What became of a zone since this serial.
+    /// Returns the cached change if it starts at `since`.
     pub(super) fn since(&self, zone: ZoneId, since: Serial) -> Option<Renewal> {
-        self.0.lock().get(&zone).filter(|(serial, _)| *serial == since).map(|(_, step)| step.clone())
+        self.0.lock().get(&zone).filter(|(serial, _)| *serial == since).map(|(_, change)| change.clone())
     }
 }
 
-/// True if it is small.
+/// Returns true if the change is small enough to cache.
 pub(super) fn is_small(renewal: &Renewal) -> bool {
     let Some(lines) = &renewal.lines else { return false };
     let sets = lines.iter().flat_map(|line| line.before.iter().chain(&line.after));
-    lines.len() <= MOST_LINES
-        && sets.flat_map(|set| &set.records).map(String::len).sum::<usize>() <= MOST_OCTETS
+    lines.len() <= MAX_ENTRIES
+        && sets.flat_map(|set| &set.records).map(String::len).sum::<usize>() <= MAX_OCTETS
 }

@@ -1,77 +1,77 @@
-//! The TSIG keys in memory, as the database has them.
+//! In-memory copy of the TSIG keys.
 //!
-//! Invariants: the keys are read anew only if any of them changed, and are there no later than a tick after that; somebody whose
-//! key is not known is worth one look, and all who come meanwhile share the next one.
+//! Invariants:
+//! - The keys are reloaded only if one changed, at most one poll interval later.
+//! - A request with an unknown key triggers one check; requests that arrive meanwhile share the next one.
 
 use std::sync::Arc;
 
 use parking_lot::RwLock;
-use tokio::sync::Mutex as Turns;
+use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::Instant;
 
 use crate::dns::tsig::Keyring;
 use crate::store::repo::admin::tsig_keys::{self, Mark};
 use crate::store::{Store, StoreError};
 
-/// Keys in memory; more are not known.
-const MOST: u32 = 100_000;
+/// Keys beyond this limit are not loaded.
+const MAX_KEYS: u32 = 100_000;
 
-/// The keys.
 #[derive(Debug)]
 pub(super) struct Keys {
     store: Store,
     ring: RwLock<Arc<Keyring>>,
-    looked: Turns<Looked>,
+    last_check: AsyncMutex<LastCheck>,
 }
 
 #[derive(Debug, Default)]
-struct Looked {
-    begun: Option<Instant>,
+struct LastCheck {
+    started: Option<Instant>,
     mark: Option<Mark>,
 }
 
 impl Keys {
     pub(super) fn new(store: Store) -> Self {
-        Self { store, ring: RwLock::default(), looked: Turns::default() }
+        Self { store, ring: RwLock::default(), last_check: AsyncMutex::default() }
     }
 
-    /// The keys.
     pub(super) fn ring(&self) -> Arc<Keyring> {
         Arc::clone(&self.ring.read())
     }
 
-    /// Looks whether any key changed.
+    /// Reloads the keys if any changed.
     pub(super) async fn refresh(&self) -> Result<(), StoreError> {
-        let mut looked = self.looked.lock().await;
-        self.look(&mut looked).await
+        let mut last_check = self.last_check.lock().await;
+        self.check(&mut last_check).await
     }
 
-    /// Likewise, unless somebody has begun to look since this was called.
-    pub(super) async fn look_again(&self) -> Result<(), StoreError> {
-        let asked = Instant::now();
-        let mut looked = self.looked.lock().await;
-        if looked.begun.is_some_and(|begun| begun > asked) {
+    /// Like [`Self::refresh`], but skipped if another check has started since this call.
+    pub(super) async fn refresh_coalesced(&self) -> Result<(), StoreError> {
+        let requested = Instant::now();
+        let mut last_check = self.last_check.lock().await;
+        if last_check.started.is_some_and(|started| started > requested) {
             return Ok(());
         }
-        self.look(&mut looked).await
+        self.check(&mut last_check).await
     }
 
-    async fn look(&self, looked: &mut Looked) -> Result<(), StoreError> {
-        looked.begun = Some(Instant::now());
-        let known = looked.mark;
+    async fn check(&self, last_check: &mut LastCheck) -> Result<(), StoreError> {
+        last_check.started = Some(Instant::now());
+        let known = last_check.mark;
         let found = self
             .store
             .read(|tx| {
                 Box::pin(async move {
                     let mark = tsig_keys::mark(tx).await?;
-                    let keys = if known == Some(mark) { None } else { Some(tsig_keys::all(tx, MOST).await?) };
+                    let keys =
+                        if known == Some(mark) { None } else { Some(tsig_keys::all(tx, MAX_KEYS).await?) };
                     Ok::<_, StoreError>((mark, keys))
                 })
             })
             .await?;
         if let (mark, Some(keys)) = found {
             *self.ring.write() = Arc::new(Keyring::read(&keys));
-            looked.mark = Some(mark);
+            last_check.mark = Some(mark);
         }
         Ok(())
     }

@@ -1,18 +1,20 @@
-//! Bringing zones in memory up to what is published.
+//! Loads published zones into memory.
 //!
-//! Invariants: one load of a zone at a time, each from one state of the database, so memory never goes back; a zone
-//! that cannot be served is not in memory; a small change of a large zone costs as much as the change. A turn is taken
-//! before a permit, never while one is held.
+//! Invariants:
+//! - Loads of one zone are serialized and each reads one snapshot, so memory never moves to an older version.
+//! - A zone that cannot be served is not in memory.
+//! - The cost of an update is proportional to the change, not to the zone.
+//! - Lock order: the zone lock is taken before a permit, never while holding one.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use futures::stream::{StreamExt as _, TryStreamExt as _};
 use parking_lot::Mutex;
-use tokio::sync::{Mutex as Turns, Semaphore};
+use tokio::sync::{Mutex as AsyncMutex, Semaphore};
 
-use super::initial_load::Newcomers;
-use super::ixfr_cache::{Steps, is_small};
+use super::initial_load::InitialLoads;
+use super::ixfr_cache::{IxfrCache, is_small};
 use super::read;
 use crate::dns::authority::zone_table::Catalog;
 use crate::dns::wire::QName;
@@ -26,64 +28,56 @@ use crate::domain::zone::generation::Generation;
 use crate::store::repo::published::{self, PublishedSet, PublishedZone, Renewal};
 use crate::store::{Store, StoreError, Tx};
 
-/// Zones that load at once.
-const LOADS: usize = 4;
-/// Locks that all zones share.
-const TURNS: usize = 256;
-/// Zones read with one look at the database, and the sets that each of them may have.
-pub(super) const TOGETHER: usize = 250;
-const SMALL: u32 = 5000;
-/// Fewer zones than this are not worth reading together.
-const FEW: usize = 4;
-/// Lines of the journal up to which a change is applied to what is in memory.
-const MOST_LINES: u64 = 5000;
+const MAX_CONCURRENT_LOADS: usize = 4;
+/// Number of striped zone locks.
+const LOCK_STRIPES: usize = 256;
+/// Zones per batched read, and the most recordsets that a zone in a batch may have.
+pub(super) const MAX_BATCH_SIZE: usize = 250;
+const MAX_BATCHED_RECORDSETS: u32 = 5000;
+const MIN_BATCH_SIZE: usize = 4;
+/// Larger changes reload the whole zone.
+const MAX_JOURNAL_ENTRIES: u64 = 5000;
 
-/// Loads zones into a catalogue.
 #[derive(Debug)]
 pub(super) struct Loader {
     store: Store,
     catalog: Arc<Catalog>,
-    /// False if only the SOA records are wanted.
+    /// False to load only the SOA records.
     whole: bool,
-    /// Each counts the loads under it.
-    turns: Box<[Turns<u64>]>,
+    /// Striped by zone id. Each lock counts the loads done under it.
+    zone_locks: Box<[AsyncMutex<u64>]>,
     permits: Semaphore,
-    steps: Arc<Steps>,
-    counts: Mutex<Counts>,
-    /// Zones that are not in memory yet.
-    new: Newcomers,
+    ixfr_cache: Arc<IxfrCache>,
+    counts: Mutex<LoadCounts>,
+    initial_loads: InitialLoads,
 }
 
-/// How many zones were read, by the way it was done.
+/// Number of zone loads, by method.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Counts {
-    /// In full, one by one.
+pub(super) struct LoadCounts {
     pub(super) in_full: u64,
-    /// By their changes alone.
     pub(super) by_journal: u64,
-    /// Together with others.
-    pub(super) together: u64,
+    pub(super) batched: u64,
 }
 
-/// What a look at the database says about a zone in memory.
-enum Seen {
-    AsInMemory,
-    /// With what its row says, if there is one.
+/// Result of comparing the in-memory zone with the database.
+enum Comparison {
+    Unchanged,
+    /// Contains the zone's row, if it exists.
     NotServed(Option<PublishedZone>),
-    Changed(Box<ZoneData>, How),
+    Changed(Box<ZoneData>, LoadMethod),
 }
 
-enum How {
+enum LoadMethod {
     InFull,
-    /// From a version with this serial, if that is worth keeping.
+    /// Contains the previous serial and the change, if it is small enough for the IXFR cache.
     ByJournal(Option<(Serial, Renewal)>),
 }
 
-/// A zone that memory has otherwise than the database.
+/// A zone whose in-memory version differs from the published one.
 #[derive(Debug)]
 pub(super) struct Stale {
     id: ZoneId,
-    /// What the database has, if anything.
     published: Option<PublishedZone>,
 }
 
@@ -93,11 +87,11 @@ impl Loader {
             store,
             catalog,
             whole,
-            turns: (0..TURNS).map(|_| Turns::new(0)).collect(),
-            permits: Semaphore::new(LOADS),
-            steps: Arc::default(),
+            zone_locks: (0..LOCK_STRIPES).map(|_| AsyncMutex::new(0)).collect(),
+            permits: Semaphore::new(MAX_CONCURRENT_LOADS),
+            ixfr_cache: Arc::default(),
             counts: Mutex::default(),
-            new: Newcomers::default(),
+            initial_loads: InitialLoads::default(),
         }
     }
 
@@ -109,24 +103,21 @@ impl Loader {
         &self.catalog
     }
 
-    /// The last small changes of zones.
-    pub(super) const fn steps(&self) -> &Arc<Steps> {
-        &self.steps
+    pub(super) const fn ixfr_cache(&self) -> &Arc<IxfrCache> {
+        &self.ixfr_cache
     }
 
-    /// How many zones were read so far.
     #[cfg(test)]
-    pub(super) fn counts(&self) -> Counts {
+    pub(super) fn counts(&self) -> LoadCounts {
         *self.counts.lock()
     }
 
-    /// Brings one zone up to what is published.
     #[cfg(test)]
     pub(super) async fn load(self: &Arc<Self>, id: ZoneId) -> Result<(), StoreError> {
         self.load_since(id, None).await
     }
 
-    /// Brings one zone up to what is published, unless memory has it as it was published with this generation, or later.
+    /// Loads a zone, unless memory already has generation `published` or a newer one.
     pub(super) async fn load_since(
         self: &Arc<Self>,
         id: ZoneId,
@@ -137,7 +128,7 @@ impl Loader {
         self.load_unless(id, || published.is_some_and(has)).await
     }
 
-    /// Brings one zone up to what was seen to be published of it, or to something newer.
+    /// Loads a stale zone, unless memory has caught up in the meantime.
     pub(super) async fn load_stale(self: &Arc<Self>, stale: &Stale) -> Result<(), StoreError> {
         self.load_unless(stale.id, || stale.published.as_ref().is_some_and(|zone| self.is_current(zone)))
             .await
@@ -148,108 +139,110 @@ impl Loader {
         id: ZoneId,
         is_done: impl Fn() -> bool + Send,
     ) -> Result<(), StoreError> {
-        if is_done() || (self.catalog.zone(id).is_none() && self.new.load(self, id).await?) {
+        if is_done() || (self.catalog.zone(id).is_none() && self.initial_loads.load(self, id).await?) {
             return Ok(());
         }
-        // Another's load may bring it while this one waits for its turn.
-        self.load_alone(id, is_done).await
+        // Another load may complete it while this one waits for the zone lock.
+        self.load_single(id, is_done).await
     }
 
-    async fn load_alone(&self, id: ZoneId, is_done: impl Fn() -> bool + Send) -> Result<(), StoreError> {
-        let mut turn = match self.turn(id) {
-            Some(turn) => Some(turn.lock().await),
+    async fn load_single(&self, id: ZoneId, is_done: impl Fn() -> bool + Send) -> Result<(), StoreError> {
+        let mut zone_lock = match self.zone_lock(id) {
+            Some(zone_lock) => Some(zone_lock.lock().await),
             None => None,
         };
         if is_done() {
             return Ok(());
         }
-        if let Some(loads) = turn.as_deref_mut() {
+        if let Some(loads) = zone_lock.as_deref_mut() {
             *loads += 1;
         }
         let _permit = self.permits.acquire().await;
         let known = self.catalog.zone(id);
-        let seen = self.store.read(|tx| Box::pin(look(tx, id, known.as_deref(), self.whole))).await?;
+        let seen =
+            self.store.read(|tx| Box::pin(compare_and_read(tx, id, known.as_deref(), self.whole))).await?;
         match seen {
-            Seen::AsInMemory => {}
-            Seen::NotServed(zone) => {
-                // First, or a zone above it would deny its names meanwhile.
+            Comparison::Unchanged => {}
+            Comparison::NotServed(zone) => {
+                // Before the removal, or a parent zone would briefly return NXDOMAIN for its names.
                 if let Some(zone) = zone {
                     self.catalog.missing().set(id, zone.pool_id, &zone.name, zone.missing);
                 }
-                self.steps.set(id, None);
+                self.ixfr_cache.set(id, None);
                 if self.catalog.remove(id) {
                     tracing::debug!(zone_id = %id, "zone withdrawn");
                 }
             }
-            Seen::Changed(zone, how) => {
+            Comparison::Changed(zone, method) => {
                 let version = zone.version();
                 tracing::debug!(zone = %version.origin, serial = %version.serial, records = zone.records(), "zone loaded");
-                let step = match how {
-                    How::InFull => {
+                let cached_change = match method {
+                    LoadMethod::InFull => {
                         self.counts.lock().in_full += 1;
                         None
                     }
-                    How::ByJournal(step) => {
+                    LoadMethod::ByJournal(cached_change) => {
                         self.counts.lock().by_journal += 1;
-                        step
+                        cached_change
                     }
                 };
-                self.steps.set(id, step);
+                self.ixfr_cache.set(id, cached_change);
                 self.catalog.put(Arc::new(*zone));
             }
         }
         Ok(())
     }
 
-    /// Brings many zones up to what is published: those that are not in memory yet together, as far as they are small.
+    /// Loads many zones, batching the small ones that are not in memory yet.
     pub(super) async fn load_all(&self, ids: Vec<ZoneId>) -> Result<(), StoreError> {
         let (known, new): (Vec<_>, Vec<_>) = ids.into_iter().partition(|id| self.catalog.zone(*id).is_some());
-        let (new, mut single) = if new.len() < FEW { (Vec::new(), new) } else { (new, Vec::new()) };
+        let (new, mut single) =
+            if new.len() < MIN_BATCH_SIZE { (Vec::new(), new) } else { (new, Vec::new()) };
         single.extend(known);
-        let batches: Vec<Vec<ZoneId>> = new.chunks(TOGETHER).map(<[_]>::to_vec).collect();
+        let batches: Vec<Vec<ZoneId>> = new.chunks(MAX_BATCH_SIZE).map(<[_]>::to_vec).collect();
         let batches = futures::stream::iter(batches.into_iter().map(|batch| self.load_batch(batch)));
-        let rest: Vec<Vec<ZoneId>> = batches.buffer_unordered(LOADS).try_collect().await?;
+        let rest: Vec<Vec<ZoneId>> = batches.buffer_unordered(MAX_CONCURRENT_LOADS).try_collect().await?;
         single.extend(rest.into_iter().flatten());
-        let loads = futures::stream::iter(single.into_iter().map(|id| self.load_alone(id, || false)));
-        loads.buffer_unordered(LOADS).try_collect::<()>().await
+        let loads = futures::stream::iter(single.into_iter().map(|id| self.load_single(id, || false)));
+        loads.buffer_unordered(MAX_CONCURRENT_LOADS).try_collect::<()>().await
     }
 
-    /// Reads zones together. Answers those that have to be loaded one by one.
+    /// Loads zones with one read. Returns those that must be loaded individually.
     pub(super) async fn load_batch(&self, ids: Vec<ZoneId>) -> Result<Vec<ZoneId>, StoreError> {
         let mut before = HashMap::with_capacity(ids.len());
         for id in &ids {
-            if let Some(turn) = self.turn(*id) {
-                before.insert(*id, *turn.lock().await);
+            if let Some(zone_lock) = self.zone_lock(*id) {
+                before.insert(*id, *zone_lock.lock().await);
             }
         }
         let wanted = ids.as_slice();
         let permit = self.permits.acquire().await;
-        let found = self.store.read(|tx| Box::pin(published::small(tx, wanted, SMALL))).await?;
-        // Whoever has its turn may wait for a permit, so nobody with a permit waits for a turn.
+        let found =
+            self.store.read(|tx| Box::pin(published::small(tx, wanted, MAX_BATCHED_RECORDSETS))).await?;
+        // Lock order: holders of a zone lock wait for permits, so release the permit first.
         drop(permit);
         let mut rest: BTreeSet<ZoneId> = ids.into_iter().collect();
         for (zone, sets) in found {
             let id = zone.id;
-            let Some(data) = whole(zone, sets, self.whole) else { continue };
-            let Some(turn) = self.turn(id) else { continue };
-            let loads = turn.lock().await;
-            // Whoever loaded it meanwhile may have seen a newer state, or that it is to be served no more.
+            let Some(data) = build_zone(zone, sets, self.whole) else { continue };
+            let Some(zone_lock) = self.zone_lock(id) else { continue };
+            let loads = zone_lock.lock().await;
+            // A concurrent load may have seen a newer version or a withdrawal.
             if before.get(&id) == Some(&*loads) && self.catalog.zone(id).is_none() {
-                self.steps.set(id, None);
+                self.ixfr_cache.set(id, None);
                 self.catalog.put(Arc::new(data));
-                self.counts.lock().together += 1;
+                self.counts.lock().batched += 1;
                 rest.remove(&id);
             }
         }
         Ok(rest.into_iter().collect())
     }
 
-    fn turn(&self, id: ZoneId) -> Option<&Turns<u64>> {
-        self.turns.get(usize::try_from(id.uuid().as_u128() % TURNS as u128).unwrap_or(0))
+    fn zone_lock(&self, id: ZoneId) -> Option<&AsyncMutex<u64>> {
+        self.zone_locks.get(usize::try_from(id.uuid().as_u128() % LOCK_STRIPES as u128).unwrap_or(0))
     }
 
-    /// The zones that a question about `names` concerns and that are not in memory as they are published; each name
-    /// with its zones.
+    /// Returns, for each name, the stale zones that affect its answer.
     pub(super) async fn stale(&self, names: &[QName]) -> Result<Vec<Vec<Stale>>, StoreError> {
         self.store
             .read(|tx| {
@@ -258,9 +251,9 @@ impl Loader {
                         .iter()
                         .map(|name| Name::from_wire(name.key()).ok().map(|(name, _)| name))
                         .collect();
-                    let asked: Vec<Name> = read.iter().flatten().cloned().collect();
+                    let valid: Vec<Name> = read.iter().flatten().cloned().collect();
                     tx.expect_one();
-                    let mut found = published::find_all(tx, &asked).await?.into_iter();
+                    let mut found = published::find_all(tx, &valid).await?.into_iter();
                     let mut stale = Vec::with_capacity(names.len());
                     for (qname, name) in names.iter().zip(read) {
                         stale.push(match name.and_then(|_| found.next()) {
@@ -274,26 +267,26 @@ impl Loader {
             .await
     }
 
-    /// Of the zones published under a name, and of the one that encloses it in memory, those that memory has otherwise.
+    /// Returns the stale zones among those published at `qname` and the enclosing zone in memory.
     async fn stale_of(
         &self,
         tx: &mut dyn Tx,
         qname: &QName,
         published: Vec<PublishedZone>,
     ) -> Result<Vec<Stale>, StoreError> {
-        // The zone above shows its serial too, in a denial; and the one in memory may be gone.
-        let above = self.catalog.enclosing(qname).map(|memory| memory.version().id);
-        let above = above.filter(|id| !published.iter().any(|zone| zone.id == *id));
+        // A negative answer carries the enclosing zone's serial, and that zone may have been deleted.
+        let enclosing_id = self.catalog.enclosing(qname).map(|memory| memory.version().id);
+        let enclosing_id = enclosing_id.filter(|id| !published.iter().any(|zone| zone.id == *id));
         let mut seen: Vec<Stale> =
             published.into_iter().map(|zone| Stale { id: zone.id, published: Some(zone) }).collect();
-        if let Some(id) = above {
+        if let Some(id) = enclosing_id {
             seen.push(Stale { id, published: published::published_zone(tx, id).await? });
         }
         seen.retain(|stale| !stale.published.as_ref().is_some_and(|zone| self.is_current(zone)));
         Ok(seen)
     }
 
-    /// True if memory has the zone as it is published: this very version, or nothing if it is not to be served.
+    /// Returns true if memory has exactly the published version, or nothing if the zone must not be served.
     pub(super) fn is_current(&self, zone: &PublishedZone) -> bool {
         let memory = self.catalog.zone(zone.id);
         let published = read::version(zone.clone());
@@ -301,34 +294,34 @@ impl Loader {
     }
 }
 
-/// Compares a zone with what is in memory, and reads what is needed.
-async fn look(
+/// Compares a zone with its in-memory version and reads the journal or the full zone as needed.
+async fn compare_and_read(
     tx: &mut dyn Tx,
     id: ZoneId,
     known: Option<&ZoneData>,
     whole: bool,
-) -> Result<Seen, StoreError> {
+) -> Result<Comparison, StoreError> {
     if let Some(known) = known {
         let old = known.version();
-        let renewal = published::since(tx, id, (old.serial, old.generation), MOST_LINES).await?;
-        let Some(renewal) = renewal else { return Ok(Seen::NotServed(None)) };
+        let renewal = published::since(tx, id, (old.serial, old.generation), MAX_JOURNAL_ENTRIES).await?;
+        let Some(renewal) = renewal else { return Ok(Comparison::NotServed(None)) };
         let Some(version) = read::version(renewal.zone.clone()) else {
-            return Ok(Seen::NotServed(Some(renewal.zone)));
+            return Ok(Comparison::NotServed(Some(renewal.zone)));
         };
         if version == *old {
-            return Ok(Seen::AsInMemory);
+            return Ok(Comparison::Unchanged);
         }
-        let step = (whole && is_small(&renewal)).then(|| (old.serial, renewal.clone()));
+        let cached_change = (whole && is_small(&renewal)).then(|| (old.serial, renewal.clone()));
         if whole
             && let Some(lines) = renewal.lines
             && let Some(soa) = read::soa(&version, renewal.soa)
             && let Some(zone) = by_journal(known, &version, &soa, lines)
         {
-            return Ok(Seen::Changed(Box::new(zone), How::ByJournal(step)));
+            return Ok(Comparison::Changed(Box::new(zone), LoadMethod::ByJournal(cached_change)));
         }
     }
     let Some((version, soa, mut transfer)) = read::open(tx, id).await? else {
-        return Ok(Seen::NotServed(published::published_zone(tx, id).await?));
+        return Ok(Comparison::NotServed(published::published_zone(tx, id).await?));
     };
     let mut edit = ZoneEdit::new(version.clone(), 0);
     put(&mut edit, &version.origin, soa);
@@ -345,11 +338,12 @@ async fn look(
             }
         }
     }
-    Ok(finish(edit).map_or(Seen::NotServed(None), |zone| Seen::Changed(Box::new(zone), How::InFull)))
+    Ok(finish(edit)
+        .map_or(Comparison::NotServed(None), |zone| Comparison::Changed(Box::new(zone), LoadMethod::InFull)))
 }
 
-/// The version that these sets make; `None` if it cannot be served.
-fn whole(zone: PublishedZone, sets: Vec<PublishedSet>, with_sets: bool) -> Option<ZoneData> {
+/// Builds a zone from its recordsets. Returns `None` if it cannot be served.
+fn build_zone(zone: PublishedZone, sets: Vec<PublishedSet>, with_sets: bool) -> Option<ZoneData> {
     let version = read::version(zone)?;
     let is_soa = |set: &PublishedSet| set.kind == RecordType::Soa && set.name == version.origin;
     let (mut soa, sets): (Vec<_>, Vec<_>) = sets.into_iter().partition(is_soa);
@@ -369,7 +363,7 @@ fn whole(zone: PublishedZone, sets: Vec<PublishedSet>, with_sets: bool) -> Optio
     finish(edit)
 }
 
-/// The version that these lines of the journal make of the one in memory; `None` if they do not lead from that to this.
+/// Applies journal entries to the in-memory zone. Returns `None` if they cannot produce `version`.
 fn by_journal(
     known: &ZoneData,
     version: &ZoneVersion,
@@ -407,10 +401,10 @@ fn put(edit: &mut ZoneEdit, name: &Name, set: RrSet) {
 
 fn log(result: Result<(), EditError>) {
     if let Err(error) = result {
-        tracing::warn!(%error, "records left out");
+        tracing::warn!(%error, "skipped invalid records");
     }
 }
 
 fn finish(edit: ZoneEdit) -> Option<ZoneData> {
-    edit.finish().inspect_err(|error| tracing::warn!(%error, "zone is not served")).ok()
+    edit.finish().inspect_err(|error| tracing::warn!(%error, "zone is invalid and will not be served")).ok()
 }

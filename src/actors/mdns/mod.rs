@@ -1,11 +1,11 @@
-//! Our own name servers: what they show is what is published.
+//! The built-in name server, which serves the published zones from memory.
 //!
-//! [`MdnsService`] keeps a copy of every published zone in memory and answers from it: [`MdnsService::load`] first, then
-//! [`MdnsService::follower`] on a tick, nudges as they come, and [`MdnsService::listen`]. Everything that the listeners
-//! do can be asked of [`MdnsService::responder`] without sockets.
+//! Call [`MdnsService::load`] first, then run [`MdnsService::follower`] periodically and call [`MdnsService::listen`].
+//! [`MdnsService::responder`] answers the same queries without sockets.
 //!
-//! Invariants: the database is the truth, memory only ever moves towards it; nobody is answered before all zones were
-//! loaded once.
+//! Invariants:
+//! - The database is the source of truth, and memory only converges towards it.
+//! - No query is answered before all zones have been loaded once.
 
 pub mod api;
 mod change_feed;
@@ -33,15 +33,15 @@ pub use change_feed::Follower;
 
 use api::ZonePublished;
 use freshness::Freshness;
-use ixfr::Changes;
+use ixfr::IxfrReader;
 use keys::Keys;
 use load::Loader;
-use notify_in::Notified;
+use notify_in::NotifyHandler;
 
-/// Transfers at a time where records are not kept in memory.
-const TRANSFERS_FROM_DATABASE: usize = 8;
+/// Limit on concurrent transfers when records are not held in memory.
+const MAX_DATABASE_TRANSFERS: usize = 8;
 
-/// One name server.
+/// One instance of the built-in name server.
 #[derive(Debug)]
 pub struct MdnsService {
     loader: Arc<Loader>,
@@ -51,8 +51,8 @@ pub struct MdnsService {
 }
 
 impl MdnsService {
-    /// A name server for the zones of `store`; it has none before [`Self::load`]. What the masters of secondary zones say is
-    /// passed on to `worker`, if there is one. Signatures are verified and made by `clock`.
+    /// Creates a name server, which is empty until [`Self::load`]. NOTIFY messages for secondary zones are forwarded to
+    /// `worker`, if given. `clock` supplies the time for TSIG.
     #[must_use]
     pub fn new(store: Store, clock: Clock, config: MdnsConfig, worker: Option<ServiceRef<Worker>>) -> Self {
         let catalog = Arc::new(Catalog::default());
@@ -61,13 +61,14 @@ impl MdnsService {
         let may_transfer = move |peer: &Peer| allowed.iter().any(|net| net.contains(peer.address.ip()));
         let authority =
             Authority::new(catalog, may_transfer, config.max_udp_size).only_signed(config.query_enforce_tsig);
-        let notified =
-            worker.map(|worker| Notified::new(loader.store().clone(), worker, config.notify_window));
+        let notify_handler =
+            worker.map(|worker| NotifyHandler::new(loader.store().clone(), worker, config.notify_window));
         let keys = Arc::new(Keys::new(loader.store().clone()));
-        let changes = Changes::new(loader.store().clone(), Arc::clone(loader.steps()), &config);
-        let backing = Arc::new(Freshness::new(Arc::clone(&loader), notified, Arc::clone(&keys), changes));
-        // A transfer from the database holds a connection for as long as its client takes.
-        let transfers = if config.answer_queries { usize::MAX } else { TRANSFERS_FROM_DATABASE };
+        let changes = IxfrReader::new(loader.store().clone(), Arc::clone(loader.ixfr_cache()), &config);
+        let backing =
+            Arc::new(Freshness::new(Arc::clone(&loader), notify_handler, Arc::clone(&keys), changes));
+        // A transfer from the database holds a connection until its client has read it all.
+        let transfers = if config.answer_queries { usize::MAX } else { MAX_DATABASE_TRANSFERS };
         let transfers = config.max_transfers.min(transfers);
         let responder =
             Responder::new(authority, backing, transfers, config.max_message_size).with_clock(clock);
@@ -75,31 +76,31 @@ impl MdnsService {
         Self { loader, follower, responder: Arc::new(responder), config }
     }
 
-    /// Loads every published zone; answers how many there are. To be done before the first question.
+    /// Loads all published zones and returns their number. Call it before serving queries.
     ///
     /// # Errors
-    /// If the database fails; then some zones may be loaded already, and it can be tried again.
+    /// If the database fails. Some zones may be loaded by then; the call can be retried.
     pub async fn load(&self) -> Result<usize, StoreError> {
         self.follower.catch_up().await?;
         Ok(self.loader.catalog().len())
     }
 
-    /// What notices changes whose nudge got lost; to be run by a [`crate::actors::reconcile::Reconciler`].
+    /// Returns the change feed poller, to be run by a [`crate::actors::reconcile::Reconciler`].
     #[must_use]
     pub const fn follower(&self) -> &Arc<Follower> {
         &self.follower
     }
 
-    /// Answers questions without sockets.
+    /// Returns the responder, which answers queries without sockets.
     #[must_use]
     pub const fn responder(&self) -> &Arc<Responder> {
         &self.responder
     }
 
-    /// Answers questions on the configured addresses.
+    /// Serves DNS on the configured addresses.
     ///
     /// # Errors
-    /// If one of the addresses cannot be had.
+    /// If an address cannot be bound.
     pub async fn listen(&self) -> Result<Server, BindError> {
         let limits = Limits::from(&self.config);
         Server::bind(&self.config.listen, Arc::clone(&self.responder), limits).await

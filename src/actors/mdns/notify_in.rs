@@ -1,8 +1,10 @@
-//! NOTIFY from the masters of secondary zones (RFC 1996).
+//! Handles NOTIFY from the masters of secondary zones (RFC 1996).
 //!
-//! Invariants: only a zone's own masters are heard, by their address; whatever they say, a worker is told of a zone at most
-//! once in a window, and once more at its end if they went on; what is looked at and remembered for that is bounded. The
-//! answer does not wait for the worker.
+//! Invariants:
+//! - Only a zone's own masters are accepted, identified by source address.
+//! - A zone's refresh is requested at most once per `notify_window`, and again at its end if more NOTIFYs arrived.
+//! - Database reads and debounce state are bounded.
+//! - The response does not wait for the worker.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -26,135 +28,146 @@ use crate::store::repo::{refreshes, zones};
 use crate::store::{Store, StoreError};
 use crate::transport::{Cx, ServiceRef};
 
-/// Looks at the database at once; more are answered SERVFAIL.
-const AT_ONCE: usize = 64;
-/// How long the database, or the address of a master given by name, may take.
-const PATIENCE: Duration = Duration::from_secs(2);
-/// Zones of which a worker was told within the window.
-const MOST_TOLD: usize = 100_000;
-/// How long a worker may take to accept the word.
-const BUDGET: Duration = Duration::from_secs(5);
+/// NOTIFYs beyond this limit get SERVFAIL.
+const MAX_CONCURRENT_LOOKUPS: usize = 64;
+/// Applies to database reads and to resolving a master's host name.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
+const MAX_DEBOUNCED_ZONES: usize = 100_000;
+const RPC_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Zones that a worker was told of within the window, with what came after that.
-type Told = Arc<Mutex<HashMap<ZoneId, Option<HostPort>>>>;
+/// Zones with an open debounce window, each with the sender of the latest deferred NOTIFY.
+type DebounceMap = Arc<Mutex<HashMap<ZoneId, Option<HostPort>>>>;
 
-/// Listens to masters.
 #[derive(Debug)]
-pub(super) struct Notified {
+pub(super) struct NotifyHandler {
     store: Store,
     worker: ServiceRef<Worker>,
     window: Duration,
-    told: Told,
-    looks: Semaphore,
+    debounced: DebounceMap,
+    lookups: Semaphore,
 }
 
-impl Notified {
+impl NotifyHandler {
     pub(super) fn new(store: Store, worker: ServiceRef<Worker>, window: Duration) -> Self {
-        Self { store, worker, window, told: Told::default(), looks: Semaphore::new(AT_ONCE) }
+        Self {
+            store,
+            worker,
+            window,
+            debounced: DebounceMap::default(),
+            lookups: Semaphore::new(MAX_CONCURRENT_LOOKUPS),
+        }
     }
 
-    /// Takes the word that a zone has changed, perhaps with the serial that it has now. Answers what to answer.
-    pub(super) async fn hear(&self, name: &QName, serial: Option<Serial>, from: IpAddr) -> Rcode {
-        let (Ok(_look), Ok((name, _))) = (self.looks.try_acquire(), Name::from_wire(name.key())) else {
+    /// Handles a NOTIFY with an optional serial hint, and returns the response code.
+    pub(super) async fn handle(&self, name: &QName, serial: Option<Serial>, from: IpAddr) -> Rcode {
+        let (Ok(_permit), Ok((name, _))) = (self.lookups.try_acquire(), Name::from_wire(name.key())) else {
             return Rcode::ServFail;
         };
         let zone_name = &name;
-        let look = self.store.read(|tx| Box::pin(async move { zones::by_name(tx, zone_name).await }));
-        let found: Vec<Zone> = match timeout(PATIENCE, look).await {
+        let lookup = self.store.read(|tx| Box::pin(async move { zones::by_name(tx, zone_name).await }));
+        let found: Vec<Zone> = match timeout(LOOKUP_TIMEOUT, lookup).await {
             Ok(Ok(found)) => found,
             Ok(Err(error)) => {
                 let error: StoreError = error;
-                tracing::warn!(zone = %name, %error, "cannot see whose master says that it changed");
+                tracing::warn!(zone = %name, %error, "failed to look up the zone of a NOTIFY");
                 return Rcode::ServFail;
             }
             Err(_) => return Rcode::ServFail,
         };
         let is_ours = |zone: &Zone| zone.kind == ZoneKind::Secondary && !zone.progress.is_deleting();
-        let (mut any, mut heard) = (false, false);
+        let (mut any, mut from_master) = (false, false);
         for zone in found.into_iter().filter(is_ours) {
             any = true;
             let Some(master) = master_at(&zone.masters, from.to_canonical()).await else { continue };
-            heard = true;
+            from_master = true;
             let is_known = zone.transferred_at.is_some()
                 && serial.is_some_and(|serial| !serial.is_newer_than(zone.serial));
-            if !is_known || self.wants_any(zone.id).await {
-                self.tell(zone.id, master);
+            if !is_known || self.needs_refresh(zone.id).await {
+                self.request_refresh(zone.id, master);
             }
         }
-        match (any, heard) {
+        match (any, from_master) {
             (false, _) => Rcode::NotAuth,
             (true, false) => {
-                tracing::info!(zone = %name, %from, "who is none of the zone's masters says that it changed");
+                tracing::info!(zone = %name, %from, "NOTIFY refused: sender is not a master of the zone");
                 Rcode::Refused
             }
             (true, true) => Rcode::NoError,
         }
     }
 
-    /// Whether a zone waits for its master whatever its serial: it has expired, or is to be transferred anew.
-    async fn wants_any(&self, zone: ZoneId) -> bool {
-        let look = self.store.read(|tx| Box::pin(async move { refreshes::get(tx, zone).await }));
-        match timeout(PATIENCE, look).await {
+    /// Returns true if the zone needs a refresh regardless of the serial: it has expired or a transfer is forced.
+    async fn needs_refresh(&self, zone: ZoneId) -> bool {
+        let lookup = self.store.read(|tx| Box::pin(async move { refreshes::get(tx, zone).await }));
+        match timeout(LOOKUP_TIMEOUT, lookup).await {
             Ok(Ok::<_, StoreError>(refresh)) => {
                 refresh.is_some_and(|refresh| refresh.expired || refresh.forced)
             }
-            // Then a look too many does no harm.
+            // An unnecessary refresh is harmless.
             _ => true,
         }
     }
 
-    /// Tells a worker, now or at the end of the window.
-    fn tell(&self, zone: ZoneId, from: HostPort) {
+    /// Requests a refresh now, or at the end of the zone's open window.
+    fn request_refresh(&self, zone: ZoneId, from: HostPort) {
         {
-            let mut told = self.told.lock();
-            if let Some(later) = told.get_mut(&zone) {
+            let mut debounced = self.debounced.lock();
+            if let Some(later) = debounced.get_mut(&zone) {
                 *later = Some(from);
                 return;
             }
-            if told.len() >= MOST_TOLD {
+            if debounced.len() >= MAX_DEBOUNCED_ZONES {
                 return;
             }
-            told.insert(zone, None);
+            debounced.insert(zone, None);
         }
-        tokio::spawn(tell_in_windows(self.worker.clone(), Arc::clone(&self.told), self.window, zone, from));
+        tokio::spawn(debounce_refreshes(
+            self.worker.clone(),
+            Arc::clone(&self.debounced),
+            self.window,
+            zone,
+            from,
+        ));
     }
 }
 
-/// Tells a worker, and once more after each window in which there was another word.
-async fn tell_in_windows(
+/// Requests a refresh, and again after each window in which another NOTIFY arrived.
+async fn debounce_refreshes(
     worker: ServiceRef<Worker>,
-    told: Told,
+    debounced: DebounceMap,
     window: Duration,
     zone: ZoneId,
     from: HostPort,
 ) {
     let mut next = Some(from);
     while let Some(from) = next {
-        if let Err(fault) = worker.cast(&Cx::system(BUDGET), RefreshZone { zone, from: Some(from) }).await {
-            tracing::info!(%zone, %fault, "no worker took the word; the zone is looked after in its time");
+        if let Err(fault) =
+            worker.cast(&Cx::system(RPC_TIMEOUT), RefreshZone { zone, from: Some(from) }).await
+        {
+            tracing::info!(%zone, %fault, "failed to forward NOTIFY to a worker; the zone will refresh on its timer");
         }
         sleep(window).await;
-        let mut told = told.lock();
-        next = told.get_mut(&zone).and_then(Option::take);
+        let mut debounced = debounced.lock();
+        next = debounced.get_mut(&zone).and_then(Option::take);
         if next.is_none() {
-            told.remove(&zone);
+            debounced.remove(&zone);
         }
     }
 }
 
-/// The master that has this address; its port does not matter, since a server sends from another.
+/// Finds the master with this IP address. The port is ignored, because servers send from another one.
 async fn master_at(masters: &[HostPort], address: IpAddr) -> Option<HostPort> {
     let literal =
         |master: &&HostPort| master.host.parse().is_ok_and(|host: IpAddr| host.to_canonical() == address);
     if let Some(master) = masters.iter().find(literal) {
         return Some(master.clone());
     }
-    // All names are looked up at once: one that nobody resolves keeps no other waiting.
+    // Resolve all names concurrently, so that one slow lookup does not delay the others.
     let named = masters.iter().filter(|master| master.host.parse::<IpAddr>().is_err());
     let mut looked_up: FuturesUnordered<_> = named
         .map(|master| async move {
             let found = tokio::net::lookup_host((master.host.as_str(), master.port));
-            let mut found = timeout(PATIENCE, found).await.ok()?.ok()?;
+            let mut found = timeout(LOOKUP_TIMEOUT, found).await.ok()?.ok()?;
             found.any(|at| at.ip().to_canonical() == address).then(|| master.clone())
         })
         .collect();
@@ -171,7 +184,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_master_given_by_name_is_known_by_its_address_though_others_are_not_resolved() {
+    async fn master_is_matched_by_name_despite_unresolvable_ones() {
         let master = |host: &str| HostPort { host: host.to_owned(), port: 53 };
         let masters = ["nobody.invalid", "192.0.2.1", "localhost"].map(master);
         for (address, known) in

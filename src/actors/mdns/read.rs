@@ -1,7 +1,8 @@
-//! From rows to records: the published version of a zone as the name server holds it.
+//! Converts database rows into the records of a zone's published version.
 //!
-//! Invariants: the SOA record shows the serial of the zone's row; a record that cannot be read is left out and logged,
-//! it never takes the rest of the zone with it.
+//! Invariants:
+//! - The SOA record carries the serial of the zone's row.
+//! - An unparsable record is logged and skipped; it never affects the rest of the zone.
 
 use async_trait::async_trait;
 
@@ -14,12 +15,11 @@ use crate::domain::dns::ttl::Ttl;
 use crate::store::repo::published::{self, PublishedSet, PublishedZone, Transfer};
 use crate::store::{Store, StoreError, Tx};
 
-/// Rows read at a time.
-pub(super) const PAGE: u32 = 1000;
-/// Octets of a SOA record's data after its serial.
+pub(super) const PAGE_SIZE: u32 = 1000;
+/// Octets of SOA RDATA that follow the serial.
 const AFTER_SERIAL: usize = 16;
 
-/// What a zone's row says of its published version; `None` if it is not to be served.
+/// Returns the zone's published version, or `None` if it must not be served.
 pub(super) fn version(zone: PublishedZone) -> Option<ZoneVersion> {
     (!zone.withheld).then_some(ZoneVersion {
         id: zone.id,
@@ -31,14 +31,14 @@ pub(super) fn version(zone: PublishedZone) -> Option<ZoneVersion> {
     })
 }
 
-/// The records of a set; `None` if none can be read.
+/// Parses a recordset. Returns `None` if no record is valid.
 pub(super) fn records(name: &Name, kind: RecordType, ttl: Ttl, texts: &[String]) -> Option<RrSet> {
     RrSet::parse(kind, ttl, texts, |text, error| {
-        tracing::warn!(%name, record = text, %error, "record left out");
+        tracing::warn!(%name, record = text, %error, "skipped invalid record");
     })
 }
 
-/// Opens a zone's published version; `None` if it is not to be served.
+/// Starts reading a zone's published version. Returns `None` if it must not be served.
 pub(super) async fn open(
     tx: &mut dyn Tx,
     id: crate::domain::ids::ZoneId,
@@ -49,7 +49,7 @@ pub(super) async fn open(
     Ok(Some((version, soa, transfer)))
 }
 
-/// The SOA set that a version shows; `None`, which is logged, if there is none that can be read.
+/// Returns the SOA with the version's serial. Logs and returns `None` if it is missing or invalid.
 pub(super) fn soa(version: &ZoneVersion, stored: Option<PublishedSet>) -> Option<RrSet> {
     let soa = stored.and_then(|soa| {
         let set = records(&soa.name, soa.kind, soa.ttl, &soa.records)?;
@@ -61,10 +61,10 @@ pub(super) fn soa(version: &ZoneVersion, stored: Option<PublishedSet>) -> Option
     soa
 }
 
-/// The next sets of a transfer; none at the end.
+/// Returns the next page of recordsets, which is empty at the end.
 pub(super) async fn next(tx: &mut dyn Tx, transfer: &mut Transfer) -> Result<Sets, StoreError> {
     loop {
-        let page = published::next_page(tx, transfer, PAGE).await?;
+        let page = published::next_page(tx, transfer, PAGE_SIZE).await?;
         if page.is_empty() {
             return Ok(Vec::new());
         }
@@ -79,7 +79,7 @@ pub(super) async fn next(tx: &mut dyn Tx, transfer: &mut Transfer) -> Result<Set
     }
 }
 
-/// The SOA set with a serial; `None` if it has not exactly one record.
+/// Replaces the SOA's serial. Returns `None` unless the set has exactly one record.
 pub(super) fn with_serial(soa: &RrSet, serial: Serial) -> Option<RrSet> {
     let mut records = soa.records();
     let mut data = records.next()?.to_vec();
@@ -91,7 +91,7 @@ pub(super) fn with_serial(soa: &RrSet, serial: Serial) -> Option<RrSet> {
     RrSet::new(soa.kind(), soa.ttl(), [&*data])
 }
 
-/// A zone read for a transfer, in a transaction that sees one state of the database.
+/// Streams a zone for a transfer from one database snapshot.
 pub(super) struct StoreReader {
     tx: Box<dyn Tx>,
     origin: Name,

@@ -1,4 +1,4 @@
-//! What is found by following the feed alone: late changes, a database that was restored, rows that are gone.
+//! Tests of the change feed without wake-ups: late commits, a restored database and purged rows.
 
 use std::pin::pin;
 
@@ -7,14 +7,14 @@ use futures::poll;
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn a_change_that_was_committed_long_after_a_later_one_is_found_by_looking_back() {
-    let bench = Bench::new().await;
-    bench.create("example.org.", 1).await;
-    let mdns = bench.mdns(true);
+async fn late_commit_is_found_by_the_long_overlap() {
+    let fx = Fixture::new().await;
+    fx.create("example.org.", 1).await;
+    let mdns = fx.mdns(true);
     mdns.load().await.unwrap();
-    bench.create("example.net.", 1).await;
+    fx.create("example.net.", 1).await;
     let late = "UPDATE zones SET feed_at = feed_at - 60000000 WHERE name = 'example.net.'";
-    let moved: Result<u64, StoreError> = bench.store.transact(|tx| Box::pin(tx.run(late, vec![]))).await;
+    let moved: Result<u64, StoreError> = fx.store.transact(|tx| Box::pin(tx.run(late, vec![]))).await;
     assert_eq!(moved.unwrap(), 1);
     mdns.follower().catch_up().await.unwrap();
     assert_eq!(addresses(&mdns, "w0.example.net.").await, "Refused");
@@ -24,16 +24,16 @@ async fn a_change_that_was_committed_long_after_a_later_one_is_found_by_looking_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_database_that_was_restored_is_followed_back() {
-    let bench = Bench::new().await;
-    let id = bench.create("example.org.", 1).await;
-    let mdns = bench.mdns(true);
+async fn database_restore_rolls_memory_back() {
+    let fx = Fixture::new().await;
+    let id = fx.create("example.org.", 1).await;
+    let mdns = fx.mdns(true);
     for _ in 0..3 {
-        bench.change(id, "lost.example.org.", Some("192.0.2.9")).await;
-        bench.publish(id).await;
+        fx.change(id, "lost.example.org.", Some("192.0.2.9")).await;
+        fx.publish(id).await;
     }
     mdns.load().await.unwrap();
-    let restored: Result<(), StoreError> = bench
+    let restored: Result<(), StoreError> = fx
         .store
         .transact(|tx| {
             Box::pin(async move {
@@ -50,47 +50,47 @@ async fn a_database_that_was_restored_is_followed_back() {
         })
         .await;
     restored.unwrap();
-    bench.change(id, "new.example.org.", Some("192.0.2.5")).await;
-    bench.publish(id).await;
+    fx.change(id, "new.example.org.", Some("192.0.2.5")).await;
+    fx.publish(id).await;
     mdns.follower().catch_up().await.unwrap();
     assert_eq!(addresses(&mdns, "new.example.org.").await, "192.0.2.5");
     assert_eq!(addresses(&mdns, "lost.example.org.").await, "NXDomain");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_zone_whose_row_is_gone_goes_with_the_next_sweep() {
-    let bench = Bench::new().await;
-    let id = bench.create("example.org.", 1).await;
-    let mdns = bench.mdns(true);
+async fn sweep_evicts_purged_zone() {
+    let fx = Fixture::new().await;
+    let id = fx.create("example.org.", 1).await;
+    let mdns = fx.mdns(true);
     mdns.load().await.unwrap();
-    bench.mark_gone(id).await;
+    fx.mark_gone(id).await;
     let purged: Result<(), StoreError> =
-        bench.store.transact(|tx| Box::pin(async move { zones::purge(tx, id).await })).await;
+        fx.store.transact(|tx| Box::pin(async move { zones::purge(tx, id).await })).await;
     purged.unwrap();
     mdns.follower().catch_up().await.unwrap();
-    assert_eq!(addresses(&mdns, "w0.example.org.").await, "192.0.2.1", "the feed has nothing of it");
+    assert_eq!(addresses(&mdns, "w0.example.org.").await, "192.0.2.1", "a purged zone has no feed entry");
     tokio::time::advance(Duration::from_secs(601)).await;
     mdns.follower().catch_up().await.unwrap();
     assert_eq!(addresses(&mdns, "w0.example.org.").await, "Refused");
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_zone_above_denies_no_names_of_one_that_comes_from_its_masters_or_expires() {
-    let bench = Bench::new().await;
-    bench.create("example.org.", 1).await;
-    let kid = bench.create("kid.example.org.", 1).await;
+async fn parent_never_returns_nxdomain_for_unloaded_secondary() {
+    let fx = Fixture::new().await;
+    fx.create("example.org.", 1).await;
+    let kid = fx.create("kid.example.org.", 1).await;
     let sql = "UPDATE zones SET kind = 'SECONDARY', transferred_at = $1 WHERE name = 'kid.example.org.'";
     let transferred_at = async |time: Option<Timestamp>| {
         let done: Result<u64, StoreError> =
-            bench.store.transact(|tx| Box::pin(tx.run(sql, vec![time.into()]))).await;
+            fx.store.transact(|tx| Box::pin(tx.run(sql, vec![time.into()]))).await;
         assert_eq!(done.unwrap(), 1);
     };
     transferred_at(None).await;
-    let mdns = bench.mdns(true);
+    let mdns = fx.mdns(true);
     mdns.load().await.unwrap();
     assert_eq!(addresses(&mdns, "w0.kid.example.org.").await, "ServFail");
 
-    transferred_at(Some(bench.clock.now())).await;
+    transferred_at(Some(fx.clock.now())).await;
     let follower = mdns.follower();
     let mut arriving = pin!(follower.catch_up());
     while poll!(arriving.as_mut()).is_pending() {

@@ -1,4 +1,4 @@
-//! The name server against a database in memory: what is published is what is answered.
+//! Tests that the name server answers with the published data, using an in-memory database.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -28,13 +28,13 @@ use crate::store::repo::{journal, recordsets, versions, zones};
 mod change_feed;
 mod transfers;
 
-/// A database, and what central and the worker do to it.
-struct Bench {
+/// A database with helpers that write to it as central and the worker do.
+struct Fixture {
     store: Store,
     clock: Clock,
 }
 
-impl Bench {
+impl Fixture {
     async fn new() -> Self {
         let store = Store::open("sqlite::memory:").await.unwrap();
         store.migrate().await.unwrap();
@@ -94,7 +94,7 @@ impl Bench {
         zone.id
     }
 
-    /// A change that is accepted, but not published: the A record of a name, or none.
+    /// Sets or deletes a name's A record without publishing the change.
     async fn change(&self, id: ZoneId, owner: &str, address: Option<&str>) {
         let (owner, now) = (&Name::parse(owner).unwrap(), self.clock.now());
         let changed: Result<(), StoreError> = self
@@ -182,16 +182,16 @@ fn peer(carrier: Carrier) -> Peer {
     Peer { address: ([127, 0, 0, 1], 5300).into(), carrier }
 }
 
-async fn ask(mdns: &MdnsService, qname: &str, qtype: HickoryType, carrier: Carrier) -> Vec<Message> {
+async fn send_query(mdns: &MdnsService, qname: &str, qtype: HickoryType, carrier: Carrier) -> Vec<Message> {
     let mut message = Message::query();
     message.add_query(Query::query(HickoryName::from_ascii(qname).unwrap(), qtype));
     let answers = mdns.responder().exchange(&message.to_vec().unwrap(), &peer(carrier)).await;
     answers.iter().map(|answer| Message::from_vec(answer).unwrap()).collect()
 }
 
-/// The addresses of a name, or the response code.
+/// Returns the addresses of a name, or the response code on an error.
 async fn addresses(mdns: &MdnsService, qname: &str) -> String {
-    let answer = ask(mdns, qname, HickoryType::A, Carrier::Udp).await.remove(0);
+    let answer = send_query(mdns, qname, HickoryType::A, Carrier::Udp).await.remove(0);
     match answer.metadata.response_code {
         hickory_proto::op::ResponseCode::NoError => {
             answer.answers.iter().map(|r| r.data.to_string()).collect::<Vec<_>>().join(" ")
@@ -201,7 +201,7 @@ async fn addresses(mdns: &MdnsService, qname: &str) -> String {
 }
 
 async fn serial(mdns: &MdnsService, qname: &str) -> Option<u32> {
-    let answer = ask(mdns, qname, HickoryType::SOA, Carrier::Udp).await.remove(0);
+    let answer = send_query(mdns, qname, HickoryType::SOA, Carrier::Udp).await.remove(0);
     let mut records = answer.answers.into_iter().chain(answer.authorities);
     records.find_map(|r| if let RData::SOA(SOA { serial, .. }) = r.data { Some(serial) } else { None })
 }
@@ -212,25 +212,29 @@ async fn nudge(mdns: &MdnsService, zone: ZoneId) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_published_is_answered_and_nothing_else() {
-    let bench = Bench::new().await;
-    let id = bench.create("example.org.", 3).await;
-    let mdns = bench.mdns(true);
+async fn only_published_changes_are_served() {
+    let fx = Fixture::new().await;
+    let id = fx.create("example.org.", 3).await;
+    let mdns = fx.mdns(true);
     assert_eq!(mdns.load().await.unwrap(), 1);
     assert_eq!(addresses(&mdns, "w1.example.org.").await, "192.0.2.1");
 
-    bench.change(id, "w1.example.org.", Some("192.0.2.9")).await;
-    bench.change(id, "w2.example.org.", None).await;
-    bench.change(id, "new.example.org.", Some("192.0.2.7")).await;
+    fx.change(id, "w1.example.org.", Some("192.0.2.9")).await;
+    fx.change(id, "w2.example.org.", None).await;
+    fx.change(id, "new.example.org.", Some("192.0.2.7")).await;
     nudge(&mdns, id).await;
-    assert_eq!(addresses(&mdns, "w1.example.org.").await, "192.0.2.1", "no serial shows the change yet");
-    let fresh = bench.mdns(true);
+    assert_eq!(addresses(&mdns, "w1.example.org.").await, "192.0.2.1", "the change is not published yet");
+    let fresh = fx.mdns(true);
     fresh.load().await.unwrap();
-    assert_eq!(addresses(&fresh, "w1.example.org.").await, "192.0.2.1", "also for who reads it all");
+    assert_eq!(
+        addresses(&fresh, "w1.example.org.").await,
+        "192.0.2.1",
+        "a full load also omits unpublished changes"
+    );
     assert_eq!(addresses(&fresh, "w2.example.org.").await, "192.0.2.1");
     assert_eq!(addresses(&fresh, "new.example.org.").await, "NXDomain");
 
-    bench.publish(id).await;
+    fx.publish(id).await;
     nudge(&mdns, id).await;
     assert_eq!(addresses(&mdns, "w1.example.org.").await, "192.0.2.9");
     assert_eq!(addresses(&mdns, "w2.example.org.").await, "NXDomain");
@@ -240,40 +244,40 @@ async fn what_is_published_is_answered_and_nothing_else() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn word_of_what_memory_has_is_no_reason_to_look() {
-    let bench = Bench::new().await;
-    let id = bench.create("example.org.", 1).await;
-    let mdns = bench.mdns(true);
+async fn wakeup_for_loaded_generation_skips_the_database() {
+    let fx = Fixture::new().await;
+    let id = fx.create("example.org.", 1).await;
+    let mdns = fx.mdns(true);
     mdns.load().await.unwrap();
     let cx = Cx::system(Duration::from_secs(5));
-    let hear = async |generation| mdns.handle(&cx, ZonePublished { zone: id, generation }).await.unwrap();
+    let announce = async |generation| mdns.handle(&cx, ZonePublished { zone: id, generation }).await.unwrap();
 
-    bench.change(id, "w0.example.org.", Some("192.0.2.9")).await;
-    bench.publish(id).await;
-    hear(Some(Generation::FIRST)).await;
-    assert_eq!(addresses(&mdns, "w0.example.org.").await, "192.0.2.1", "it has that version");
-    hear(Some(Generation::new(2))).await;
+    fx.change(id, "w0.example.org.", Some("192.0.2.9")).await;
+    fx.publish(id).await;
+    announce(Some(Generation::FIRST)).await;
+    assert_eq!(addresses(&mdns, "w0.example.org.").await, "192.0.2.1", "that generation is already loaded");
+    announce(Some(Generation::new(2))).await;
     assert_eq!(addresses(&mdns, "w0.example.org.").await, "192.0.2.9");
 
-    bench.mark_gone(id).await;
-    hear(Some(Generation::new(2))).await;
+    fx.mark_gone(id).await;
+    announce(Some(Generation::new(2))).await;
     assert_eq!(addresses(&mdns, "w0.example.org.").await, "192.0.2.9");
-    hear(None).await;
+    announce(None).await;
     assert_eq!(addresses(&mdns, "w0.example.org.").await, "Refused");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lost_nudge_is_made_up_for_by_the_feed() {
-    let bench = Bench::new().await;
-    let kept = bench.create("example.org.", 1).await;
-    let gone = bench.create("example.com.", 1).await;
-    let mdns = bench.mdns(true);
+async fn change_feed_covers_lost_wakeups() {
+    let fx = Fixture::new().await;
+    let kept = fx.create("example.org.", 1).await;
+    let gone = fx.create("example.com.", 1).await;
+    let mdns = fx.mdns(true);
     assert_eq!(mdns.load().await.unwrap(), 2);
 
-    bench.change(kept, "w0.example.org.", Some("192.0.2.9")).await;
-    bench.publish(kept).await;
-    bench.mark_gone(gone).await;
-    bench.create("example.net.", 1).await;
+    fx.change(kept, "w0.example.org.", Some("192.0.2.9")).await;
+    fx.publish(kept).await;
+    fx.mark_gone(gone).await;
+    fx.create("example.net.", 1).await;
     assert_eq!(addresses(&mdns, "w0.example.net.").await, "Refused");
 
     mdns.follower().catch_up().await.unwrap();
@@ -282,38 +286,38 @@ async fn a_lost_nudge_is_made_up_for_by_the_feed() {
     assert_eq!(addresses(&mdns, "w0.example.net.").await, "192.0.2.1");
     let counts = mdns.loader.counts();
     mdns.follower().catch_up().await.unwrap();
-    assert_eq!(mdns.loader.counts(), counts, "a pass without news loads nothing");
+    assert_eq!(mdns.loader.counts(), counts, "a pass without changes loads nothing");
 }
 
 #[tokio::test]
-async fn zones_that_are_read_together_and_one_by_one_do_not_wait_for_each_other() {
-    let bench = Bench::new().await;
+async fn batched_and_single_loads_do_not_deadlock() {
+    let fx = Fixture::new().await;
     let mut groups = [const { Vec::new() }; 4];
     for (number, group) in groups.iter_mut().enumerate() {
         for zone in 0..4 {
-            group.push(bench.create(&format!("z{zone}.g{number}.example."), 1).await);
+            group.push(fx.create(&format!("z{zone}.g{number}.example."), 1).await);
         }
     }
-    let mdns = bench.mdns(true);
-    // Polled in this order: each group is being read when somebody else wants its zones.
-    let together = join_all(groups.iter().map(|group| mdns.loader.load_all(group.clone())));
+    let mdns = fx.mdns(true);
+    // With this poll order, each batch is being read when its zones are requested individually.
+    let batched = join_all(groups.iter().map(|group| mdns.loader.load_all(group.clone())));
     let singly = join_all(groups.iter().flatten().map(|id| mdns.loader.load(*id)));
-    let all = tokio::time::timeout(Duration::from_secs(30), join(together, singly)).await;
-    let (together, singly) = all.expect("none waits for ever");
-    together.into_iter().chain(singly).collect::<Result<(), _>>().unwrap();
+    let all = tokio::time::timeout(Duration::from_secs(30), join(batched, singly)).await;
+    let (batched, singly) = all.expect("the loads must not deadlock");
+    batched.into_iter().chain(singly).collect::<Result<(), _>>().unwrap();
     assert_eq!(addresses(&mdns, "w0.z3.g3.example.").await, "192.0.2.1");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_serial_shown_is_never_older_than_the_last_publish() {
-    let bench = Bench::new().await;
-    let mdns = bench.mdns(true);
+async fn served_serial_is_never_stale() {
+    let fx = Fixture::new().await;
+    let mdns = fx.mdns(true);
     mdns.load().await.unwrap();
-    let id = bench.create("example.org.", 1).await;
+    let id = fx.create("example.org.", 1).await;
     assert_eq!(serial(&mdns, "example.org.").await, Some(1), "a new zone");
     for _ in 0..3 {
-        bench.change(id, "w0.example.org.", Some("192.0.2.9")).await;
-        let published = bench.publish(id).await.number();
+        fx.change(id, "w0.example.org.", Some("192.0.2.9")).await;
+        let published = fx.publish(id).await.number();
         let (one, two, denial) = tokio::join!(
             serial(&mdns, "example.org."),
             serial(&mdns, "EXAMPLE.org."),
@@ -321,26 +325,26 @@ async fn a_serial_shown_is_never_older_than_the_last_publish() {
         );
         assert_eq!((one, two, denial), (Some(published), Some(published), Some(published)));
     }
-    bench.mark_gone(id).await;
+    fx.mark_gone(id).await;
     assert_eq!(serial(&mdns, "example.org.").await, None);
     assert_eq!(mdns.loader.catalog().len(), 0);
 }
 
 #[tokio::test(start_paused = true)]
-async fn transfers_are_the_same_from_memory_and_from_the_database() {
-    let bench = Bench::new().await;
-    let id = bench.create("Example.org.", 2500).await;
-    bench.change(id, "w7.example.org.", Some("192.0.2.77")).await;
-    let published = bench.publish(id).await.number();
-    bench.change(id, "w8.example.org.", None).await;
+async fn axfr_from_memory_matches_axfr_from_database() {
+    let fx = Fixture::new().await;
+    let id = fx.create("Example.org.", 2500).await;
+    fx.change(id, "w7.example.org.", Some("192.0.2.77")).await;
+    let published = fx.publish(id).await.number();
+    fx.change(id, "w8.example.org.", None).await;
     let mut transfers = Vec::new();
     for answer_queries in [true, false] {
-        let mdns = bench.mdns(answer_queries);
+        let mdns = fx.mdns(answer_queries);
         mdns.load().await.unwrap();
         assert_eq!(serial(&mdns, "example.org.").await, Some(published));
         let expected = if answer_queries { "192.0.2.77" } else { "Refused" };
         assert_eq!(addresses(&mdns, "w7.example.org.").await, expected);
-        let messages = ask(&mdns, "example.org.", HickoryType::AXFR, Carrier::Tcp).await;
+        let messages = send_query(&mdns, "example.org.", HickoryType::AXFR, Carrier::Tcp).await;
         let mut records: Vec<String> =
             messages.iter().flat_map(|m| &m.answers).map(ToString::to_string).collect();
         assert_eq!(records.first(), records.last());
@@ -352,26 +356,26 @@ async fn transfers_are_the_same_from_memory_and_from_the_database() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_bad_record_does_not_take_the_zone_with_it() {
-    let bench = Bench::new().await;
-    let id = bench.create("example.org.", 1).await;
-    bench.change(id, "bad.example.org.", Some("not an address")).await;
-    bench.publish(id).await;
-    let mdns = bench.mdns(true);
+async fn invalid_record_is_skipped() {
+    let fx = Fixture::new().await;
+    let id = fx.create("example.org.", 1).await;
+    fx.change(id, "bad.example.org.", Some("not an address")).await;
+    fx.publish(id).await;
+    let mdns = fx.mdns(true);
     mdns.load().await.unwrap();
     assert_eq!(addresses(&mdns, "bad.example.org.").await, "NXDomain");
     assert_eq!(addresses(&mdns, "w0.example.org.").await, "192.0.2.1");
 }
 
-/// Whatever the order of changes, publishes and nudges, what comes by the journal equals what is read in full.
+/// For any order of changes, publishes and wake-ups, applying the journal gives the same zone as a full read.
 #[tokio::test(start_paused = true)]
 async fn journal_and_full_reads_agree() {
     use rand::{Rng as _, SeedableRng as _};
     for seed in 0..10_u64 {
         let mut random = rand::rngs::StdRng::seed_from_u64(seed);
-        let bench = Bench::new().await;
-        let id = bench.create("example.org.", 4).await;
-        let mdns = bench.mdns(true);
+        let fx = Fixture::new().await;
+        let id = fx.create("example.org.", 4).await;
+        let mdns = fx.mdns(true);
         mdns.load().await.unwrap();
         for _ in 0..30 {
             let owner = format!(
@@ -380,15 +384,15 @@ async fn journal_and_full_reads_agree() {
                 ["", "sub."][random.random_range(0..2)]
             );
             match random.random_range(0..6) {
-                0 => drop(bench.publish(id).await),
+                0 => drop(fx.publish(id).await),
                 1 => nudge(&mdns, id).await,
-                2 | 3 => bench.change(id, &owner, None).await,
-                _ => bench.change(id, &owner, Some(&format!("192.0.2.{}", random.random::<u8>()))).await,
+                2 | 3 => fx.change(id, &owner, None).await,
+                _ => fx.change(id, &owner, Some(&format!("192.0.2.{}", random.random::<u8>()))).await,
             }
         }
-        bench.publish(id).await;
+        fx.publish(id).await;
         nudge(&mdns, id).await;
-        let fresh = bench.mdns(true);
+        let fresh = fx.mdns(true);
         fresh.load().await.unwrap();
         let zone = |mdns: &MdnsService| {
             let zone = mdns.loader.catalog().zone(id).unwrap();
@@ -403,35 +407,35 @@ async fn journal_and_full_reads_agree() {
 }
 
 #[tokio::test]
-async fn the_service_listens_on_its_addresses() {
-    let bench = Bench::new().await;
+async fn listens_on_configured_addresses() {
+    let fx = Fixture::new().await;
     let config = MdnsConfig { listen: vec![([127, 0, 0, 1], 0).into()], ..Config::default().mdns };
-    let mdns = MdnsService::new(bench.store.clone(), bench.clock, config, None);
+    let mdns = MdnsService::new(fx.store.clone(), fx.clock, config, None);
     let server = mdns.listen().await.unwrap();
     assert_ne!(server.addresses()[0].port(), 0);
     assert!(server.drain(tokio::time::Instant::now() + Duration::from_secs(5)).await);
 }
 
 #[tokio::test]
-async fn many_zones_are_loaded_together_and_each_as_it_is_published() {
-    let bench = Bench::new().await;
+async fn batch_load_serves_published_versions() {
+    let fx = Fixture::new().await;
     for n in 0..600 {
-        bench.create(&format!("z{n}.example."), 3).await;
+        fx.create(&format!("z{n}.example."), 3).await;
     }
-    let changed = bench.create("changed.example.", 2).await;
-    bench.change(changed, "w0.changed.example.", Some("192.0.2.9")).await;
-    bench.change(changed, "w1.changed.example.", None).await;
-    let published = bench.create("published.example.", 1).await;
-    bench.change(published, "w0.published.example.", Some("192.0.2.7")).await;
-    bench.publish(published).await;
-    bench.create("large.example.", 6000).await;
+    let changed = fx.create("changed.example.", 2).await;
+    fx.change(changed, "w0.changed.example.", Some("192.0.2.9")).await;
+    fx.change(changed, "w1.changed.example.", None).await;
+    let published = fx.create("published.example.", 1).await;
+    fx.change(published, "w0.published.example.", Some("192.0.2.7")).await;
+    fx.publish(published).await;
+    fx.create("large.example.", 6000).await;
     for whole in [true, false] {
-        let mdns = bench.mdns(whole);
+        let mdns = fx.mdns(whole);
         assert_eq!(mdns.load().await.unwrap(), 603);
         let counts = mdns.loader.counts();
-        assert_eq!((counts.together + counts.in_full, counts.by_journal), (603, 0));
-        // All but the large one and the one with changes that are not published.
-        assert!(counts.in_full == 2 && counts.together == 601, "{counts:?}");
+        assert_eq!((counts.batched + counts.in_full, counts.by_journal), (603, 0));
+        // Only the large zone and the one with unpublished changes are loaded individually.
+        assert!(counts.in_full == 2 && counts.batched == 601, "{counts:?}");
         if whole {
             for (name, address) in [
                 ("w2.z599.example.", "192.0.2.1"),

@@ -1,4 +1,4 @@
-//! What changed, from the journal; and who may have it, by keys.
+//! Tests of IXFR and of TSIG access control.
 
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::Record;
@@ -20,8 +20,8 @@ fn ixfr(origin: &str, serial: u32) -> Vec<u8> {
     message.to_vec().unwrap()
 }
 
-/// The records of the answer: the serials of SOA records, owner and data of others.
-async fn told(mdns: &MdnsService, origin: &str, since: u32, carrier: Carrier) -> Vec<String> {
+/// Sends an IXFR and returns one string per record: the serial for an SOA, otherwise owner, TTL and data.
+async fn ixfr_records(mdns: &MdnsService, origin: &str, since: u32, carrier: Carrier) -> Vec<String> {
     let answers = mdns.responder().exchange(&ixfr(origin, since), &peer(carrier)).await;
     let answers = answers.iter().map(|answer| Message::from_vec(answer).unwrap());
     let line = |record: Record| match &record.data {
@@ -32,127 +32,130 @@ async fn told(mdns: &MdnsService, origin: &str, since: u32, carrier: Carrier) ->
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_changed_is_told_from_the_journal_condensed() {
-    let bench = Bench::new().await;
-    let id = bench.create("example.org.", 50).await;
-    bench.change(id, "w1.example.org.", Some("192.0.2.8")).await;
-    let first = bench.publish(id).await.number();
-    bench.change(id, "w1.example.org.", Some("192.0.2.9")).await;
-    bench.change(id, "w2.example.org.", None).await;
-    bench.publish(id).await;
-    bench.change(id, "new.example.org.", Some("192.0.2.7")).await;
-    bench.change(id, "brief.example.org.", Some("192.0.2.6")).await;
-    bench.change(id, "brief.example.org.", None).await;
-    let last = bench.publish(id).await.number();
-    bench.change(id, "w3.example.org.", Some("192.0.2.99")).await;
+async fn ixfr_condenses_the_journal() {
+    let fx = Fixture::new().await;
+    let id = fx.create("example.org.", 50).await;
+    fx.change(id, "w1.example.org.", Some("192.0.2.8")).await;
+    let first = fx.publish(id).await.number();
+    fx.change(id, "w1.example.org.", Some("192.0.2.9")).await;
+    fx.change(id, "w2.example.org.", None).await;
+    fx.publish(id).await;
+    fx.change(id, "new.example.org.", Some("192.0.2.7")).await;
+    fx.change(id, "brief.example.org.", Some("192.0.2.6")).await;
+    fx.change(id, "brief.example.org.", None).await;
+    let last = fx.publish(id).await.number();
+    fx.change(id, "w3.example.org.", Some("192.0.2.99")).await;
 
-    let steps = |from: u32, before: &str| {
+    let expected = |from: u32, before: &str| {
         let lines = format!(
             "{last}\n{from}\nw1.example.org. 3600 {before}\nw2.example.org. 3600 192.0.2.1\n{last}\n\
              w1.example.org. 3600 192.0.2.9\nnew.example.org. 3600 192.0.2.7\n{last}"
         );
         lines.lines().map(String::from).collect::<Vec<_>>()
     };
-    // In memory, or with nothing but SOA records there.
+    // With full zones in memory, and with only SOA records.
     for whole in [true, false] {
-        let mdns = bench.mdns(whole);
+        let mdns = fx.mdns(whole);
         mdns.load().await.unwrap();
         for carrier in [Carrier::Tcp, Carrier::Udp] {
-            assert_eq!(told(&mdns, "example.org.", first, carrier).await, steps(first, "192.0.2.8"));
-            assert_eq!(told(&mdns, "example.org.", last, carrier).await, [last.to_string()]);
+            assert_eq!(
+                ixfr_records(&mdns, "example.org.", first, carrier).await,
+                expected(first, "192.0.2.8")
+            );
+            assert_eq!(ixfr_records(&mdns, "example.org.", last, carrier).await, [last.to_string()]);
         }
-        // Nobody knows this version: all of the zone, which is for TCP only.
-        let all = told(&mdns, "example.org.", first.wrapping_sub(5), Carrier::Tcp).await;
+        // An unknown serial falls back to the whole zone, which is sent only over TCP.
+        let all = ixfr_records(&mdns, "example.org.", first.wrapping_sub(5), Carrier::Tcp).await;
         assert_eq!((all.len(), &all[0], all.last()), (52, &last.to_string(), Some(&last.to_string())));
         assert_eq!(
-            told(&mdns, "example.org.", first.wrapping_sub(5), Carrier::Udp).await,
+            ixfr_records(&mdns, "example.org.", first.wrapping_sub(5), Carrier::Udp).await,
             [last.to_string()]
         );
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_last_change_is_told_from_memory() {
-    let bench = Bench::new().await;
-    let id = bench.create("example.org.", 20).await;
-    let mdns = bench.mdns(true);
+async fn latest_change_is_served_from_the_cache() {
+    let fx = Fixture::new().await;
+    let id = fx.create("example.org.", 20).await;
+    let mdns = fx.mdns(true);
     mdns.load().await.unwrap();
     let mut serials = vec![1];
     for address in ["192.0.2.8", "192.0.2.9"] {
-        bench.change(id, "w1.example.org.", Some(address)).await;
-        serials.push(bench.publish(id).await.number());
+        fx.change(id, "w1.example.org.", Some(address)).await;
+        serials.push(fx.publish(id).await.number());
         mdns.loader.load(id).await.unwrap();
     }
-    let steps = |from: u32, before: &str| {
+    let expected = |from: u32, before: &str| {
         let lines = format!("3\n{from}\nw1.example.org. 3600 {before}\n3\nw1.example.org. 3600 192.0.2.9\n3");
         lines.lines().map(String::from).collect::<Vec<_>>()
     };
     assert_eq!(serials, [1, 2, 3]);
-    assert_eq!(told(&mdns, "example.org.", 2, Carrier::Tcp).await, steps(2, "192.0.2.8"));
-    assert_eq!(told(&mdns, "example.org.", 1, Carrier::Tcp).await, steps(1, "192.0.2.1"));
-    // Without the journal only memory can tell.
+    assert_eq!(ixfr_records(&mdns, "example.org.", 2, Carrier::Tcp).await, expected(2, "192.0.2.8"));
+    assert_eq!(ixfr_records(&mdns, "example.org.", 1, Carrier::Tcp).await, expected(1, "192.0.2.1"));
+    // With the journal deleted, only the cache can supply the difference.
     let forgotten: Result<u64, StoreError> =
-        bench.store.transact(|tx| Box::pin(tx.run("DELETE FROM zone_journal", vec![]))).await;
+        fx.store.transact(|tx| Box::pin(tx.run("DELETE FROM zone_journal", vec![]))).await;
     forgotten.unwrap();
-    assert_eq!(told(&mdns, "example.org.", 2, Carrier::Tcp).await, steps(2, "192.0.2.8"));
-    assert_ne!(told(&bench.mdns(true), "example.org.", 2, Carrier::Tcp).await, steps(2, "192.0.2.8"));
+    assert_eq!(ixfr_records(&mdns, "example.org.", 2, Carrier::Tcp).await, expected(2, "192.0.2.8"));
+    assert_ne!(ixfr_records(&fx.mdns(true), "example.org.", 2, Carrier::Tcp).await, expected(2, "192.0.2.8"));
 }
 
 #[tokio::test(start_paused = true)]
-async fn whoever_cannot_be_told_is_given_the_zone() {
-    let bench = Bench::new().await;
-    let id = bench.create("example.org.", 20).await;
-    let first = bench.publish(id).await.number();
+async fn ixfr_falls_back_to_the_whole_zone() {
+    let fx = Fixture::new().await;
+    let id = fx.create("example.org.", 20).await;
+    let first = fx.publish(id).await.number();
     for n in 0..10 {
-        bench.change(id, &format!("w{n}.example.org."), Some("192.0.2.9")).await;
+        fx.change(id, &format!("w{n}.example.org."), Some("192.0.2.9")).await;
     }
-    bench.publish(id).await;
+    fx.publish(id).await;
     let length = async |config: MdnsConfig| {
-        let mdns = MdnsService::new(bench.store.clone(), bench.clock, config, None);
+        let mdns = MdnsService::new(fx.store.clone(), fx.clock, config, None);
         mdns.load().await.unwrap();
-        told(&mdns, "example.org.", first, Carrier::Tcp).await.len()
+        ixfr_records(&mdns, "example.org.", first, Carrier::Tcp).await.len()
     };
     let config = Config::default().mdns;
-    // 22 records make the zone with its SOA record at the end, 24 the difference: the zone is less.
+    // The whole zone (22 records with the closing SOA) is smaller than the difference (24).
     assert_eq!(length(config.clone()).await, 22);
-    let small = bench.create("example.com.", 1).await;
-    let known = bench.publish(small).await.number();
-    bench.change(small, "more.example.com.", Some("192.0.2.2")).await;
-    bench.publish(small).await;
-    let mdns = bench.mdns(true);
+    let small = fx.create("example.com.", 1).await;
+    let known = fx.publish(small).await.number();
+    fx.change(small, "more.example.com.", Some("192.0.2.2")).await;
+    fx.publish(small).await;
+    let mdns = fx.mdns(true);
     mdns.load().await.unwrap();
-    assert_eq!(told(&mdns, "example.com.", known, Carrier::Tcp).await.len(), 4);
+    assert_eq!(ixfr_records(&mdns, "example.com.", known, Carrier::Tcp).await.len(), 4);
 
     for n in 0..10 {
-        bench.change(id, &format!("x{n}.example.org."), Some("192.0.2.9")).await;
+        fx.change(id, &format!("x{n}.example.org."), Some("192.0.2.9")).await;
     }
-    bench.publish(id).await;
-    // Now the difference is more than the zone has; a lone change of the newest version is not.
+    fx.publish(id).await;
+    // The difference now exceeds the zone; a single change to the newest version does not.
     assert_eq!(length(config.clone()).await, 32);
     let first = {
-        let first = bench.publish(id).await.number();
-        bench.change(id, "w1.example.org.", None).await;
-        bench.publish(id).await;
+        let first = fx.publish(id).await.number();
+        fx.change(id, "w1.example.org.", None).await;
+        fx.publish(id).await;
         first
     };
     let length = async |config: MdnsConfig| {
-        let mdns = MdnsService::new(bench.store.clone(), bench.clock, config, None);
+        let mdns = MdnsService::new(fx.store.clone(), fx.clock, config, None);
         mdns.load().await.unwrap();
-        told(&mdns, "example.org.", first, Carrier::Tcp).await.len()
+        ixfr_records(&mdns, "example.org.", first, Carrier::Tcp).await.len()
     };
     assert_eq!(length(config.clone()).await, 5);
-    bench.change(id, "w2.example.org.", None).await;
-    bench.publish(id).await;
+    fx.change(id, "w2.example.org.", None).await;
+    fx.publish(id).await;
     assert_eq!(length(MdnsConfig { ixfr_max_changes: 1, ..config.clone() }).await, 30);
     assert_eq!(length(MdnsConfig { ixfr_memory: 100, ..config }).await, 30);
 }
 
 #[tokio::test(start_paused = true)]
-async fn serials_may_wrap() {
-    let bench = Bench::new().await;
-    let id = bench.create("example.org.", 20).await;
-    let now = bench.clock.now();
-    let set: Result<(), StoreError> = bench
+async fn ixfr_handles_serial_wraparound() {
+    let fx = Fixture::new().await;
+    let id = fx.create("example.org.", 20).await;
+    let now = fx.clock.now();
+    let set: Result<(), StoreError> = fx
         .store
         .transact(|tx| {
             Box::pin(async move {
@@ -164,15 +167,15 @@ async fn serials_may_wrap() {
         })
         .await;
     set.unwrap();
-    bench.change(id, "w1.example.org.", None).await;
-    assert_eq!(bench.publish(id).await.number(), 0);
-    let mdns = bench.mdns(true);
+    fx.change(id, "w1.example.org.", None).await;
+    assert_eq!(fx.publish(id).await.number(), 0);
+    let mdns = fx.mdns(true);
     mdns.load().await.unwrap();
-    let told = told(&mdns, "example.org.", u32::MAX, Carrier::Tcp).await;
-    assert_eq!(told, ["0", "4294967295", "w1.example.org. 3600 192.0.2.1", "0", "0"]);
+    let ixfr_records = ixfr_records(&mdns, "example.org.", u32::MAX, Carrier::Tcp).await;
+    assert_eq!(ixfr_records, ["0", "4294967295", "w1.example.org. 3600 192.0.2.1", "0", "0"]);
 }
 
-impl Bench {
+impl Fixture {
     async fn key(&self, name: &str, scope: TsigScope, resource: uuid::Uuid) -> (TsigKey, SignedBy) {
         let key = TsigKey {
             id: TsigKeyId::random(),
@@ -194,8 +197,8 @@ impl Bench {
     }
 }
 
-/// The messages of the answer, all of them verified; or why not.
-async fn signed_ask(
+/// Sends a signed query and verifies every response message.
+async fn signed_query(
     mdns: &MdnsService,
     by: &SignedBy,
     qtype: HickoryType,
@@ -219,56 +222,56 @@ fn code(answers: &[Message]) -> ResponseCode {
 }
 
 #[tokio::test(start_paused = true)]
-async fn keys_open_the_zones_they_are_for_to_whoever_has_them() {
-    let bench = Bench::new().await;
-    let id = bench.create("example.org.", 3000).await;
-    let other = bench.create("example.com.", 1).await;
-    let mdns = bench.mdns(true);
+async fn tsig_key_grants_access_within_its_scope() {
+    let fx = Fixture::new().await;
+    let id = fx.create("example.org.", 3000).await;
+    let other = fx.create("example.com.", 1).await;
+    let mdns = fx.mdns(true);
     mdns.load().await.unwrap();
-    let stranger = Peer { address: ([192, 0, 2, 1], 5300).into(), carrier: Carrier::Tcp };
+    let remote = Peer { address: ([192, 0, 2, 1], 5300).into(), carrier: Carrier::Tcp };
     assert_eq!(
-        code(&ask(&mdns, "example.org.", HickoryType::SOA, Carrier::Tcp).await),
+        code(&send_query(&mdns, "example.org.", HickoryType::SOA, Carrier::Tcp).await),
         ResponseCode::NoError
     );
 
-    // A key is known as soon as it is used.
-    let (row, pool) = bench.key("pool-key", TsigScope::Pool, PoolId::DEFAULT.uuid()).await;
-    let answers = signed_ask(&mdns, &pool, HickoryType::AXFR, stranger).await.unwrap();
+    // A new key is loaded on first use.
+    let (row, pool) = fx.key("pool-key", TsigScope::Pool, PoolId::DEFAULT.uuid()).await;
+    let answers = signed_query(&mdns, &pool, HickoryType::AXFR, remote).await.unwrap();
     assert!(answers.len() > 2, "{}", answers.len());
     assert_eq!(answers.iter().map(|answer| answer.answers.len()).sum::<usize>(), 3002);
-    let (_, zone) = bench.key("Zone.Key.", TsigScope::Zone, id.uuid()).await;
+    let (_, zone) = fx.key("Zone.Key.", TsigScope::Zone, id.uuid()).await;
     let answers =
-        signed_ask(&mdns, &zone, HickoryType::SOA, Peer { carrier: Carrier::Udp, ..stranger }).await;
+        signed_query(&mdns, &zone, HickoryType::SOA, Peer { carrier: Carrier::Udp, ..remote }).await;
     assert_eq!(answers.unwrap()[0].answers.len(), 1);
 
-    let (_, wrong) = bench.key("wrong", TsigScope::Zone, other.uuid()).await;
-    let (_, elsewhere) = bench.key("elsewhere", TsigScope::Pool, uuid::Uuid::nil()).await;
+    let (_, wrong) = fx.key("wrong", TsigScope::Zone, other.uuid()).await;
+    let (_, elsewhere) = fx.key("elsewhere", TsigScope::Pool, uuid::Uuid::nil()).await;
     for by in [wrong, elsewhere] {
         for qtype in [HickoryType::AXFR, HickoryType::SOA, HickoryType::A] {
-            let refused = signed_ask(&mdns, &by, qtype, peer(Carrier::Tcp)).await.unwrap();
+            let refused = signed_query(&mdns, &by, qtype, peer(Carrier::Tcp)).await.unwrap();
             assert_eq!(code(&refused), ResponseCode::Refused);
         }
     }
     let gone: Result<bool, StoreError> =
-        bench.store.transact(|tx| Box::pin(async move { tsig_keys::delete(tx, row.id).await })).await;
+        fx.store.transact(|tx| Box::pin(async move { tsig_keys::delete(tx, row.id).await })).await;
     assert!(gone.unwrap());
     mdns.follower().catch_up().await.unwrap();
-    let rejected = signed_ask(&mdns, &pool, HickoryType::SOA, stranger).await;
+    let rejected = signed_query(&mdns, &pool, HickoryType::SOA, remote).await;
     assert_eq!(rejected.unwrap_err(), AnswerError::Rejected { number: error::BADKEY });
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_is_told_without_a_signature_where_one_is_enforced() {
-    let bench = Bench::new().await;
-    bench.create("example.org.", 1).await;
+async fn unsigned_queries_are_refused_when_tsig_is_enforced() {
+    let fx = Fixture::new().await;
+    fx.create("example.org.", 1).await;
     let config = MdnsConfig { query_enforce_tsig: true, ..Config::default().mdns };
-    let mdns = MdnsService::new(bench.store.clone(), bench.clock, config, None);
+    let mdns = MdnsService::new(fx.store.clone(), fx.clock, config, None);
     mdns.load().await.unwrap();
     for qtype in [HickoryType::AXFR, HickoryType::SOA, HickoryType::A] {
-        let refused = ask(&mdns, "example.org.", qtype, Carrier::Tcp).await;
+        let refused = send_query(&mdns, "example.org.", qtype, Carrier::Tcp).await;
         assert_eq!(code(&refused), ResponseCode::Refused);
     }
-    let (_, by) = bench.key("k", TsigScope::Pool, PoolId::DEFAULT.uuid()).await;
-    let answers = signed_ask(&mdns, &by, HickoryType::AXFR, peer(Carrier::Tcp)).await.unwrap();
+    let (_, by) = fx.key("k", TsigScope::Pool, PoolId::DEFAULT.uuid()).await;
+    let answers = signed_query(&mdns, &by, HickoryType::AXFR, peer(Carrier::Tcp)).await.unwrap();
     assert_eq!(answers[0].answers.len(), 3);
 }
