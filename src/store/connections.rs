@@ -1,25 +1,25 @@
-//! The connections of a store: how many, and how patient.
+//! Connection limits and timeouts of a store.
 //!
-//! Invariants: every wait has an end.
+//! Invariants: every wait is bounded.
 
 use std::time::Duration;
 
-/// How many connections there are, and how long anything on them may take.
+/// Connection pool sizes and timeouts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Connections {
-    /// SQLite: reading transactions at a time; more wait.
+    /// SQLite: maximum concurrent read transactions. Further ones wait.
     pub readers: usize,
-    /// PostgreSQL: transactions at a time; more wait.
+    /// PostgreSQL: maximum concurrent transactions. Further ones wait.
     pub pool: usize,
-    /// The longest wait for a connection, for readers and writers.
+    /// Timeout for acquiring a pooled connection, for both readers and writers.
     pub patience: Duration,
-    /// PostgreSQL: how long opening a connection may take.
+    /// PostgreSQL: timeout for opening a connection.
     pub connect: Duration,
-    /// PostgreSQL: how long a statement may run; the database ends it.
+    /// PostgreSQL: `statement_timeout`, enforced by the server.
     pub statement: Duration,
-    /// PostgreSQL: how long a statement may wait for another transaction's lock.
+    /// PostgreSQL: `lock_timeout`, the longest a statement waits for another transaction's lock.
     pub lock: Duration,
-    /// PostgreSQL: how long a transaction may stand still between two statements; the database ends it.
+    /// PostgreSQL: `idle_in_transaction_session_timeout`, enforced by the server.
     pub idle_in_transaction: Duration,
 }
 

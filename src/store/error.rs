@@ -1,98 +1,98 @@
-//! What can go wrong with the database, the same for every engine.
+//! Engine-independent database errors.
 //!
-//! Invariants: a message never holds a password or a statement's values; [`StoreError::is_retry`] is true only where
-//! running the whole transaction again can help.
+//! Invariants: messages never contain passwords or statement arguments. [`StoreError::is_retry`] is true only if
+//! rerunning the whole transaction can help.
 
 use thiserror::Error;
 
-/// Why the database refused or failed.
+/// A database error.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum StoreError {
-    /// A row with these values is there already.
+    /// A unique constraint was violated.
     #[error("unique constraint {constraint} is violated")]
     Unique {
-        /// `table_column_column`, the same in every engine.
+        /// The name, as `table_column_column` in every engine.
         constraint: String,
     },
-    /// A row refers to one that is not there, or one is still referred to.
-    #[error("a reference between rows is broken")]
+    /// A foreign key constraint was violated.
+    #[error("foreign key constraint is violated")]
     Reference,
-    /// Another transaction came in between; the same transaction may pass if run again.
-    #[error("collided with another transaction: {reason}")]
+    /// The transaction conflicted with a concurrent one and may succeed if retried.
+    #[error("conflict with a concurrent transaction: {reason}")]
     Retry {
-        /// What the engine said.
+        /// The engine's error message.
         reason: String,
     },
-    /// The database cannot be reached, opened or written to now.
+    /// The database currently cannot be reached, opened or written to.
     #[error("database is unavailable: {reason}")]
     Unavailable {
-        /// What the engine or the pool of connections said.
+        /// The error message from the engine or the connection pool.
         reason: String,
     },
-    /// The connection was lost while committing, or the disk failed: the transaction was done or was not, nobody can tell.
-    #[error("the database or its disk failed while committing: {reason}")]
+    /// The commit outcome is unknown, because the connection was lost or the disk failed during the commit.
+    #[error("commit outcome unknown after a database or disk failure: {reason}")]
     Unsettled {
-        /// What the connection said.
+        /// The underlying error message.
         reason: String,
     },
-    /// A stored value is not what the column must hold.
-    #[error("column {column} holds a broken value: {reason}")]
+    /// A stored value is invalid for its column.
+    #[error("column {column} contains an invalid value: {reason}")]
     Corrupt {
-        /// The column.
+        /// The column name.
         column: String,
-        /// What is wrong with it.
+        /// Why the value is invalid.
         reason: String,
     },
-    /// The marker of a page names no row of the list.
+    /// The pagination marker does not match any row of the list.
     #[error("marker is not in the list")]
     MarkerNotFound,
-    /// A newer holder of the resource has written already.
-    #[error("a newer token was seen for {resource}")]
+    /// A writer with a newer fencing token has already written.
+    #[error("stale fencing token for {resource}")]
     Fenced {
-        /// What is fenced.
+        /// The fenced resource.
         resource: String,
     },
-    /// The engine does not take a value given to it: a filter beyond its limits, a character that it has no place for.
-    #[error("an argument is not one for this database: {reason}")]
+    /// The engine rejected an argument, such as a filter that exceeds its limits or an unsupported character.
+    #[error("database rejected an argument: {reason}")]
     Argument {
-        /// What the engine said.
+        /// The engine's error message.
         reason: String,
     },
-    /// The engine does not take the statement, or the transaction failed before: a defect of this program.
+    /// The engine rejected the statement, or the transaction had already failed. This indicates a bug.
     #[error("statement failed: {reason}")]
     Statement {
-        /// What the engine said.
+        /// The engine's error message.
         reason: String,
     },
-    /// The schema cannot be brought to this program's version.
+    /// The schema cannot be migrated to this build's version.
     #[error("migration failed: {reason}")]
     Migration {
-        /// What stood in the way.
+        /// The cause.
         reason: String,
     },
-    /// The schema is older than this program needs, and it is not for this program to change it.
-    #[error("the schema's version is {found}, not {wanted} yet: run `ordain db migrate`")]
+    /// The schema is out of date, and this process is not allowed to migrate it.
+    #[error("schema version is {found}, but {wanted} is required: run `ordain db migrate`")]
     Behind {
-        /// The version that is there; zero without any.
+        /// The current schema version, or 0 for an empty database.
         found: u32,
-        /// The version that is needed.
+        /// The required schema version.
         wanted: u32,
     },
-    /// The database URL is not understood.
+    /// The database URL is invalid.
     #[error(
-        "database url must be sqlite::memory:, sqlite:PATH or postgresql://USER:PASSWORD@HOST/DATABASE; of the parameters that may follow, sslmode is disable, allow, prefer, require, verify-ca or verify-full"
+        "database url must be sqlite::memory:, sqlite:PATH or postgresql://USER:PASSWORD@HOST/DATABASE; the optional sslmode parameter must be disable, allow, prefer, require, verify-ca or verify-full"
     )]
     Url,
 }
 
 impl StoreError {
-    /// True if running the transaction again can help.
+    /// True if retrying the transaction can help.
     #[must_use]
     pub const fn is_retry(&self) -> bool {
         matches!(self, Self::Retry { .. })
     }
 
-    /// True if waiting can help: somebody else may set right what is in the way.
+    /// True if the error may be transient, so that waiting can help.
     #[must_use]
     pub const fn may_pass(&self) -> bool {
         matches!(
@@ -101,7 +101,7 @@ impl StoreError {
         )
     }
 
-    /// True if it is the violation of this constraint (`table_column_column`).
+    /// True if this is a violation of the named unique constraint (`table_column_column`).
     #[must_use]
     pub fn is_unique(&self, name: &str) -> bool {
         matches!(self, Self::Unique { constraint } if constraint == name)

@@ -1,7 +1,7 @@
-//! The versions of the schema, one set of files per engine.
+//! Schema migrations, with one set of files per engine.
 //!
-//! Invariants: a file that was released never changes (its checksum is kept in the database); both engines have the same
-//! numbers and names.
+//! Invariants: a released migration never changes, because its checksum is stored in the database. Both engines use the
+//! same migration numbers and names.
 
 use rusqlite::Connection;
 use tokio_postgres::Client;
@@ -17,33 +17,34 @@ mod embedded_postgres {
     refinery::embed_migrations!("migrations/postgres");
 }
 
-/// The advisory lock of whoever migrates a PostgreSQL database.
-const MIGRATING: i64 = 8_029_462_309_906_120_705;
-/// How long one program waits for another to migrate, and how long a migration may take, in milliseconds.
-const PATIENCE: &str = "600000";
+/// Key of the PostgreSQL advisory lock held during migration.
+const MIGRATION_LOCK_KEY: i64 = 8_029_462_309_906_120_705;
+/// Timeout for acquiring the migration lock and for each migration statement.
+const MIGRATION_TIMEOUT_MS: &str = "600000";
 
-/// What a migration's token is kept for.
-const SCHEMA: &str = "schema";
+/// The resource name under which migration fencing tokens are stored.
+const FENCE_RESOURCE: &str = "schema";
 
-/// Brings a SQLite database to the newest version.
+/// Migrates a SQLite database to the latest version.
 pub(super) fn sqlite(connection: &mut Connection, token: Option<u64>) -> Result<(), StoreError> {
-    let broken = |e: rusqlite::Error| StoreError::Migration { reason: e.to_string() };
+    let sqlite_error = |e: rusqlite::Error| StoreError::Migration { reason: e.to_string() };
     let claim = |connection: &Connection, token: u64| {
-        let kept = connection.execute(fences::CLAIM, (SCHEMA, token.cast_signed())).map_err(broken)?;
-        if kept == 0 { Err(overtaken()) } else { Ok(()) }
+        let changed =
+            connection.execute(fences::CLAIM, (FENCE_RESOURCE, token.cast_signed())).map_err(sqlite_error)?;
+        if changed == 0 { Err(fenced()) } else { Ok(()) }
     };
     if let Some(token) = token {
         let fences = "SELECT name FROM sqlite_master WHERE type = 'table' AND name = 'fences'";
-        if connection.prepare(fences).and_then(|mut s| s.exists([])).map_err(broken)? {
+        if connection.prepare(fences).and_then(|mut s| s.exists([])).map_err(sqlite_error)? {
             claim(connection, token)?;
         }
     }
-    embedded::migrations::runner().run(connection).map_err(|e| failed(&e))?;
+    embedded::migrations::runner().run(connection).map_err(|e| migration_error(&e))?;
     token.map_or(Ok(()), |token| claim(connection, token))
 }
 
-fn overtaken() -> StoreError {
-    StoreError::Fenced { resource: SCHEMA.to_owned() }
+fn fenced() -> StoreError {
+    StoreError::Fenced { resource: FENCE_RESOURCE.to_owned() }
 }
 
 /// The last version applied to a SQLite database.
@@ -54,36 +55,39 @@ pub(super) fn sqlite_version(connection: &mut Connection) -> Result<Option<u32>,
         return Ok(None);
     }
     let last = embedded::migrations::runner().get_last_applied_migration(connection);
-    Ok(last.map_err(|e| failed(&e))?.and_then(|m| u32::try_from(m.version()).ok()))
+    Ok(last.map_err(|e| migration_error(&e))?.and_then(|m| u32::try_from(m.version()).ok()))
 }
 
-/// The newest version this program knows.
+/// The latest schema version in this build.
 pub(super) fn latest() -> u32 {
     let runner = embedded::migrations::runner();
     runner.get_migrations().iter().filter_map(|m| u32::try_from(m.version()).ok()).max().unwrap_or(0)
 }
 
-/// Brings a PostgreSQL database to the newest version, over a connection that ends afterwards: the lock that keeps other
-/// programs from doing the same ends with it. Under that lock it is seen whether a later holder of the coordinator's lock was
-/// here before.
+/// Migrates a PostgreSQL database to the latest version. The caller must close the connection afterwards to release the
+/// advisory lock that serializes migrations. The fencing token is checked under that lock.
 pub(super) async fn postgres(client: &mut Client, token: Option<u64>) -> Result<(), StoreError> {
-    let settings = format!("SET statement_timeout = {PATIENCE}; SET lock_timeout = {PATIENCE}");
-    client.batch_execute(&settings).await.map_err(|e| refused(&e))?;
-    let encoding = client.query_one("SHOW server_encoding", &[]).await.map_err(|e| refused(&e))?;
-    let encoding: String = encoding.try_get(0).map_err(|e| refused(&e))?;
+    let settings =
+        format!("SET statement_timeout = {MIGRATION_TIMEOUT_MS}; SET lock_timeout = {MIGRATION_TIMEOUT_MS}");
+    client.batch_execute(&settings).await.map_err(|e| postgres_error(&e))?;
+    let encoding = client.query_one("SHOW server_encoding", &[]).await.map_err(|e| postgres_error(&e))?;
+    let encoding: String = encoding.try_get(0).map_err(|e| postgres_error(&e))?;
     if encoding != "UTF8" {
-        let reason = format!("the database's encoding must be UTF8, it is {encoding}");
+        let reason = format!("database encoding must be UTF8, but is {encoding}");
         return Err(StoreError::Migration { reason });
     }
-    client.query_one("SELECT pg_advisory_lock($1)", &[&MIGRATING]).await.map_err(|e| refused(&e))?;
+    client
+        .query_one("SELECT pg_advisory_lock($1)", &[&MIGRATION_LOCK_KEY])
+        .await
+        .map_err(|e| postgres_error(&e))?;
     if let Some(token) = token {
         let fences = client.query_one("SELECT to_regclass('fences') IS NOT NULL", &[]).await;
-        if fences.and_then(|row| row.try_get(0)).map_err(|e| refused(&e))? {
+        if fences.and_then(|row| row.try_get(0)).map_err(|e| postgres_error(&e))? {
             claim(client, token).await?;
         }
     }
     let done = embedded_postgres::migrations::runner().run_async(client).await;
-    done.map_err(|e| failed(&e))?;
+    done.map_err(|e| migration_error(&e))?;
     match token {
         Some(token) => claim(client, token).await,
         None => Ok(()),
@@ -91,36 +95,36 @@ pub(super) async fn postgres(client: &mut Client, token: Option<u64>) -> Result<
 }
 
 async fn claim(client: &Client, token: u64) -> Result<(), StoreError> {
-    let kept = client.execute(fences::CLAIM, &[&SCHEMA, &token.cast_signed()]).await;
-    if kept.map_err(|e| refused(&e))? == 0 { Err(overtaken()) } else { Ok(()) }
+    let changed = client.execute(fences::CLAIM, &[&FENCE_RESOURCE, &token.cast_signed()]).await;
+    if changed.map_err(|e| postgres_error(&e))? == 0 { Err(fenced()) } else { Ok(()) }
 }
 
 /// The last version applied to a PostgreSQL database.
 pub(super) async fn postgres_version(client: &Client) -> Result<Option<u32>, StoreError> {
     let history = "SELECT to_regclass('refinery_schema_history') IS NOT NULL";
-    let row = client.query_one(history, &[]).await.map_err(|e| refused(&e))?;
-    if !row.try_get(0).map_err(|e| refused(&e))? {
+    let row = client.query_one(history, &[]).await.map_err(|e| postgres_error(&e))?;
+    if !row.try_get(0).map_err(|e| postgres_error(&e))? {
         return Ok(None);
     }
     let last = "SELECT MAX(version) FROM refinery_schema_history";
-    let row = client.query_one(last, &[]).await.map_err(|e| refused(&e))?;
-    let last: Option<i32> = row.try_get(0).map_err(|e| refused(&e))?;
+    let row = client.query_one(last, &[]).await.map_err(|e| postgres_error(&e))?;
+    let last: Option<i32> = row.try_get(0).map_err(|e| postgres_error(&e))?;
     Ok(last.and_then(|version| u32::try_from(version).ok()))
 }
 
-fn refused(error: &tokio_postgres::Error) -> StoreError {
+fn postgres_error(error: &tokio_postgres::Error) -> StoreError {
     match super::driver::failure(error) {
         StoreError::Statement { reason } => StoreError::Migration { reason },
         other => other,
     }
 }
 
-fn failed(error: &refinery::Error) -> StoreError {
-    // What the connection or the server was in the way of may pass; what the migrations are in the way of does not.
+fn migration_error(error: &refinery::Error) -> StoreError {
+    // Connection and server errors may be transient. Errors in the migrations themselves are not.
     if let refinery::error::Kind::Connection(_, cause) = error.kind()
         && let Some(cause) = cause.downcast_ref::<tokio_postgres::Error>()
     {
-        return refused(cause);
+        return postgres_error(cause);
     }
     StoreError::Migration { reason: error.to_string() }
 }

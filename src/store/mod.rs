@@ -1,7 +1,9 @@
-//! The database: one code path for every engine.
+//! Database access, with one code path for all engines.
 //!
-//! Invariants: whatever `transact` answers with `Ok` is durable and was done exactly once; its closure runs only SQL,
-//! since it runs again after a collision; what a `read` sees is one state.
+//! Invariants:
+//! - When `transact` returns `Ok`, the work is durable and was committed exactly once.
+//! - The closure passed to `transact` must only run SQL, because it is rerun after a conflict.
+//! - `read` sees a single snapshot.
 
 mod connections;
 pub mod driver;
@@ -32,12 +34,11 @@ pub use self::vault::Vault;
 use crate::domain::rng;
 use crate::sync::backoff::Backoff;
 
-/// Runs of one transaction before a collision is given to the caller.
-const ATTEMPTS: u32 = 20;
-/// The longest pause between two runs.
-const LONGEST_PAUSE: Duration = Duration::from_millis(100);
+/// Attempts per transaction before a conflict is returned to the caller.
+const MAX_ATTEMPTS: u32 = 20;
+const MAX_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The database; cheap to clone.
+/// A handle to the database. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Store {
     driver: Arc<dyn Driver>,
@@ -45,20 +46,19 @@ pub struct Store {
 }
 
 impl Store {
-    /// Opens the database of a URL: `sqlite::memory:` (gone with the last clone), `sqlite:PATH` or
-    /// `postgresql://USER:PASSWORD@HOST/DATABASE`. The schema is left as it is; see [`Self::migrate`].
+    /// Opens the database at `sqlite::memory:` (deleted with the last clone), `sqlite:PATH` or
+    /// `postgresql://USER:PASSWORD@HOST/DATABASE`. Does not change the schema; see [`Self::migrate`].
     ///
     /// # Errors
-    /// If the URL is not one of these or the database cannot be opened.
+    /// If the URL is invalid or the database cannot be opened.
     pub async fn open(url: &str) -> Result<Self, StoreError> {
         Self::open_with(url, Connections::default()).await
     }
 
-    /// As [`Self::open`], with such connections. A PostgreSQL database need not be there yet: it is connected to when it
-    /// is used.
+    /// Like [`Self::open`], with custom connection limits. PostgreSQL connects lazily and need not be reachable yet.
     ///
     /// # Errors
-    /// As [`Self::open`].
+    /// See [`Self::open`].
     pub async fn open_with(url: &str, connections: Connections) -> Result<Self, StoreError> {
         if url.starts_with("postgresql://") || url.starts_with("postgres://") {
             return Ok(Self::new(driver::PostgresDriver::open(url, connections)?));
@@ -72,42 +72,42 @@ impl Store {
         Ok(Self::new(driver))
     }
 
-    /// Sees whether a URL can be used, without connecting to anything.
+    /// Validates a PostgreSQL URL without connecting.
     ///
     /// # Errors
-    /// [`StoreError::Url`] if not.
+    /// [`StoreError::Url`] if it is invalid.
     pub fn check_url(url: &str) -> Result<(), StoreError> {
         driver::PostgresDriver::check_url(url)
     }
 
-    /// A store on any engine.
+    /// Creates a store on the given driver.
     pub fn new(driver: impl Driver) -> Self {
         Self { driver: Arc::new(driver), vault: Vault::default() }
     }
 
-    /// The same, with secrets sealed and opened by these keys.
+    /// Sets the keys used to encrypt and decrypt secrets.
     #[must_use]
     pub fn with_vault(self, vault: Vault) -> Self {
         Self { vault, ..self }
     }
 
-    /// Brings the schema to [`Self::latest_version`]; does nothing if it is there already.
+    /// Migrates the schema to [`Self::latest_version`], if it is not already there.
     ///
     /// # Errors
-    /// If a migration fails, or the database was migrated by a newer program.
+    /// If a migration fails or a newer release has migrated the database.
     pub async fn migrate(&self) -> Result<(), StoreError> {
         self.driver.migrate(None).await
     }
 
-    /// As [`Self::migrate`], by whoever holds the coordinator's lock for it under this token.
+    /// Like [`Self::migrate`], fenced by the token of the coordinator's migration lock.
     ///
     /// # Errors
-    /// As [`Self::migrate`], and [`StoreError::Fenced`] if a later holder was there before.
+    /// As for [`Self::migrate`], and [`StoreError::Fenced`] if a newer token has been used.
     pub async fn migrate_under(&self, token: u64) -> Result<(), StoreError> {
         self.driver.migrate(Some(token)).await
     }
 
-    /// Sees to it that the schema is at [`Self::latest_version`] without changing it.
+    /// Checks that the schema is at [`Self::latest_version`], without changing it.
     ///
     /// # Errors
     /// [`StoreError::Behind`] if it is older, [`StoreError::Migration`] if it is newer.
@@ -117,60 +117,60 @@ impl Store {
             std::cmp::Ordering::Less => Err(StoreError::Behind { found, wanted }),
             std::cmp::Ordering::Equal => Ok(()),
             std::cmp::Ordering::Greater => {
-                let reason = format!("the schema's version is {found}, newer than this program's {wanted}");
+                let reason = format!("schema version {found} is newer than the supported version {wanted}");
                 Err(StoreError::Migration { reason })
             }
         }
     }
 
-    /// The schema's version, `None` before the first migration.
+    /// Returns the schema version, or `None` before the first migration.
     ///
     /// # Errors
-    /// If the database does not answer.
+    /// If the database is unavailable.
     pub async fn schema_version(&self) -> Result<Option<u32>, StoreError> {
         self.driver.schema_version().await
     }
 
-    /// The schema's version that this program was written for.
+    /// The schema version that this build requires.
     #[must_use]
     pub fn latest_version() -> u32 {
         migrate::latest()
     }
 
-    /// Asks the database for a sign of life.
+    /// Runs a health check query.
     ///
     /// # Errors
-    /// If it gives none, or keeps nothing any more.
+    /// If the database is unavailable or can no longer make writes durable.
     pub async fn check(&self) -> Result<(), StoreError> {
         self.driver.expect_writable()?;
         self.read(|tx| Box::pin(async move { tx.rows("SELECT 1 AS n", Vec::new()).await.map(drop) })).await
     }
 
-    /// True if a look at several rows costs little more than a look at one.
+    /// True if batching reads pays off, because reading several rows costs little more than reading one.
     #[must_use]
     pub fn is_worth_sharing(&self) -> bool {
         self.driver.is_remote()
     }
 
-    /// Opens a transaction by hand, for a reader that streams. Dropping it rolls back.
+    /// Opens a transaction explicitly, for example for a streaming read. Dropping it rolls back.
     ///
     /// # Errors
-    /// If no connection comes free in time.
+    /// If acquiring a connection times out.
     pub async fn begin(&self, mode: Mode) -> Result<Box<dyn Tx>, StoreError> {
         let mut tx = self.driver.begin(mode).await?;
         tx.entrust(self.vault.clone());
         Ok(tx)
     }
 
-    /// Runs `work` in a transaction and commits it if it answers `Ok`; rolls back otherwise. After a collision with
-    /// another transaction all of it runs again, so it must do nothing but SQL. May borrow from its surroundings:
+    /// Runs `work` in a transaction. Commits if it returns `Ok` and rolls back otherwise. `work` is rerun after a
+    /// conflict, so it must have no side effects other than SQL. It may borrow from its environment:
     ///
     /// ```ignore
     /// store.transact(|tx| Box::pin(async move { zones::insert(tx, zone, now).await })).await
     /// ```
     ///
     /// # Errors
-    /// What `work` answered, or why the transaction could not be begun or committed.
+    /// The error from `work`, or from beginning or committing the transaction.
     pub async fn transact<'a, T, E, F>(&self, work: F) -> Result<T, E>
     where
         T: Send,
@@ -180,12 +180,12 @@ impl Store {
         self.transact_within((), work).await
     }
 
-    /// The same for somebody who keeps others from writing by his `turn`: it is dropped once all is kept, on SQLite
-    /// as soon as the disk begins with it.
+    /// Like [`Self::transact`], for a caller that blocks other writers with `guard`. The guard is dropped once the
+    /// commit is durable or, on SQLite, when its sync starts.
     ///
     /// # Errors
-    /// As [`Self::transact`].
-    pub async fn transact_within<'a, T, E, F>(&self, turn: impl Send + 'static, work: F) -> Result<T, E>
+    /// See [`Self::transact`].
+    pub async fn transact_within<'a, T, E, F>(&self, guard: impl Send + 'static, work: F) -> Result<T, E>
     where
         T: Send,
         E: From<StoreError> + Send,
@@ -195,12 +195,14 @@ impl Store {
         loop {
             let mut tx = self.begin(Mode::Write).await?;
             let outcome = work(&mut *tx).await;
-            let mut collided = tx.doomed().is_some_and(StoreError::is_retry);
+            let mut conflicted = tx.doomed().is_some_and(StoreError::is_retry);
             let error = match outcome {
                 Ok(value) => match tx.commit_soon().await {
-                    Ok(kept) => return kept(Box::new(turn)).await.map(|()| value).map_err(E::from),
+                    Ok(wait_durable) => {
+                        return wait_durable(Box::new(guard)).await.map(|()| value).map_err(E::from);
+                    }
                     Err(error) => {
-                        collided = error.is_retry();
+                        conflicted = error.is_retry();
                         E::from(error)
                     }
                 },
@@ -209,18 +211,18 @@ impl Store {
                     error
                 }
             };
-            if !collided || attempt == ATTEMPTS {
+            if !conflicted || attempt == MAX_ATTEMPTS {
                 return Err(error);
             }
-            tokio::time::sleep(pause(attempt)).await;
+            tokio::time::sleep(retry_delay(attempt)).await;
             attempt += 1;
         }
     }
 
-    /// Runs `work` on one unchanging state of the database. May borrow from its surroundings.
+    /// Runs `work` on a read-only snapshot. `work` may borrow from its environment.
     ///
     /// # Errors
-    /// What `work` answered, or why the transaction could not be begun.
+    /// The error from `work`, or from beginning the transaction.
     pub async fn read<'a, T, E, F>(&self, work: F) -> Result<T, E>
     where
         T: Send,
@@ -234,8 +236,8 @@ impl Store {
     }
 }
 
-/// A random pause that grows with the attempts, so that colliding transactions part.
-fn pause(attempt: u32) -> Duration {
-    let most = Backoff::new(Duration::from_millis(1), LONGEST_PAUSE).delay(attempt.min(7));
-    rng::here().random_range(Duration::from_micros(100)..=most)
+/// Exponential backoff with jitter, so that conflicting transactions do not retry in lockstep.
+fn retry_delay(attempt: u32) -> Duration {
+    let max_delay = Backoff::new(Duration::from_millis(1), MAX_RETRY_DELAY).delay(attempt.min(7));
+    rng::here().random_range(Duration::from_micros(100)..=max_delay)
 }

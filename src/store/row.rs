@@ -1,7 +1,6 @@
-//! One row of an answer, read by column name.
+//! A result row with typed getters by column name.
 //!
-//! Invariants: a getter moves its value out, so each column is read once; a missing column or a wrong type is a
-//! [`StoreError::Corrupt`], never a panic.
+//! Invariants: getters move the value out, so each column can be read once. Bad data is an error, never a panic.
 
 use std::sync::Arc;
 
@@ -16,20 +15,18 @@ use crate::domain::dns::ttl::Ttl;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
 
-/// A row.
+/// A result row. Every getter fails with [`StoreError::Corrupt`] if the column is missing or has the wrong type.
+/// Getters that do not return an `Option` also reject NULL.
 #[derive(Debug)]
 pub struct Row {
     columns: Arc<[String]>,
     values: Vec<Value>,
-    /// Where the next column is looked for first: rows are mostly read from left to right.
+    /// The column to try first, since rows are usually read from left to right.
     next: usize,
 }
 
 impl Row {
-    /// A row of these columns, whose values are asked for by their places.
-    ///
-    /// # Errors
-    /// The first that `value` has.
+    /// Builds a row by calling `value` with each column index. Stops at the first error.
     pub fn read<E>(
         columns: &Arc<[String]>,
         mut value: impl FnMut(usize) -> Result<Value, E>,
@@ -41,110 +38,80 @@ impl Row {
         Ok(Self { columns: Arc::clone(columns), values, next: 0 })
     }
 
-    fn place(&mut self, column: &str) -> Result<usize, StoreError> {
+    fn index_of(&mut self, column: &str) -> Result<usize, StoreError> {
         let at = if self.columns.get(self.next).is_some_and(|c| c == column) {
             self.next
         } else {
             let found = self.columns.iter().position(|c| c == column);
-            found.ok_or_else(|| StoreError::corrupt(column, "not in the answer"))?
+            found.ok_or_else(|| StoreError::corrupt(column, "missing from the result"))?
         };
         self.next = at + 1;
         Ok(at)
     }
 
-    /// The value itself.
-    ///
-    /// # Errors
-    /// If the answer has no such column.
+    /// Takes the untyped value, which may be NULL.
     pub fn value(&mut self, column: &str) -> Result<Value, StoreError> {
-        let at = self.place(column)?;
+        let at = self.index_of(column)?;
         Ok(self.values.get_mut(at).map_or(Value::Null, |v| std::mem::replace(v, Value::Null)))
     }
 
-    /// True if there is no value; one that is there can still be read.
-    ///
-    /// # Errors
-    /// If the answer has no such column.
+    /// True if the column is NULL. Does not consume the value.
     pub fn is_null(&mut self, column: &str) -> Result<bool, StoreError> {
-        let at = self.place(column)?;
+        let at = self.index_of(column)?;
         self.next = at;
         Ok(matches!(self.values.get(at), None | Some(Value::Null)))
     }
 
-    /// A number.
-    ///
-    /// # Errors
-    /// If it is none, or NULL.
+    /// Takes an integer.
     pub fn int(&mut self, column: &str) -> Result<i64, StoreError> {
         self.int_opt(column)?.ok_or_else(|| null(column))
     }
 
-    /// A number or NULL.
-    ///
-    /// # Errors
-    /// If it is neither.
+    /// Takes a nullable integer.
     pub fn int_opt(&mut self, column: &str) -> Result<Option<i64>, StoreError> {
         match self.value(column)? {
             Value::Null => Ok(None),
             Value::Int(number) => Ok(Some(number)),
-            other => Err(wrong(column, "a number", &other)),
+            other => Err(type_mismatch(column, "a number", &other)),
         }
     }
 
-    /// A number in the range of `T`.
-    ///
-    /// # Errors
-    /// If it is NULL or outside that range.
+    /// Takes an integer, which must be in the range of `T`.
     pub fn number<T: TryFrom<i64>>(&mut self, column: &str) -> Result<T, StoreError> {
         let number = self.int(column)?;
         T::try_from(number).map_err(|_| StoreError::corrupt(column, &format!("{number} is out of range")))
     }
 
-    /// True or false.
-    ///
-    /// # Errors
-    /// If it is neither.
+    /// Takes a boolean, which may be stored as 0 or 1.
     pub fn bool(&mut self, column: &str) -> Result<bool, StoreError> {
         match self.value(column)? {
             Value::Bool(truth) => Ok(truth),
             Value::Int(0) => Ok(false),
             Value::Int(1) => Ok(true),
-            other => Err(wrong(column, "a boolean", &other)),
+            other => Err(type_mismatch(column, "a boolean", &other)),
         }
     }
 
-    /// Text.
-    ///
-    /// # Errors
-    /// If it is none, or NULL.
+    /// Takes a string.
     pub fn text(&mut self, column: &str) -> Result<String, StoreError> {
         self.text_opt(column)?.ok_or_else(|| null(column))
     }
 
-    /// Text or NULL.
-    ///
-    /// # Errors
-    /// If it is neither.
+    /// Takes a nullable string.
     pub fn text_opt(&mut self, column: &str) -> Result<Option<String>, StoreError> {
         match self.value(column)? {
             Value::Null => Ok(None),
             Value::Text(text) => Ok(Some(text)),
-            other => Err(wrong(column, "text", &other)),
+            other => Err(type_mismatch(column, "text", &other)),
         }
     }
 
-    /// An id.
-    ///
-    /// # Errors
-    /// If it is none, or NULL.
+    /// Takes a UUID.
     pub fn id<T: From<Uuid>>(&mut self, column: &str) -> Result<T, StoreError> {
         self.id_opt(column)?.ok_or_else(|| null(column))
     }
 
-    /// An id or NULL.
-    ///
-    /// # Errors
-    /// If it is neither.
+    /// Takes a nullable UUID.
     pub fn id_opt<T: From<Uuid>>(&mut self, column: &str) -> Result<Option<T>, StoreError> {
         match self.value(column)? {
             Value::Null => Ok(None),
@@ -153,42 +120,30 @@ impl Row {
                 let uuid = Uuid::from_slice(&octets).map_err(|e| StoreError::corrupt(column, &e))?;
                 Ok(Some(uuid.into()))
             }
-            other => Err(wrong(column, "an id", &other)),
+            other => Err(type_mismatch(column, "an id", &other)),
         }
     }
 
-    /// Octets.
-    ///
-    /// # Errors
-    /// If it is none, or NULL.
+    /// Takes a byte string.
     pub fn bytes(&mut self, column: &str) -> Result<Vec<u8>, StoreError> {
         match self.value(column)? {
             Value::Bytes(octets) => Ok(octets),
-            other => Err(wrong(column, "octets", &other)),
+            other => Err(type_mismatch(column, "octets", &other)),
         }
     }
 
-    /// A value kept as JSON text.
-    ///
-    /// # Errors
-    /// If it is no JSON, or not of this shape.
+    /// Takes a string and deserializes it as JSON.
     pub fn json<T: DeserializeOwned>(&mut self, column: &str) -> Result<T, StoreError> {
         let text = self.text(column)?;
         serde_json::from_str(&text).map_err(|e| StoreError::corrupt(column, &e))
     }
 
-    /// A time.
-    ///
-    /// # Errors
-    /// If it is none, or NULL.
+    /// Takes a timestamp stored as microseconds.
     pub fn time(&mut self, column: &str) -> Result<Timestamp, StoreError> {
         self.int(column).map(Timestamp::from_micros)
     }
 
-    /// A time or NULL.
-    ///
-    /// # Errors
-    /// If it is neither.
+    /// Takes a nullable timestamp.
     pub fn time_opt(&mut self, column: &str) -> Result<Option<Timestamp>, StoreError> {
         Ok(self.int_opt(column)?.map(Timestamp::from_micros))
     }
@@ -215,14 +170,14 @@ impl Row {
         self.parsed(column, |text| text.parse().ok())
     }
 
-    /// Text that `parse` understands.
+    /// Takes a string and converts it with `parse`.
     pub(super) fn parsed<T>(
         &mut self,
         column: &str,
         parse: impl Fn(&str) -> Option<T>,
     ) -> Result<T, StoreError> {
         let text = self.text(column)?;
-        parse(&text).ok_or_else(|| StoreError::corrupt(column, &format!("'{text}' is not known")))
+        parse(&text).ok_or_else(|| StoreError::corrupt(column, &format!("unknown value '{text}'")))
     }
 }
 
@@ -230,7 +185,7 @@ fn null(column: &str) -> StoreError {
     StoreError::corrupt(column, "is NULL")
 }
 
-fn wrong(column: &str, wanted: &str, found: &Value) -> StoreError {
+fn type_mismatch(column: &str, expected: &str, found: &Value) -> StoreError {
     let found = match found {
         Value::Null => "NULL",
         Value::Bool(_) => "a boolean",
@@ -239,5 +194,5 @@ fn wrong(column: &str, wanted: &str, found: &Value) -> StoreError {
         Value::Uuid(_) => "an id",
         Value::Bytes(_) => "octets",
     };
-    StoreError::corrupt(column, &format!("wanted {wanted}, found {found}"))
+    StoreError::corrupt(column, &format!("expected {expected}, found {found}"))
 }

@@ -1,16 +1,16 @@
-//! Statements put together from parts.
+//! A small SQL builder.
 //!
-//! Invariants: values only ever enter as arguments; what is pushed as text is written in this program.
+//! Invariants: values are always bound as arguments. SQL text never comes from user input.
 
 use std::fmt::Write as _;
 
 use super::driver::Dialect;
 use super::value::Value;
 
-/// Most arguments of one statement: SQLite's limit, the lower one.
-const MOST_ARGS: usize = 32_000;
+/// Maximum arguments per statement, set by SQLite, whose limit is the lower one.
+const MAX_ARGS: usize = 32_000;
 
-/// A statement, or a part of one, with its arguments.
+/// A SQL statement or fragment with its arguments.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Query {
     pub(crate) sql: String,
@@ -22,26 +22,26 @@ impl Query {
         Self { sql: sql.to_owned(), args: Vec::new() }
     }
 
-    /// Appends text.
+    /// Appends raw SQL.
     pub(crate) fn push(&mut self, sql: &str) -> &mut Self {
         self.sql.push_str(sql);
         self
     }
 
-    /// Appends a new argument.
+    /// Binds a value and appends its placeholder.
     pub(crate) fn bind(&mut self, value: impl Into<Value>) -> &mut Self {
         self.args.push(value.into());
         let _never_fails = write!(self.sql, "${}", self.args.len());
         self
     }
 
-    /// Takes in a new argument; what stands for it in the text.
+    /// Binds a value and returns its placeholder without appending it.
     pub(crate) fn argument(&mut self, value: impl Into<Value>) -> String {
         self.args.push(value.into());
         format!("${}", self.args.len())
     }
 
-    /// Appends `($n, $n+1 …)`, or what nothing is in: PostgreSQL takes no empty list.
+    /// Appends `($n, $n+1, …)`. An empty list becomes `(NULL)`, because PostgreSQL rejects `()`.
     pub(crate) fn bind_list(&mut self, values: impl IntoIterator<Item: Into<Value>>) -> &mut Self {
         let mut before = "(";
         for value in values {
@@ -51,8 +51,8 @@ impl Query {
         self.push(if before == "(" { "(NULL)" } else { ")" })
     }
 
-    /// As [`Self::bind_list`], of which the order does not matter, nor how often a value is there: some are there again, so that
-    /// there are few different statements.
+    /// Like [`Self::bind_list`] for an `IN` set. Pads it to a power of two by repeating the last value, which limits
+    /// the number of distinct prepared statements.
     pub(crate) fn bind_set(&mut self, mut values: Vec<Value>) -> &mut Self {
         if let Some(last) = values.last().cloned() {
             values.resize(values.len().next_power_of_two(), last);
@@ -60,7 +60,7 @@ impl Query {
         self.bind_list(values)
     }
 
-    /// Appends ` AND column equals text`, where `*` in the text stands for any run of characters.
+    /// Appends ` AND column = text`, or a pattern match if `text` contains the wildcard `*`.
     pub(crate) fn and_text(&mut self, dialect: Dialect, column: &str, text: Option<&str>) -> &mut Self {
         let Some(text) = text else { return self };
         self.push(" AND ").push(column);
@@ -71,7 +71,7 @@ impl Query {
         }
     }
 
-    /// As [`Self::and_text`], for a column of numbers compared with decimal text.
+    /// Like [`Self::and_text`], for a numeric column and decimal text.
     pub(crate) fn and_decimal(&mut self, dialect: Dialect, column: &str, text: Option<&str>) -> &mut Self {
         match text.map(str::parse::<i64>) {
             Some(Ok(number)) => self.push(" AND ").push(column).push(" = ").bind(number),
@@ -79,7 +79,7 @@ impl Query {
         }
     }
 
-    /// Appends ` AND column is a name like text`, without case, by a range of the key if the text starts plainly.
+    /// Like [`Self::and_text`], for a lowercase name key. Adds an index range if the pattern has a literal prefix.
     pub(crate) fn and_name(&mut self, dialect: Dialect, column: &str, text: Option<&str>) -> &mut Self {
         let Some(text) = text else { return self };
         let key = text.to_ascii_lowercase();
@@ -91,7 +91,7 @@ impl Query {
         self.and_text(dialect, column, Some(&key))
     }
 
-    /// Appends ` AND column starts with text`, as a range that an index can serve.
+    /// Appends a prefix match, expressed as a range so that it can use an index.
     pub(crate) fn and_starts(&mut self, column: &str, start: &str) -> &mut Self {
         self.push(" AND ").push(column).push(" >= ").bind(start);
         if let Some(end) = successor(start) {
@@ -101,7 +101,7 @@ impl Query {
     }
 }
 
-/// The least text that is greater than every text starting with `start`.
+/// Returns the smallest string greater than every string with the prefix `start`.
 fn successor(start: &str) -> Option<String> {
     let mut chars: Vec<char> = start.chars().collect();
     while let Some(last) = chars.pop() {
@@ -114,15 +114,15 @@ fn successor(start: &str) -> Option<String> {
     None
 }
 
-/// The text of an INSERT up to VALUES.
+/// Returns `INSERT INTO table (columns) VALUES`.
 pub(crate) fn insert_into(table: &str, columns: &[&str]) -> String {
     format!("INSERT INTO {table} ({}) VALUES", columns.join(", "))
 }
 
-/// Statements that insert many rows of as many values each: `insert` is the text up to VALUES.
+/// Builds multi-row INSERT statements for rows of equal length. `insert` is the SQL up to and including `VALUES`.
 pub(crate) fn insert_many(insert: &str, rows: impl IntoIterator<Item = Vec<Value>>) -> Vec<Query> {
     let mut rows: Vec<Vec<Value>> = rows.into_iter().collect();
-    let most = MOST_ARGS / rows.first().map_or(1, Vec::len).max(1);
+    let max_len = MAX_ARGS / rows.first().map_or(1, Vec::len).max(1);
     let statement = |rows: &mut [Vec<Value>]| {
         let mut query = Query::new(insert);
         for (at, row) in rows.iter_mut().enumerate() {
@@ -132,27 +132,27 @@ pub(crate) fn insert_many(insert: &str, rows: impl IntoIterator<Item = Vec<Value
     };
     let (mut rest, mut statements) = (rows.as_mut_slice(), Vec::new());
     while !rest.is_empty() {
-        let (piece, others) = rest.split_at_mut(piece(rest.len(), most));
-        statements.push(statement(piece));
+        let (chunk, others) = rest.split_at_mut(chunk_len(rest.len(), max_len));
+        statements.push(statement(chunk));
         rest = others;
     }
     statements
 }
 
-/// How many of so many things go into the next statement, `most` at most: always a power of two, so that there are few different
-/// statements, and a database that keeps them prepared finds them again.
-const fn piece(count: usize, most: usize) -> usize {
-    let count = if count < most { count } else { most };
+/// Returns the largest power of two that exceeds neither `count` nor `max`. Using few distinct sizes keeps the prepared
+/// statement cache effective.
+const fn chunk_len(count: usize, max_len: usize) -> usize {
+    let count = if count < max_len { count } else { max_len };
     match count.checked_ilog2() {
         Some(log) => 1 << log,
         None => count,
     }
 }
 
-/// The pieces that go into one statement each.
-pub(crate) fn pieces<T>(mut rest: &[T], most: usize) -> impl Iterator<Item = &[T]> {
+/// Splits a slice into power-of-two chunks of at most `max` items, one per statement.
+pub(crate) fn statement_chunks<T>(mut rest: &[T], max_len: usize) -> impl Iterator<Item = &[T]> {
     std::iter::from_fn(move || {
-        let (some, others) = rest.split_at(piece(rest.len(), most));
+        let (some, others) = rest.split_at(chunk_len(rest.len(), max_len));
         rest = others;
         (!some.is_empty()).then_some(some)
     })
@@ -163,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_range_ends_after_everything_that_starts_with_its_start() {
+    fn successor_bounds_all_strings_with_prefix() {
         assert_eq!(successor(".gro.").as_deref(), Some(".gro/"));
         assert_eq!(successor("a\u{10ffff}").as_deref(), Some("b"));
         assert_eq!(successor("a\u{d7ff}").as_deref(), Some("a\u{e000}"));
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn many_rows_are_few_statements_within_the_limit_of_arguments() {
+    fn insert_many_respects_argument_limit() {
         let rows = (0..20_000).map(|n| vec![Value::Int(n), Value::Null]);
         let statements = insert_many("INSERT INTO t (a, b) VALUES", rows);
         let rows: Vec<usize> = statements.iter().map(|s| s.args.len() / 2).collect();
@@ -181,16 +181,16 @@ mod tests {
     }
 
     #[test]
-    fn pieces_are_all_there_is_in_order() {
+    fn chunks_cover_input_in_order() {
         let all: Vec<u8> = (0..23).collect();
-        let found: Vec<&[u8]> = pieces(&all, 8).collect();
-        assert_eq!(found.iter().map(|piece| piece.len()).collect::<Vec<_>>(), [8, 8, 4, 2, 1]);
+        let found: Vec<&[u8]> = statement_chunks(&all, 8).collect();
+        assert_eq!(found.iter().map(|chunk_len| chunk_len.len()).collect::<Vec<_>>(), [8, 8, 4, 2, 1]);
         assert_eq!(found.concat(), all);
-        assert!(pieces::<u8>(&[], 8).next().is_none());
+        assert!(statement_chunks::<u8>(&[], 8).next().is_none());
     }
 
     #[test]
-    fn sets_of_different_sizes_are_one_statement() {
+    fn bind_set_pads_to_power_of_two() {
         let text = |count: i64| {
             let mut query = Query::default();
             query.bind_set((0..count).map(Value::Int).collect());

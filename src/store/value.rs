@@ -1,7 +1,7 @@
-//! Values that go into statements and come out of rows.
+//! Statement arguments and column values.
 //!
-//! Invariants: an engine gives back the value it was given, as itself or in its storage form (a boolean may come back
-//! as 0 or 1, an id as 16 octets); the getters of [`Row`](super::row::Row) know both.
+//! Invariants: an engine returns a value either unchanged or in its storage form, such as 0 or 1 for a boolean and 16
+//! bytes for a UUID. The getters of [`Row`](super::row::Row) accept both.
 
 use uuid::Uuid;
 
@@ -18,24 +18,24 @@ use crate::domain::service::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
 
-/// One argument or one column.
+/// A statement argument or column value.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Value {
-    /// SQL's NULL.
+    /// SQL NULL.
     Null,
-    /// True or false.
+    /// A boolean.
     Bool(bool),
-    /// Every whole number.
+    /// An integer of any SQL width.
     Int(i64),
-    /// Text.
+    /// A string.
     Text(String),
-    /// An id.
+    /// A UUID.
     Uuid(Uuid),
-    /// Octets.
+    /// A byte string.
     Bytes(Vec<u8>),
 }
 
-/// The arguments of a statement, `$1` first.
+/// Builds the argument list of a statement, starting with `$1`.
 macro_rules! args {
     ($($value:expr),* $(,)?) => { vec![$($crate::store::value::Value::from($value)),*] };
 }
@@ -107,7 +107,7 @@ impl<T: Into<Self>> From<Option<T>> for Value {
     }
 }
 
-/// A value as JSON text, as lists and maps are kept.
+/// Serializes a value as JSON, which is how lists and maps are stored.
 pub(crate) fn json(value: &impl serde::Serialize) -> Result<String, StoreError> {
     serde_json::to_string(value).map_err(|e| StoreError::corrupt("json", &e))
 }

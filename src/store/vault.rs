@@ -1,11 +1,15 @@
-//! Secrets in the database, encrypted with keys that are not in it.
+//! Encrypts secrets in the database with keys that are stored outside it.
 //!
-//! A sealed text is `sealed:1:KEY:DATA`: version 1 is AES-256-GCM, KEY names the key, DATA is base64 of 12 octets nonce,
-//! cipher text and tag. The place it was sealed for (table, column, row) is part of what is authenticated, so a sealed text
-//! that is moved elsewhere does not open. Texts without that beginning are plain, from before there was a key.
+//! The format is `sealed:1:KEY:DATA`. Version 1 is AES-256-GCM, KEY is the key name, and DATA is the base64 of a
+//! 12-byte nonce, the ciphertext and the tag. The context (table, column and row) is authenticated as associated data,
+//! so a value that is copied elsewhere does not decrypt. Values without the prefix are plaintext written before a key
+//! was configured.
 //!
-//! Invariants: the first key seals, every key opens; nonces are random, which is safe for far more secrets than there are;
-//! a text that only looks sealed is kept as `plain:1:TEXT`; neither keys nor secrets are in an error or printed.
+//! Invariants:
+//! - The first key encrypts, and any key decrypts.
+//! - Nonces are random, which is safe for far more secrets than a deployment has.
+//! - A plaintext that looks encrypted is escaped as `plain:1:TEXT`.
+//! - Keys and secrets never appear in errors or debug output.
 
 use std::fmt;
 use std::sync::Arc;
@@ -16,14 +20,14 @@ use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 
 use super::error::StoreError;
 
-/// Octets of a key.
+/// Key length in bytes.
 pub const KEY_LENGTH: usize = 32;
 const SEALED: &str = "sealed:1:";
 const PLAIN: &str = "plain:1:";
-/// What stands for a secret that does not open begins with this; what is kept follows.
-const LOST: &str = "lost:1:";
+/// Prefix of the placeholder for a secret that cannot be decrypted. The stored value follows it.
+const UNREADABLE: &str = "lost:1:";
 
-/// The keys; cheap to clone.
+/// A set of encryption keys. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct Vault {
     keys: Arc<[Key]>,
@@ -41,79 +45,79 @@ impl fmt::Debug for Vault {
 }
 
 impl Vault {
-    /// A vault of named keys, the one that seals first. Without any, secrets are kept plain.
+    /// Creates a vault from named keys, the first of which encrypts. Without keys, secrets are stored in plaintext.
     #[must_use]
     pub fn new(keys: impl IntoIterator<Item = (String, [u8; KEY_LENGTH])>) -> Self {
         let key = |(name, octets): (String, [u8; KEY_LENGTH])| {
-            // A key of this length is always taken.
+            // Cannot fail: the key has the right length.
             UnboundKey::new(&AES_256_GCM, &octets).ok().map(|key| Key { name, key: LessSafeKey::new(key) })
         };
         Self { keys: keys.into_iter().filter_map(key).collect() }
     }
 
-    /// True if there is a key to seal with.
+    /// True if an encryption key is configured.
     #[must_use]
     pub fn has_keys(&self) -> bool {
         !self.keys.is_empty()
     }
 
-    /// What is to be kept of a secret at a place.
+    /// Encrypts a secret for storage in `context`.
     ///
     /// # Errors
-    /// If the secret is too long to be encrypted, beyond any that there are.
-    pub fn seal(&self, place: &str, secret: &str) -> Result<String, StoreError> {
-        if let Some(kept) = secret.strip_prefix(LOST).filter(|kept| kept.starts_with(SEALED)) {
-            return Ok(kept.to_owned());
+    /// If the secret exceeds AES-GCM's length limit, which does not happen in practice.
+    pub fn seal(&self, context: &str, secret: &str) -> Result<String, StoreError> {
+        if let Some(stored) = secret.strip_prefix(UNREADABLE).filter(|stored| stored.starts_with(SEALED)) {
+            return Ok(stored.to_owned());
         }
         let Some(Key { name, key }) = self.keys.first() else {
-            let looks_kept = [SEALED, PLAIN].iter().any(|start| secret.starts_with(start));
-            return Ok(if looks_kept { format!("{PLAIN}{secret}") } else { secret.to_owned() });
+            let needs_escape = [SEALED, PLAIN].iter().any(|start| secret.starts_with(start));
+            return Ok(if needs_escape { format!("{PLAIN}{secret}") } else { secret.to_owned() });
         };
         let nonce: [u8; NONCE_LEN] = rand::random();
         let mut data = secret.as_bytes().to_vec();
-        key.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::from(place), &mut data)
-            .map_err(|_| StoreError::corrupt(place, "a secret cannot be sealed"))?;
+        key.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::from(context), &mut data)
+            .map_err(|_| StoreError::corrupt(context, "failed to encrypt secret"))?;
         let data = BASE64.encode([&nonce[..], &data].concat());
         Ok(format!("{SEALED}{name}:{data}"))
     }
 
-    /// The secret of what was kept at a place.
+    /// Decrypts a value stored in `context`.
     ///
     /// # Errors
-    /// If its key is not there, or it was not sealed with that key for that place.
-    pub fn open(&self, place: &str, kept: &str) -> Result<String, StoreError> {
-        let Some(sealed) = kept.strip_prefix(SEALED) else {
-            return Ok(kept.strip_prefix(PLAIN).unwrap_or(kept).to_owned());
+    /// If its key is not configured, or it fails authentication for that key and context.
+    pub fn open(&self, context: &str, stored: &str) -> Result<String, StoreError> {
+        let Some(sealed) = stored.strip_prefix(SEALED) else {
+            return Ok(stored.strip_prefix(PLAIN).unwrap_or(stored).to_owned());
         };
-        let damaged = || StoreError::corrupt(place, "what is sealed there does not open");
+        let damaged = || StoreError::corrupt(context, "failed to decrypt secret");
         let (name, data) = sealed.rsplit_once(':').ok_or_else(damaged)?;
         let Some(Key { key, .. }) = self.keys.iter().find(|key| key.name == name) else {
-            let reason = format!("it is sealed with the key {name}, which is not configured");
-            return Err(StoreError::corrupt(place, &reason));
+            let reason = format!("secret is encrypted with the key {name}, which is not configured");
+            return Err(StoreError::corrupt(context, &reason));
         };
         let data = BASE64.decode(data).map_err(|_| damaged())?;
         let (nonce, cipher) = data.split_at_checked(NONCE_LEN).ok_or_else(damaged)?;
         let nonce = Nonce::try_assume_unique_for_key(nonce).map_err(|_| damaged())?;
         let mut cipher = cipher.to_vec();
-        let secret = key.open_in_place(nonce, Aad::from(place), &mut cipher).map_err(|_| damaged())?;
+        let secret = key.open_in_place(nonce, Aad::from(context), &mut cipher).map_err(|_| damaged())?;
         String::from_utf8(secret.to_vec()).map_err(|_| damaged())
     }
 
-    /// The same, or what stands for a secret that does not open: no password, and kept as it was when it is written back. So
-    /// only what needs the secret fails.
+    /// Like [`Self::open`], but returns a placeholder on failure, so that only operations that need the secret fail.
+    /// [`Self::seal`] turns the placeholder back into the original stored value.
     #[must_use]
-    pub fn open_or_stand_in(&self, place: &str, kept: &str) -> String {
-        self.open(place, kept).unwrap_or_else(|error| {
-            tracing::warn!(%error, "a secret cannot be read");
-            format!("{LOST}{kept}")
+    pub fn open_or_stand_in(&self, context: &str, stored: &str) -> String {
+        self.open(context, stored).unwrap_or_else(|error| {
+            tracing::warn!(%error, "failed to decrypt a stored secret");
+            format!("{UNREADABLE}{stored}")
         })
     }
 
-    /// True if what was kept would be kept in another way now: it is plain or sealed with an older key, and there is a key.
+    /// True if a key is configured and the value is in plaintext or encrypted with an older key.
     #[must_use]
-    pub fn is_outdated(&self, kept: &str) -> bool {
+    pub fn is_outdated(&self, stored: &str) -> bool {
         self.keys.first().is_some_and(|Key { name, .. }| {
-            !kept.strip_prefix(SEALED).is_some_and(|sealed| {
+            !stored.strip_prefix(SEALED).is_some_and(|sealed| {
                 sealed.strip_prefix(name.as_str()).is_some_and(|rest| rest.starts_with(':'))
             })
         })
@@ -132,19 +136,19 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_sealed_opens_and_hides(secret in "\\PC{4,60}") {
+        fn encryption_round_trips_and_hides_plaintext(secret in "\\PC{4,60}") {
             let vault = vault(&["b", "a"]);
-            let kept = vault.seal("t.c.1", &secret).unwrap();
-            prop_assert!(!kept.contains(&secret) && kept.starts_with("sealed:1:b:"));
-            prop_assert_eq!(vault.open("t.c.1", &kept).unwrap(), secret.clone());
-            prop_assert_ne!(&kept, &vault.seal("t.c.1", &secret).unwrap());
+            let stored = vault.seal("t.c.1", &secret).unwrap();
+            prop_assert!(!stored.contains(&secret) && stored.starts_with("sealed:1:b:"));
+            prop_assert_eq!(vault.open("t.c.1", &stored).unwrap(), secret.clone());
+            prop_assert_ne!(&stored, &vault.seal("t.c.1", &secret).unwrap());
             let plain = Vault::default();
             prop_assert_eq!(plain.open("t.c.1", &plain.seal("t.c.1", &secret).unwrap()).unwrap(), secret);
         }
     }
 
     #[test]
-    fn a_key_is_exchanged_while_the_old_one_still_opens() {
+    fn old_key_decrypts_during_rotation() {
         let old = vault(&["a"]).seal("p", "secret").unwrap();
         let both = vault(&["b", "a"]);
         assert_eq!(both.open("p", &old).unwrap(), "secret");
@@ -158,23 +162,23 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_whose_key_is_lost_is_kept_as_it_is() {
-        let kept = vault(&["a"]).seal("p", "secret").unwrap();
+    fn secret_with_missing_key_is_preserved() {
+        let stored = vault(&["a"]).seal("p", "secret").unwrap();
         for later in [vault(&["b"]), Vault::default()] {
-            let stands_in = later.open_or_stand_in("p", &kept);
-            assert!(!stands_in.contains("secret") && BASE64.decode(&stands_in).is_err());
-            assert_eq!(later.seal("p", &stands_in).unwrap(), kept);
+            let placeholder = later.open_or_stand_in("p", &stored);
+            assert!(!placeholder.contains("secret") && BASE64.decode(&placeholder).is_err());
+            assert_eq!(later.seal("p", &placeholder).unwrap(), stored);
         }
-        assert_eq!(vault(&["a"]).open_or_stand_in("p", &kept), "secret");
+        assert_eq!(vault(&["a"]).open_or_stand_in("p", &stored), "secret");
     }
 
     #[test]
-    fn what_was_moved_or_changed_does_not_open() {
+    fn moved_or_tampered_ciphertext_is_rejected() {
         let vault = vault(&["a"]);
-        let kept = vault.seal("p", "secret").unwrap();
-        assert!(vault.open("q", &kept).is_err());
-        for at in SEALED.len()..kept.len() {
-            let mut octets = kept.clone().into_bytes();
+        let stored = vault.seal("p", "secret").unwrap();
+        assert!(vault.open("q", &stored).is_err());
+        for at in SEALED.len()..stored.len() {
+            let mut octets = stored.clone().into_bytes();
             octets[at] = if octets[at] == b'A' { b'B' } else { b'A' };
             let changed = String::from_utf8(octets).unwrap();
             assert!(vault.open("p", &changed).is_err(), "{changed}");
@@ -185,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn plain_texts_stay_readable_and_none_is_mistaken() {
+    fn plaintext_round_trips_unambiguously() {
         let (with, without) = (vault(&["a"]), Vault::default());
         assert_eq!(with.open("p", "from before").unwrap(), "from before");
         for text in ["sealed:1:a:AAAA", "plain:1:x", "", "sealed:2:"] {

@@ -1,8 +1,8 @@
-//! The few things that the engines spell differently.
+//! SQL syntax that differs between the database engines.
 //!
-//! Invariants: both spellings of a thing mean the same, which the suite checks on every engine.
+//! Invariants: both variants of a construct have the same semantics. The conformance suite checks this on each engine.
 
-/// An engine's way to say things.
+/// The SQL dialect of a database engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Dialect {
     /// SQLite.
@@ -12,7 +12,7 @@ pub enum Dialect {
 }
 
 impl Dialect {
-    /// Ends a query so that other transactions cannot change the rows of table alias `z` until this one ends.
+    /// Query suffix that locks the selected rows of table alias `z` until the transaction ends.
     #[must_use]
     pub const fn for_update(self) -> &'static str {
         match self {
@@ -21,7 +21,7 @@ impl Dialect {
         }
     }
 
-    /// As [`Self::for_update`], but rows that others hold are not found.
+    /// Like [`Self::for_update`], but skips rows locked by other transactions.
     #[must_use]
     pub const fn for_update_if_free(self) -> &'static str {
         match self {
@@ -30,9 +30,8 @@ impl Dialect {
         }
     }
 
-    /// The functions that hold a number until the transaction ends, with others who hold it like that and with nobody
-    /// else; `None` where writers never run side by side. For decisions on rows that others may be about to add, which no
-    /// row lock covers.
+    /// Names of the shared and exclusive transaction-level advisory lock functions, or `None` if the engine has only
+    /// one writer. Advisory locks guard against concurrent inserts, which row locks cannot do.
     #[must_use]
     pub const fn advisory_locks(self) -> Option<(&'static str, &'static str)> {
         match self {
@@ -41,7 +40,7 @@ impl Dialect {
         }
     }
 
-    /// The operator that compares text with a [`Self::pattern`], case-sensitively.
+    /// The case-sensitive operator that matches text against a [`Self::pattern`].
     #[must_use]
     pub const fn matches(self) -> &'static str {
         match self {
@@ -50,7 +49,7 @@ impl Dialect {
         }
     }
 
-    /// The pattern of a text in which `*` stands for any run of characters and everything else for itself.
+    /// Builds a pattern in which `*` matches any run of characters and all other characters are literal.
     #[must_use]
     pub fn pattern(self, text: &str) -> String {
         let mut out = String::with_capacity(text.len() + 8);
@@ -65,7 +64,7 @@ impl Dialect {
         out
     }
 
-    /// A FROM item with a row for each text in a column of JSON text, as `d.value`.
+    /// A FROM item that expands a column holding a JSON array of strings into one row per element, as `d.value`.
     #[must_use]
     pub fn each_text(self, column: &str) -> String {
         match self {

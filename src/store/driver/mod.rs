@@ -1,8 +1,10 @@
-//! What a database engine must be able to do.
+//! Traits that a database engine implements.
 //!
-//! Invariants: statements number their arguments `$1` to `$n`; a transaction that had a failure takes no more
-//! statements and cannot be committed; one that is dropped, whenever that is, leaves no trace; a reading transaction
-//! sees one state of the database from its first statement on; statements take effect in the order they were given in.
+//! Invariants:
+//! - Statements use the placeholders `$1` to `$n` and take effect in the order they were issued.
+//! - After an error, a transaction rejects further statements and cannot be committed.
+//! - A transaction dropped at any point is rolled back.
+//! - A read transaction sees a single snapshot, taken at its first statement.
 
 mod dialect;
 mod postgres;
@@ -25,93 +27,93 @@ use super::sql::{Query, insert_many};
 use super::value::Value;
 use super::vault::Vault;
 
-/// What a transaction is for.
+/// Access mode of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// Reads one unchanging state; statements that write are refused.
+    /// Reads from a snapshot. Writes are rejected.
     Read,
     /// Reads and writes.
     Write,
 }
 
-/// What a statement has to do.
+/// The row count that a deferred statement must reach.
 #[derive(Debug, Clone)]
 pub struct Must {
-    /// How many rows it changes, at least one.
+    /// Minimum number of rows changed. At least 1.
     pub change: usize,
-    /// What it means if it does not.
+    /// The error to return if fewer rows change.
     pub otherwise: StoreError,
 }
 
-/// What somebody holds who keeps others from writing: they go on when it is dropped.
+/// A guard that blocks other writers until it is dropped.
 pub type Held = Box<dyn Any + Send>;
 
-/// Waits until what was committed survives a crash. What is handed over is dropped before that, as soon as the disk is not busy with earlier
-/// commits any more: whoever wrote sooner would wait for the same, and have fewer beside him.
+/// Waits until a commit is durable. The guard is dropped earlier, as soon as the disk has finished syncing previous
+/// commits. Dropping it any sooner would only make the next writer wait for the same sync, with a smaller batch.
 pub type Kept = Box<dyn FnOnce(Held) -> BoxFuture<'static, Result<(), StoreError>> + Send>;
 
 /// A database engine.
 pub trait Driver: Send + Sync + Debug + 'static {
-    /// Opens a transaction. It takes hold of a connection; locks and snapshots start with the first statement.
+    /// Opens a transaction and acquires a connection. Locks and snapshots start with the first statement.
     fn begin(&self, mode: Mode) -> BoxFuture<'_, Result<Box<dyn Tx>, StoreError>>;
 
-    /// Brings the schema to this program's version; does nothing if it is there already. A token is kept, and refused if a
-    /// greater one was kept before.
+    /// Applies pending migrations, if any. Records the fencing token, and fails if a greater one is already recorded.
     fn migrate(&self, token: Option<u64>) -> BoxFuture<'_, Result<(), StoreError>>;
 
-    /// True if each question and its answer travel to another process.
+    /// True if each query is a round trip to another process.
     fn is_remote(&self) -> bool;
 
-    /// Sees to it that what is written can be kept.
+    /// Checks that writes can still be made durable.
     ///
     /// # Errors
-    /// If that failed for good.
+    /// If storage has failed permanently.
     fn expect_writable(&self) -> Result<(), StoreError> {
         Ok(())
     }
 
-    /// The number of the last migration applied, `None` for an empty database.
+    /// The version of the last applied migration, or `None` for an empty database.
     fn schema_version(&self) -> BoxFuture<'_, Result<Option<u32>, StoreError>>;
 }
 
 /// A transaction.
 pub trait Tx: Send {
-    /// How this engine spells what the engines spell differently.
+    /// The engine's SQL dialect.
     fn dialect(&self) -> Dialect;
 
-    /// Gives it the keys of secrets.
+    /// Sets the keys used to encrypt and decrypt secrets.
     fn entrust(&mut self, vault: Vault);
 
-    /// The keys of secrets.
+    /// The keys used to encrypt and decrypt secrets.
     fn vault(&self) -> &Vault;
 
-    /// The next look is mostly the only one, and its queries need not share a state with each other or with a later one.
+    /// Hints that the next read is usually the only one. Its queries need not share a snapshot with each other or with
+    /// later reads.
     fn expect_one(&mut self) {}
 
-    /// The rows that are read are few and found by their keys: an embedded database does not leave that to another thread, and one
-    /// that is not may answer on a connection that others use at the same time. A writer says so before its first statement, and of
-    /// all of them: they need not be planned for their arguments.
+    /// Hints that queries read a few rows by key. An embedded engine runs them on the calling thread, and a remote one
+    /// may use a shared connection. A writer must call this before its first statement. The hint then covers all its
+    /// statements and allows generic query plans.
     fn expect_few(&mut self) {}
 
-    /// Runs a statement and gives its rows.
+    /// Runs a statement and returns its rows.
     fn query(
         &mut self,
         sql: Cow<'static, str>,
         args: Vec<Value>,
     ) -> BoxFuture<'_, Result<Vec<Row>, StoreError>>;
 
-    /// Runs a statement and gives the number of rows it changed.
+    /// Runs a statement and returns the number of rows changed.
     fn execute(&mut self, sql: Cow<'static, str>, args: Vec<Value>)
     -> BoxFuture<'_, Result<u64, StoreError>>;
 
-    /// Runs queries of which none needs what another one found, and gives the rows of each. Each sees what those before it
-    /// see, or later: a row that one of them locks is the newest for those after it.
+    /// Runs independent queries and returns the rows of each. A query never sees an older state than those before it,
+    /// so a row locked by one query is current for the following ones.
     fn query_all(
         &mut self,
         queries: Vec<(Cow<'static, str>, Vec<Value>)>,
     ) -> BoxFuture<'_, Result<Vec<Vec<Row>>, StoreError>>;
 
-    /// Inserts many rows into a table, each with a value for every one of the columns.
+    /// Bulk-inserts rows into a table. Each row has one value per column.
     fn insert_all(
         &mut self,
         table: &'static str,
@@ -119,8 +121,8 @@ pub trait Tx: Send {
         rows: Vec<Vec<Value>>,
     ) -> BoxFuture<'_, Result<(), StoreError>>;
 
-    /// Runs a statement that nobody waits for: now or later, before the next one that is waited for or with the commit. If
-    /// it changes fewer rows than it `must`, then that went wrong, and nothing is committed.
+    /// Runs a statement that may be deferred until the next awaited statement or the commit. If it changes fewer rows
+    /// than `must` requires, the transaction fails.
     fn later(
         &mut self,
         sql: Cow<'static, str>,
@@ -139,7 +141,7 @@ pub trait Tx: Send {
         })
     }
 
-    /// Inserts a few rows as [`Self::later`] runs a statement; `insert` is the text up to VALUES.
+    /// Inserts a few rows, possibly deferred as in [`Self::later`]. `insert` is the SQL up to and including `VALUES`.
     fn insert_later(
         &mut self,
         insert: Cow<'static, str>,
@@ -153,35 +155,35 @@ pub trait Tx: Send {
         })
     }
 
-    /// Why this transaction can only be rolled back, if it can.
+    /// The error that made this transaction rollback-only, if any.
     fn doomed(&self) -> Option<&StoreError>;
 
-    /// Makes this transaction one that can only be rolled back.
+    /// Marks this transaction as rollback-only.
     fn doom(&mut self, why: StoreError);
 
-    /// Keeps what was done: once this is answered, it survives a crash.
+    /// Commits. The changes are durable once this returns `Ok`.
     fn commit(self: Box<Self>) -> BoxFuture<'static, Result<(), StoreError>>;
 
-    /// The same in two steps: answered as soon as the next may write what this one wrote, which is perhaps before it survives
-    /// a crash.
+    /// Commits in two steps. Returns as soon as the next writer may change the same rows, which can be before the
+    /// commit is durable. The returned [`Kept`] waits for durability.
     fn commit_soon(self: Box<Self>) -> BoxFuture<'static, Result<Kept, StoreError>> {
         let committed = self.commit();
-        Box::pin(async move { committed.await.map(|()| kept()) })
+        Box::pin(async move { committed.await.map(|()| already_durable()) })
     }
 
-    /// Undoes what was done.
+    /// Rolls the transaction back.
     fn rollback(self: Box<Self>) -> BoxFuture<'static, ()>;
 }
 
-/// Of what survives a crash already.
-fn kept() -> Kept {
+/// The [`Kept`] for a commit that is already durable.
+fn already_durable() -> Kept {
     Box::new(|held| {
         drop(held);
         Box::pin(ready(Ok(())))
     })
 }
 
-/// Short forms for the repositories.
+/// Convenience methods for the repositories.
 impl dyn Tx + '_ {
     pub(crate) async fn rows(
         &mut self,
@@ -191,7 +193,7 @@ impl dyn Tx + '_ {
         self.query(sql.into(), args).await
     }
 
-    /// The first row, if there is one.
+    /// Returns the first row, if any.
     pub(crate) async fn row(
         &mut self,
         sql: impl Into<Cow<'static, str>> + Send,
@@ -200,7 +202,7 @@ impl dyn Tx + '_ {
         Ok(self.query(sql.into(), args).await?.into_iter().next())
     }
 
-    /// The number in column `n` of the only row.
+    /// Returns column `n` of a single-row result.
     pub(crate) async fn count(
         &mut self,
         sql: impl Into<Cow<'static, str>> + Send,
@@ -220,8 +222,8 @@ impl dyn Tx + '_ {
         self.execute(sql.into(), args).await
     }
 
-    /// Runs a statement whose outcome nobody needs, at the latest with the commit.
-    pub(crate) async fn soon(
+    /// Runs a statement whose result is not needed. It may be deferred until the commit.
+    pub(crate) async fn defer(
         &mut self,
         sql: impl Into<Cow<'static, str>> + Send,
         args: Vec<Value>,
@@ -229,18 +231,19 @@ impl dyn Tx + '_ {
         self.later(sql.into(), args, None).await
     }
 
-    /// As [`Self::soon`], for a statement that changes no row only if `what` is not as it was read.
-    pub(crate) async fn soon_unless_stale(
+    /// Like [`Self::defer`], but fails with a conflict if no row changes, meaning that `what` changed since it was
+    /// read.
+    pub(crate) async fn defer_checked(
         &mut self,
         sql: impl Into<Cow<'static, str>> + Send,
         args: Vec<Value>,
         what: &str,
     ) -> Result<(), StoreError> {
-        self.soon_unless_any_stale(sql, args, 1, what).await
+        self.defer_checked_rows(sql, args, 1, what).await
     }
 
-    /// The same for one that changes so many rows.
-    pub(crate) async fn soon_unless_any_stale(
+    /// Like [`Self::defer_checked`], for a statement that must change at least `change` rows.
+    pub(crate) async fn defer_checked_rows(
         &mut self,
         sql: impl Into<Cow<'static, str>> + Send,
         args: Vec<Value>,
@@ -250,7 +253,7 @@ impl dyn Tx + '_ {
         self.later(sql.into(), args, Some(Must { change, otherwise: stale(what) })).await
     }
 
-    /// Dooms the transaction because a row is not as it was read, and says so.
+    /// Marks the transaction rollback-only because a row changed since it was read, and returns the error.
     pub(crate) fn stale(&mut self, what: &str) -> StoreError {
         let error = stale(what);
         self.doom(error.clone());
@@ -259,5 +262,5 @@ impl dyn Tx + '_ {
 }
 
 fn stale(what: &str) -> StoreError {
-    StoreError::Retry { reason: format!("{what} was changed meanwhile") }
+    StoreError::Retry { reason: format!("{what} was modified concurrently") }
 }

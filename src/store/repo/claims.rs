@@ -1,7 +1,7 @@
-//! Which worker carries a zone to the name servers.
+//! Zone claims, which record the worker that propagates a zone to the name servers.
 //!
-//! Invariants: a zone has one claim at a time; each new claim of a zone has a greater fence than the ones before, so
-//! work under an older claim shows itself to be superseded even if it still runs.
+//! Invariants: a zone has at most one claim. Each new claim has a greater fencing token, so work that is still running
+//! under an older claim can be detected.
 
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::domain::time::Timestamp;
@@ -10,10 +10,8 @@ use crate::store::error::StoreError;
 use crate::store::sql::{Query, insert_many};
 use crate::store::value::{Value, args};
 
-/// Claims a zone until `expires`; answers the claim's fence, `None` while another worker's claim has not expired.
-///
-/// # Errors
-/// [`StoreError::Reference`] if there is no such zone.
+/// Claims a zone until `expires` and returns the fencing token, or `None` if another worker has an unexpired claim.
+/// Fails with [`StoreError::Reference`] if the zone does not exist.
 pub async fn take(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -29,11 +27,12 @@ pub async fn take(
     row.map(|mut row| row.number("fence")).transpose()
 }
 
-/// Claims zones until `expires`, for whoever holds them and saw that nobody else has a claim. Nobody waits for it.
+/// Claims zones until `expires` with a deferred statement. The caller must have locked the zones and checked that no
+/// other worker claims them.
 ///
 /// # Errors
-/// [`StoreError::Reference`] if one of them is not there; [`StoreError::Retry`] if somebody else has a claim; at the latest
-/// from the commit.
+/// [`StoreError::Reference`] if a zone does not exist, [`StoreError::Retry`] if another worker has a claim. Either may
+/// surface only at commit.
 pub async fn hold(
     tx: &mut dyn Tx,
     zones: &[ZoneId],
@@ -50,15 +49,12 @@ pub async fn hold(
              expires_at = excluded.expires_at WHERE zone_claims.worker = excluded.worker OR zone_claims.expires_at <= ",
         );
         query.bind(now);
-        tx.soon_unless_any_stale(query.sql, query.args, claims, "claim").await?;
+        tx.defer_checked_rows(query.sql, query.args, claims, "claim").await?;
     }
     Ok(())
 }
 
-/// Lets the claims of zones expire, whoever has them. Nobody waits for it.
-///
-/// # Errors
-/// If the database fails.
+/// Expires the claims on `zones`, regardless of their holder, with a deferred statement.
 pub async fn release(tx: &mut dyn Tx, zones: &[ZoneId], now: Timestamp) -> Result<(), StoreError> {
     if zones.is_empty() {
         return Ok(());
@@ -66,22 +62,17 @@ pub async fn release(tx: &mut dyn Tx, zones: &[ZoneId], now: Timestamp) -> Resul
     let mut query = Query { args: args![now], ..Query::default() };
     query.push("UPDATE zone_claims SET expires_at = $1 WHERE expires_at > $1 AND zone_id IN ");
     query.bind_set(zones.iter().copied().map(Value::from).collect());
-    tx.soon(query.sql, query.args).await
+    tx.defer(query.sql, query.args).await
 }
 
-/// Whose claim a zone has, if it has not expired.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the worker that has an unexpired claim on the zone.
 pub async fn holder(tx: &mut dyn Tx, zone: ZoneId, now: Timestamp) -> Result<Option<InstanceId>, StoreError> {
     let sql = "SELECT worker FROM zone_claims WHERE zone_id = $1 AND expires_at > $2";
     tx.row(sql, args![zone, now]).await?.map(|mut row| row.id("worker")).transpose()
 }
 
-/// Claims a zone until `expires`, whoever has it; answers the claim's fence.
-///
-/// # Errors
-/// [`StoreError::Reference`] if there is no such zone.
+/// Claims a zone until `expires`, overriding any existing claim, and returns the fencing token. Fails with
+/// [`StoreError::Reference`] if the zone does not exist.
 pub async fn seize(
     tx: &mut dyn Tx,
     zone: ZoneId,

@@ -1,7 +1,7 @@
-//! What the journal can tell of the way from an earlier serial of a zone to the published one.
+//! Measures the journal between an earlier serial of a zone and the published one.
 //!
-//! Invariants: how much it is is known before any of it is read; a serial that is unknown, or that the journal no longer reaches
-//! back to, is none.
+//! Invariants: the size is known before any entry is loaded. An unknown serial is treated like one that has been
+//! pruned.
 
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
@@ -10,28 +10,26 @@ use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::value::args;
 
-/// How much there is to tell.
+/// The size of the journal since a given serial.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Extent {
-    /// The generation that the serial showed.
+    /// The generation published under that serial.
     pub generation: Generation,
-    /// Recordsets of the zone as it is now.
+    /// The zone's current number of recordsets.
     pub recordsets: u64,
-    /// Lines since then, those that are not published yet among them.
+    /// The number of journal entries since then, including unpublished ones.
     pub lines: u64,
-    /// Characters of all their names and records.
+    /// The total length of their names and records, in characters.
     pub size: u64,
 }
 
-/// How much there is to tell since a serial, as far as `most_lines` and one more line go; `None` if nothing can be told.
-///
-/// # Errors
-/// If the database fails.
+/// Measures the journal since a serial, counting at most `max_entries + 1` entries. Returns `None` if the journal does
+/// not cover the serial.
 pub async fn extent(
     tx: &mut dyn Tx,
     zone: ZoneId,
     since: Serial,
-    most_lines: u64,
+    max_entries: u64,
 ) -> Result<Option<Extent>, StoreError> {
     let version = "SELECT v.generation, z.recordset_count FROM zone_versions v JOIN zones z ON z.id = v.zone_id \
                    WHERE v.zone_id = $1 AND v.serial = $2 AND v.generation >= 0";
@@ -42,10 +40,10 @@ pub async fn extent(
                  ORDER BY j.generation, j.seq LIMIT $3) l";
     let queries = vec![
         (version.into(), args![zone, since]),
-        (lines.into(), args![zone, since, most_lines.saturating_add(1)]),
+        (lines.into(), args![zone, since, max_entries.saturating_add(1)]),
     ];
-    let mut answers = tx.query_all(queries).await?.into_iter();
-    let mut first = || answers.next().and_then(|rows| rows.into_iter().next());
+    let mut results = tx.query_all(queries).await?.into_iter();
+    let mut first = || results.next().and_then(|rows| rows.into_iter().next());
     let (Some(mut version), Some(mut lines)) = (first(), first()) else { return Ok(None) };
     Ok(Some(Extent {
         generation: version.generation("generation")?,

@@ -1,6 +1,6 @@
-//! The fencing check inside a transaction: who lost a lease cannot write, whatever its clock says.
+//! Fencing checks inside transactions: a process that has lost its lease cannot write, regardless of its clock.
 //!
-//! Invariants: the token kept for a resource only grows. So does what else is kept here, a number for each shard.
+//! Invariants: the token stored for a resource never decreases. Neither do the per-shard watermarks in the same table.
 
 use std::collections::BTreeSet;
 
@@ -11,15 +11,14 @@ use crate::store::error::StoreError;
 use crate::store::sql::insert_many;
 use crate::store::value::args;
 
-/// Keeps the token `$2` for the resource `$1`, unless there is a greater one: then it changes no row.
+/// Stores token `$2` for resource `$1`. Changes no row if a greater token is stored.
 pub(in crate::store) const CLAIM: &str = "INSERT INTO fences (resource, token) VALUES ($1, $2) \
     ON CONFLICT (resource) DO UPDATE SET token = excluded.token WHERE fences.token <= excluded.token";
 
-/// Passes if no greater token was ever used for the resource, and remembers this one. To be called in the transaction
-/// whose writes it guards.
+/// Records `token` for the resource. Call this in the transaction whose writes it guards.
 ///
 /// # Errors
-/// [`StoreError::Fenced`] if a greater token was used; the transaction can only be rolled back then.
+/// [`StoreError::Fenced`] if a greater token has been used. The transaction is then rollback-only.
 pub async fn claim(tx: &mut dyn Tx, resource: &str, token: u64) -> Result<(), StoreError> {
     if tx.run(CLAIM, args![resource, token]).await? == 0 {
         let error = StoreError::Fenced { resource: resource.to_owned() };
@@ -29,23 +28,17 @@ pub async fn claim(tx: &mut dyn Tx, resource: &str, token: u64) -> Result<(), St
     Ok(())
 }
 
-/// For each shard the end of the last period in which its zones were told of is kept under this name, by [`advance`].
+/// The [`advance`] purpose that stores, per shard, the end of the last period with `exists` notifications sent.
 pub const EXISTS: &str = "exists";
 
-/// The greatest token that was ever used.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the greatest fencing token ever used.
 pub async fn greatest(tx: &mut dyn Tx) -> Result<u64, StoreError> {
     let sql = "SELECT COALESCE(MAX(token), 0) AS n FROM fences WHERE resource NOT LIKE $1";
     tx.count(sql, args![format!("{EXISTS}/%")]).await
 }
 
-/// Claims each of these shards under the token of its lease; a shard that no lease covers is refused. Always in the same
-/// order, so that two who claim the same shards wait for each other one way only.
-///
-/// # Errors
-/// As [`claim`].
+/// Calls [`claim`] for each shard with the token of its lease, or with 0 if no lease covers it. Shards are claimed in
+/// ascending order to avoid deadlocks.
 pub async fn claim_shards(
     tx: &mut dyn Tx,
     leases: &[ShardLease],
@@ -58,11 +51,7 @@ pub async fn claim_shards(
     Ok(())
 }
 
-/// Keeps a number for each of these shards and a purpose, unless it was kept before or a greater one is. Answers which of
-/// them have it from here on.
-///
-/// # Errors
-/// If the database fails.
+/// Raises each shard's watermark for `purpose` to `number`. Returns the shards whose watermark was lower or unset.
 pub async fn advance(
     tx: &mut dyn Tx,
     purpose: &str,

@@ -1,9 +1,9 @@
-//! The history of a zone, read from its journal.
+//! Reads a zone's change history from its journal.
 //!
-//! The serial under which a change was published is that of the first SOA line that is not older: every publish writes one,
-//! and it stays in the journal as long as the changes before it.
+//! A change was published under the serial of the first SOA entry at or after its generation. Every publish writes such
+//! an entry, and it stays in the journal as long as the changes before it.
 //!
-//! Invariants: changes are in the order of their generations; a page is read with a handful of statements.
+//! Invariants: changes are ordered by generation. A page takes a fixed number of statements.
 
 use std::collections::HashMap;
 
@@ -21,7 +21,7 @@ use crate::store::error::StoreError;
 use crate::store::sql::Query;
 use crate::store::value::args;
 
-/// A publish that the journal knows of.
+/// A publish recorded in the journal.
 #[derive(Debug, Clone, Copy)]
 struct Publish {
     generation: Generation,
@@ -29,11 +29,8 @@ struct Publish {
     at: Timestamp,
 }
 
-/// A page of a zone's changes, and how many match in all; of ten thousand changes at most. `None` if the journal does not reach
-/// back to the serial that they are to come after.
-///
-/// # Errors
-/// If the database fails.
+/// Returns a page of at most 10 000 changes and the total number of matches. Returns `None` if the journal does not
+/// reach back to the `since` serial.
 pub async fn find(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -62,7 +59,7 @@ pub async fn find(
     let all = matching.clone();
     and_sets(&mut matching, dialect, filter);
     if filter.name.is_some() || filter.kind.is_some() {
-        // Every publish writes an SOA line, which is no change of the set if nothing but the serial is new.
+        // Every publish writes an SOA entry. It only counts as a change if more than the serial differs.
         let soas = changed_soas(tx, all, filter).await?;
         matching.push(" AND (j.kind <> 'SOA'");
         if !soas.is_empty() {
@@ -95,19 +92,19 @@ pub async fn find(
     Ok(Some(Page { items, total: Some(total) }))
 }
 
-/// The generations of those lines in which more of the SOA record changed than its serial, of the newest ones.
+/// Returns the most recent generations in which an SOA field other than the serial changed.
 async fn changed_soas(
     tx: &mut dyn Tx,
-    mut lines: Query,
+    mut entries: Query,
     filter: &ChangeFilter,
 ) -> Result<Vec<Generation>, StoreError> {
-    and_sets(&mut lines, tx.dialect(), filter);
-    lines.push(" AND j.kind = 'SOA' ORDER BY j.generation DESC LIMIT ").bind(MOST);
+    and_sets(&mut entries, tx.dialect(), filter);
+    entries.push(" AND j.kind = 'SOA' ORDER BY j.generation DESC LIMIT ").bind(MOST);
     let columns =
         "j.generation, j.name, j.kind, j.before_ttl, j.before_records, j.after_ttl, j.after_records";
-    let rows = tx.rows(format!("SELECT {columns}{}", lines.sql), lines.args).await?;
-    let lines = rows.into_iter().map(journal::entry).collect::<Result<Vec<_>, _>>()?;
-    Ok(lines.iter().filter(|line| !is_mere_serial(line)).map(|line| line.generation).collect())
+    let rows = tx.rows(format!("SELECT {columns}{}", entries.sql), entries.args).await?;
+    let entries = rows.into_iter().map(journal::entry).collect::<Result<Vec<_>, _>>()?;
+    Ok(entries.iter().filter(|entry| !is_serial_only(entry)).map(|entry| entry.generation).collect())
 }
 
 fn and_sets(query: &mut Query, dialect: Dialect, filter: &ChangeFilter) {
@@ -128,14 +125,14 @@ fn published(change: ZoneChange, publishes: &[Publish]) -> ZoneChange {
     }
 }
 
-/// The changes of these generations, without their serials.
+/// Loads the changes of the given generations, without their serials.
 async fn changes(
     tx: &mut dyn Tx,
     zone: ZoneId,
     filter: &ChangeFilter,
     generations: &[Generation],
 ) -> Result<HashMap<Generation, ZoneChange>, StoreError> {
-    // Who made a change is told by its first line, whatever set is asked for; what is published with it comes after.
+    // The author comes from a change's first entry, regardless of the filter. Entries added by a publish come later.
     let mut authors = Query::new(
         "SELECT j.generation, j.at, j.request_id, j.user_id, j.project_id FROM zone_journal j WHERE j.zone_id = ",
     );
@@ -157,29 +154,29 @@ async fn changes(
             ZoneChange { generation, serial: None, published_at: None, at, author, sets: Vec::new() };
         found.insert(generation, change);
     }
-    let mut lines = Query::new(
+    let mut entries = Query::new(
         "SELECT j.generation, j.name, j.kind, j.before_ttl, j.before_records, j.after_ttl, j.after_records \
          FROM zone_journal j WHERE j.zone_id = ",
     );
-    lines.bind(zone).push(" AND j.generation IN ").bind_list(generations.iter().copied());
-    and_sets(&mut lines, tx.dialect(), filter);
-    lines.push(" ORDER BY j.generation, j.seq");
-    let mut of_one: Vec<JournalEntry> = Vec::new();
-    for row in tx.rows(lines.sql, lines.args).await? {
-        let line = journal::entry(row)?;
-        if of_one.last().is_some_and(|last| last.generation != line.generation) {
-            settle(&mut found, std::mem::take(&mut of_one));
+    entries.bind(zone).push(" AND j.generation IN ").bind_list(generations.iter().copied());
+    and_sets(&mut entries, tx.dialect(), filter);
+    entries.push(" ORDER BY j.generation, j.seq");
+    let mut group: Vec<JournalEntry> = Vec::new();
+    for row in tx.rows(entries.sql, entries.args).await? {
+        let entry = journal::entry(row)?;
+        if group.last().is_some_and(|last| last.generation != entry.generation) {
+            add_entries(&mut found, std::mem::take(&mut group));
         }
-        of_one.push(line);
+        group.push(entry);
     }
-    settle(&mut found, of_one);
+    add_entries(&mut found, group);
     Ok(found)
 }
 
-/// Puts what the lines of one generation say into its change.
-fn settle(found: &mut HashMap<Generation, ZoneChange>, lines: Vec<JournalEntry>) {
-    let Some(change) = lines.first().and_then(|line| found.get_mut(&line.generation)) else { return };
-    let sets = fold(lines).into_iter().filter(|line| !is_mere_serial(line));
+/// Folds the entries of one generation into its change.
+fn add_entries(found: &mut HashMap<Generation, ZoneChange>, entries: Vec<JournalEntry>) {
+    let Some(change) = entries.first().and_then(|entry| found.get_mut(&entry.generation)) else { return };
+    let sets = fold(entries).into_iter().filter(|entry| !is_serial_only(entry));
     change.sets.extend(sets.map(|JournalEntry { name, kind, before, after, .. }| ChangedSet {
         name,
         kind,
@@ -188,20 +185,20 @@ fn settle(found: &mut HashMap<Generation, ZoneChange>, lines: Vec<JournalEntry>)
     }));
 }
 
-/// True of an SOA set of which nothing changed but the serial, which the change itself tells.
-fn is_mere_serial(line: &JournalEntry) -> bool {
+/// True for an SOA entry in which only the serial changed. The change reports the serial separately.
+fn is_serial_only(entry: &JournalEntry) -> bool {
     let rest = |set: &Option<RrSet>| {
         let words = set.as_ref()?.records.first()?.split_whitespace().enumerate();
         Some(words.filter(|(at, _)| *at != 2).map(|(_, word)| word.to_owned()).collect::<Vec<_>>())
     };
-    line.kind == RecordType::Soa && line.before.is_some() && rest(&line.before) == rest(&line.after)
+    entry.kind == RecordType::Soa && entry.before.is_some() && rest(&entry.before) == rest(&entry.after)
 }
 
 fn serial_in(soa: Option<&RrSet>) -> Option<Serial> {
     soa?.records.first()?.split_whitespace().nth(2)?.parse().ok().map(Serial::new)
 }
 
-/// The publishes that showed changes from `first` to `last`, oldest first.
+/// Returns the publishes that cover the generations `first` to `last`, oldest first.
 async fn publishes(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -216,13 +213,13 @@ async fn publishes(
     rows.into_iter()
         .map(|mut row| {
             let at = row.time("at")?;
-            let line = journal::entry(row)?;
-            Ok(Publish { generation: line.generation, serial: serial_in(line.after.as_ref()), at })
+            let entry = journal::entry(row)?;
+            Ok(Publish { generation: entry.generation, serial: serial_in(entry.after.as_ref()), at })
         })
         .collect()
 }
 
-/// The changes that a serial showed first: those after the first generation, up to the second.
+/// Returns the generations first published under `serial`, as an exclusive lower and an inclusive upper bound.
 async fn span(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -235,10 +232,7 @@ async fn span(
     Ok(Some((Generation::new(after), upto)))
 }
 
-/// The generation that a serial showed; `None` if the journal does not reach back to it.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the generation published under `serial`, or `None` if the journal does not reach back that far.
 pub async fn generation_of(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -246,7 +240,7 @@ pub async fn generation_of(
 ) -> Result<Option<Generation>, StoreError> {
     match versions::find_any(tx, zone, serial).await? {
         Some(generation) => Ok(Some(generation)),
-        // Some were forgotten although the journal leads back to them.
+        // A version row may have been pruned while the journal still covers it.
         None => published_as(tx, zone, serial).await,
     }
 }
@@ -261,9 +255,9 @@ async fn published_as(
                ORDER BY generation, seq";
     let rows = tx.rows(sql, args![zone, format!("% {serial} %")]).await?;
     for row in rows {
-        let line = journal::entry(row)?;
-        if serial_in(line.after.as_ref()) == Some(serial) {
-            return Ok(Some(line.generation));
+        let entry = journal::entry(row)?;
+        if serial_in(entry.after.as_ref()) == Some(serial) {
+            return Ok(Some(entry.generation));
         }
     }
     Ok(None)

@@ -1,7 +1,9 @@
-//! The journal: every accepted change of a zone's records, before and after.
+//! The zone journal: the before and after state of every accepted record change.
 //!
-//! Invariants: lines of one generation keep the order they were written in; a change that has no serial yet is never
-//! trimmed; a version that the journal no longer reaches back to is forgotten with its lines.
+//! Invariants:
+//! - Entries of one generation keep their insertion order.
+//! - Unpublished entries are never trimmed.
+//! - Trimming also deletes the versions that depend on the trimmed entries.
 
 use std::borrow::Cow;
 
@@ -23,33 +25,24 @@ use crate::store::value::{Value, args, json};
 const INSERT: &str = "INSERT INTO zone_journal (zone_id, generation, seq, name, kind, before_ttl, before_records, \
      after_ttl, after_records, at, request_id, user_id, project_id) VALUES";
 
-/// A line of a zone's journal that is the only one of its generation.
+/// A journal entry to insert, which is the only one of its generation.
 #[derive(Debug)]
 pub struct Line {
-    /// Whose journal.
     pub zone: ZoneId,
-    /// What was changed.
     pub entry: JournalEntry,
-    /// When.
     pub at: Timestamp,
-    /// By whom.
     pub author: Author,
 }
 
-/// Appends such lines without being waited for: for whoever holds the zones and has counted each change.
-///
-/// # Errors
-/// If the database fails.
+/// Appends entries with a deferred insert. The caller must have locked the zones and given each entry its own
+/// generation.
 pub async fn add(tx: &mut dyn Tx, lines: &[Line]) -> Result<(), StoreError> {
     let rows = lines.iter().map(|Line { zone, entry, at, author }| values(*zone, entry, 0, *at, author));
     let rows = rows.collect::<Result<_, _>>()?;
     tx.insert_later(INSERT.into(), rows).await
 }
 
-/// Appends lines to a zone's journal of which the service is the author.
-///
-/// # Errors
-/// If the database fails.
+/// Appends entries authored by the service itself.
 pub async fn append(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -59,10 +52,7 @@ pub async fn append(
     append_by(tx, zone, entries, at, &Author::default()).await
 }
 
-/// Appends lines to a zone's journal.
-///
-/// # Errors
-/// If the database fails.
+/// Appends entries by the given author.
 pub async fn append_by(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -84,7 +74,7 @@ pub async fn append_by(
     Ok(())
 }
 
-/// Appends a line without being waited for.
+/// Appends one entry with a deferred insert.
 async fn append_one(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -96,7 +86,7 @@ async fn append_one(
                after_ttl, after_records, at, request_id, user_id, project_id) VALUES ($1, $2, \
                $3 + (SELECT COALESCE(MAX(j.seq) + 1, 0) FROM zone_journal j WHERE j.zone_id = $1 AND j.generation = $2), \
                $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)";
-    tx.soon(sql, values(zone, entry, 0, at, author)?).await
+    tx.defer(sql, values(zone, entry, 0, at, author)?).await
 }
 
 fn values(
@@ -125,10 +115,7 @@ fn values(
     ])
 }
 
-/// When a zone changed first after a generation.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the time of the first change after generation `after`.
 pub async fn next_change(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -139,10 +126,7 @@ pub async fn next_change(
     tx.row(sql, args![zone, after]).await?.map(|mut row| row.time("at")).transpose()
 }
 
-/// At most `limit` lines of a zone's journal after generation `after` up to and including `upto`, oldest first.
-///
-/// # Errors
-/// If the database fails.
+/// Returns up to `limit` entries with `after < generation <= upto`, oldest first.
 pub async fn between(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -154,7 +138,7 @@ pub async fn between(
     tx.rows(sql, args).await?.into_iter().map(entry).collect()
 }
 
-/// The query of [`between`]; its rows are for [`entry`].
+/// Builds the query for [`between`]. Decode its rows with [`entry`].
 pub(super) fn between_query(
     zone: ZoneId,
     after: Generation,
@@ -166,10 +150,7 @@ pub(super) fn between_query(
     (sql.into(), args![zone, after, upto, limit])
 }
 
-/// All lines of a zone's journal after generation `after`, oldest first.
-///
-/// # Errors
-/// If the database fails.
+/// Returns all entries after generation `after`, oldest first.
 pub async fn since(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -178,8 +159,8 @@ pub async fn since(
     between(tx, zone, after, Generation::new(u64::MAX), u64::MAX).await
 }
 
-/// What sets of a zone that were changed after a generation were before, in the order of places: at most `limit` after one
-/// place and up to another.
+/// Returns the state at `generation` of up to `limit` recordsets that changed since, ordered by name and type. `after`
+/// is an exclusive and `upto` an inclusive bound.
 pub(super) async fn undo(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -194,10 +175,10 @@ pub(super) async fn undo(
          FROM zone_journal j WHERE j.zone_id = ",
     );
     query.bind(zone).push(" AND j.generation > ").bind(generation);
-    for (place, is) in [(after, " > ("), (upto, " <= (")] {
-        if let Some(place) = place {
-            query.push(" AND (lower(j.name), j.kind)").push(is).bind(place.name_key.as_str());
-            query.push(", ").bind(place.kind.as_str()).push(")");
+    for (key, comparison) in [(after, " > ("), (upto, " <= (")] {
+        if let Some(key) = key {
+            query.push(" AND (lower(j.name), j.kind)").push(comparison).bind(key.name_key.as_str());
+            query.push(", ").bind(key.kind.as_str()).push(")");
         }
     }
     query.push(") l WHERE l.turn = 1 ORDER BY lower(l.name), l.kind LIMIT ").bind(limit);
@@ -225,14 +206,11 @@ fn side(row: &mut Row, ttl: &str, records: &str) -> Result<Option<RrSet>, StoreE
     Ok(Some(RrSet { ttl, records }))
 }
 
-/// Lines deleted by one statement.
-const MOST_TRIMMED: u64 = 10_000;
+/// Maximum entries deleted per statement.
+const MAX_TRIM_ENTRIES: u64 = 10_000;
 
-/// Forgets the lines of a zone up to and including a generation, and the versions that need them; of very many lines some are
-/// left, and [`trimmable`] finds them again.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes published entries up to and including `upto`, and the versions that depend on them. At most 10 000 entries
+/// are deleted per call; [`trimmable`] finds the rest again.
 pub async fn trim(tx: &mut dyn Tx, zone: ZoneId, upto: Generation) -> Result<(), StoreError> {
     let published = "(SELECT z.published_generation FROM zones z WHERE z.id = $1)";
     let versions = format!(
@@ -244,14 +222,11 @@ pub async fn trim(tx: &mut dyn Tx, zone: ZoneId, upto: Generation) -> Result<(),
          FROM zone_journal j WHERE j.zone_id = $1 AND j.generation <= $2 AND j.generation <= {published} \
          ORDER BY j.generation, j.seq LIMIT $3)"
     );
-    tx.run(lines, args![zone, upto, MOST_TRIMMED]).await?;
+    tx.run(lines, args![zone, upto, MAX_TRIM_ENTRIES]).await?;
     Ok(())
 }
 
-/// When the oldest of the newest `keep` lines of all journals was written; `None` if there are no more lines than that.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the time of the oldest of the newest `keep` entries across all zones, or `None` if there are at most `keep`.
 pub async fn horizon(tx: &mut dyn Tx, keep: u64) -> Result<Option<Timestamp>, StoreError> {
     let Some(last) = keep.checked_sub(1) else { return Ok(None) };
     let sql = "SELECT j.at FROM zone_journal j ORDER BY j.at DESC LIMIT 2 OFFSET $1";
@@ -262,11 +237,8 @@ pub async fn horizon(tx: &mut dyn Tx, keep: u64) -> Result<Option<Timestamp>, St
     rows.into_iter().next().map(|mut row| row.time("at")).transpose()
 }
 
-/// At most `limit` zones that have published lines written before a time, each with a generation to [`trim`] to. Looks at
-/// the oldest lines only: ask again after trimming, until none is left.
-///
-/// # Errors
-/// If the database fails.
+/// Returns up to `limit` zones with published entries older than `before`, each with the generation to [`trim`] to.
+/// Only the oldest entries are scanned, so repeat after trimming until the result is empty.
 pub async fn trimmable(
     tx: &mut dyn Tx,
     before: Timestamp,

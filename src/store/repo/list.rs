@@ -1,7 +1,9 @@
-//! Lists by pages.
+//! Keyset pagination.
 //!
-//! Invariants: the order is by the sort expression, then by id, so it is total; a sort expression is never NULL, so that
-//! comparing keys finds every row; a page starts after its marker's place, even if filters no longer match the marker.
+//! Invariants:
+//! - Rows are ordered by the sort expression and then by id, which is a total order.
+//! - Sort expressions are never NULL, so key comparisons skip no rows.
+//! - A page starts after the marker's position even if the marker no longer matches the filters.
 
 use uuid::Uuid;
 
@@ -11,22 +13,19 @@ use crate::store::error::StoreError;
 use crate::store::row::Row;
 use crate::store::sql::Query;
 
-/// What a list is made of.
+/// The SQL fragments of a paginated query.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct List {
-    /// The columns of an item.
     pub(super) columns: &'static str,
-    /// The tables.
     pub(super) from: &'static str,
-    /// The id column.
     pub(super) id: &'static str,
     /// The leading sort expression, never NULL.
     pub(super) sort: &'static str,
 }
 
 impl List {
-    /// The rows of a page, and how many match in all. `scope` (from WHERE on) says which rows there are for the caller;
-    /// `filter` appends what the caller asks for.
+    /// Returns the rows of a page and the total number of matches. `scope` is a WHERE clause that selects the rows
+    /// visible to the caller, and `filter` appends the caller's conditions.
     pub(super) async fn page<K>(
         self,
         tx: &mut dyn Tx,
@@ -42,14 +41,14 @@ impl List {
         let count = format!("SELECT count(*) AS n FROM {}{}", self.from, matching.sql);
         let matched = matching.args.clone();
         let rows = self.rows(tx, scope, matching, page).await?;
-        // A first page with room left has them all.
+        // A first page that is not full holds all matches, so no count query is needed.
         let found = rows.len() as u64;
         let is_all = page.marker.is_none() && found < page.limit;
         let total = if is_all { found } else { tx.count(count, matched).await? };
         Ok((rows, total))
     }
 
-    /// The rows of a page alone; `matching` is `scope` and what the caller asks for.
+    /// Returns the rows of a page without counting. `matching` is `scope` plus the caller's conditions.
     pub(super) async fn rows<K>(
         self,
         tx: &mut dyn Tx,
@@ -65,7 +64,7 @@ impl List {
         self.checked(tx, scope, page.marker, rows).await
     }
 
-    /// The query of [`Self::rows`]. What it finds is to be [`Self::checked`].
+    /// Builds the query for [`Self::rows`]. Pass its result to [`Self::checked`].
     pub(super) fn query<K>(self, scope: &Query, mut matching: Query, page: &PageRequest<K>) -> Query {
         let Self { columns, from, id, sort } = self;
         let (after, dir) = match page.direction {
@@ -75,14 +74,14 @@ impl List {
         if let Some(marker) = page.marker {
             // `matching` begins with the scope, so its arguments have the same numbers there.
             let marker = matching.argument(marker);
-            let place = format!("(SELECT {sort} FROM {from}{} AND {id} = {marker})", scope.sql);
-            matching.push(&format!(" AND ({sort}, {id}) {after} ({place}, {marker})"));
+            let marker_key = format!("(SELECT {sort} FROM {from}{} AND {id} = {marker})", scope.sql);
+            matching.push(&format!(" AND ({sort}, {id}) {after} ({marker_key}, {marker})"));
         }
         matching.push(&format!(" ORDER BY {sort} {dir}, {id} {dir} LIMIT ")).bind(page.limit);
         Query { sql: format!("SELECT {columns} FROM {from}{}", matching.sql), args: matching.args }
     }
 
-    /// Tells the end of a list from a marker that is not in it: no rows come after either.
+    /// Distinguishes the end of the list from an unknown marker. Both produce an empty page.
     pub(super) async fn checked(
         self,
         tx: &mut dyn Tx,

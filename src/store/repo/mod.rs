@@ -1,7 +1,12 @@
-//! The tables, one module per noun: functions over a transaction, written once for every engine.
+//! Repositories: engine-independent functions over a transaction, one module per entity.
 //!
-//! Invariants: rows of zones that are gone are never shown; every list has a total order; bulk work is a handful of
-//! statements, never one per row.
+//! Any function can fail with a database error. Only more specific errors are documented. A *deferred* statement may be
+//! sent as late as the commit, so its errors may only surface there.
+//!
+//! Invariants:
+//! - Rows of deleted zones are never returned.
+//! - Every list has a total order.
+//! - Bulk operations use a few statements, not one per row.
 
 use std::borrow::Cow;
 
@@ -40,8 +45,7 @@ pub use self::{
     published as transfer,
 };
 
-/// A query and its arguments.
-type Asked = (Cow<'static, str>, Vec<Value>);
+type BoundQuery = (Cow<'static, str>, Vec<Value>);
 
-/// What came back for queries that were asked together, in their order.
-type Answers = std::vec::IntoIter<Vec<Row>>;
+/// The results of a batch of queries, in order.
+type QueryResults = std::vec::IntoIter<Vec<Row>>;

@@ -1,6 +1,6 @@
-//! What the name servers of a pool last showed of a zone.
+//! The last SOA poll result of each name server for each zone.
 //!
-//! Invariants: one row per zone and name server, the newest observation.
+//! Invariants: there is one row per zone and name server, holding the latest result.
 
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{NameserverId, ZoneId};
@@ -11,21 +11,15 @@ use crate::store::error::StoreError;
 use crate::store::sql::{Query, insert_many};
 use crate::store::value::args;
 
-/// One observation.
+/// The result of one SOA poll.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NameserverState {
-    /// Who was asked.
     pub nameserver_id: NameserverId,
-    /// What it said.
     pub answer: Answer,
-    /// When.
     pub seen_at: Timestamp,
 }
 
-/// Notes observations of zones, at most one of each by each name server. Nobody waits for it.
-///
-/// # Errors
-/// If the database fails.
+/// Upserts poll results with deferred statements. Each zone and name server pair may occur only once.
 pub async fn put(tx: &mut dyn Tx, states: &[(ZoneId, NameserverState)]) -> Result<(), StoreError> {
     let insert = "INSERT INTO nameserver_states (zone_id, nameserver_id, serial, status, seen_at) VALUES";
     let rows = states.iter().map(|(zone, state)| {
@@ -41,15 +35,12 @@ pub async fn put(tx: &mut dyn Tx, states: &[(ZoneId, NameserverState)]) -> Resul
             " ON CONFLICT (zone_id, nameserver_id) DO UPDATE SET serial = excluded.serial, \
              status = excluded.status, seen_at = excluded.seen_at",
         );
-        tx.soon(sql, args).await?;
+        tx.defer(sql, args).await?;
     }
     Ok(())
 }
 
-/// What is known of a zone.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the latest poll results for a zone.
 pub async fn of_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<Vec<NameserverState>, StoreError> {
     let sql = "SELECT nameserver_id, serial, status, seen_at FROM nameserver_states WHERE zone_id = $1 \
                ORDER BY nameserver_id";

@@ -1,8 +1,9 @@
-//! Notifications that wait to be sent.
+//! Transactional outbox for notifications.
 //!
-//! Invariants: written in the transaction of the change that they tell of; those of one zone are numbered in the order of
-//! its changes, since the zone's row is held from before until that transaction ends; bounded in number and age, and
-//! whoever drops one says so.
+//! Invariants:
+//! - A notification is written in the transaction of the change it reports.
+//! - A zone's notifications get ids in the order of its changes, because the zone row stays locked until commit.
+//! - The outbox is bounded in size and age. Callers report every notification that they drop.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,88 +18,84 @@ use crate::store::error::StoreError;
 use crate::store::sql::{Query, insert_many};
 use crate::store::value::args;
 
-/// One notification, before or after it got its number.
+/// A queued notification. `Id` is `()` before it is inserted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Waiting<Id> {
-    /// Its number.
     pub id: Id,
-    /// The zone that it is about.
+    /// The zone it concerns, if any.
     pub zone: Option<ZoneId>,
-    /// A word.
+    /// The name of the priority level.
     pub priority: String,
-    /// The message.
     pub body: String,
 }
 
-/// How long there is no room if the first one stays: others may leave before it.
-const TRUST: Duration = Duration::from_secs(1);
+/// How long a "full" result is cached while the oldest row is unchanged. Newer rows may be removed in the meantime.
+const FULL_CACHE_TTL: Duration = Duration::from_secs(1);
 
-/// How many of each priority may wait, about.
+/// An approximate limit on queued notifications per priority.
 ///
-/// They are counted only if their numbers say nothing, since those of another priority lie between or the first cannot be sent,
-/// and then not for each one that comes.
+/// The id range is checked first. Rows are only counted if the range is too wide to tell, because other priorities are
+/// interleaved or the oldest row is stuck. The count is then cached.
 #[derive(Debug)]
 pub struct Limit {
-    most: u32,
-    seen: Mutex<BTreeMap<String, Seen>>,
+    max: u32,
+    cached: Mutex<BTreeMap<String, CachedCount>>,
 }
 
-/// What counting said.
+/// The cached result of a count.
 #[derive(Debug, Clone, Copy)]
-enum Seen {
-    /// There were as many as may be then, and this was the first number.
+enum CachedCount {
+    /// The limit was reached. Holds the oldest id and the time of the count.
     Full(i64, Instant),
-    /// There are fewer up to this number.
-    Room(i64),
+    /// The limit cannot be reached before this id.
+    BelowLimit(i64),
 }
 
 impl Limit {
-    /// So many.
     #[must_use]
-    pub fn new(most: u32) -> Self {
-        Self { most, seen: Mutex::default() }
+    pub fn new(max: u32) -> Self {
+        Self { max, cached: Mutex::default() }
     }
 
-    /// Whether so many of a priority wait, or more.
-    ///
-    /// # Errors
-    /// If the database fails.
+    /// True if the limit is reached for `priority`.
     pub async fn is_reached(&self, tx: &mut dyn Tx, priority: &str) -> Result<bool, StoreError> {
-        // Both ends are found at once.
+        // Both bounds are cheap index lookups.
         let ends = "SELECT COALESCE((SELECT MIN(id) FROM outbox WHERE priority = $1), 1) AS first, \
                     COALESCE((SELECT MAX(id) FROM outbox WHERE priority = $1), 0) AS last";
         let Some(mut row) = tx.row(ends, args![priority]).await? else { return Ok(false) };
         let (first, last) = (row.int("first")?, row.int("last")?);
-        let most = i64::from(self.most);
-        if last - first + 1 < most {
+        let max = i64::from(self.max);
+        if last - first + 1 < max {
             return Ok(false);
         }
-        let seen = self.seen.lock().get(priority).copied();
-        match seen {
-            Some(Seen::Full(at, then)) if at == first && then.elapsed() < TRUST => return Ok(true),
-            Some(Seen::Room(upto)) if last < upto => return Ok(false),
+        let cached = self.cached.lock().get(priority).copied();
+        match cached {
+            Some(CachedCount::Full(at, then)) if at == first && then.elapsed() < FULL_CACHE_TTL => {
+                return Ok(true);
+            }
+            Some(CachedCount::BelowLimit(upto)) if last < upto => return Ok(false),
             _ => {}
         }
         let count =
             "SELECT COUNT(*) AS n FROM (SELECT 1 FROM outbox WHERE priority = $1 LIMIT $2) AS waiting";
-        let left = most - i64::try_from(tx.count(count, args![priority, self.most]).await?).unwrap_or(most);
-        let seen = if left <= 0 { Seen::Full(first, Instant::now()) } else { Seen::Room(last + left) };
-        self.seen.lock().insert(priority.to_owned(), seen);
-        Ok(left <= 0)
+        let remaining = max - i64::try_from(tx.count(count, args![priority, self.max]).await?).unwrap_or(max);
+        let cached = if remaining <= 0 {
+            CachedCount::Full(first, Instant::now())
+        } else {
+            CachedCount::BelowLimit(last + remaining)
+        };
+        self.cached.lock().insert(priority.to_owned(), cached);
+        Ok(remaining <= 0)
     }
 }
 
-/// Adds notifications of one priority, unless as many of it wait already as may; answers whether they were added.
-///
-/// # Errors
-/// If the database fails.
+/// Inserts notifications of a single priority, unless its limit is reached. Returns whether they were inserted.
 pub async fn put(
     tx: &mut dyn Tx,
     notifications: Vec<Waiting<()>>,
     limit: &Limit,
     now: Timestamp,
 ) -> Result<bool, StoreError> {
-    // They are of one priority.
     if let Some(first) = notifications.first()
         && limit.is_reached(tx, &first.priority).await?
     {
@@ -112,10 +109,7 @@ pub async fn put(
     Ok(true)
 }
 
-/// The first notifications of a priority that wait.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the oldest queued notifications of a priority.
 pub async fn first(tx: &mut dyn Tx, priority: &str, limit: u32) -> Result<Vec<Waiting<i64>>, StoreError> {
     let sql = "SELECT id, zone_id, priority, body FROM outbox WHERE priority = $1 ORDER BY id LIMIT $2";
     let read = |mut row: crate::store::Row| {
@@ -129,10 +123,7 @@ pub async fn first(tx: &mut dyn Tx, priority: &str, limit: u32) -> Result<Vec<Wa
     tx.rows(sql, args![priority, limit]).await?.into_iter().map(read).collect()
 }
 
-/// Removes notifications; answers how many were there.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes notifications and returns how many existed.
 pub async fn remove(tx: &mut dyn Tx, ids: &[i64]) -> Result<u64, StoreError> {
     let mut removed = 0;
     for some in ids.chunks(1000) {
@@ -143,12 +134,9 @@ pub async fn remove(tx: &mut dyn Tx, ids: &[i64]) -> Result<u64, StoreError> {
     Ok(removed)
 }
 
-/// Removes those from before a time; answers how many.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes notifications older than `before` and returns their number.
 pub async fn expire(tx: &mut dyn Tx, before: Timestamp) -> Result<u64, StoreError> {
-    // Numbers and times grow together, so that only the old end is looked at.
+    // Ids increase with time, so the oldest row shows whether anything has expired.
     let oldest = "SELECT created_at FROM outbox ORDER BY id LIMIT 1";
     let Some(mut row) = tx.row(oldest, args![]).await? else { return Ok(0) };
     if row.time("created_at")? >= before {

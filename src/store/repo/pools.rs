@@ -1,13 +1,14 @@
-//! Pools and their parts.
+//! Pools with their NS records, name servers, also-notifies and targets.
 //!
-//! Invariants: a part that is meant to be the same keeps its id when its pool is written anew (an NS record is its host
-//! name, a name server and a NOTIFY receiver their address, a target its driver and where it is notified); a pool's
-//! version grows exactly when something of it changed.
+//! Invariants:
+//! - Unchanged parts keep their ids when a pool is rewritten. NS records are matched by host name, name servers and
+//!   also-notifies by address, and targets by driver and NOTIFY address.
+//! - A pool's version increases if and only if the pool changed.
 
 use super::admin::secrets;
 use super::list::List;
 use super::zones::hold_pools;
-use super::{Answers, Asked, pool_work};
+use super::{BoundQuery, QueryResults, pool_work};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::soa;
 use crate::domain::ids::{PoolId, ProjectId, TargetId};
@@ -20,40 +21,26 @@ use crate::store::row::Row;
 use crate::store::sql::{Query, insert_many};
 use crate::store::value::{args, json};
 
-/// The constraint that a second pool of the same name violates.
+/// The unique constraint on the pool name.
 pub const NAME_TAKEN: &str = "pools_name";
 
-/// The pool of an id.
-///
-/// # Errors
-/// If the database fails.
 pub async fn get(tx: &mut dyn Tx, id: PoolId) -> Result<Option<Pool>, StoreError> {
-    let mut answers = tx.query_all(queries_for(Some(id))).await?.into_iter();
-    Ok(read(tx, &mut answers)?.pop())
+    let mut results = tx.query_all(queries_for(Some(id))).await?.into_iter();
+    Ok(read(tx, &mut results)?.pop())
 }
 
-/// The pool of a name.
-///
-/// # Errors
-/// If the database fails.
 pub async fn get_by_name(tx: &mut dyn Tx, name: &str) -> Result<Option<Pool>, StoreError> {
     let mut only = Query::new(" WHERE p.name = ");
     only.bind(name);
     Ok(load(tx, &only).await?.pop())
 }
 
-/// All pools, oldest first.
-///
-/// # Errors
-/// If the database fails.
+/// Lists all pools, oldest first.
 pub async fn list(tx: &mut dyn Tx) -> Result<Vec<Pool>, StoreError> {
     load(tx, &Query::default()).await
 }
 
-/// A page of the pools.
-///
-/// # Errors
-/// [`StoreError::MarkerNotFound`] if the marker is none of them.
+/// Returns a page of pools. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
 pub async fn find(
     tx: &mut dyn Tx,
     name: Option<&str>,
@@ -83,84 +70,78 @@ pub async fn find(
     Ok(Page { items, total: Some(total) })
 }
 
-/// The versions of all pools: whoever keeps pools in memory compares these.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the version of every pool, for cache validation.
 pub async fn versions(tx: &mut dyn Tx) -> Result<Vec<(PoolId, u64)>, StoreError> {
     let rows = tx.rows("SELECT id, version FROM pools ORDER BY id", args![]).await?;
     rows.into_iter().map(|mut row| Ok((row.id("id")?, row.number("version")?))).collect()
 }
 
-/// When a pool was created and its version, for whoever keeps it in memory: versions alone begin anew with a pool that
-/// takes the id of one that was deleted.
-///
-/// # Errors
-/// If the database fails.
+/// Returns a pool's creation time and version, for cache validation. The version alone is not enough, because it
+/// restarts if a deleted pool's id is reused.
 pub async fn version(tx: &mut dyn Tx, id: PoolId) -> Result<Option<(Timestamp, u64)>, StoreError> {
     let row = tx.row("SELECT created_at, version FROM pools WHERE id = $1", args![id]).await?;
     row.map(|mut row| Ok((row.time("created_at")?, row.number("version")?))).transpose()
 }
 
-/// Makes the pool of this id what `pool` says and answers it as it is now, with its version and the ids of its parts. That
-/// zones are to get another NS set is noted with it.
-///
-/// # Errors
-/// [`NAME_TAKEN`] if another pool has the name.
+/// Creates or updates a pool and returns it with its version and the ids of its parts. Starts a rollout if the NS set
+/// or the targets changed. Violates [`NAME_TAKEN`] if another pool has the name.
 pub async fn put(tx: &mut dyn Tx, pool: &Pool, now: Timestamp) -> Result<Pool, StoreError> {
-    let mut wanted = pool.clone();
+    let mut desired = pool.clone();
     let Some(old) = get(tx, pool.id).await? else {
-        (wanted.version, wanted.created_at, wanted.updated_at) = (1, now, None);
+        (desired.version, desired.created_at, desired.updated_at) = (1, now, None);
         let sql = "INSERT INTO pools (name, description, attributes, id, version, created_at, project_id) \
                    VALUES ($1, $2, $3, $4, 1, $5, $6)";
-        let (attributes, project) = (json(&wanted.attributes)?, wanted.project_id.as_ref());
-        let args =
-            args![wanted.name.as_str(), wanted.description.as_deref(), attributes, wanted.id, now, project];
+        let (attributes, project) = (json(&desired.attributes)?, desired.project_id.as_ref());
+        let args = args![
+            desired.name.as_str(),
+            desired.description.as_deref(),
+            attributes,
+            desired.id,
+            now,
+            project
+        ];
         tx.run(sql, args).await?;
-        write_parts(tx, &wanted).await?;
-        return Ok(in_order(wanted));
+        write_parts(tx, &desired).await?;
+        return Ok(in_order(desired));
     };
-    adopt_ids(&mut wanted, &old);
-    (wanted.version, wanted.created_at, wanted.updated_at) = (old.version, old.created_at, old.updated_at);
-    let mut wanted = in_order(wanted);
-    if wanted == old {
+    adopt_ids(&mut desired, &old);
+    (desired.version, desired.created_at, desired.updated_at) = (old.version, old.created_at, old.updated_at);
+    let mut desired = in_order(desired);
+    if desired == old {
         return Ok(old);
     }
-    let other_ns_set = soa::ns_records(&wanted) != soa::ns_records(&old);
-    if other_ns_set {
-        // No zone that comes into being meanwhile has the NS set from before without being seen afterwards.
+    let ns_set_changed = soa::ns_records(&desired) != soa::ns_records(&old);
+    if ns_set_changed {
+        // Block zone creation, so that the rollout cannot miss a new zone with the old NS set.
         hold_pools(tx).await?;
     }
     let sql = "UPDATE pools SET name = $1, description = $2, attributes = $3, version = version + 1, \
                updated_at = $4, project_id = $7 WHERE id = $5 AND version = $6";
-    let (attributes, project) = (json(&wanted.attributes)?, wanted.project_id.as_ref());
-    let (name, description) = (wanted.name.as_str(), wanted.description.as_deref());
-    let args = args![name, description, attributes, now, wanted.id, old.version, project];
+    let (attributes, project) = (json(&desired.attributes)?, desired.project_id.as_ref());
+    let (name, description) = (desired.name.as_str(), desired.description.as_deref());
+    let args = args![name, description, attributes, now, desired.id, old.version, project];
     if tx.run(sql, args).await? == 0 {
         return Err(tx.stale("pool"));
     }
-    (wanted.version, wanted.updated_at) = (old.version + 1, Some(now));
+    (desired.version, desired.updated_at) = (old.version + 1, Some(now));
     for part in ["pool_ns_records", "pool_nameservers", "pool_also_notifies", "pool_targets"] {
-        tx.run(format!("DELETE FROM {part} WHERE pool_id = $1"), args![wanted.id]).await?;
+        tx.run(format!("DELETE FROM {part} WHERE pool_id = $1"), args![desired.id]).await?;
     }
-    write_parts(tx, &wanted).await?;
-    match other_ns_set || has_other_targets(&old, &wanted) {
-        true => pool_work::begin(tx, wanted.id, wanted.version, now).await?,
-        false => pool_work::keep(tx, wanted.id, wanted.version).await?,
+    write_parts(tx, &desired).await?;
+    match ns_set_changed || targets_changed(&old, &desired) {
+        true => pool_work::begin(tx, desired.id, desired.version, now).await?,
+        false => pool_work::keep(tx, desired.id, desired.version).await?,
     }
-    Ok(wanted)
+    Ok(desired)
 }
 
-/// Removes a pool with its parts; answers whether it was there. That it has no zones is for the caller to see to.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes a pool and its parts, and returns whether it existed. The caller must check that it has no zones.
 pub async fn delete(tx: &mut dyn Tx, id: PoolId) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM pools WHERE id = $1", args![id]).await? > 0)
 }
 
-/// Whether a target is new, or has its zones from elsewhere: what it has then is not what it should have.
-fn has_other_targets(old: &Pool, new: &Pool) -> bool {
+/// True if a target is new or has a different driver, masters or options, so that its zones may be out of date.
+fn targets_changed(old: &Pool, new: &Pool) -> bool {
     let is_known = |target: &Target| {
         old.targets.iter().any(|known| {
             (&known.driver, &known.masters, &known.options)
@@ -170,7 +151,7 @@ fn has_other_targets(old: &Pool, new: &Pool) -> bool {
     !new.targets.iter().all(is_known)
 }
 
-/// Gives the parts of `new` that `old` has too the ids they have there, each once.
+/// Copies the ids of matching parts from `old` to `new`, using each id at most once.
 fn adopt_ids(new: &mut Pool, old: &Pool) {
     fn adopt<T, I: Copy>(
         new: &mut [T],
@@ -194,7 +175,7 @@ fn adopt_ids(new: &mut Pool, old: &Pool) {
     adopt(&mut new.targets, &old.targets, same, |r| &mut r.id);
 }
 
-/// The pool with its parts in the order they are read in.
+/// Sorts a pool's parts into their canonical order.
 fn in_order(mut pool: Pool) -> Pool {
     pool.ns_records.sort_by_key(|r| (r.priority, r.hostname.key()));
     pool.nameservers.sort_by(|a, b| a.at.cmp(&b.at));
@@ -213,10 +194,10 @@ async fn write_parts(tx: &mut dyn Tx, pool: &Pool) -> Result<(), StoreError> {
     let also = pool.also_notifies.iter().map(|r| args![r.id, id, r.at.host.as_str(), r.at.port]);
     all.extend(insert_many("INSERT INTO pool_also_notifies (id, pool_id, host, port) VALUES", also));
     let mut targets = Vec::new();
-    for (place, r) in pool.targets.iter().enumerate() {
+    for (index, r) in pool.targets.iter().enumerate() {
         let (masters, options) = (json(&r.masters)?, json(&secrets::sealed(tx.vault(), r.id, &r.options)?)?);
         let description = r.description.as_deref();
-        targets.push(args![r.id, id, place, r.driver.as_str(), description, masters, options, r.tsigkey_id]);
+        targets.push(args![r.id, id, index, r.driver.as_str(), description, masters, options, r.tsigkey_id]);
     }
     let insert = "INSERT INTO pool_targets (id, pool_id, place, driver, description, masters, options, \
                   tsigkey_id) VALUES";
@@ -227,14 +208,14 @@ async fn write_parts(tx: &mut dyn Tx, pool: &Pool) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// The pools that meet a condition on `pools p`, in one look.
+/// Loads the pools that match a condition on `pools p`, in one round trip.
 async fn load(tx: &mut dyn Tx, only: &Query) -> Result<Vec<Pool>, StoreError> {
-    let mut answers = tx.query_all(queries(only)).await?.into_iter();
-    read(tx, &mut answers)
+    let mut results = tx.query_all(queries(only)).await?.into_iter();
+    read(tx, &mut results)
 }
 
-/// Asks for one pool, or for all.
-pub(super) fn queries_for(only: Option<PoolId>) -> Vec<Asked> {
+/// Builds the queries for one pool, or for all if `only` is `None`.
+pub(super) fn queries_for(only: Option<PoolId>) -> Vec<BoundQuery> {
     let mut query = Query::default();
     if let Some(id) = only {
         query = Query::new(" WHERE p.id = ");
@@ -243,7 +224,7 @@ pub(super) fn queries_for(only: Option<PoolId>) -> Vec<Asked> {
     queries(&query)
 }
 
-fn queries(only: &Query) -> Vec<Asked> {
+fn queries(only: &Query) -> Vec<BoundQuery> {
     let pools = format!(
         "SELECT p.id, p.project_id, p.name, p.description, p.attributes, p.version, p.created_at, p.updated_at \
          FROM pools p{} ORDER BY p.created_at, p.id",
@@ -266,9 +247,9 @@ fn queries(only: &Query) -> Vec<Asked> {
     queries.into_iter().map(|sql| (sql.into(), only.args.clone())).collect()
 }
 
-/// The pools that the answers to such queries describe.
-pub(super) fn read(tx: &dyn Tx, answers: &mut Answers) -> Result<Vec<Pool>, StoreError> {
-    let mut next = || answers.next().unwrap_or_default();
+/// Decodes the results of [`queries_for`].
+pub(super) fn read(tx: &dyn Tx, results: &mut QueryResults) -> Result<Vec<Pool>, StoreError> {
+    let mut next = || results.next().unwrap_or_default();
     let mut pools = next().into_iter().map(pool).collect::<Result<Vec<_>, _>>()?;
     for mut row in next() {
         if let Some(pool) = owner(&mut pools, &mut row)? {

@@ -1,7 +1,8 @@
-//! A zone as DNS is to show it: its published version, whatever was changed since.
+//! Reads the published version of a zone, ignoring later changes.
 //!
-//! Invariants: rows are those of the published generation — lines of the journal after it are undone, the oldest
-//! «before» of each set counting; every page must come from the reading transaction that opened the transfer.
+//! Invariants:
+//! - Journal entries after the published generation are undone, using the oldest before-image of each recordset.
+//! - All pages of a transfer must be read in the transaction that opened it.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -22,56 +23,48 @@ use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::{Value, args};
 
-/// What is published of a zone, but for its records.
+/// A zone's published metadata, without its records.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PublishedZone {
-    /// The zone.
     pub id: ZoneId,
-    /// The pool it is in.
     pub pool_id: PoolId,
-    /// Its name.
     pub name: Name,
-    /// Where its records come from.
     pub kind: ZoneKind,
-    /// The TTL of sets without one of their own, as published.
+    /// The published default TTL.
     pub ttl: Ttl,
-    /// The published serial.
     pub serial: Serial,
-    /// The generation which that serial shows.
+    /// The generation published under `serial`.
     pub generation: Generation,
-    /// It is not to be served: it is being deleted, has never been transferred from its masters, or has expired.
+    /// The zone must not be served: it is being deleted, has never been transferred from its masters, or has expired.
     pub withheld: bool,
-    /// It is to be served as soon as its masters give it.
+    /// The zone is withheld only until the next transfer from its masters.
     pub missing: bool,
 }
 
-/// A published set of records.
+/// A published RRset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PublishedSet {
-    /// Owner name.
     pub name: Name,
-    /// Type.
     pub kind: RecordType,
-    /// TTL; the zone's if the set has none of its own.
+    /// The recordset's TTL, or else the zone's default.
     pub ttl: Ttl,
-    /// Record data in presentation form, never empty.
+    /// RDATA in presentation format. Never empty.
     pub records: Vec<String>,
 }
 
-/// A transfer under way.
+/// Cursor of an outgoing zone transfer.
 #[derive(Debug)]
 pub struct Transfer {
-    /// What is transferred.
     pub zone: PublishedZone,
-    /// The zone's SOA set; `None` if it has none yet. Pages leave it out.
+    /// The SOA RRset, if the zone has one yet. It is not included in pages.
     pub soa: Option<PublishedSet>,
-    /// Sets changed since the publish, as they were then.
+    /// The published state of recordsets that have changed since.
     undo: HashMap<Place, (Name, Option<RrSet>)>,
     after: Option<Place>,
     rows_done: bool,
 }
 
-/// What makes a row of `zones` one that is not to be served.
+/// SQL condition for a `zones` row that must not be served.
 pub(super) const WITHHELD: &str = "(action = 'DELETE' OR (kind = 'SECONDARY' AND (transferred_at IS NULL \
      OR EXISTS (SELECT 1 FROM zone_refreshes w WHERE w.zone_id = zones.id AND w.expired))))";
 
@@ -82,10 +75,7 @@ fn columns() -> String {
     )
 }
 
-/// The published zones of each of these names: one per pool at most, oldest first.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the published zones for each name, at most one per pool, oldest first.
 pub async fn find_all(tx: &mut dyn Tx, names: &[Name]) -> Result<Vec<Vec<PublishedZone>>, StoreError> {
     if names.is_empty() {
         return Ok(Vec::new());
@@ -101,18 +91,11 @@ pub async fn find_all(tx: &mut dyn Tx, names: &[Name]) -> Result<Vec<Vec<Publish
     Ok(names.iter().map(|name| found.get(&name.key()).cloned().unwrap_or_default()).collect())
 }
 
-/// As [`find_all`], of one name.
-///
-/// # Errors
-/// If the database fails.
+/// Like [`find_all`], for one name.
 pub async fn find(tx: &mut dyn Tx, name: &Name) -> Result<Vec<PublishedZone>, StoreError> {
     Ok(find_all(tx, std::slice::from_ref(name)).await?.pop().unwrap_or_default())
 }
 
-/// The published zone of an id.
-///
-/// # Errors
-/// If the database fails.
 pub async fn published_zone(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<PublishedZone>, StoreError> {
     let (sql, args) = published_query(id);
     tx.row(sql, args).await?.map(header).transpose()
@@ -138,16 +121,13 @@ fn header(mut row: Row) -> Result<PublishedZone, StoreError> {
     })
 }
 
-/// Opens the transfer of a zone's published version.
-///
-/// # Errors
-/// If the database fails.
+/// Starts a transfer of the zone's published version.
 pub async fn open(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Transfer>, StoreError> {
     let Some(zone) = published_zone(tx, id).await? else { return Ok(None) };
     let mut undo = HashMap::new();
-    for line in journal::since(tx, id, zone.generation).await? {
-        let place = Place { name_key: line.name.key(), kind: line.kind.to_string() };
-        undo.entry(place).or_insert((line.name, line.before));
+    for change in journal::since(tx, id, zone.generation).await? {
+        let set_key = Place { name_key: change.name.key(), kind: change.kind.to_string() };
+        undo.entry(set_key).or_insert((change.name, change.before));
     }
     let mut transfer = Transfer { zone, soa: None, undo, after: None, rows_done: false };
     let sql =
@@ -158,21 +138,16 @@ pub async fn open(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Transfer>, Store
     Ok(Some(transfer))
 }
 
-/// What became of a zone since a version of it.
+/// The published changes to a zone since a given version.
 #[derive(Debug, Clone)]
 pub struct Renewal {
-    /// What is published.
     pub zone: PublishedZone,
-    /// Its SOA set.
     pub soa: Option<PublishedSet>,
-    /// The published changes since then, oldest first; `None` if they cannot be told, or are too many.
+    /// The journal entries, oldest first. `None` if they are unavailable or exceed the limit.
     pub lines: Option<Vec<JournalEntry>>,
 }
 
-/// What became of a zone since the version of this serial and generation, told by at most `limit` lines of the journal.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the changes since the given serial and generation, as at most `limit` journal entries.
 pub async fn since(
     tx: &mut dyn Tx,
     id: ZoneId,
@@ -187,8 +162,8 @@ pub async fn since(
         versions::find_query(id, serial),
         journal::between_query(id, generation, Generation::new(u64::MAX), limit.saturating_add(1)),
     ];
-    let mut answers = tx.query_all(queries).await?.into_iter();
-    let mut next = || answers.next().unwrap_or_default().into_iter();
+    let mut results = tx.query_all(queries).await?.into_iter();
+    let mut next = || results.next().unwrap_or_default().into_iter();
     let (mut zone, mut soa, mut version, lines) = (next(), next(), next(), next());
     let Some(zone) = zone.next().map(header).transpose()? else { return Ok(None) };
     let lines = lines.map(journal::entry).collect::<Result<Vec<_>, _>>()?;
@@ -198,19 +173,16 @@ pub async fn since(
     };
     let is_all = u64::try_from(lines.len()).is_ok_and(|count| count <= limit);
     let (lines, later): (Vec<_>, Vec<_>) =
-        lines.into_iter().partition(|line| line.generation <= zone.generation);
-    // The set that is read is the published one unless it was changed since.
-    let same_soa = !later.iter().any(|line| line.kind == RecordType::Soa);
+        lines.into_iter().partition(|change| change.generation <= zone.generation);
+    // The stored SOA is the published one only if no unpublished entry changes it.
+    let same_soa = !later.iter().any(|change| change.kind == RecordType::Soa);
     let mut transfer = Transfer { zone, soa: None, undo: HashMap::new(), after: None, rows_done: false };
     let soa = soa.next().map(|row| transfer.as_published(row)).transpose()?.and_then(|(_, set)| set);
     let lines = (reaches_back && is_all && same_soa).then_some(lines);
     Ok(Some(Renewal { zone: transfer.zone, soa, lines }))
 }
 
-/// The next sets of a transfer, SOA left out, about `limit` at a time; none means that it is complete.
-///
-/// # Errors
-/// If the database fails.
+/// Returns about `limit` more RRsets, excluding the SOA. An empty page ends the transfer.
 pub async fn next_page(
     tx: &mut dyn Tx,
     transfer: &mut Transfer,
@@ -219,17 +191,17 @@ pub async fn next_page(
     while !transfer.rows_done {
         let mut query = Query::new("SELECT name, kind, ttl, records FROM recordsets WHERE zone_id = ");
         query.bind(transfer.zone.id);
-        if let Some(place) = &transfer.after {
-            query.push(" AND (name_key, kind) > (").bind(place.name_key.as_str());
-            query.push(", ").bind(place.kind.as_str()).push(")");
+        if let Some(set_key) = &transfer.after {
+            query.push(" AND (name_key, kind) > (").bind(set_key.name_key.as_str());
+            query.push(", ").bind(set_key.kind.as_str()).push(")");
         }
         query.push(" ORDER BY name_key, kind LIMIT ").bind(limit);
         let rows = tx.rows(query.sql, query.args).await?;
         transfer.rows_done = rows.len() < usize::try_from(limit).unwrap_or(usize::MAX);
         let mut sets = Vec::with_capacity(rows.len());
         for row in rows {
-            let (place, set) = transfer.as_published(row)?;
-            transfer.after = Some(place);
+            let (set_key, set) = transfer.as_published(row)?;
+            transfer.after = Some(set_key);
             sets.extend(set);
         }
         sets.retain(|set| set.kind != RecordType::Soa);
@@ -240,16 +212,13 @@ pub async fn next_page(
     transfer.removed_since()
 }
 
-/// What is published of those of these zones that have no change which is not published yet, that are to be served,
-/// and that are small: `most_sets` at most, all together four times as many. In one look at the database; whoever is
-/// left out has to be transferred by itself. The SOA set is among the sets.
-///
-/// # Errors
-/// If the database fails.
+/// Loads several small zones at once, including their SOA. Only returns zones that are served, have no unpublished
+/// changes and have at most `max_sets` recordsets, up to a total of `4 * max_sets`. The caller must transfer the others
+/// individually.
 pub async fn small(
     tx: &mut dyn Tx,
     ids: &[ZoneId],
-    most_sets: u32,
+    max_sets: u32,
 ) -> Result<Vec<(PublishedZone, Vec<PublishedSet>)>, StoreError> {
     if ids.is_empty() {
         return Ok(Vec::new());
@@ -259,15 +228,15 @@ pub async fn small(
          AND generation = published_generation AND recordset_count <= ",
         columns()
     ));
-    query.bind(most_sets).push(" AND id IN ").bind_set(ids.iter().copied().map(Value::from).collect());
+    query.bind(max_sets).push(" AND id IN ").bind_set(ids.iter().copied().map(Value::from).collect());
     let zones: Vec<_> =
         tx.rows(query.sql, query.args).await?.into_iter().map(header).collect::<Result<_, _>>()?;
-    let all_together = most_sets.saturating_mul(4);
+    let max_total = max_sets.saturating_mul(4);
     let mut query = Query::new("SELECT zone_id, name, kind, ttl, records FROM recordsets WHERE zone_id IN ");
     query.bind_set(zones.iter().map(|zone| zone.id.into()).collect());
-    query.push(" ORDER BY zone_id LIMIT ").bind(all_together);
+    query.push(" ORDER BY zone_id LIMIT ").bind(max_total);
     let rows = if zones.is_empty() { Vec::new() } else { tx.rows(query.sql, query.args).await? };
-    let is_cut = rows.len() >= usize::try_from(all_together).unwrap_or(usize::MAX);
+    let is_truncated = rows.len() >= usize::try_from(max_total).unwrap_or(usize::MAX);
     let mut found: HashMap<ZoneId, (PublishedZone, Vec<PublishedSet>)> =
         zones.into_iter().map(|zone| (zone.id, (zone, Vec::new()))).collect();
     let mut last = None;
@@ -277,38 +246,38 @@ pub async fn small(
         let Some((zone, sets)) = found.get_mut(&id) else { continue };
         let (name, kind) = (row.name("name")?, row.record_type("kind")?);
         let now = RrSet { ttl: row.ttl_opt("ttl")?, records: row.json("records")? };
-        sets.extend(zone.shows(name, kind, now));
+        sets.extend(zone.published_set(name, kind, now));
     }
-    // Of the last one some sets may be missing, and all of those that come after it.
-    found.retain(|id, _| !is_cut || last.is_some_and(|last| *id < last));
+    // If the limit was hit, the last zone may be incomplete and later ones are missing.
+    found.retain(|id, _| !is_truncated || last.is_some_and(|last| *id < last));
     Ok(found.into_values().collect())
 }
 
 impl PublishedZone {
-    fn shows(&self, name: Name, kind: RecordType, set: RrSet) -> Option<PublishedSet> {
+    fn published_set(&self, name: Name, kind: RecordType, set: RrSet) -> Option<PublishedSet> {
         let RrSet { ttl, records } = set;
         (!records.is_empty()).then_some(PublishedSet { name, kind, ttl: ttl.unwrap_or(self.ttl), records })
     }
 }
 
 impl Transfer {
-    /// The place of a row, and its set as it was published; `None` if it was not there then.
+    /// Returns a row's key and its published state, which is `None` if it did not exist then.
     fn as_published(&mut self, mut row: Row) -> Result<(Place, Option<PublishedSet>), StoreError> {
         let name = row.name("name")?;
-        let place = Place { name_key: name.key(), kind: row.text("kind")? };
-        let kind = place.kind.parse().map_err(|e| StoreError::corrupt("kind", &e))?;
+        let set_key = Place { name_key: name.key(), kind: row.text("kind")? };
+        let kind = set_key.kind.parse().map_err(|e| StoreError::corrupt("kind", &e))?;
         let now = RrSet { ttl: row.ttl_opt("ttl")?, records: row.json("records")? };
-        let then = self.undo.remove(&place).map_or(Some(now), |(_, before)| before);
-        let set = then.and_then(|then| self.zone.shows(name, kind, then));
-        Ok((place, set))
+        let then = self.undo.remove(&set_key).map_or(Some(now), |(_, before)| before);
+        let set = then.and_then(|then| self.zone.published_set(name, kind, then));
+        Ok((set_key, set))
     }
 
-    /// The sets that were published, but whose rows are gone.
+    /// Returns the published RRsets whose rows have since been deleted.
     fn removed_since(&mut self) -> Result<Vec<PublishedSet>, StoreError> {
         let mut sets = Vec::new();
-        for (place, (name, before)) in std::mem::take(&mut self.undo) {
-            let kind = place.kind.parse().map_err(|e| StoreError::corrupt("kind", &e))?;
-            sets.extend(before.and_then(|before| self.zone.shows(name, kind, before)));
+        for (set_key, (name, before)) in std::mem::take(&mut self.undo) {
+            let kind = set_key.kind.parse().map_err(|e| StoreError::corrupt("kind", &e))?;
+            sets.extend(before.and_then(|before| self.zone.published_set(name, kind, before)));
         }
         Ok(sets)
     }

@@ -1,6 +1,6 @@
-//! All that publishing zones is decided on, in one look.
+//! Loads everything needed to publish zones, in one round trip.
 //!
-//! Invariants: each zone is held from the look until the transaction ends, and everything else is as it is under that hold.
+//! Invariants: each zone stays locked until the transaction ends, and all other rows are read under that lock.
 
 use std::collections::HashMap;
 
@@ -15,79 +15,66 @@ use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::Value;
 
-/// What is there.
+/// The publish context of a zone.
 #[derive(Debug)]
 pub struct Sight {
-    /// The zone.
     pub zone: Zone,
-    /// The worker whose claim of the zone has not expired.
+    /// The worker that has an unexpired claim on the zone.
     pub holder: Option<InstanceId>,
-    /// When its pool was created, and the pool's version; `None` if there is no such pool.
+    /// The pool's creation time and version, or `None` if the pool does not exist.
     pub pool: Option<(Timestamp, u64)>,
-    /// Its SOA set.
     pub soa: Option<Recordset>,
 }
 
-/// Takes hold of a zone and looks at it; `None` if there is no such zone.
-///
-/// # Errors
-/// If the database fails.
+/// Locks a zone and loads its publish context. Returns `None` if the zone does not exist.
 pub async fn sight(tx: &mut dyn Tx, zone: ZoneId, now: Timestamp) -> Result<Option<Sight>, StoreError> {
     let lock = tx.dialect().for_update();
-    Ok(sights(tx, lock, &[zone], now).await?.pop())
+    Ok(load(tx, lock, &[zone], now).await?.pop())
 }
 
-/// The same of those zones that are there and that nobody else holds.
-///
-/// # Errors
-/// If the database fails.
+/// Like [`sight`] for several zones. Skips zones that are missing or locked by another transaction.
 pub async fn free_sights(
     tx: &mut dyn Tx,
     zones: &[ZoneId],
     now: Timestamp,
 ) -> Result<Vec<Sight>, StoreError> {
     let lock = tx.dialect().for_update_if_free();
-    sights(tx, lock, zones, now).await
+    load(tx, lock, zones, now).await
 }
 
-async fn sights(
-    tx: &mut dyn Tx,
-    lock: &str,
-    ids: &[ZoneId],
-    now: Timestamp,
-) -> Result<Vec<Sight>, StoreError> {
+async fn load(tx: &mut dyn Tx, lock: &str, ids: &[ZoneId], now: Timestamp) -> Result<Vec<Sight>, StoreError> {
     tx.expect_few();
-    let mut around = Query::new(&format!(
+    let mut related = Query::new(&format!(
         "SELECT z.id AS seen_id, c.worker, p.created_at AS pool_created_at, p.version AS pool_version, {} FROM zones z \
          LEFT JOIN zone_claims c ON c.zone_id = z.id AND c.expires_at > ",
         recordsets::COLUMNS
     ));
-    around.bind(now).push(
+    related.bind(now).push(
         " LEFT JOIN pools p ON p.id = z.pool_id \
          LEFT JOIN recordsets r ON r.zone_id = z.id AND r.name_key = z.name_key AND r.kind = 'SOA' WHERE z.id IN ",
     );
-    around.bind_set(ids.iter().copied().map(Value::from).collect());
-    let queries = vec![zones::lock_all_query(lock, ids), (around.sql.into(), around.args)];
-    let mut answers = tx.query_all(queries).await?.into_iter();
-    let (locked, around) = (answers.next().unwrap_or_default(), answers.next().unwrap_or_default());
-    let around = around.into_iter().map(|mut row| Ok((row.id("seen_id")?, row)));
-    let mut around = around.collect::<Result<HashMap<ZoneId, Row>, StoreError>>()?;
+    related.bind_set(ids.iter().copied().map(Value::from).collect());
+    let queries = vec![zones::lock_all_query(lock, ids), (related.sql.into(), related.args)];
+    let mut results = tx.query_all(queries).await?.into_iter();
+    let (locked, related) = (results.next().unwrap_or_default(), results.next().unwrap_or_default());
+    let related = related.into_iter().map(|mut row| Ok((row.id("seen_id")?, row)));
+    let mut related = related.collect::<Result<HashMap<ZoneId, Row>, StoreError>>()?;
     let sight = |row| {
         let zone = zones::read(row)?;
-        let around = around.remove(&zone.id).ok_or_else(|| StoreError::corrupt("id", "no row"))?;
-        Sight::read(zone, around)
+        let related = related.remove(&zone.id).ok_or_else(|| StoreError::corrupt("id", "no row"))?;
+        Sight::read(zone, related)
     };
     locked.into_iter().map(sight).collect()
 }
 
 impl Sight {
-    fn read(zone: Zone, mut around: Row) -> Result<Self, StoreError> {
-        let holder = around.id_opt("worker")?;
-        let pool = match around.time_opt("pool_created_at")? {
-            Some(created_at) => Some((created_at, around.number("pool_version")?)),
+    fn read(zone: Zone, mut related: Row) -> Result<Self, StoreError> {
+        let holder = related.id_opt("worker")?;
+        let pool = match related.time_opt("pool_created_at")? {
+            Some(created_at) => Some((created_at, related.number("pool_version")?)),
             None => None,
         };
-        let soa = if around.is_null("id")? { None } else { Some(recordsets::read(around)?) };
+        let soa = if related.is_null("id")? { None } else { Some(recordsets::read(related)?) };
         Ok(Self { zone, holder, pool, soa })
     }
 }

@@ -1,7 +1,9 @@
-//! When secondary zones are to be asked of their masters next.
+//! Refresh schedule of secondary zones.
 //!
-//! Invariants: a secondary zone has a due time from its creation on; whoever asks the masters moves it a little ahead
-//! first, so that somebody else does if nothing comes of it; a time that somebody else set meanwhile is left as it is.
+//! Invariants:
+//! - A secondary zone has a due time from the moment it is created.
+//! - A process postpones the due time before it polls the masters, so that another one retries if it fails to finish.
+//! - A due time that another process has set in the meantime is not overwritten.
 
 use std::ops::RangeInclusive;
 
@@ -14,25 +16,22 @@ use crate::store::error::StoreError;
 use crate::store::sql::Query;
 use crate::store::value::args;
 
-/// What is known of a zone's way from its masters.
+/// The refresh state of a secondary zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Refresh {
-    /// When they are to be asked.
+    /// When to poll the masters next.
     pub due_at: Timestamp,
-    /// The zone is to be transferred whatever serial they have.
+    /// Transfer the zone regardless of the masters' serial.
     pub forced: bool,
-    /// How often they were asked in vain since they last answered.
+    /// Failed attempts since a master last responded.
     pub attempts: u32,
-    /// When one of them last told its serial, or gave the zone.
+    /// The time of the last successful SOA query or transfer.
     pub checked_at: Option<Timestamp>,
-    /// That is so long ago that the zone is not served any more.
+    /// The zone has expired and is no longer served.
     pub expired: bool,
 }
 
-/// Asks for a zone to be refreshed at once; forced, whatever serial its masters have.
-///
-/// # Errors
-/// If the database fails.
+/// Schedules an immediate refresh. With `forced`, the zone is transferred regardless of the masters' serial.
 pub async fn ask(tx: &mut dyn Tx, zone: ZoneId, forced: bool, now: Timestamp) -> Result<(), StoreError> {
     let sql = "INSERT INTO zone_refreshes (zone_id, shard, due_at, forced, attempts) VALUES ($1, $2, $3, $4, 0) \
                ON CONFLICT (zone_id) DO UPDATE SET due_at = excluded.due_at, attempts = 0, \
@@ -41,10 +40,7 @@ pub async fn ask(tx: &mut dyn Tx, zone: ZoneId, forced: bool, now: Timestamp) ->
     Ok(())
 }
 
-/// What is known of a zone; `None` if it is not refreshed.
-///
-/// # Errors
-/// If the database fails.
+/// Returns a zone's refresh state, or `None` if it has no schedule.
 pub async fn get(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<Refresh>, StoreError> {
     let sql = "SELECT due_at, forced, attempts, checked_at, expired FROM zone_refreshes WHERE zone_id = $1";
     let Some(mut row) = tx.row(sql, args![zone]).await? else { return Ok(None) };
@@ -57,17 +53,14 @@ pub async fn get(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<Refresh>, Store
     }))
 }
 
-/// At most `limit` secondary zones of these shards that are due, longest due first.
-///
-/// # Errors
-/// If the database fails.
+/// Returns up to `limit` secondary zones in these shards that are due, most overdue first.
 pub async fn due(
     tx: &mut dyn Tx,
     ranges: &[RangeInclusive<Shard>],
     now: Timestamp,
     limit: u32,
 ) -> Result<Vec<ZoneId>, StoreError> {
-    // Begins with what is due, whatever SQLite thinks of it: it would rather look at every secondary zone.
+    // CROSS JOIN makes SQLite start from the due rows instead of scanning all secondary zones.
     let mut query = Query::new(
         "SELECT f.zone_id FROM zone_refreshes f CROSS JOIN zones z WHERE z.id = f.zone_id AND z.deleted = '0' \
          AND z.kind = 'SECONDARY' AND z.action <> 'DELETE' AND f.due_at <= ",
@@ -78,10 +71,7 @@ pub async fn due(
     tx.rows(query.sql, query.args).await?.into_iter().map(|mut row| row.id("zone_id")).collect()
 }
 
-/// Moves the due time of zones: the masters are being asked, and again then if nothing comes of it.
-///
-/// # Errors
-/// If the database fails.
+/// Postpones the due time of zones whose refresh is starting. They are retried at `until` if it does not finish.
 pub async fn hold(tx: &mut dyn Tx, zones: &[ZoneId], until: Timestamp) -> Result<(), StoreError> {
     if zones.is_empty() {
         return Ok(());
@@ -92,10 +82,8 @@ pub async fn hold(tx: &mut dyn Tx, zones: &[ZoneId], until: Timestamp) -> Result
     Ok(())
 }
 
-/// Goes on asking: moves the due time from where the one who asks had put it. False if somebody moved it meanwhile.
-///
-/// # Errors
-/// If the database fails.
+/// Moves the due time of a running refresh from `held` to `until`. Returns false if it has been changed in the
+/// meantime.
 pub async fn hold_on(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -106,10 +94,7 @@ pub async fn hold_on(
     Ok(tx.run(sql, args![zone, held, until]).await? > 0)
 }
 
-/// Writes what is known of a zone now.
-///
-/// # Errors
-/// If the database fails.
+/// Saves a zone's refresh state.
 pub async fn put(tx: &mut dyn Tx, zone: ZoneId, refresh: &Refresh) -> Result<(), StoreError> {
     let sql = "UPDATE zone_refreshes SET due_at = $2, forced = $3, attempts = $4, checked_at = $5, expired = $6 \
                WHERE zone_id = $1";

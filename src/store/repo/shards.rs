@@ -1,13 +1,13 @@
-//! Conditions on shards.
+//! SQL conditions on shard ranges.
 //!
-//! Invariants: no ranges select no rows.
+//! Invariants: an empty list of ranges matches no rows.
 
 use std::ops::RangeInclusive;
 
 use crate::domain::service::shard::Shard;
 use crate::store::sql::Query;
 
-/// Appends ` AND column lies in one of the ranges`.
+/// Appends a condition that `column` is in one of the ranges.
 pub(super) fn and_in(query: &mut Query, column: &str, ranges: &[RangeInclusive<Shard>]) {
     query.push(" AND (FALSE");
     for range in ranges {

@@ -1,7 +1,9 @@
-//! Imports and exports as durable jobs.
+//! Zone imports and exports as durable jobs.
 //!
-//! Invariants: a job is pending until what it came to is written, once; whoever works on it holds it for a time, after which
-//! somebody else may, and each holder has a greater number than those before.
+//! Invariants:
+//! - A job is pending until its outcome is written, which happens once.
+//! - A process leases a job while working on it. Another one may take over after the lease expires.
+//! - Each lease has a greater fencing token than the previous one.
 
 use std::time::Duration;
 
@@ -19,26 +21,22 @@ use crate::store::value::args;
 const COLUMNS: &str = "t.id, t.kind, t.project_id, t.zone_id, t.status, t.message, t.location, t.version, \
      t.created_at, t.updated_at";
 
-/// Longer than any job is held: who holds one until later than that did so before the clock was set back.
-const LONGEST: Duration = Duration::from_secs(60);
+/// Longer than any real lease. A lease that expires later than this was taken before the clock was set back.
+const MAX_LEASE: Duration = Duration::from_secs(60);
 
-/// A job that somebody works on.
+/// A leased job.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Held {
-    /// The job.
     pub task: Task,
-    /// What it needs to know.
+    /// The job's input.
     pub body: String,
-    /// The number of the hold, from 1.
+    /// The lease's fencing token, starting at 1.
     pub hold: u64,
-    /// How much of it holders before have done.
+    /// The progress saved under earlier leases.
     pub progress: u64,
 }
 
-/// Accepts a job; `body` is what it needs to know.
-///
-/// # Errors
-/// If the database fails.
+/// Inserts a job with its input `body`.
 pub async fn insert(tx: &mut dyn Tx, task: &Task, body: &str) -> Result<(), StoreError> {
     let sql = "INSERT INTO tasks (id, kind, project_id, zone_id, status, progress, fence, expires_at, version, created_at) \
                VALUES ($1, $2, $3, $4, $5, 0, 0, $6, $7, $6)";
@@ -58,10 +56,7 @@ pub async fn insert(tx: &mut dyn Tx, task: &Task, body: &str) -> Result<(), Stor
     Ok(())
 }
 
-/// The job of an id, if it is the caller's project's.
-///
-/// # Errors
-/// If the database fails.
+/// Returns a job if it is visible in `scope`.
 pub async fn get(
     tx: &mut dyn Tx,
     kind: TaskKind,
@@ -74,10 +69,7 @@ pub async fn get(
     tx.row(sql, query.args).await?.map(|mut row| read(&mut row)).transpose()
 }
 
-/// A page of the jobs of the caller's project.
-///
-/// # Errors
-/// [`StoreError::MarkerNotFound`] if the marker is none of them.
+/// Returns a page of the jobs in `scope`. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
 pub async fn find(
     tx: &mut dyn Tx,
     kind: TaskKind,
@@ -108,32 +100,23 @@ pub async fn find(
     Ok(Page { items, total: Some(total) })
 }
 
-/// Removes a job, whatever became of it; answers whether it was there.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes a job in any state and returns whether it existed.
 pub async fn delete(tx: &mut dyn Tx, id: TaskId) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM tasks WHERE id = $1", args![id]).await? > 0)
 }
 
-/// At most `limit` pending jobs that nobody holds, longest free first.
-///
-/// # Errors
-/// If the database fails.
+/// Returns up to `limit` pending jobs without a valid lease, longest expired first.
 pub async fn free(tx: &mut dyn Tx, now: Timestamp, limit: u32) -> Result<Vec<TaskId>, StoreError> {
     let sql = "SELECT id FROM tasks WHERE status = 'PENDING' AND (expires_at <= $1 OR expires_at > $2) \
                ORDER BY expires_at, id LIMIT $3";
-    tx.rows(sql, args![now, now.plus(LONGEST), limit])
+    tx.rows(sql, args![now, now.plus(MAX_LEASE), limit])
         .await?
         .into_iter()
         .map(|mut row| row.id("id"))
         .collect()
 }
 
-/// Holds a pending job until a time; `None` if somebody else holds it or it is not pending any more.
-///
-/// # Errors
-/// If the database fails.
+/// Leases a job until `until`. Returns `None` if it is already leased or no longer pending.
 pub async fn hold(
     tx: &mut dyn Tx,
     id: TaskId,
@@ -145,9 +128,11 @@ pub async fn hold(
          AND (t.expires_at <= $3 OR t.expires_at > $4) RETURNING {}, body, fence, progress",
         COLUMNS.replace("t.", "")
     );
-    let Some(mut row) = tx.row(sql, args![until, id, now, now.plus(LONGEST)]).await? else { return Ok(None) };
+    let Some(mut row) = tx.row(sql, args![until, id, now, now.plus(MAX_LEASE)]).await? else {
+        return Ok(None);
+    };
     let order = tx.row("SELECT body FROM task_orders WHERE task_id = $1", args![id]).await?;
-    // Those that were accepted before there were such rows have it themselves.
+    // Jobs created before `task_orders` existed store the body in their own row.
     let body = order.map_or_else(|| row.text_opt("body"), |mut order| order.text_opt("body"))?;
     Ok(Some(Held {
         task: read(&mut row)?,
@@ -157,20 +142,13 @@ pub async fn hold(
     }))
 }
 
-/// Holds a job until another time; false if it is not held by this number any more.
-///
-/// # Errors
-/// If the database fails.
+/// Extends a lease. Returns false if the fencing token `hold` is no longer current.
 pub async fn hold_on(tx: &mut dyn Tx, id: TaskId, hold: u64, until: Timestamp) -> Result<bool, StoreError> {
     let sql = "UPDATE tasks SET expires_at = $1 WHERE id = $2 AND fence = $3 AND status = 'PENDING'";
     Ok(tx.run(sql, args![until, id, hold]).await? > 0)
 }
 
-/// Writes how much of a job is done, and holds it until another time; false if it is not held by this number any more: then
-/// nothing of the work may be committed.
-///
-/// # Errors
-/// If the database fails.
+/// Saves progress and extends the lease. Returns false if the lease was lost, in which case the caller must not commit.
 pub async fn proceed(
     tx: &mut dyn Tx,
     id: TaskId,
@@ -183,11 +161,8 @@ pub async fn proceed(
     Ok(tx.run(sql, args![progress, until, id, hold]).await? > 0)
 }
 
-/// Writes what became of a job that is held by this number still, and forgets what it needed to know; `None` if it is not:
-/// then nothing of the work may be committed.
-///
-/// # Errors
-/// If the database fails.
+/// Writes a job's outcome and deletes its input. Returns `None` if the lease was lost, in which case the caller must
+/// not commit.
 pub async fn finish(
     tx: &mut dyn Tx,
     id: TaskId,

@@ -1,8 +1,9 @@
-//! The serials that a zone has had, each with the generation it showed.
+//! Maps a zone's past serials to the generations published under them.
 //!
-//! Invariants: a version that is found can be brought to the present one by the journal's lines after its generation. A serial
-//! that stood for two generations, as serials of a secondary zone's masters may, is not found: nobody knows which of them
-//! somebody has.
+//! Invariants:
+//! - For any version that is found, the journal has all later entries.
+//! - A serial that was used for two generations, as a secondary zone's masters may do, is never found, because a client
+//!   could have either.
 
 use std::borrow::Cow;
 
@@ -15,16 +16,13 @@ use crate::store::error::StoreError;
 use crate::store::sql::{Query, insert_many};
 use crate::store::value::{Value, args};
 
-/// What is kept in place of a generation for a serial that has shown several.
-const SEVERAL: i64 = -1;
-/// The generation of a row. That of a version which cannot be compared with the present one in DNS is kept as a number below
-/// [`SEVERAL`].
+/// Stored instead of a generation for a serial that was used more than once.
+const AMBIGUOUS: i64 = -1;
+/// SQL expression for a row's generation. A version that cannot serve as an IXFR base is stored as `-2 - generation`,
+/// below [`AMBIGUOUS`].
 pub(super) const GENERATION: &str = "(CASE WHEN generation < -1 THEN -2 - generation ELSE generation END)";
 
-/// Notes that a serial shows a generation.
-///
-/// # Errors
-/// If the database fails.
+/// Records that a generation was published under a serial.
 pub async fn record(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -35,31 +33,25 @@ pub async fn record(
     record_all(tx, &[(zone, serial, generation)], at).await
 }
 
-/// As [`record`], of several zones.
-///
-/// # Errors
-/// If the database fails.
+/// Like [`record`], for several zones.
 pub async fn record_all(
     tx: &mut dyn Tx,
-    shown: &[(ZoneId, Serial, Generation)],
+    versions: &[(ZoneId, Serial, Generation)],
     at: Timestamp,
 ) -> Result<(), StoreError> {
     let insert = "INSERT INTO zone_versions (zone_id, serial, generation, published_at) VALUES";
-    let rows = shown.iter().map(|&(zone, serial, generation)| args![zone, serial, generation, at]);
+    let rows = versions.iter().map(|&(zone, serial, generation)| args![zone, serial, generation, at]);
     for Query { mut sql, args } in insert_many(insert, rows) {
         sql.push_str(&format!(
             " ON CONFLICT (zone_id, serial) DO UPDATE SET published_at = excluded.published_at, generation = \
-             CASE WHEN zone_versions.generation = excluded.generation THEN excluded.generation ELSE {SEVERAL} END"
+             CASE WHEN zone_versions.generation = excluded.generation THEN excluded.generation ELSE {AMBIGUOUS} END"
         ));
-        tx.soon(sql, args).await?;
+        tx.defer(sql, args).await?;
     }
     Ok(())
 }
 
-/// When a serial was published last; `None` if that is not known any more.
-///
-/// # Errors
-/// If the database fails.
+/// Returns when a serial was last published, if that is still recorded.
 pub async fn published_at(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -69,43 +61,32 @@ pub async fn published_at(
     tx.row(sql, args![zone, serial]).await?.map(|mut row| row.time("published_at")).transpose()
 }
 
-/// Forgets all of a zone's serials: nothing leads from them to what is there now.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes all versions of a zone. Use this when the journal no longer connects them to the current state.
 pub async fn forget(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
     tx.run("DELETE FROM zone_versions WHERE zone_id = $1", args![zone]).await?;
     Ok(())
 }
 
-/// The generation that a serial showed, if the journal still reaches back to it.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the generation published under a serial, if the journal still reaches back to it.
 pub async fn find(tx: &mut dyn Tx, zone: ZoneId, serial: Serial) -> Result<Option<Generation>, StoreError> {
     let (sql, args) = find_query(zone, serial);
     tx.row(sql, args).await?.map(|mut row| row.generation("generation")).transpose()
 }
 
-/// As [`find`], also of a version that cannot be compared with the present one in DNS.
-///
-/// # Errors
-/// If the database fails.
+/// Like [`find`], but includes versions that cannot serve as an IXFR base.
 pub async fn find_any(
     tx: &mut dyn Tx,
     zone: ZoneId,
     serial: Serial,
 ) -> Result<Option<Generation>, StoreError> {
     let sql = format!(
-        "SELECT {GENERATION} AS generation FROM zone_versions WHERE zone_id = $1 AND serial = $2 AND generation <> {SEVERAL}"
+        "SELECT {GENERATION} AS generation FROM zone_versions WHERE zone_id = $1 AND serial = $2 AND generation <> {AMBIGUOUS}"
     );
     tx.row(sql, args![zone, serial]).await?.map(|mut row| row.generation("generation")).transpose()
 }
 
-/// True if the journal still has every change since a generation. It may say no of one between two serials.
-///
-/// # Errors
-/// If the database fails.
+/// True if the journal has every change since `generation`. May be a false negative for a generation between two
+/// serials.
 pub async fn reach_back_to(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -117,7 +98,7 @@ pub async fn reach_back_to(
     Ok(tx.row(sql, args![zone, generation]).await?.is_some())
 }
 
-/// The query of [`find`].
+/// Builds the query for [`find`].
 pub(super) fn find_query(zone: ZoneId, serial: Serial) -> (Cow<'static, str>, Vec<Value>) {
     let sql = "SELECT generation FROM zone_versions WHERE zone_id = $1 AND serial = $2 AND generation >= 0";
     (sql.into(), args![zone, serial])

@@ -1,4 +1,4 @@
-//! Statements that travel together, or that nobody waits for: the order they are given in, and all or nothing.
+//! Conformance tests for pipelined, deferred and batched statements: ordering and atomicity.
 
 use super::Bench;
 use super::fixtures::{at, name, pool, set, ttl, zone};
@@ -18,7 +18,7 @@ async fn create(store: &Store, zone: &Zone) {
     store.transact(|tx| Box::pin(zones::insert(tx, zone, at(1)))).await.unwrap();
 }
 
-/// Wants so many rows changed.
+/// Requires at least `change` changed rows.
 const fn must(change: usize) -> Option<Must> {
     Some(Must { change, otherwise: StoreError::MarkerNotFound })
 }
@@ -29,7 +29,7 @@ async fn digits(bench: &Bench, id: ZoneId) -> u64 {
     bench.read(|tx| Box::pin(zones::get_any(tx, id))).await.unwrap().record_count
 }
 
-/// Whatever is waited for or not takes effect in the order it was given in.
+/// Deferred and awaited statements take effect in the order they were issued.
 pub async fn statements_keep_their_order(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
@@ -40,8 +40,8 @@ pub async fn statements_keep_their_order(bench: Bench) {
                 tx.execute(COUNT.into(), args![2_i64, zone.id]).await?;
                 tx.later(COUNT.into(), args![3_i64, zone.id], None).await?;
                 tx.later(COUNT.into(), args![4_i64, zone.id], must(1)).await?;
-                let look = "SELECT record_count AS n FROM zones WHERE id = $1";
-                let found = tx.query_all(vec![(look.into(), args![zone.id]); 2]).await?;
+                let select = "SELECT record_count AS n FROM zones WHERE id = $1";
+                let found = tx.query_all(vec![(select.into(), args![zone.id]); 2]).await?;
                 tx.later(COUNT.into(), args![5_i64, zone.id], None).await?;
                 found.into_iter().flatten().map(|mut row| row.int("n")).collect::<Result<Vec<_>, _>>()
             })
@@ -50,7 +50,7 @@ pub async fn statements_keep_their_order(bench: Bench) {
     assert_eq!((seen, digits(&bench, zone.id).await), (vec![1234, 1234], 12345));
 }
 
-/// More than travels at once is no less in order, and what comes first may be what nobody waits for.
+/// Order is preserved across a long run of deferred statements, even at the start of a transaction.
 pub async fn many_statements_are_done_though_nobody_waits(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
@@ -62,8 +62,8 @@ pub async fn many_statements_are_done_though_nobody_waits(bench: Bench) {
                 for _ in 0..100 {
                     tx.later(add.into(), args![zone.id], must(1)).await?;
                 }
-                let looks = vec![("SELECT record_count AS n FROM zones".into(), args![]); 50];
-                assert_eq!(tx.query_all(looks).await?.len(), 50);
+                let selects = vec![("SELECT record_count AS n FROM zones".into(), args![]); 50];
+                assert_eq!(tx.query_all(selects).await?.len(), 50);
                 Ok(())
             })
         })
@@ -72,33 +72,33 @@ pub async fn many_statements_are_done_though_nobody_waits(bench: Bench) {
     assert_eq!((zone.record_count, zone.recordset_count), (100, 99));
 }
 
-/// A statement that has to change something and does not, or less, undoes everything, with what it stands for.
+/// A statement that changes too few rows rolls back the transaction with its `otherwise` error.
 pub async fn what_must_change_a_row_undoes_all_if_it_does_not(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
-    for (commits_at_once, is_there) in [(true, false), (false, false), (true, true), (false, true)] {
-        let refused: Result<(), StoreError> = bench
+    for (commit_directly, exists) in [(true, false), (false, false), (true, true), (false, true)] {
+        let result: Result<(), StoreError> = bench
             .store
             .transact(|tx| {
                 Box::pin(async move {
                     zones::lock(tx, zone.id).await?;
                     tx.later(COUNT.into(), args![1_i64, zone.id], None).await?;
-                    let (id, change) = if is_there { (zone.id, 2) } else { (ZoneId::random(), 1) };
+                    let (id, change) = if exists { (zone.id, 2) } else { (ZoneId::random(), 1) };
                     tx.later(COUNT.into(), args![2_i64, id], must(change)).await?;
                     tx.later(COUNT.into(), args![3_i64, zone.id], None).await?;
-                    if !commits_at_once {
+                    if !commit_directly {
                         tx.execute(COUNT.into(), args![4_i64, zone.id]).await?;
                     }
                     Ok(())
                 })
             })
             .await;
-        assert_eq!(refused, Err(StoreError::MarkerNotFound));
+        assert_eq!(result, Err(StoreError::MarkerNotFound));
     }
     assert_eq!(digits(&bench, zone.id).await, 0);
 }
 
-/// A violated constraint is told by the commit at the latest, and nothing of the transaction is kept.
+/// A constraint violation in a deferred statement fails the commit and rolls everything back.
 pub async fn a_failure_nobody_waited_for_undoes_all(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
@@ -122,11 +122,11 @@ pub async fn a_failure_nobody_waited_for_undoes_all(bench: Bench) {
     assert_eq!(reply.as_deref(), Some("first"));
 }
 
-/// Values that do not fit keep everything from being done, the statements around them included.
+/// Mismatched arguments roll back the whole transaction, including the surrounding statements.
 pub async fn a_value_that_does_not_fit_undoes_all(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
-    let refused: Result<(), StoreError> = bench
+    let result: Result<(), StoreError> = bench
         .store
         .transact(|tx| {
             Box::pin(async move {
@@ -137,11 +137,11 @@ pub async fn a_value_that_does_not_fit_undoes_all(bench: Bench) {
             })
         })
         .await;
-    assert!(refused.is_err());
+    assert!(result.is_err());
     assert_eq!(digits(&bench, zone.id).await, 0);
 }
 
-/// What nobody waits for is undone with its transaction, and with one that nobody ends.
+/// Deferred statements are discarded when their transaction is rolled back or dropped.
 pub async fn what_waits_goes_with_its_transaction(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
@@ -158,11 +158,11 @@ pub async fn what_waits_goes_with_its_transaction(bench: Bench) {
     assert_eq!(digits(&bench, zone.id).await, 3);
 }
 
-/// A write that nobody waits for is refused to a reader.
+/// A read transaction rejects deferred writes.
 pub async fn a_reader_writes_nothing_later(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
-    let refused = bench
+    let result = bench
         .store
         .read(|tx| {
             Box::pin(async move {
@@ -171,7 +171,7 @@ pub async fn a_reader_writes_nothing_later(bench: Bench) {
             })
         })
         .await;
-    assert!(refused.is_err());
+    assert!(result.is_err());
     assert_eq!(digits(&bench, zone.id).await, 0);
 }
 
@@ -183,7 +183,7 @@ async fn ground(tx: &mut dyn Tx, zone: ZoneId, subject: Subject<'_>) -> Result<O
     recordsets::ground(tx, zone, subject, rules()).await
 }
 
-/// One look shows the zone, what is at the name, and the limits.
+/// The change context contains the zone, the types at the name and the quotas.
 pub async fn the_ground_of_a_change(bench: Bench) {
     let (zone, child) = (&zone("example.org."), &zone("a.example.org."));
     let sets = &[
@@ -216,11 +216,11 @@ pub async fn the_ground_of_a_change(bench: Bench) {
     assert_eq!(found.quotas, Some(Quotas { zone_records: 7, ..Quotas::default() }));
     let elsewhere = bench.write(|tx| Box::pin(ground(tx, child.id, Subject::Old(id)))).await.unwrap();
     assert_eq!((elsewhere.set, elsewhere.kinds), (None, vec![]));
-    let nowhere = ZoneId::random();
-    assert!(bench.write(|tx| Box::pin(ground(tx, nowhere, Subject::New(www)))).await.is_none());
+    let unknown = ZoneId::random();
+    assert!(bench.write(|tx| Box::pin(ground(tx, unknown, Subject::New(www)))).await.is_none());
 }
 
-/// A change made under the hold of the zone is seen by whoever looks next, counters and all.
+/// `zones::advance` saves progress and counters, and rejects a stale version.
 pub async fn an_advance_is_written(bench: Bench) {
     let one = &zone("example.org.");
     create(&bench.store, one).await;
@@ -238,7 +238,7 @@ pub async fn an_advance_is_written(bench: Bench) {
         .await;
     let found = bench.read(|tx| Box::pin(zones::get_any(tx, id))).await.unwrap();
     let progress = one.progress.changed();
-    let wanted = Zone {
+    let expected = Zone {
         progress,
         record_count: one.record_count + 3,
         recordset_count: one.recordset_count + 2,
@@ -246,7 +246,7 @@ pub async fn an_advance_is_written(bench: Bench) {
         updated_at: Some(later),
         ..one.clone()
     };
-    assert_eq!(found, wanted);
+    assert_eq!(found, expected);
     let stale = bench
         .store
         .transact(|tx| Box::pin(async move { zones::advance(tx, &mut one.clone(), later).await }))
@@ -254,7 +254,7 @@ pub async fn an_advance_is_written(bench: Bench) {
     assert!(stale.as_ref().is_err_and(StoreError::is_retry), "{stale:?}");
 }
 
-/// What is said of several zones is written together, or not at all; each keeps its own.
+/// `zones::advance_all` is atomic and saves each zone's own values.
 pub async fn zones_come_further_together(bench: Bench) {
     let all: Vec<Zone> = (0..7).map(|n| zone(&format!("z{n}.example."))).collect();
     for zone in &all {
@@ -285,13 +285,13 @@ pub async fn zones_come_further_together(bench: Bench) {
         numbers
     };
     advance(false).await.unwrap();
-    let wanted = [(3, 2), (3, 2), (3, 2), (3, 2), (3, 2), (5, 2), (5, 2)];
-    assert_eq!(numbers().await, wanted);
+    let expected = [(3, 2), (3, 2), (3, 2), (3, 2), (3, 2), (5, 2), (5, 2)];
+    assert_eq!(numbers().await, expected);
     assert!(advance(true).await.is_err_and(|error| error.is_retry()));
-    assert_eq!(numbers().await, wanted);
+    assert_eq!(numbers().await, expected);
 }
 
-/// A look at several zones shows of each what a look at it alone does.
+/// Loading publish contexts in a batch gives the same result as loading each alone.
 pub async fn several_publishers_sights_are_one_look(bench: Bench) {
     let (one, other) = (&zone("example.org."), &zone("example.net."));
     let worker = InstanceId::random();
@@ -312,11 +312,11 @@ pub async fn several_publishers_sights_are_one_look(bench: Bench) {
     for sight in &all {
         assert_eq!(sight.soa.as_ref().map(|soa| soa.zone_id), Some(sight.zone.id));
     }
-    let nobody = &[ZoneId::random()];
-    assert!(bench.write(|tx| Box::pin(publishing::free_sights(tx, nobody, at(5)))).await.is_empty());
+    let unknown_ids = &[ZoneId::random()];
+    assert!(bench.write(|tx| Box::pin(publishing::free_sights(tx, unknown_ids, at(5)))).await.is_empty());
 }
 
-/// Publishing shows the default TTL of the zone, forgets versions that had another, and moves the feed.
+/// Publishing a new default TTL invalidates older versions and advances the change feed.
 pub async fn a_publish_is_written(bench: Bench) {
     let one = &zone("example.org.");
     create(&bench.store, one).await;
@@ -353,14 +353,14 @@ pub async fn a_publish_is_written(bench: Bench) {
     assert_eq!((old, new), (None, Some(found.progress.generation)));
 }
 
-/// One look shows all that publishing needs; a claim that somebody else took meanwhile undoes it.
+/// The publish context contains the zone, claim, pool and SOA. Claiming an already claimed zone is a conflict.
 pub async fn the_sight_of_a_publisher(bench: Bench) {
     let one = &zone("example.org.");
     create(&bench.store, one).await;
     let soa = &set(one, "EXAMPLE.org.", RecordType::Soa, &["ns1.example.org. a.example.org. 1 2 3 4 5"]);
     let (id, me, other) = (one.id, InstanceId::random(), InstanceId::random());
-    let look = |now| bench.write(move |tx| Box::pin(publishing::sight(tx, id, at(now))));
-    let Sight { zone, holder, pool: no_pool, soa: none } = look(5).await.unwrap();
+    let load = |now| bench.write(move |tx| Box::pin(publishing::sight(tx, id, at(now))));
+    let Sight { zone, holder, pool: no_pool, soa: none } = load(5).await.unwrap();
     assert_eq!((zone.id, holder, no_pool, none), (id, None, None, None));
 
     let definition = &Pool { id: one.pool_id, ..pool("default") };
@@ -373,23 +373,23 @@ pub async fn the_sight_of_a_publisher(bench: Bench) {
             })
         })
         .await;
-    let seen = look(9).await.unwrap();
+    let seen = load(9).await.unwrap();
     assert_eq!((seen.holder, seen.pool, seen.soa.unwrap().id), (Some(me), Some((at(4), 1)), soa.id));
     let ids = &[id];
     let taken = bench.store.transact(|tx| Box::pin(claims::hold(tx, ids, other, at(9), at(20)))).await;
     assert!(taken.as_ref().is_err_and(StoreError::is_retry), "{taken:?}");
-    assert_eq!(look(10).await.unwrap().holder, None);
+    assert_eq!(load(10).await.unwrap().holder, None);
     bench.write(|tx| Box::pin(claims::hold(tx, ids, other, at(10), at(20)))).await;
     bench.write(|tx| Box::pin(claims::release(tx, ids, at(11)))).await;
-    assert_eq!(look(11).await.unwrap().holder, None);
-    // Every claim is a newer one.
+    assert_eq!(load(11).await.unwrap().holder, None);
+    // Each claim increments the fencing token.
     let fence = bench.write(|tx| Box::pin(claims::take(tx, id, me, at(11), at(20)))).await;
     assert_eq!(fence, Some(3));
-    let nowhere = ZoneId::random();
-    assert!(bench.write(move |tx| Box::pin(publishing::sight(tx, nowhere, at(1)))).await.is_none());
+    let unknown = ZoneId::random();
+    assert!(bench.write(move |tx| Box::pin(publishing::sight(tx, unknown, at(1)))).await.is_none());
 }
 
-/// Many new zones are few statements, and each has its own place in the feed.
+/// Zones inserted in one batch get distinct, ordered feed positions.
 pub async fn zones_that_come_together_are_in_the_feed_one_by_one(bench: Bench) {
     let before = zone("example.org.");
     create(&bench.store, &before).await;

@@ -1,4 +1,4 @@
-//! Rows that the points begin with.
+//! Fixtures for the store conformance tests.
 
 use std::collections::BTreeMap;
 
@@ -19,37 +19,35 @@ use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::status::{Action, Progress, Status};
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
 
-/// A moment.
+/// A timestamp from microseconds.
 #[must_use]
 pub const fn at(micros: i64) -> Timestamp {
     Timestamp::from_micros(micros)
 }
 
-/// A name.
+/// Parses a domain name.
 #[must_use]
 pub fn name(text: &str) -> Name {
     Name::parse(text).unwrap()
 }
 
-/// A project.
 #[must_use]
 pub fn project(text: &str) -> ProjectId {
     ProjectId::new(text)
 }
 
-/// A caller of a project.
+/// The scope of a caller in the named project.
 #[must_use]
 pub fn of(text: &str) -> Scope {
     Scope::Project(Some(project(text)))
 }
 
-/// A TTL.
 #[must_use]
 pub fn ttl(seconds: i64) -> Ttl {
     Ttl::new(seconds).unwrap()
 }
 
-/// A zone just created in the default pool for project `p1`.
+/// A new zone of project `p1` in the default pool.
 #[must_use]
 pub fn zone(text: &str) -> Zone {
     Zone {
@@ -79,7 +77,7 @@ pub fn zone(text: &str) -> Zone {
     }
 }
 
-/// A recordset of a zone, as its creation with the zone left it.
+/// A recordset created in the zone's first generation.
 #[must_use]
 pub fn set(zone: &Zone, text: &str, kind: RecordType, records: &[&str]) -> Recordset {
     Recordset {
@@ -103,14 +101,14 @@ pub fn set(zone: &Zone, text: &str, kind: RecordType, records: &[&str]) -> Recor
     }
 }
 
-/// Records as DNS sees them, `None` for no records.
+/// An RRset, or `None` if `records` is empty.
 #[must_use]
 pub fn rrset(ttl: Option<Ttl>, records: &[&str]) -> Option<RrSet> {
     let records: Vec<_> = records.iter().map(ToString::to_string).collect();
     (!records.is_empty()).then_some(RrSet { ttl, records })
 }
 
-/// A line of the journal about A records.
+/// A journal entry for A records.
 #[must_use]
 pub fn line(generation: u64, text: &str, before: &[&str], after: &[&str]) -> JournalEntry {
     JournalEntry {
@@ -122,13 +120,13 @@ pub fn line(generation: u64, text: &str, before: &[&str], after: &[&str]) -> Jou
     }
 }
 
-/// A first page.
+/// A request for the first page, in ascending order.
 #[must_use]
 pub const fn first<K>(limit: u64, sort_key: K) -> PageRequest<K> {
     PageRequest { limit, marker: None, sort_key, direction: Direction::Ascending }
 }
 
-/// A pool with two of everything.
+/// A pool with two of each kind of part.
 #[must_use]
 pub fn pool(text: &str) -> Pool {
     let ns = |priority, host: &str| NsRecord { id: NsRecordId::random(), hostname: name(host), priority };

@@ -1,4 +1,4 @@
-//! Shares and transfers of zones.
+//! Conformance tests for zone shares and ownership transfers.
 
 use super::Bench;
 use super::fixtures::{at, first, name, of, project, set, zone};
@@ -18,7 +18,7 @@ async fn insert(bench: &Bench, zone: &Zone, now: Timestamp) {
     bench.write(|tx| Box::pin(zones::insert(tx, zone, now))).await;
 }
 
-/// A share is seen by who made it, whom it is for and who owns the zone.
+/// A share is visible to its creator, its target and the zone's owner.
 pub async fn who_sees_a_share(bench: Bench) {
     let zone = zone("example.org.");
     insert(&bench, &zone, at(1)).await;
@@ -69,7 +69,7 @@ fn request(zone: &Zone, target: Option<&str>, micros: i64) -> TransferRequest {
     }
 }
 
-/// Offers come back; a zone has one active offer; one that is over is in nobody's way.
+/// Transfer requests round-trip. A zone has one active request, and a completed one does not block the next.
 pub async fn a_zone_has_one_active_offer(bench: Bench) {
     let (zone, other) = (zone("a.example."), zone("b.example."));
     insert(&bench, &zone, at(1)).await;
@@ -103,14 +103,14 @@ pub async fn a_zone_has_one_active_offer(bench: Bench) {
     assert_eq!(found(of("p2"), None).await, [one.id]);
     assert_eq!(found(of("p9"), None).await, []);
     assert_eq!(found(Scope::AllProjects, Some("COMPLETE")).await, [one.id]);
-    // With the zone its offers are out of sight.
+    // Deleting the zone hides its requests.
     let gone = bench.read(|tx| Box::pin(zones::get_any(tx, zone.id))).await.unwrap();
     bench.write(|tx| Box::pin(zones::mark_gone(tx, &gone, at(20)))).await;
     assert_eq!(found(of("p2"), None).await, []);
     assert!(bench.read(|tx| Box::pin(transfer_requests::get(tx, one.id))).await.is_none());
 }
 
-/// An acceptance is seen by who accepted, and goes with its offer.
+/// An accept is visible to the accepting project and is deleted with its request.
 pub async fn an_acceptance_goes_with_its_offer(bench: Bench) {
     let zone = zone("a.example.");
     insert(&bench, &zone, at(1)).await;
@@ -139,7 +139,7 @@ pub async fn an_acceptance_goes_with_its_offer(bench: Bench) {
     assert!(get(of("p2")).await.is_none());
 }
 
-/// All recordsets of a zone change hands at once.
+/// `recordsets::give_all` reassigns every recordset of a zone.
 pub async fn recordsets_change_hands(bench: Bench) {
     let zone = zone("a.example.");
     insert(&bench, &zone, at(1)).await;

@@ -1,4 +1,4 @@
-//! The journal and the versions that it reaches back to.
+//! Conformance tests for the journal and zone versions.
 
 use super::Bench;
 use super::fixtures::{at, line, ttl, zone};
@@ -15,8 +15,8 @@ const fn generation(number: u64) -> Generation {
     Generation::new(number)
 }
 
-/// A zone with lines of generations 2 to 4, of which 3 is published.
-async fn with_lines(bench: &Bench) -> (Zone, Vec<JournalEntry>) {
+/// Creates a zone with journal entries for generations 2 to 4, published up to 3.
+async fn zone_with_journal(bench: &Bench) -> (Zone, Vec<JournalEntry>) {
     let mut zone = zone("example.org.");
     zone.progress.generation = generation(4);
     zone.progress.published = generation(3);
@@ -26,14 +26,14 @@ async fn with_lines(bench: &Bench) -> (Zone, Vec<JournalEntry>) {
         line(3, "Z.example.org.", &["192.0.2.1"], &["192.0.2.4"]),
         line(4, "b.example.org.", &[], &["192.0.2.5"]),
     ];
-    let (written, lines_written) = (&zone, &lines);
+    let (written, entries_written) = (&zone, &lines);
     bench
         .write(|tx| {
             Box::pin(async move {
                 zones::insert(tx, written, at(1)).await?;
-                // The second append continues a generation that has a line already.
-                journal::append(tx, written.id, &lines_written[..1], at(10)).await?;
-                journal::append(tx, written.id, &lines_written[1..], at(20)).await?;
+                // The second append adds to a generation that already has an entry.
+                journal::append(tx, written.id, &entries_written[..1], at(10)).await?;
+                journal::append(tx, written.id, &entries_written[1..], at(20)).await?;
                 for n in 1..=3 {
                     versions::record(tx, written.id, Serial::new(100 + n), generation(n.into()), at(1))
                         .await?;
@@ -53,9 +53,9 @@ async fn version(bench: &Bench, zone: ZoneId, serial: u32) -> Option<Generation>
     bench.read(|tx| Box::pin(versions::find(tx, zone, Serial::new(serial)))).await
 }
 
-/// Lines come back as written, in the order they were written in.
+/// Entries round-trip in insertion order.
 pub async fn lines_keep_their_order(bench: Bench) {
-    let (zone, lines) = with_lines(&bench).await;
+    let (zone, lines) = zone_with_journal(&bench).await;
     assert_eq!(since(&bench, zone.id, 1).await, lines);
     let full = &[JournalEntry {
         before: super::fixtures::rrset(Some(ttl(0)), &["a"]),
@@ -67,9 +67,9 @@ pub async fn lines_keep_their_order(bench: Bench) {
     assert!(since(&bench, ZoneId::random(), 0).await.is_empty());
 }
 
-/// Lines of several zones that are written together are as those that come one by one.
+/// Adding entries for several zones in one batch is equivalent to appending them individually.
 pub async fn lines_of_many_zones_are_added_at_once(bench: Bench) {
-    let (one, lines) = with_lines(&bench).await;
+    let (one, lines) = zone_with_journal(&bench).await;
     let other = zone("example.net.");
     let (one, other) = (&one, &other);
     let new = |zone: &Zone, number| Line {
@@ -93,10 +93,10 @@ pub async fn lines_of_many_zones_are_added_at_once(bench: Bench) {
     assert_eq!(since(&bench, other.id, 0).await, entries([1, 1])[..1]);
 }
 
-/// A range of generations excludes its start, includes its end, and can be cut short.
+/// A generation range excludes its start, includes its end and respects the limit.
 pub async fn generations_are_cut_out(bench: Bench) {
-    let (zone, lines) = with_lines(&bench).await;
-    for (after, upto, limit, wanted) in [
+    let (zone, lines) = zone_with_journal(&bench).await;
+    for (after, upto, limit, expected) in [
         (1, 3, 9, &lines[..3]),
         (2, 3, 9, &lines[2..3]),
         (2, 9, 9, &lines[2..]),
@@ -105,13 +105,13 @@ pub async fn generations_are_cut_out(bench: Bench) {
     ] {
         let (after, upto) = (generation(after), generation(upto));
         let found = bench.read(|tx| Box::pin(journal::between(tx, zone.id, after, upto, limit))).await;
-        assert_eq!(found, wanted);
+        assert_eq!(found, expected);
     }
 }
 
-/// Versions are found as long as the lines that lead from them to the present one are there.
+/// A version is found only while all later journal entries exist.
 pub async fn trimming_forgets_versions_it_breaks(bench: Bench) {
-    let (zone, lines) = with_lines(&bench).await;
+    let (zone, lines) = zone_with_journal(&bench).await;
     assert_eq!(version(&bench, zone.id, 102).await, Some(generation(2)));
     assert_eq!(version(&bench, zone.id, 999).await, None);
     let trimmable = bench.read(|tx| Box::pin(journal::trimmable(tx, at(15), 10))).await;
@@ -123,9 +123,9 @@ pub async fn trimming_forgets_versions_it_breaks(bench: Bench) {
     assert!(bench.read(|tx| Box::pin(journal::trimmable(tx, at(15), 10))).await.is_empty());
 }
 
-/// The newest lines are those to be kept where there are too many.
+/// `journal::horizon` returns the cutoff time that retains the newest entries.
 pub async fn the_newest_lines_have_a_horizon(bench: Bench) {
-    let (zone, _) = with_lines(&bench).await;
+    let (zone, _) = zone_with_journal(&bench).await;
     let full: Vec<_> = (10..14).map(|n| line(n, "w.example.org.", &[], &["192.0.2.1"])).collect();
     for (n, line) in (50..).zip(&full) {
         bench.write(|tx| Box::pin(journal::append(tx, zone.id, std::slice::from_ref(line), at(n)))).await;
@@ -135,9 +135,9 @@ pub async fn the_newest_lines_have_a_horizon(bench: Bench) {
     assert_eq!((horizon(0).await, horizon(1000).await), (None, None));
 }
 
-/// Lines that no serial shows yet are kept, whatever their age.
+/// Unpublished entries are never trimmed, however old.
 pub async fn unpublished_lines_are_not_trimmed(bench: Bench) {
-    let (zone, lines) = with_lines(&bench).await;
+    let (zone, lines) = zone_with_journal(&bench).await;
     let trimmable = bench.read(|tx| Box::pin(journal::trimmable(tx, at(1000), 10))).await;
     assert_eq!(trimmable, [(zone.id, generation(3))]);
     bench.write(|tx| Box::pin(journal::trim(tx, zone.id, generation(9)))).await;
@@ -145,9 +145,9 @@ pub async fn unpublished_lines_are_not_trimmed(bench: Bench) {
     assert_eq!(version(&bench, zone.id, 103).await, Some(generation(3)));
 }
 
-/// The journal has no lines for sets that follow the zone's TTL, so a new one ends what it can tell.
+/// Publishing a new default TTL invalidates older versions, because the journal does not record inherited TTLs.
 pub async fn another_default_ttl_forgets_versions(bench: Bench) {
-    let (zone, _) = with_lines(&bench).await;
+    let (zone, _) = zone_with_journal(&bench).await;
     let change = async |seconds: i64, published: Option<u32>| {
         bench
             .write(|tx| {
@@ -173,9 +173,9 @@ pub async fn another_default_ttl_forgets_versions(bench: Bench) {
     assert_eq!(version(&bench, zone.id, 105).await, Some(generation(7)));
 }
 
-/// Masters may show another zone under the serial that they had before: whoever has that serial may have either.
+/// A serial that masters reused for another generation is ambiguous and is no longer found.
 pub async fn a_serial_of_two_versions_leads_nowhere(bench: Bench) {
-    let (zone, _) = with_lines(&bench).await;
+    let (zone, _) = zone_with_journal(&bench).await;
     let record = async |number: u64| {
         let (serial, generation) = (Serial::new(102), generation(number));
         bench.write(|tx| Box::pin(versions::record(tx, zone.id, serial, generation, at(2)))).await;
@@ -183,7 +183,7 @@ pub async fn a_serial_of_two_versions_leads_nowhere(bench: Bench) {
     };
     assert_eq!(record(2).await, Some(generation(2)));
     assert_eq!(record(3).await, None);
-    assert_eq!(record(3).await, None, "nor later");
+    assert_eq!(record(3).await, None, "stays ambiguous");
     bench.write(|tx| Box::pin(journal::trim(tx, zone.id, generation(3)))).await;
-    assert_eq!(record(4).await, None, "nor once the journal was trimmed");
+    assert_eq!(record(4).await, None, "stays ambiguous after trimming");
 }

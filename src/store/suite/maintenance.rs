@@ -1,4 +1,4 @@
-//! What keeps the rest going: recovery, the change feed, purging, quotas, statuses, fences, claims.
+//! Conformance tests for recovery, the change feed, purging, quotas, statuses, fencing, the outbox and claims.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -28,7 +28,7 @@ use crate::store::repo::{
     claims, fences, idempotency, journal, nameserver_states, outbox, recordsets, versions, zones,
 };
 
-fn everything() -> Vec<RangeInclusive<Shard>> {
+fn all_shards() -> Vec<RangeInclusive<Shard>> {
     vec![Shard::FIRST..=Shard::LAST]
 }
 
@@ -48,7 +48,7 @@ async fn update(bench: &Bench, id: ZoneId, now: Timestamp, change: fn(&mut Zone)
         .await;
 }
 
-/// Zones lag until their newest change is propagated; they come when due, of the asked shards only.
+/// Zones lag until their latest change is propagated. They are returned when due, for the requested shards only.
 pub async fn lagging_zones_come_longest_due_first(bench: Bench) {
     let (a, b, mut done) = (zone("a.example."), zone("b.example."), zone("c.example."));
     done.progress.propagated = done.progress.generation;
@@ -61,32 +61,32 @@ pub async fn lagging_zones_come_longest_due_first(bench: Bench) {
         let found = bench.read(|tx| Box::pin(zones::lagging(tx, ranges, at(due_by), latest, limit))).await;
         found.iter().map(|l| (l.zone.id, l.attempts, l.due)).collect::<Vec<_>>()
     };
-    assert_eq!(lagging(everything(), 30, 9).await, [(b.id, 0, at(10)), (a.id, 0, at(20))]);
-    assert_eq!(lagging(everything(), 10, 9).await, [(b.id, 0, at(10))]);
-    assert_eq!(lagging(everything(), 30, 1).await.len(), 1);
+    assert_eq!(lagging(all_shards(), 30, 9).await, [(b.id, 0, at(10)), (a.id, 0, at(20))]);
+    assert_eq!(lagging(all_shards(), 10, 9).await, [(b.id, 0, at(10))]);
+    assert_eq!(lagging(all_shards(), 30, 1).await.len(), 1);
     assert!(lagging(Vec::new(), 30, 9).await.is_empty());
     let of_a = Shard::of(a.id);
     let found = lagging(vec![of_a..=of_a], 30, 9).await;
     assert!(found.contains(&(a.id, 0, at(20))) && found.iter().all(|l| Shard::of(l.0) == of_a));
     bench.write(|tx| Box::pin(zones::schedule(tx, b.id, 3, at(40)))).await;
-    assert_eq!(lagging(everything(), 30, 9).await, [(a.id, 0, at(20))]);
-    assert_eq!(lagging(everything(), 40, 9).await, [(a.id, 0, at(20)), (b.id, 3, at(40))]);
+    assert_eq!(lagging(all_shards(), 30, 9).await, [(a.id, 0, at(20))]);
+    assert_eq!(lagging(all_shards(), 40, 9).await, [(a.id, 0, at(20)), (b.id, 3, at(40))]);
     update(&bench, b.id, at(25), |zone| zone.progress = zone.progress.changed()).await;
-    assert_eq!(lagging(everything(), 30, 9).await, [(a.id, 0, at(20)), (b.id, 0, at(25))]);
+    assert_eq!(lagging(all_shards(), 30, 9).await, [(a.id, 0, at(20)), (b.id, 0, at(25))]);
     update(&bench, a.id, at(26), |zone| zone.progress.propagated = zone.progress.generation).await;
-    assert_eq!(lagging(everything(), 30, 9).await, [(b.id, 0, at(25))]);
-    // One whose clock was an hour ahead has scheduled it.
+    assert_eq!(lagging(all_shards(), 30, 9).await, [(b.id, 0, at(25))]);
+    // An attempt scheduled after `latest` is treated as clock skew and is due.
     bench.write(|tx| Box::pin(zones::schedule(tx, b.id, 1, at(1001)))).await;
-    assert_eq!(lagging(everything(), 30, 9).await, [(b.id, 1, at(1001))]);
+    assert_eq!(lagging(all_shards(), 30, 9).await, [(b.id, 1, at(1001))]);
     bench.write(|tx| Box::pin(zones::schedule(tx, b.id, 1, at(1000)))).await;
-    assert!(lagging(everything(), 30, 9).await.is_empty());
+    assert!(lagging(all_shards(), 30, 9).await.is_empty());
 }
 
 async fn feed(bench: &Bench, after: i64) -> Vec<Published> {
     bench.read(|tx| Box::pin(super::published_since(tx, after, 100))).await
 }
 
-/// New serials, deletions and moves are in the feed, each zone once; other changes are not.
+/// The feed reports new serials, deletions and pool moves, once per zone, and no other changes.
 pub async fn the_feed_tells_what_dns_shows(bench: Bench) {
     let (a, b) = (zone("a.example."), zone("b.example."));
     insert(&bench, &a, at(10)).await;
@@ -122,7 +122,7 @@ pub async fn the_feed_tells_what_dns_shows(bench: Bench) {
     next(Some((a.id, true))).await;
 }
 
-/// Processes whose clocks differ may give several zones one position: none is left out where a page ends between them.
+/// Paging skips no zone when clock skew has given several zones the same feed position.
 pub async fn zones_at_one_position_are_all_told(bench: Bench) {
     let zones: Vec<_> = ["a.example.", "b.example.", "c.example."].map(zone).into_iter().collect();
     for zone in &zones {
@@ -137,12 +137,12 @@ pub async fn zones_at_one_position_are_all_told(bench: Bench) {
         found.extend(page.iter().map(|step| step.id));
     }
     found.sort_unstable();
-    let mut wanted: Vec<_> = zones.iter().map(|zone| zone.id).collect();
-    wanted.sort_unstable();
-    assert_eq!(found, wanted);
+    let mut expected_ids: Vec<_> = zones.iter().map(|zone| zone.id).collect();
+    expected_ids.sort_unstable();
+    assert_eq!(found, expected_ids);
 }
 
-/// Positions grow even if the clock of a writer is behind, or stands still.
+/// Feed positions increase even if a writer's clock is behind or stalled.
 pub async fn the_feed_outlives_clocks_that_go_back(bench: Bench) {
     let (a, b, c) = (zone("a.example."), zone("b.example."), zone("c.example."));
     for (zone, now) in [(&a, 1000), (&b, 5), (&c, 1000)] {
@@ -155,7 +155,7 @@ pub async fn the_feed_outlives_clocks_that_go_back(bench: Bench) {
     assert_eq!(feed(&bench, all[2].position).await.iter().map(|p| p.id).collect::<Vec<_>>(), [a.id]);
 }
 
-/// Zones gone long enough are removed for good with all that is theirs; children pass to the grandparent.
+/// Purging removes a deleted zone with all its rows, and its children move to the grandparent.
 pub async fn purging_takes_everything_along(bench: Bench) {
     let top = zone("example.");
     let gone = Zone { parent_id: Some(top.id), ..zone("b.example.") };
@@ -179,12 +179,12 @@ pub async fn purging_takes_everything_along(bench: Bench) {
         let ranges = ranges.as_slice();
         bench.read(|tx| Box::pin(zones::purgeable(tx, at(before), ranges, 10))).await
     };
-    assert!(purgeable(50, everything()).await.is_empty() && purgeable(51, Vec::new()).await.is_empty());
-    assert_eq!(purgeable(51, everything()).await, [gone.id]);
+    assert!(purgeable(50, all_shards()).await.is_empty() && purgeable(51, Vec::new()).await.is_empty());
+    assert_eq!(purgeable(51, all_shards()).await, [gone.id]);
     for id in [gone.id, gone.id, top.id, child.id] {
         bench.write(|tx| Box::pin(zones::purge(tx, id))).await;
     }
-    assert!(purgeable(51, everything()).await.is_empty());
+    assert!(purgeable(51, all_shards()).await.is_empty());
     assert!(bench.read(|tx| Box::pin(zones::get_any(tx, top.id))).await.is_some());
     let child = bench.read(|tx| Box::pin(zones::get_any(tx, child.id))).await.unwrap();
     assert_eq!(child.parent_id, Some(top.id));
@@ -192,11 +192,11 @@ pub async fn purging_takes_everything_along(bench: Bench) {
     assert!(bench.read(|tx| Box::pin(versions::find(tx, gone.id, gone.serial))).await.is_none());
     let owner = name("www.b.example.");
     assert!(bench.read(|tx| Box::pin(recordsets::kinds_at(tx, gone.id, &owner))).await.is_empty());
-    // The id itself is free again: nothing is left of the row.
+    // The row is gone, so its id can be reused.
     insert(&bench, &gone, at(60)).await;
 }
 
-/// What a project has no limit of its own for is the default.
+/// Quotas without an override use the defaults.
 pub async fn quotas_fall_back_to_defaults(bench: Bench) {
     let (p1, p2) = (&project("p1"), &project("p2"));
     let defaults = Quotas { zones: 3, ..Quotas::default() };
@@ -213,7 +213,7 @@ pub async fn quotas_fall_back_to_defaults(bench: Bench) {
     assert_eq!(effective(p1).await, defaults);
 }
 
-/// Heartbeats make and refresh rows; silence and stopping end them.
+/// Heartbeats insert and update status rows. Silent and stopped services are removed.
 pub async fn statuses_follow_heartbeats(bench: Bench) {
     let beat = |host: &str, health, micros| ServiceStatus {
         id: ServiceStatusId::random(),
@@ -257,7 +257,7 @@ pub async fn statuses_follow_heartbeats(bench: Bench) {
     assert!(list(ServiceFilter::default()).await.is_empty());
 }
 
-/// Once a token was used, older ones write nothing more, and what they did in the transaction is undone.
+/// Once a token has been used, a transaction with an older token fails and rolls back.
 pub async fn older_tokens_are_fenced(bench: Bench) {
     let claim = async |resource: &'static str, token| {
         bench.store.transact(|tx| Box::pin(fences::claim(tx, resource, token))).await
@@ -292,7 +292,7 @@ pub async fn older_tokens_are_fenced(bench: Bench) {
     assert_eq!(advance(&[], 12).await, shards(&[]));
 }
 
-/// Of all that work under a key one commits, and its outcome is kept for a while.
+/// Only one transaction commits per idempotency key, and its reply is stored until it expires.
 pub async fn an_outcome_is_kept_once(bench: Bench) {
     let settle = async |key: &'static str, reply: &'static str| {
         bench.write(|tx| Box::pin(idempotency::settle(tx, key, reply, at(5)))).await
@@ -312,7 +312,7 @@ pub async fn an_outcome_is_kept_once(bench: Bench) {
     assert!(settle("one", "again").await);
 }
 
-/// Notifications wait in their order, up to a number and for a time.
+/// The outbox is FIFO and is bounded in size and age.
 pub async fn notifications_wait_in_order(bench: Bench) {
     let waiting =
         |body: &str, zone| Waiting { id: (), zone, priority: "info".to_owned(), body: body.to_owned() };
@@ -330,7 +330,7 @@ pub async fn notifications_wait_in_order(bench: Bench) {
     let first = async |limit| bench.read(|tx| Box::pin(outbox::first(tx, "info", limit))).await;
     let bodies = |found: &[Waiting<i64>]| found.iter().map(|one| one.body.clone()).collect::<Vec<_>>();
     assert!(put(&["a", "b"], 10).await && put(&["c"], 20).await);
-    assert!(!put(&["d"], 20).await, "there is no room");
+    assert!(!put(&["d"], 20).await, "the outbox is full");
     let found = first(10).await;
     assert_eq!((bodies(&found), found[0].zone), (vec!["a".to_owned(), "b".to_owned(), "c".to_owned()], zone));
     assert_eq!(bodies(&first(2).await).len(), 2);
@@ -347,7 +347,7 @@ pub async fn notifications_wait_in_order(bench: Bench) {
     assert_eq!(bodies(&first(10).await), ["e"]);
 }
 
-/// How many of one priority wait says nothing of another, whose numbers lie between.
+/// The outbox limit applies per priority, even if their ids are interleaved.
 pub async fn notifications_of_a_priority_leave_room_to_others(bench: Bench) {
     let limit = &Limit::new(3);
     let put = async |priority: &'static str| {
@@ -370,14 +370,14 @@ pub async fn notifications_of_a_priority_leave_room_to_others(bench: Bench) {
     let ids: Vec<_> = infos.iter().map(|one| one.id).collect();
     assert_eq!(bench.write(|tx| Box::pin(outbox::remove(tx, &ids))).await, 2);
     assert_eq!(put_all(&["error", "info", "info", "info"]).await, [false, true, true, false]);
-    // Those behind the first leave, which cannot: there is room again soon.
+    // If the oldest row is stuck but newer ones are removed, space becomes available after the cache expires.
     let errors = bench.read(|tx| Box::pin(outbox::first(tx, "error", 3))).await;
     let ids: Vec<_> = errors.iter().skip(1).map(|one| one.id).collect();
     assert_eq!(bench.write(|tx| Box::pin(outbox::remove(tx, &ids))).await, 2);
     while !put("error").await {}
 }
 
-/// A worker has a zone until its claim expires or is seized; fences only grow.
+/// A claim lasts until it expires or is seized, and fencing tokens only increase.
 pub async fn a_zone_is_claimed_by_one_worker(bench: Bench) {
     let zone = zone("example.org.");
     insert(&bench, &zone, at(1)).await;
@@ -399,7 +399,7 @@ pub async fn a_zone_is_claimed_by_one_worker(bench: Bench) {
     assert_eq!(refused, Err(StoreError::Reference));
 }
 
-/// The last observation of each name server is kept.
+/// Only the latest poll result of each name server is stored.
 pub async fn newest_observations_count(bench: Bench) {
     let zone = zone("example.org.");
     insert(&bench, &zone, at(1)).await;
@@ -415,7 +415,7 @@ pub async fn newest_observations_count(bench: Bench) {
     assert_eq!(found, [first[0].clone(), second[0].clone(), second[1].clone()]);
 }
 
-/// A zone is shared with a project once; who it is shared with is told in order.
+/// A zone is shared with each project at most once. Targets are listed oldest first.
 pub async fn shares_are_once_per_project(bench: Bench) {
     let zone = zone("example.org.");
     insert(&bench, &zone, at(1)).await;

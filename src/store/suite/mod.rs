@@ -1,19 +1,19 @@
-//! What every database engine must do: the contract of [`crate::store`], point by point.
+//! Conformance suite that checks a database engine against the contract of [`crate::store`].
 //!
 //! ```ignore
 //! ordain::store_suite!(sqlite_in_memory, ordain::store::suite::Rig::new(|| async {
 //!     ordain::store::suite::Bench::new(Store::open("sqlite::memory:").await.unwrap())
 //! }));
 //! ```
-//! makes a module `sqlite_in_memory` with one test per point, each on a database of its own.
+//! This generates a module `sqlite_in_memory` in which each test uses a fresh database.
 //!
-//! Invariants: the points speak to the database only through the store's public parts; they run on several threads and
-//! in real time, since an engine may live behind a socket.
+//! Invariants: tests use only the store's public API. They run multi-threaded and in real time, since an engine may be
+//! behind a socket.
 #![expect(
     clippy::unwrap_used,
     clippy::indexing_slicing,
     clippy::missing_panics_doc,
-    reason = "a point that cannot go on has failed, and says so by panicking"
+    reason = "conformance tests report failure by panicking"
 )]
 
 pub mod batches;
@@ -49,12 +49,11 @@ use super::repo::zones::{Published, published_after};
 use super::{Store, StoreError, Tx};
 use crate::domain::ids::ZoneId;
 
-/// Longer than any point takes.
-const LIMIT: Duration = Duration::from_secs(120);
+const TEST_TIMEOUT: Duration = Duration::from_secs(120);
 
 type Open<T> = Box<dyn Fn() -> BoxFuture<'static, T> + Send + Sync>;
 
-/// How to make an empty database.
+/// A factory for empty test databases.
 pub struct Rig(Open<Bench>);
 
 impl std::fmt::Debug for Rig {
@@ -64,7 +63,7 @@ impl std::fmt::Debug for Rig {
 }
 
 impl Rig {
-    /// `open` makes an empty database; it is migrated here.
+    /// `open` must create an empty database. The rig migrates it.
     pub fn new<F>(open: impl Fn() -> F + Send + Sync + 'static) -> Self
     where
         F: Future<Output = Bench> + Send + 'static,
@@ -72,14 +71,14 @@ impl Rig {
         Self(Box::new(move || open().boxed()))
     }
 
-    /// Runs one point on a database of its own.
+    /// Runs one test on a fresh database.
     pub fn run<F: Future<Output = ()>>(&self, point: impl FnOnce(Bench) -> F) {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
         runtime.unwrap().block_on(async {
             let bench = (self.0)().await;
             bench.store.migrate().await.unwrap();
-            let finished = tokio::time::timeout(LIMIT, point(bench)).await;
-            assert!(finished.is_ok(), "the point did not finish");
+            let finished = tokio::time::timeout(TEST_TIMEOUT, point(bench)).await;
+            assert!(finished.is_ok(), "the test timed out");
         });
     }
 }
@@ -87,54 +86,57 @@ impl Rig {
 /// A database under test.
 #[derive(Clone)]
 pub struct Bench {
-    /// The store on it.
+    /// The store under test.
     pub store: Store,
-    again: Option<Arc<Open<Store>>>,
-    kept: Option<Arc<dyn Any + Send + Sync>>,
+    reopen: Option<Arc<Open<Store>>>,
+    keep_alive: Option<Arc<dyn Any + Send + Sync>>,
 }
 
 impl std::fmt::Debug for Bench {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Bench").field("store", &self.store).field("kept", &self.kept.is_some()).finish()
+        f.debug_struct("Bench")
+            .field("store", &self.store)
+            .field("keep_alive", &self.keep_alive.is_some())
+            .finish()
     }
 }
 
-/// The first steps of the change feed after a position.
+/// Returns the first change feed entries after `position`.
 async fn published_since(tx: &mut dyn Tx, position: i64, limit: u32) -> Result<Vec<Published>, StoreError> {
     published_after(tx, position, ZoneId::from(uuid::Uuid::max()), limit).await
 }
 
 impl Bench {
-    /// A database that ends with its store.
+    /// Wraps a database that is deleted with its store.
     #[must_use]
     pub const fn new(store: Store) -> Self {
-        Self { store, again: None, kept: None }
+        Self { store, reopen: None, keep_alive: None }
     }
 
-    /// A database that outlives its store: `again` opens it anew, as another process would; `kept` holds what it
-    /// lives in.
+    /// Declares that the database outlives its store. `reopen` opens it again, as another process would. `keep_alive`
+    /// is held until the test ends, for example a temporary directory.
     #[must_use]
     pub fn lasting<F>(
         self,
-        again: impl Fn() -> F + Send + Sync + 'static,
-        kept: impl Any + Send + Sync,
+        reopen: impl Fn() -> F + Send + Sync + 'static,
+        keep_alive: impl Any + Send + Sync,
     ) -> Self
     where
         F: Future<Output = Store> + Send + 'static,
     {
-        let again: Open<Store> = Box::new(move || again().boxed());
-        Self { again: Some(Arc::new(again)), kept: Some(Arc::new(kept)), ..self }
+        let reopen: Open<Store> = Box::new(move || reopen().boxed());
+        Self { reopen: Some(Arc::new(reopen)), keep_alive: Some(Arc::new(keep_alive)), ..self }
     }
 
-    /// The same database, opened once more; `None` if it ends with its store.
-    pub(crate) async fn again(&self) -> Option<Store> {
-        match &self.again {
-            Some(again) => Some(again().await),
+    /// Opens the database again, or returns `None` if it is deleted with its store.
+    pub(crate) async fn reopen(&self) -> Option<Store> {
+        match &self.reopen {
+            Some(reopen) => Some(reopen().await),
             None => None,
         }
     }
 
-    /// Does `work` in a transaction; it must succeed.
+    /// Runs `work` in a write transaction and panics on error.
     pub(crate) async fn write<'a, T: Send>(
         &self,
         work: impl for<'t> Fn(&'t mut (dyn Tx + 'a)) -> BoxFuture<'t, Result<T, StoreError>> + Send,
@@ -142,7 +144,7 @@ impl Bench {
         self.store.transact(work).await.unwrap()
     }
 
-    /// Does `work` on one state of the database; it must succeed.
+    /// Runs `work` in a read transaction and panics on error.
     pub(crate) async fn read<'a, T: Send>(
         &self,
         work: impl for<'t> FnOnce(&'t mut (dyn Tx + 'a)) -> BoxFuture<'t, Result<T, StoreError>> + Send,
@@ -151,7 +153,7 @@ impl Bench {
     }
 }
 
-/// Makes a module `$name` with one test per point of the contract, run on the databases of `$rig`.
+/// Generates a module `$name` that runs each conformance test on a database from `$rig`.
 #[macro_export]
 macro_rules! store_suite {
     ($name:ident, $rig:expr) => {

@@ -1,4 +1,4 @@
-//! TLDs, patterns of forbidden names, and TSIG keys.
+//! Conformance tests for TLDs, blacklists, TSIG keys and the zone create context.
 
 use uuid::Uuid;
 
@@ -30,11 +30,11 @@ fn tld(text: &str, micros: i64) -> Tld {
     }
 }
 
-/// What a zone of project `p1` would be decided on.
+/// Loads the create context for a zone of project `p1`.
 async fn plot(bench: &Bench, name: &Name, rules: QuotaRules) -> Plot {
     let project = &project("p1");
-    let apart = &self::name("apart.test.");
-    let wish = Wish { project, names: &[name, apart], pool: Some(PoolId::DEFAULT), rules };
+    let unrelated = &self::name("apart.test.");
+    let wish = Wish { project, names: &[name, unrelated], pool: Some(PoolId::DEFAULT), rules };
     let [held, other] = bench.write(|tx| Box::pin(zones::plots(tx, wish, true))).await.try_into().unwrap();
     let around = &other.around;
     assert!([&around.same, &around.above, &around.below].iter().all(|zones| zones.is_empty()));
@@ -44,11 +44,11 @@ async fn plot(bench: &Bench, name: &Name, rules: QuotaRules) -> Plot {
     held
 }
 
-/// One look finds what creating a zone is decided on.
+/// The create context contains everything needed to validate a new zone.
 pub async fn a_plot_has_all_that_a_new_zone_is_decided_on(bench: Bench) {
-    let standing = &["a.example.", "example.", "b.a.example."].map(zone);
+    let existing = &["a.example.", "example.", "b.a.example."].map(zone);
     let gone = &Zone { serial: Serial::new(7), ..zone("b.example.") };
-    for one in standing.iter().chain([gone]) {
+    for one in existing.iter().chain([gone]) {
         bench.write(|tx| Box::pin(zones::insert(tx, one, at(1)))).await;
     }
     bench.write(|tx| Box::pin(zones::mark_gone(tx, gone, at(2)))).await;
@@ -61,7 +61,11 @@ pub async fn a_plot_has_all_that_a_new_zone_is_decided_on(bench: Bench) {
         [&around.same, &around.above, &around.below].map(|zones| names(zones)),
         [["a.example."], ["example."], ["b.a.example."]]
     );
-    assert_eq!((found.quotas, found.count, found.last), (defaults, 2, None), "no further than the limit");
+    assert_eq!(
+        (found.quotas, found.count, found.last),
+        (defaults, 2, None),
+        "the count is capped at the quota"
+    );
     assert_eq!(plot(&bench, &name("b.example."), rules).await.last, Some(gone.serial));
     let p1 = &project("p1");
     for (own, count) in [(10, 3), (1, 1), (-1, 0), (i64::MAX, 0)] {
@@ -73,7 +77,7 @@ pub async fn a_plot_has_all_that_a_new_zone_is_decided_on(bench: Bench) {
     }
 }
 
-/// TLDs come back, are unique without case, and are listed in order.
+/// TLDs round-trip, are unique ignoring case, and are listed in order.
 pub async fn tlds_are_kept(bench: Bench) {
     let (org, com) = (&tld("org", 1), &tld("co.uk", 2));
     for one in [org, com] {
@@ -117,7 +121,7 @@ pub async fn tlds_are_kept(bench: Bench) {
     assert_eq!(verdict("a.org.").await, Verdict::Admissible);
 }
 
-/// Patterns come back, are unique, and are listed in order.
+/// Blacklist patterns round-trip, are unique, and are listed in order.
 pub async fn patterns_are_kept(bench: Bench) {
     let entry = |pattern: &str, micros| Blacklist {
         id: BlacklistId::random(),
@@ -150,7 +154,7 @@ pub async fn patterns_are_kept(bench: Bench) {
     assert!(bench.read(|tx| Box::pin(blacklists::get(tx, a.id))).await.is_none());
 }
 
-/// Keys come back with their secrets, are unique by name, and know what they are for.
+/// TSIG keys round-trip with their secret and scope, and are unique by name.
 pub async fn tsig_keys_are_kept(bench: Bench) {
     let pool = &pool("one");
     bench.write(|tx| Box::pin(pools::put(tx, pool, at(1)))).await;

@@ -1,4 +1,4 @@
-//! Lists by pages: under every sort key, in both directions, each row comes once.
+//! Conformance tests for pagination: each row appears once, for every sort key and both directions.
 
 use std::collections::HashSet;
 
@@ -18,7 +18,7 @@ use crate::store::StoreError;
 use crate::store::repo::recordsets::Within;
 use crate::store::repo::{recordsets, zones};
 
-/// Zones with equal, different and missing values in every column that sorts.
+/// Creates zones with equal, distinct and NULL values in every sortable column.
 async fn zones_to_sort(bench: &Bench) -> Vec<Zone> {
     let mut all = Vec::new();
     for n in 0_u32..20 {
@@ -72,7 +72,7 @@ async fn sets_to_sort(bench: &Bench) -> Vec<Recordset> {
     all
 }
 
-/// Pages through a list three at a time, forward and backward, and checks that the order is total and the same.
+/// Pages through a list three rows at a time in both directions, and checks that both give the same total order.
 macro_rules! page_through {
     ($bench:expr, $key:expr, $count:expr, |$tx:ident, $page:ident| $find:expr) => {{
         let mut orders = Vec::new();
@@ -98,7 +98,7 @@ macro_rules! page_through {
     }};
 }
 
-/// Zones, by every key.
+/// Zones page in a total order under every sort key.
 pub async fn zones_page_in_a_total_order(bench: Bench) {
     let all = zones_to_sort(&bench).await;
     let filter = &ZoneFilter::default();
@@ -138,7 +138,7 @@ pub async fn zones_page_in_a_total_order(bench: Bench) {
     page_through!(bench, ZoneSortKey::CreatedAt, own, |tx, page| zones::find(tx, scope, filter, page));
 }
 
-/// Recordsets, by every key.
+/// Recordsets page in a total order under every sort key.
 pub async fn recordsets_page_in_a_total_order(bench: Bench) {
     let all = sets_to_sort(&bench).await;
     let (filter, within) = (&RecordsetFilter::default(), Within::Owned(&Scope::AllProjects));
@@ -174,20 +174,20 @@ pub async fn recordsets_page_in_a_total_order(bench: Bench) {
     let count = all.iter().filter(|r| r.zone_id == all[0].zone_id).count();
     let key = RecordsetSortKey::CreatedAt;
     page_through!(bench, key, count, |tx, page| recordsets::find(tx, Within::Zone(zone), filter, page));
-    let anybody = &Scope::AllProjects;
+    let all_projects = &Scope::AllProjects;
     page_through!(bench, key, count, |tx, page| async move {
-        recordsets::find_in_zone(tx, zone.id, anybody, filter, page).await.map(Option::unwrap)
+        recordsets::find_in_zone(tx, zone.id, all_projects, filter, page).await.map(Option::unwrap)
     });
     let foreign = all.iter().find(|set| set.zone_id != zone.id).unwrap();
     let page = &PageRequest { marker: Some(foreign.id.uuid()), ..first(3, key) };
-    for (scope, told) in [(anybody, Err(StoreError::MarkerNotFound)), (&of("stranger"), Ok(None))] {
+    for (scope, outcome) in [(all_projects, Err(StoreError::MarkerNotFound)), (&of("stranger"), Ok(None))] {
         let found =
             bench.store.read(|tx| Box::pin(recordsets::find_in_zone(tx, zone.id, scope, filter, page)));
-        assert_eq!(found.await, told);
+        assert_eq!(found.await, outcome);
     }
 }
 
-/// Without a time of update a row comes before all others, last when descending.
+/// Rows without `updated_at` sort first, or last when descending.
 pub async fn rows_never_updated_come_first(bench: Bench) {
     zones_to_sort(&bench).await;
     let mut page = first(100, ZoneSortKey::UpdatedAt);
@@ -199,7 +199,7 @@ pub async fn rows_never_updated_come_first(bench: Bench) {
     assert!(down.items[0].updated_at.is_some() && down.items[19].updated_at.is_none());
 }
 
-/// A marker that is no row, or not one of the caller's, is an error of its own.
+/// An unknown or invisible marker fails with `MarkerNotFound`.
 pub async fn an_unknown_marker_is_told(bench: Bench) {
     let all = zones_to_sort(&bench).await;
     let foreign = all.iter().find(|z| z.project_id == Some(project("p2"))).unwrap();
@@ -211,7 +211,7 @@ pub async fn an_unknown_marker_is_told(bench: Bench) {
     }
 }
 
-/// Paging goes on after a marker that the filter no longer selects.
+/// Paging continues after a marker that no longer matches the filter.
 pub async fn a_marker_need_not_match_the_filter(bench: Bench) {
     let mut all = zones_to_sort(&bench).await;
     all.sort_by_key(|z| z.name.key());

@@ -1,4 +1,4 @@
-//! Pools.
+//! Conformance tests for pools and pool rollouts.
 
 use super::Bench;
 use super::fixtures::{at, name, pool};
@@ -17,7 +17,7 @@ async fn get(bench: &Bench, id: PoolId) -> Option<Pool> {
     bench.read(|tx| Box::pin(pools::get(tx, id))).await
 }
 
-/// A pool is read as it was written, by id, by name and in the list.
+/// A pool round-trips by id, by name and in the list.
 pub async fn a_pool_comes_back(bench: Bench) {
     let (mut one, other) = (pool("one"), pool("other"));
     one.nameservers[0].tsigkey_id = Some(TsigKeyId::random());
@@ -43,7 +43,7 @@ pub async fn a_pool_comes_back(bench: Bench) {
     assert!(bench.read(|tx| Box::pin(pools::get_by_name(tx, "One"))).await.is_none());
 }
 
-/// Parts that mean the same server keep their ids, whatever ids the new definition has; others get the new ones.
+/// Matching parts keep their stored ids. Only new parts take the ids of the new definition.
 pub async fn unchanged_parts_keep_their_ids(bench: Bench) {
     let old = put(&bench, &pool("one"), at(1)).await;
     let mut new = Pool { id: old.id, ..pool("one") };
@@ -66,7 +66,7 @@ pub async fn unchanged_parts_keep_their_ids(bench: Bench) {
     assert_eq!(also(&written), [also(&old)[1]]);
 }
 
-/// Writing the same again is no change; every difference is one.
+/// An identical write leaves the version unchanged, and any difference increments it.
 pub async fn the_version_grows_only_with_changes(bench: Bench) {
     let old = put(&bench, &pool("one"), at(1)).await;
     let same = put(&bench, &Pool { id: old.id, ..pool("one") }, at(2)).await;
@@ -101,7 +101,7 @@ pub async fn the_version_grows_only_with_changes(bench: Bench) {
     }
 }
 
-/// A name belongs to one pool.
+/// Pool names are unique.
 pub async fn pool_names_are_taken_once(bench: Bench) {
     put(&bench, &pool("one"), at(1)).await;
     let same = &pool("one");
@@ -109,7 +109,7 @@ pub async fn pool_names_are_taken_once(bench: Bench) {
     assert!(refused.unwrap_err().is_unique(pools::NAME_TAKEN));
 }
 
-/// A removed pool is gone with its parts, and can be made again.
+/// Deleting a pool also deletes its parts, so it can be created again.
 pub async fn a_removed_pool_takes_its_parts_along(bench: Bench) {
     let one = pool("one");
     put(&bench, &one, at(1)).await;
@@ -119,7 +119,7 @@ pub async fn a_removed_pool_takes_its_parts_along(bench: Bench) {
     assert_eq!(put(&bench, &one, at(1)).await, one);
 }
 
-/// So it is noted if a pool has other targets, or they have their zones from elsewhere.
+/// Adding a target starts a rollout, but removing one does not.
 pub async fn other_targets_are_work(bench: Bench) {
     let due = async || bench.read(|tx| Box::pin(pool_work::due(tx, at(i64::MAX)))).await;
     let old = put(&bench, &pool("one"), at(1)).await;
@@ -136,7 +136,7 @@ pub async fn other_targets_are_work(bench: Bench) {
     assert_eq!(bench.write(|tx| Box::pin(zones::doubt(tx, &[]))).await, 0);
 }
 
-/// What zones lack of a pool's NS set is noted with the change, until somebody says that nothing is left.
+/// Changing the NS set starts a rollout, which stays pending until it is ended.
 pub async fn another_ns_set_is_work(bench: Bench) {
     let due = async |now| bench.read(|tx| Box::pin(pool_work::due(tx, now))).await;
     let old = put(&bench, &pool("one"), at(1)).await;
@@ -146,9 +146,13 @@ pub async fn another_ns_set_is_work(bench: Bench) {
     let new = put(&bench, &new, at(10)).await;
     let work = Work { pool: new.id, version: new.version, after: None };
     let later = at(10).plus(LEFT_TO_ONE);
-    assert_eq!(due(Timestamp::from_micros(later.micros() - 1)).await, None, "left to whoever changed it");
+    assert_eq!(
+        due(Timestamp::from_micros(later.micros() - 1)).await,
+        None,
+        "still reserved for the process that changed it"
+    );
     assert_eq!(due(later).await, Some(work));
-    // It goes on under the next version of the pool, and not under the one before.
+    // The rollout moves to the next pool version and ignores updates for the previous one.
     let described = Pool { description: Some("changed".into()), ..new.clone() };
     let described = put(&bench, &described, at(11)).await;
     let reached = ZoneId::random();
@@ -159,11 +163,11 @@ pub async fn another_ns_set_is_work(bench: Bench) {
     assert_eq!((due(at(12)).await, due(later).await), (None, Some(work)));
     bench.write(|tx| Box::pin(pool_work::advance(tx, pool, versions.1, reached, at(12)))).await;
     assert_eq!(due(at(12)).await, Some(Work { after: Some(reached), ..work }));
-    // Another set begins anew; then nothing is left, and nothing of a pool that is gone.
-    let mut anew = described.clone();
-    anew.ns_records.pop();
-    let anew = put(&bench, &anew, at(13)).await;
-    let begun = Work { pool, version: anew.version, after: None };
+    // Another NS change restarts the rollout. Ending it or deleting the pool removes it.
+    let mut changed_again = described.clone();
+    changed_again.ns_records.pop();
+    let changed_again = put(&bench, &changed_again, at(13)).await;
+    let begun = Work { pool, version: changed_again.version, after: None };
     assert_eq!(due(at(i64::MAX)).await, Some(begun));
     bench.write(|tx| Box::pin(pool_work::end(tx, pool, begun.version))).await;
     assert_eq!(due(at(i64::MAX)).await, None);

@@ -1,4 +1,4 @@
-//! Recordsets: rows, derived status, filters.
+//! Conformance tests for recordsets: storage, derived status and filters.
 
 use super::Bench;
 use super::fixtures::{at, first, name, of, project, rrset, set, ttl, zone};
@@ -52,9 +52,9 @@ async fn page_of(
             Box::pin(async move {
                 let zone = zones::get_any(tx, zone).await?.unwrap();
                 let found = recordsets::find(tx, Within::Zone(&zone), filter, page).await?;
-                let at_once =
+                let in_zone =
                     recordsets::find_in_zone(tx, zone.id, &Scope::AllProjects, filter, page).await?;
-                assert_eq!(at_once.as_ref(), Some(&found));
+                assert_eq!(in_zone.as_ref(), Some(&found));
                 Ok(found)
             })
         })
@@ -65,7 +65,7 @@ fn initials(sets: &[Recordset]) -> String {
     sets.iter().map(|r| &r.name.as_str()[..1]).collect()
 }
 
-/// What is inserted is what is read, with the zone's name.
+/// Every field of a recordset round-trips, and the zone name is filled in.
 pub async fn every_field_of_a_set_comes_back(bench: Bench) {
     let zone = zone("Example.org.");
     let full = Recordset {
@@ -101,7 +101,7 @@ pub async fn every_field_of_a_set_comes_back(bench: Bench) {
     }
 }
 
-/// The same name, in whatever case, and type is refused in one zone.
+/// Name and type are unique within a zone, ignoring case.
 pub async fn a_name_and_type_are_taken_once_per_zone(bench: Bench) {
     let zone = zone("example.org.");
     let one = set(&zone, "www.example.org.", RecordType::A, &["192.0.2.1"]);
@@ -112,7 +112,7 @@ pub async fn a_name_and_type_are_taken_once_per_zone(bench: Bench) {
     assert!(refused.unwrap_err().is_unique(recordsets::TAKEN));
 }
 
-/// Status and action follow from how far the zone has come; the filter agrees with what is shown.
+/// Status and action are derived from the zone's progress, and the status filter agrees with them.
 pub async fn status_follows_the_zone(bench: Bench) {
     let mut zone = zone("example.org.");
     zone.progress.generation = Generation::new(9);
@@ -131,19 +131,19 @@ pub async fn status_follows_the_zone(bench: Bench) {
         }])
         .collect();
     insert(&bench, &zone, &sets).await;
-    for (status, action, wanted) in [
+    for (status, action, expected) in [
         (Status::Active, Action::None, "0123"),
         (Status::Error, Action::Update, "45"),
         (Status::Pending, Action::Update, "6789"),
     ] {
         let filter = RecordsetFilter { status: Some(status.as_str().into()), ..RecordsetFilter::default() };
         let found = all_of(&bench, zone.id, filter).await;
-        assert_eq!(initials(&found), wanted);
+        assert_eq!(initials(&found), expected);
         assert!(found.iter().all(|r| (r.status, r.action) == (status, action)));
     }
 }
 
-/// Each filter selects by its column.
+/// Each filter matches its own column.
 pub async fn filters_select_sets(bench: Bench) {
     let zone = zone("example.org.");
     let a = Recordset { ttl: Some(ttl(60)), ..set(&zone, "A.example.org.", RecordType::A, &["192.0.2.1"]) };
@@ -159,7 +159,7 @@ pub async fn filters_select_sets(bench: Bench) {
         filter
     };
     let text = |text: &str| Some(text.to_owned());
-    for (wanted, filter) in [
+    for (expected, filter) in [
         ("abc", filter(&|_| ())),
         ("a", filter(&|f| f.name = text("a.EXAMPLE.org."))),
         ("c", filter(&|f| f.name = text("*.SUB.*"))),
@@ -178,17 +178,17 @@ pub async fn filters_select_sets(bench: Bench) {
         ("abc", filter(&|f| f.zone_id = Some(zone.id))),
         ("", filter(&|f| f.zone_id = Some(ZoneId::random()))),
     ] {
-        let told = format!("{filter:?}");
+        let label = format!("{filter:?}");
         let mut found = all_of(&bench, zone.id, filter.clone()).await;
-        assert_eq!(initials(&found).to_lowercase(), wanted, "{told}");
+        assert_eq!(initials(&found).to_lowercase(), expected, "{label}");
         found.sort_by_key(|r| r.id);
         let mut owned = owned(&bench, of("p1"), filter).await;
         owned.sort_by_key(|r| r.id);
-        assert_eq!(found, owned, "{told}");
+        assert_eq!(found, owned, "{label}");
     }
 }
 
-/// A set with several records that match is found once.
+/// A recordset with several matching records is listed once.
 pub async fn data_is_found_once_per_set(bench: Bench) {
     let zone = zone("example.org.");
     let one = set(&zone, "www.example.org.", RecordType::A, &["192.0.2.1", "192.0.2.2", "198.51.100.1"]);
@@ -199,39 +199,39 @@ pub async fn data_is_found_once_per_set(bench: Bench) {
     }
 }
 
-/// A project's list has what it owns in whatever zone, and nothing of zones that are gone.
+/// A project's list contains its recordsets in all zones, except deleted zones.
 pub async fn owners_list_their_sets(bench: Bench) {
     let (mine, gone) = (zone("a.example."), zone("b.example."));
     let own = set(&mine, "a.a.example.", RecordType::A, &["192.0.2.1"]);
     let foreign =
         Recordset { project_id: Some(project("p2")), ..set(&mine, "f.a.example.", RecordType::A, &[]) };
-    let nobodys = Recordset { project_id: None, ..set(&mine, "n.a.example.", RecordType::A, &[]) };
-    insert(&bench, &mine, &[own, foreign, nobodys]).await;
+    let unowned = Recordset { project_id: None, ..set(&mine, "n.a.example.", RecordType::A, &[]) };
+    insert(&bench, &mine, &[own, foreign, unowned]).await;
     insert(&bench, &gone, &[set(&gone, "g.b.example.", RecordType::A, &[])]).await;
     bench.write(|tx| Box::pin(async { zones::mark_gone(tx, &gone, at(2)).await })).await;
-    for (scope, wanted) in
+    for (scope, expected) in
         [(of("p1"), "a"), (of("p2"), "f"), (Scope::Project(None), "n"), (Scope::AllProjects, "afn")]
     {
-        assert_eq!(initials(&owned(&bench, scope, RecordsetFilter::default()).await), wanted);
+        assert_eq!(initials(&owned(&bench, scope, RecordsetFilter::default()).await), expected);
     }
     let (zone, p2) = (mine.id, &project("p2"));
     assert_eq!(bench.read(|tx| Box::pin(recordsets::count_of_project(tx, zone, p2))).await, 1);
 }
 
-/// A set is found by its id alone, once, with the owner of its zone; not when that zone is gone.
+/// A recordset is found once by id, with its zone's owner, unless the zone is deleted.
 pub async fn sets_are_located(bench: Bench) {
     let zone = zone("example.org.");
     let set =
         Recordset { project_id: Some(project("p2")), ..set(&zone, "a.example.org.", RecordType::A, &[]) };
     insert(&bench, &zone, std::slice::from_ref(&set)).await;
     let ids = &[set.id, RecordsetId::random(), set.id];
-    let wanted = recordsets::Located { zone_owner: Some(project("p1")), zone_kind: zone.kind, set };
-    assert_eq!(bench.read(|tx| Box::pin(recordsets::locate(tx, ids))).await, [wanted]);
+    let expected = recordsets::Located { zone_owner: Some(project("p1")), zone_kind: zone.kind, set };
+    assert_eq!(bench.read(|tx| Box::pin(recordsets::locate(tx, ids))).await, [expected]);
     bench.write(|tx| Box::pin(async { zones::mark_gone(tx, &zone, at(2)).await })).await;
     assert_eq!(bench.read(|tx| Box::pin(recordsets::locate(tx, ids))).await, []);
 }
 
-/// An update writes all that can change, unless the set was changed since it was read.
+/// An update saves all mutable fields, and fails if the row changed since it was read.
 pub async fn an_outdated_set_is_not_written(bench: Bench) {
     let zone = zone("example.org.");
     let one = &set(&zone, "a.example.org.", RecordType::A, &["192.0.2.1"]);
@@ -261,7 +261,7 @@ pub async fn an_outdated_set_is_not_written(bench: Bench) {
     assert!(refused.as_ref().is_err_and(StoreError::is_retry), "{refused:?}");
 }
 
-/// The types at a name, whatever its case.
+/// The types at a name are found regardless of case.
 pub async fn types_at_a_name(bench: Bench) {
     let zone = zone("example.org.");
     let kinds = [RecordType::Txt, RecordType::A, RecordType::Other(65280)];
@@ -274,7 +274,7 @@ pub async fn types_at_a_name(bench: Bench) {
     assert_eq!(at_name, [RecordType::A, RecordType::Txt, RecordType::Other(65280)]);
 }
 
-/// Page after page gives every set of the zone once, whatever the size.
+/// Iterating over a zone returns each recordset once, for any page size.
 pub async fn going_through_a_zone_misses_nothing(bench: Bench) {
     let (zone, other) = (&zone("example.org."), &zone("example.net."));
     let sets: Vec<_> = (0..10)
@@ -297,7 +297,7 @@ pub async fn going_through_a_zone_misses_nothing(bench: Bench) {
     }
 }
 
-/// The service's own sets are written when they differ, always into the same row.
+/// Generated recordsets are written only if they differ, and always to the same row.
 pub async fn generated_sets_stay_the_same_row(bench: Bench) {
     let mut zone = zone("example.org.");
     insert(&bench, &zone, &[]).await;
@@ -341,7 +341,7 @@ pub async fn generated_sets_stay_the_same_row(bench: Bench) {
     assert_eq!((found[0].managed, found[0].ttl, found.len()), (true, None, 1));
 }
 
-/// 30 000 sets in one transaction, or none of them.
+/// A bulk insert of 30 000 recordsets is atomic.
 pub async fn many_sets_are_written_at_once(bench: Bench) {
     let zone = zone("example.org.");
     let mut sets: Vec<_> = (0..30_000)
@@ -360,7 +360,7 @@ pub async fn many_sets_are_written_at_once(bench: Bench) {
     assert_eq!(page_of(&bench, zone.id, filter, page).await.total, Some(0));
 }
 
-/// A PTR recordset is found by its name and by the project that it is for, until it is gone.
+/// A floating IP's PTR recordset is found by name and by project until it is deleted.
 pub async fn a_ptr_is_of_one_floating_ip(bench: Bench) {
     let zone = zone("113.0.203.in-addr.arpa.");
     let named = |last: u8| {
@@ -382,13 +382,13 @@ pub async fn a_ptr_is_of_one_floating_ip(bench: Bench) {
     let names: Vec<_> = sets.iter().map(|set| set.name.clone()).collect();
     let mut found = bench.read(|tx| Box::pin(managed::at(tx, &names))).await;
     found.sort_by_key(|made| made.set.name.key());
-    assert_eq!(found.len(), 2, "what a client made is of no floating IP");
+    assert_eq!(found.len(), 2, "an unassigned recordset has no floating IP");
     assert!(found[0].is_of(&projects[0], &ips[0]) && found[1].is_of(&projects[1], &ips[1]));
     assert!(!found[0].is_of(&projects[1], &ips[0]) && !found[0].is_of(&projects[0], &ips[1]));
     assert_eq!((&found[0].set, found[0].zone_ttl), (&sets[0], zone.ttl));
     let of = async |project| bench.read(|tx| Box::pin(managed::of(tx, project))).await;
     assert_eq!(of(&projects[0]).await, found[..1]);
-    // It changes hands, and goes with its recordset.
+    // The link can be reassigned, and is deleted with its recordset.
     bench.write(|tx| Box::pin(managed::assign(tx, &sets[0], &projects[1], &ips[1], at(2)))).await;
     assert_eq!((of(&projects[0]).await.len(), of(&projects[1]).await.len()), (0, 2));
     bench.write(|tx| Box::pin(recordsets::delete(tx, sets[0].id))).await;

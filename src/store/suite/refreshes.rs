@@ -1,4 +1,4 @@
-//! Secondary zones: when their masters are to be asked, and whether they are served.
+//! Conformance tests for secondary zones: refresh scheduling and whether they are served.
 
 use super::Bench;
 use super::fixtures::{at, set, zone};
@@ -17,7 +17,7 @@ async fn secondary(bench: &Bench, name: &str) -> Zone {
     zone
 }
 
-async fn ask(bench: &Bench, zone: ZoneId, forced: bool, now: Timestamp) {
+async fn request_refresh(bench: &Bench, zone: ZoneId, forced: bool, now: Timestamp) {
     bench.write(|tx| Box::pin(refreshes::ask(tx, zone, forced, now))).await;
 }
 
@@ -31,31 +31,31 @@ async fn due(bench: &Bench, now: i64, limit: u32) -> Vec<ZoneId> {
     bench.read(|tx| Box::pin(refreshes::due(tx, all, at(now), limit))).await
 }
 
-/// Asking again moves the due time, and keeps what is to be forced.
+/// Requesting another refresh moves the due time and preserves the `forced` flag.
 pub async fn a_refresh_is_asked_for_once(bench: Bench) {
     let zone = secondary(&bench, "a.example.").await.id;
     assert_eq!(get(&bench, zone).await, None);
     let plain = Refresh { due_at: at(10), forced: false, attempts: 0, checked_at: None, expired: false };
-    ask(&bench, zone, false, at(10)).await;
+    request_refresh(&bench, zone, false, at(10)).await;
     assert_eq!(get(&bench, zone).await, Some(plain));
-    ask(&bench, zone, true, at(20)).await;
-    ask(&bench, zone, false, at(30)).await;
+    request_refresh(&bench, zone, true, at(20)).await;
+    request_refresh(&bench, zone, false, at(30)).await;
     let forced = Refresh { due_at: at(30), forced: true, ..plain };
     assert_eq!(get(&bench, zone).await, Some(forced));
     let all = Refresh { attempts: 3, checked_at: Some(at(7)), expired: true, ..plain };
     bench.write(|tx| Box::pin(async move { refreshes::put(tx, zone, &all).await })).await;
     assert_eq!(get(&bench, zone).await, Some(all));
-    ask(&bench, zone, false, at(40)).await;
+    request_refresh(&bench, zone, false, at(40)).await;
     assert_eq!(get(&bench, zone).await, Some(Refresh { due_at: at(40), attempts: 0, ..all }));
 }
 
-/// Only secondary zones that stay are asked for, of the given shards.
+/// Due zones are limited to the given shards, exclude zones being deleted, and come most overdue first.
 pub async fn what_is_due_comes_longest_due_first(bench: Bench) {
     let (a, b) = (secondary(&bench, "a.example.").await, secondary(&bench, "b.example.").await);
     let mut leaving = secondary(&bench, "c.example.").await;
-    ask(&bench, a.id, false, at(20)).await;
-    ask(&bench, b.id, false, at(10)).await;
-    ask(&bench, leaving.id, false, at(5)).await;
+    request_refresh(&bench, a.id, false, at(20)).await;
+    request_refresh(&bench, b.id, false, at(10)).await;
+    request_refresh(&bench, leaving.id, false, at(5)).await;
     leaving.progress = leaving.progress.deleting();
     let (id, gone) = (leaving.id, &leaving);
     bench.write(|tx| Box::pin(async move { zones::update(tx, &mut gone.clone(), at(6)).await })).await;
@@ -79,32 +79,32 @@ pub async fn what_is_due_comes_longest_due_first(bench: Bench) {
     assert_eq!(get(&bench, id).await, None);
 }
 
-/// Who asks the masters moves the time ahead, and goes on as long as nobody else moved it.
+/// A running refresh can extend its due time only if no other process has changed it.
 pub async fn a_due_time_is_moved_by_who_set_it(bench: Bench) {
     let (a, b) = (secondary(&bench, "a.example.").await.id, secondary(&bench, "b.example.").await.id);
-    ask(&bench, a, false, at(10)).await;
-    ask(&bench, b, false, at(10)).await;
+    request_refresh(&bench, a, false, at(10)).await;
+    request_refresh(&bench, b, false, at(10)).await;
     bench.write(|tx| Box::pin(async move { refreshes::hold(tx, &[a, b], at(50)).await })).await;
     bench.write(|tx| Box::pin(async move { refreshes::hold(tx, &[], at(99)).await })).await;
     assert_eq!(due(&bench, 49, 10).await, []);
-    let go_on = async |held: i64, until: i64| {
+    let extend = async |held: i64, until: i64| {
         bench.write(|tx| Box::pin(refreshes::hold_on(tx, a, at(held), at(until)))).await
     };
-    assert!(go_on(50, 60).await);
-    assert!(!go_on(50, 70).await);
+    assert!(extend(50, 60).await);
+    assert!(!extend(50, 70).await);
     assert_eq!(due(&bench, 55, 10).await, [b]);
-    ask(&bench, a, false, at(20)).await;
-    assert!(!go_on(60, 70).await);
+    request_refresh(&bench, a, false, at(20)).await;
+    assert!(!extend(60, 70).await);
     assert_eq!(due(&bench, 20, 10).await, [a]);
 }
 
-/// Before its first transfer, and once it has expired, a secondary zone is not served; the feed tells either way.
+/// A secondary zone is not served before its first transfer or after it expires. The feed reports both transitions.
 pub async fn a_zone_from_elsewhere_is_withheld_until_it_came(bench: Bench) {
     let zone = secondary(&bench, "a.example.").await;
     let (id, soa) = (zone.id, set(&zone, "a.example.", RecordType::Soa, &["ns.a. b.c. 1 2 3 4 5"]));
     let soa = &soa;
     bench.write(|tx| Box::pin(recordsets::insert(tx, soa))).await;
-    ask(&bench, id, true, at(1)).await;
+    request_refresh(&bench, id, true, at(1)).await;
     let seen = async |after: i64| {
         let published = bench.read(|tx| Box::pin(published::published_zone(tx, id))).await.unwrap();
         let small = bench.read(|tx| Box::pin(async move { published::small(tx, &[id], 10).await })).await;

@@ -1,4 +1,4 @@
-//! What is secret: tokens that operators made, and secrets of drivers and keys.
+//! Conformance tests for static tokens and for encrypted driver and TSIG secrets.
 
 use super::Bench;
 use super::fixtures::{at, pool};
@@ -10,7 +10,7 @@ use crate::store::value::args;
 use crate::store::vault::KEY_LENGTH;
 use crate::store::{Store, Vault};
 
-/// A token is found by its hash until it ends; its name is given once.
+/// A token is found by its hash until it expires, and its name is unique.
 pub async fn a_static_token_is_found_by_its_hash(bench: Bench) {
     let token = |name: &str, expires_at| StaticToken {
         id: StaticTokenId::random(),
@@ -44,14 +44,14 @@ pub async fn a_static_token_is_found_by_its_hash(bench: Bench) {
     assert_eq!(find(first, 9).await, None);
 }
 
-/// Everything that is kept of the secrets, as it stands in the tables.
-async fn kept(store: &Store) -> Vec<String> {
+/// Returns the raw contents of the columns that hold secrets.
+async fn stored(store: &Store) -> Vec<String> {
     let sql = "SELECT options AS text FROM pool_targets UNION ALL SELECT secret AS text FROM tsig_keys ORDER BY text";
     let rows = store.read(|tx| Box::pin(async move { tx.rows(sql, args![]).await })).await.unwrap();
     rows.into_iter().map(|mut row| row.text("text").unwrap()).collect()
 }
 
-/// Secrets that were kept plain are read, sealed later, and sealed again with a new key; nothing else changes.
+/// Plaintext secrets stay readable, can be encrypted later and survive key rotation, without changing the pool version.
 pub async fn secrets_are_sealed_and_keys_exchanged(bench: Bench) {
     let mut one = pool("one");
     one.targets[0].options.insert("api_token".to_owned(), "hunter2".to_owned());
@@ -61,8 +61,8 @@ pub async fn secrets_are_sealed_and_keys_exchanged(bench: Bench) {
                VALUES ($1, 'k', 'hmac-sha256', 'hunter2', 'POOL', $2, 1, $3)";
     let id = one.id;
     bench.write(|tx| Box::pin(async move { tx.run(sql, args![key, id, at(1)]).await })).await;
-    let shown = |kept: Vec<String>| kept.iter().filter(|text| text.contains("hunter2")).count();
-    assert_eq!(shown(kept(&bench.store).await), 2);
+    let shown = |stored: Vec<String>| stored.iter().filter(|text| text.contains("hunter2")).count();
+    assert_eq!(shown(stored(&bench.store).await), 2);
 
     let name = |name: &str, octet| (name.to_owned(), [octet; KEY_LENGTH]);
     let keyed = |keys: Vec<(String, [u8; KEY_LENGTH])>| bench.store.clone().with_vault(Vault::new(keys));
@@ -78,21 +78,21 @@ pub async fn secrets_are_sealed_and_keys_exchanged(bench: Bench) {
         let store = keyed(keys);
         if last {
             let read = store.read(|tx| Box::pin(pools::get(tx, id))).await.unwrap().unwrap();
-            assert_ne!(read.targets[0].options["api_token"], "hunter2", "no key, and it opens");
-            let (before, unread) = (kept(&store).await, &read);
+            assert_ne!(read.targets[0].options["api_token"], "hunter2", "decrypted without a key");
+            let (before, unread) = (stored(&store).await, &read);
             store.transact(|tx| Box::pin(pools::put(tx, unread, at(3)))).await.unwrap();
-            assert_eq!(kept(&store).await, before, "what cannot be read is kept as it is");
+            assert_eq!(stored(&store).await, before, "an unreadable secret is written back unchanged");
             let shown = store.read(|tx| Box::pin(tsig_keys::shown(tx, key))).await.unwrap().unwrap();
             assert_ne!(shown.secret.reveal(), "hunter2");
             let all = store.read(|tx| Box::pin(tsig_keys::all(tx, 10))).await.unwrap();
-            assert!(all.is_empty(), "what cannot be read is no reason to read nothing: {all:?}");
+            assert!(all.is_empty(), "unreadable keys are skipped: {all:?}");
             continue;
         }
         let read = store.read(|tx| Box::pin(pools::get(tx, id))).await.unwrap().unwrap();
         assert_eq!(read.targets, one.targets);
         assert_eq!(store.transact(|tx| Box::pin(secrets::seal_all(tx))).await.unwrap(), expected);
-        assert_eq!(shown(kept(&store).await), 0);
+        assert_eq!(shown(stored(&store).await), 0);
         let again = store.transact(|tx| Box::pin(pools::put(tx, written, at(2)))).await.unwrap();
-        assert_eq!(again.version, read.version, "what is sealed has not changed");
+        assert_eq!(again.version, read.version, "encryption is not a change to the pool");
     }
 }

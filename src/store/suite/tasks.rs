@@ -1,4 +1,4 @@
-//! Imports and exports, and pools by pages.
+//! Conformance tests for import and export jobs, hidden zones and pool pagination.
 
 use super::Bench;
 use super::fixtures::{at, first, of, pool, project, set, zone};
@@ -25,7 +25,7 @@ fn task(kind: TaskKind, owner: &str, micros: i64) -> Task {
     }
 }
 
-/// Jobs are seen by their project and kind, filtered and in order.
+/// Jobs are listed by project and kind, filtered and in order.
 pub async fn jobs_are_seen_by_their_project(bench: Bench) {
     let zone = ZoneId::random();
     let (a, b) = (task(TaskKind::Import, "p1", 1), task(TaskKind::Import, "p1", 2));
@@ -60,7 +60,7 @@ pub async fn jobs_are_seen_by_their_project(bench: Bench) {
     assert!(!bench.write(|tx| Box::pin(tasks::delete(tx, a.id))).await);
 }
 
-/// A pending job has one holder at a time; the last holder's word counts, once.
+/// A pending job has one lease at a time. Only the latest lease can finish it, and only once.
 pub async fn a_job_is_held_by_one(bench: Bench) {
     let (job, later) = (&task(TaskKind::Import, "p1", 5), &task(TaskKind::Export, "p1", 9));
     for one in [job, later] {
@@ -75,7 +75,7 @@ pub async fn a_job_is_held_by_one(bench: Bench) {
     assert_eq!((&held.task, held.body.as_str(), held.hold), (job, "what", 1));
     assert!(hold(19, 30).await.is_none());
     assert_eq!(free(19).await, [later.id]);
-    // The clock was set back since.
+    // A lease too far in the future means that the clock was set back.
     let minute = 60_000_000;
     assert_eq!(hold(20 + 2 * minute, 30 + 2 * minute).await.unwrap().hold, 2);
     assert_eq!(free(30 + minute).await, [later.id]);
@@ -90,7 +90,7 @@ pub async fn a_job_is_held_by_one(bench: Bench) {
     };
     let finish =
         async |number| bench.write(|tx| Box::pin(tasks::finish(tx, job.id, number, outcome, at(25)))).await;
-    assert!(finish(2).await.is_none(), "overtaken");
+    assert!(finish(2).await.is_none(), "the lease is superseded");
     let done = finish(3).await.unwrap();
     let expected = Task {
         status: TaskStatus::Complete,
@@ -101,13 +101,13 @@ pub async fn a_job_is_held_by_one(bench: Bench) {
         ..job.clone()
     };
     assert_eq!(done, expected);
-    assert!(finish(3).await.is_none(), "once");
+    assert!(finish(3).await.is_none(), "a job finishes once");
     assert!(hold(99, 100).await.is_none());
     assert_eq!(free(99).await, [later.id]);
 }
 
-/// A zone that is written piece by piece is nowhere to be seen, and its name is free, until it is shown whole; pieces of an
-/// overtaken holder are refused.
+/// A hidden zone is invisible and does not reserve its name until it is revealed. A superseded lease cannot save
+/// progress.
 pub async fn a_hidden_zone_is_shown_whole_or_not_at_all(bench: Bench) {
     let job = &task(TaskKind::Import, "p1", 1);
     bench.write(|tx| Box::pin(tasks::insert(tx, job, "what"))).await;
@@ -120,17 +120,17 @@ pub async fn a_hidden_zone_is_shown_whole_or_not_at_all(bench: Bench) {
     assert_eq!((hold(10, 20).await.progress, proceed(1, 7).await), (0, true));
     let second = hold(100, 110).await;
     assert_eq!((second.hold, second.progress), (2, 7));
-    assert!(!proceed(1, 9).await, "overtaken");
+    assert!(!proceed(1, 9).await, "the lease is superseded");
     let hold_on =
         async |number, until| bench.write(|tx| Box::pin(tasks::hold_on(tx, job.id, number, at(until)))).await;
     assert_eq!((hold_on(1, 500).await, hold_on(2, 50).await), (false, true));
     assert_eq!(bench.read(|tx| Box::pin(tasks::free(tx, at(50), 10))).await, [job.id]);
     assert!(proceed(2, 8).await);
 
-    let (shown, given_up) = (&zone("one.example."), &zone("two.example."));
+    let (shown, abandoned) = (&zone("one.example."), &zone("two.example."));
     let www = &set(shown, "www.one.example.", RecordType::A, &["192.0.2.1"]);
     let position = bench.read(|tx| Box::pin(super::published_since(tx, 0, 100))).await.len();
-    for one in [shown, given_up] {
+    for one in [shown, abandoned] {
         bench.write(|tx| Box::pin(zones::hide(tx, one, at(5)))).await;
     }
     bench.write(|tx| Box::pin(recordsets::insert(tx, www))).await;
@@ -143,7 +143,7 @@ pub async fn a_hidden_zone_is_shown_whole_or_not_at_all(bench: Bench) {
         bench.read(|tx| Box::pin(zones::purgeable(tx, at(1000), &[Shard::FIRST..=Shard::LAST], 10))).await
     };
     assert_eq!(gone().await, []);
-    // Its name is free meanwhile, and whoever comes first has it.
+    // The name is still unreserved, so another zone can take it first.
     let other = &zone("one.example.");
     bench.write(|tx| Box::pin(zones::insert(tx, other, at(6)))).await;
     let refused: Result<(), StoreError> =
@@ -158,14 +158,17 @@ pub async fn a_hidden_zone_is_shown_whole_or_not_at_all(bench: Bench) {
     let again: Result<(), StoreError> =
         bench.store.transact(|tx| Box::pin(zones::reveal(tx, shown, at(9)))).await;
     assert!(matches!(again, Err(StoreError::Retry { .. })), "{again:?}");
-    for one in [shown, given_up] {
+    for one in [shown, abandoned] {
         bench.write(|tx| Box::pin(zones::discard(tx, one.id, at(10)))).await;
     }
-    assert!(gone().await.contains(&given_up.id));
-    assert!(bench.read(|tx| Box::pin(zones::get_any(tx, shown.id))).await.is_some(), "it is no hidden one");
+    assert!(gone().await.contains(&abandoned.id));
+    assert!(
+        bench.read(|tx| Box::pin(zones::get_any(tx, shown.id))).await.is_some(),
+        "a revealed zone is not discarded"
+    );
 }
 
-/// Pools come by pages with all their parts.
+/// Pools are paginated with all their parts.
 pub async fn pools_come_by_pages(bench: Bench) {
     let mut all = Vec::new();
     for (text, micros) in [("b", 1), ("c", 2), ("a", 3)] {

@@ -1,4 +1,4 @@
-//! Transactions: all or nothing, one after the other, one state for a reader.
+//! Conformance tests for transactions: atomicity, isolation and retries.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -21,36 +21,36 @@ async fn exists(store: &Store, id: ZoneId) -> bool {
     store.read(|tx| Box::pin(zones::get_any(tx, id))).await.unwrap().is_some()
 }
 
-/// What is committed is there for whoever begins afterwards.
+/// A commit is visible to transactions that begin later.
 pub async fn a_commit_is_seen_by_later_readers(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await.unwrap();
     assert!(exists(&bench.store, zone.id).await);
 }
 
-/// Whoever comes next need not wait until a commit is on the disk, and sees it.
+/// The next writer can proceed, and sees a commit, before that commit is durable.
 pub async fn the_next_may_write_before_a_commit_is_kept(bench: Bench) {
     let (one, other) = (zone("example.org."), zone("example.net."));
     let mut tx = bench.store.begin(Mode::Write).await.unwrap();
     zones::insert(&mut *tx, &one, at(1)).await.unwrap();
-    let kept = tx.commit_soon().await.unwrap();
+    let wait_durable = tx.commit_soon().await.unwrap();
     create(&bench.store, &other).await.unwrap();
     assert!(exists(&bench.store, one.id).await);
-    kept(Box::new(())).await.unwrap();
+    wait_durable(Box::new(())).await.unwrap();
 }
 
-/// A turn ends with the work it was for, whatever came of that.
+/// `transact_within` drops its guard on both success and failure.
 pub async fn a_turn_ends_with_its_work(bench: Bench) {
-    let (zone, turn) = (&zone("example.org."), Arc::new(()));
-    for is_there in [false, true] {
+    let (zone, guard) = (&zone("example.org."), Arc::new(()));
+    for is_duplicate in [false, true] {
         let done =
-            bench.store.transact_within(Arc::clone(&turn), |tx| Box::pin(zones::insert(tx, zone, at(1))));
-        assert_eq!(done.await.is_err(), is_there);
-        assert_eq!(Arc::strong_count(&turn), 1);
+            bench.store.transact_within(Arc::clone(&guard), |tx| Box::pin(zones::insert(tx, zone, at(1))));
+        assert_eq!(done.await.is_err(), is_duplicate);
+        assert_eq!(Arc::strong_count(&guard), 1);
     }
 }
 
-/// An error of the closure undoes what it did.
+/// An error from the closure rolls the transaction back.
 pub async fn an_error_rolls_back(bench: Bench) {
     let zone = &zone("example.org.");
     let refused = bench
@@ -66,7 +66,7 @@ pub async fn an_error_rolls_back(bench: Bench) {
     assert!(!exists(&bench.store, zone.id).await);
 }
 
-/// A transaction that nobody ends undoes itself, and the next one is not held up.
+/// A dropped transaction rolls back and does not block the next one.
 pub async fn a_dropped_transaction_leaves_no_trace(bench: Bench) {
     let one = zone("example.org.");
     let mut tx = bench.store.begin(Mode::Write).await.unwrap();
@@ -76,7 +76,7 @@ pub async fn a_dropped_transaction_leaves_no_trace(bench: Bench) {
     create(&bench.store, &zone("example.net.")).await.unwrap();
 }
 
-/// A caller may go away in the middle of a statement.
+/// Cancelling a statement in flight rolls back cleanly.
 pub async fn a_dropped_statement_leaves_no_trace(bench: Bench) {
     for _ in 0..50 {
         let one = zone("example.org.");
@@ -88,7 +88,7 @@ pub async fn a_dropped_statement_leaves_no_trace(bench: Bench) {
     create(&bench.store, &zone("example.net.")).await.unwrap();
 }
 
-/// After a failure the transaction takes nothing more, even if its owner goes on.
+/// After an error, a transaction rejects further statements and the commit.
 pub async fn a_failed_transaction_cannot_be_committed(bench: Bench) {
     let (one, other) = (zone("example.org."), zone("example.net."));
     let mut tx = bench.store.begin(Mode::Write).await.unwrap();
@@ -99,7 +99,7 @@ pub async fn a_failed_transaction_cannot_be_committed(bench: Bench) {
     assert!(!exists(&bench.store, one.id).await && !exists(&bench.store, other.id).await);
 }
 
-/// A reader sees the state of its first statement to its end, while others write.
+/// A reader keeps the snapshot of its first statement while others write.
 pub async fn a_reader_sees_one_state(bench: Bench) {
     let (one, other) = (zone("example.org."), zone("example.net."));
     create(&bench.store, &one).await.unwrap();
@@ -111,7 +111,7 @@ pub async fn a_reader_sees_one_state(bench: Bench) {
     assert!(exists(&bench.store, other.id).await);
 }
 
-/// A reading transaction refuses to write.
+/// A read transaction rejects writes.
 pub async fn a_reader_cannot_write(bench: Bench) {
     let zone = &zone("example.org.");
     let refused = bench.store.read(|tx| Box::pin(zones::insert(tx, zone, at(1)))).await;
@@ -119,7 +119,7 @@ pub async fn a_reader_cannot_write(bench: Bench) {
     assert!(!exists(&bench.store, zone.id).await);
 }
 
-/// A violated constraint is told by the name that every engine has for it.
+/// A unique violation reports the engine-independent constraint name.
 pub async fn a_taken_key_is_named(bench: Bench) {
     let (one, other) = (zone("example.org."), zone("EXAMPLE.org."));
     create(&bench.store, &one).await.unwrap();
@@ -129,14 +129,14 @@ pub async fn a_taken_key_is_named(bench: Bench) {
     assert!(again.unwrap_err().is_unique("zones_id"));
 }
 
-/// A row that needs another is refused without it.
+/// A foreign key violation is reported as `StoreError::Reference`.
 pub async fn a_missing_reference_is_told(bench: Bench) {
     let orphan = &set(&zone("example.org."), "www.example.org.", RecordType::A, &["192.0.2.1"]);
     let refused = bench.store.transact(|tx| Box::pin(recordsets::insert(tx, orphan))).await;
     assert_eq!(refused, Err(StoreError::Reference));
 }
 
-/// Writers that read before they write do not overwrite each other.
+/// Concurrent read-modify-write transactions lose no updates.
 pub async fn concurrent_writers_lose_nothing(bench: Bench) {
     let one = zone("example.org.");
     create(&bench.store, &one).await.unwrap();
@@ -161,7 +161,7 @@ pub async fn concurrent_writers_lose_nothing(bench: Bench) {
     assert_eq!((zone.record_count, zone.version), (200, 201));
 }
 
-/// A collision undoes the attempt and runs the closure again.
+/// A conflict rolls back the attempt and reruns the closure.
 pub async fn a_collision_runs_the_whole_again(bench: Bench) {
     let (one, attempts) = (&zone("example.org."), &AtomicU32::new(0));
     bench
@@ -178,7 +178,7 @@ pub async fn a_collision_runs_the_whole_again(bench: Bench) {
     assert!(exists(&bench.store, one.id).await);
 }
 
-/// Who collides for ever is told so in the end.
+/// A persistent conflict is eventually returned to the caller.
 pub async fn collisions_without_end_are_given_up(bench: Bench) {
     let missing = &zone("example.org.");
     let refused = bench
@@ -188,14 +188,14 @@ pub async fn collisions_without_end_are_given_up(bench: Bench) {
     assert!(refused.as_ref().is_err_and(StoreError::is_retry), "{refused:?}");
 }
 
-/// A database opened anew has what was committed, and nothing else.
+/// A reopened database contains exactly the committed data.
 pub async fn what_was_committed_outlives_the_store(bench: Bench) {
     let (one, other) = (zone("example.org."), zone("example.net."));
     create(&bench.store, &one).await.unwrap();
     let mut tx = bench.store.begin(Mode::Write).await.unwrap();
     zones::insert(&mut *tx, &other, at(1)).await.unwrap();
     drop(tx);
-    let Some(again) = bench.again().await else { return };
+    let Some(again) = bench.reopen().await else { return };
     assert!(exists(&again, one.id).await && !exists(&again, other.id).await);
     assert_eq!(again.schema_version().await.unwrap(), Some(Store::latest_version()));
 }

@@ -1,4 +1,4 @@
-//! Published versions.
+//! Conformance tests for reading the published version of a zone.
 
 use super::Bench;
 use super::fixtures::{at, line, name, set, ttl, zone};
@@ -13,7 +13,7 @@ use crate::store::repo::recordsets::Place;
 use crate::store::repo::{journal, recordsets, versions, zones};
 use crate::store::{Mode, StoreError, Tx};
 
-/// All sets of a transfer, as lines in order.
+/// Reads the rest of a transfer as sorted lines of text.
 async fn drain(tx: &mut dyn Tx, transfer: &mut Transfer, limit: u32) -> Result<Vec<String>, StoreError> {
     let mut lines = Vec::new();
     loop {
@@ -22,11 +22,11 @@ async fn drain(tx: &mut dyn Tx, transfer: &mut Transfer, limit: u32) -> Result<V
             lines.sort();
             return Ok(lines);
         }
-        lines.extend(page.iter().map(told));
+        lines.extend(page.iter().map(to_text));
     }
 }
 
-fn told(set: &PublishedSet) -> String {
+fn to_text(set: &PublishedSet) -> String {
     format!("{} {} {} {}", set.name, set.ttl, set.kind, set.records.join(","))
 }
 
@@ -41,7 +41,7 @@ async fn published(bench: &Bench, zone: ZoneId, limit: u32) -> Vec<String> {
         .await
 }
 
-/// A published zone with SOA, `a`, `b` and `c`, and one recordset without records.
+/// Creates a published zone with an SOA, the names `a`, `b` and `c`, and one empty recordset.
 async fn created(bench: &Bench) -> Zone {
     let zone = zone("example.org.");
     let soa = set(&zone, "example.org.", RecordType::Soa, &["ns1. a. 100 1 2 3 4"]);
@@ -61,7 +61,7 @@ async fn created(bench: &Bench) -> Zone {
     zone
 }
 
-/// One accepted change, as central writes it: the row, the line, the zone. `None` removes the set.
+/// Applies one change as central does, to the recordset, the journal and the zone. `None` deletes the recordset.
 async fn change(bench: &Bench, zone: &Zone, owner: &str, records: Option<&str>) {
     bench
         .write(|tx| {
@@ -121,7 +121,7 @@ async fn many_changes(bench: &Bench, zone: &Zone) {
 const ORIGINAL: [&str; 3] =
     ["a.example.org. 3600 A 192.0.2.1", "b.example.org. 3600 A 192.0.2.1", "c.example.org. 3600 A 192.0.2.1"];
 
-/// Sets changed, added, removed and made again since the publish show as they were, on pages of any size.
+/// Unpublished updates, inserts, deletes and re-creations are undone, for any page size.
 pub async fn changes_after_the_publish_are_undone(bench: Bench) {
     let zone = created(&bench).await;
     assert_eq!(published(&bench, zone.id, 100).await, ORIGINAL);
@@ -131,7 +131,7 @@ pub async fn changes_after_the_publish_are_undone(bench: Bench) {
     }
 }
 
-/// What a zone was at a generation comes by pages of any size, each read by itself, until the journal is trimmed.
+/// A past generation can be read in separate transactions with any page size, until the journal is trimmed.
 pub async fn a_past_state_comes_by_pages(bench: Bench) {
     let zone = created(&bench).await;
     let at_first = zone.progress.generation;
@@ -139,11 +139,11 @@ pub async fn a_past_state_comes_by_pages(bench: Bench) {
     let read = async |limit| {
         let (mut lines, mut after) = (Vec::new(), None);
         loop {
-            let place = after.as_ref().map(|(name, kind)| Place::of(name, *kind));
+            let cursor = after.as_ref().map(|(name, kind)| Place::of(name, *kind));
             let page = bench.read(|tx| {
                 Box::pin(async move {
                     let zone = zones::get_any(tx, zone.id).await?.unwrap();
-                    recordsets::page_at(tx, &zone, at_first, place.as_ref(), limit).await
+                    recordsets::page_at(tx, &zone, at_first, cursor.as_ref(), limit).await
                 })
             });
             let page = page.await?;
@@ -155,7 +155,7 @@ pub async fn a_past_state_comes_by_pages(bench: Bench) {
             }
         }
     };
-    // A recordset without records is as good as none.
+    // Ignore empty recordsets.
     let shown = async |limit| {
         let mut lines = read(limit).await.unwrap();
         lines.retain(|line| !line.contains("records: []"));
@@ -168,7 +168,7 @@ pub async fn a_past_state_comes_by_pages(bench: Bench) {
         assert_eq!(shown(limit).await, before, "{limit}");
     }
     publish(&bench, &zone).await;
-    // DNS cannot tell what changed with the default TTL, the journal can.
+    // A new default TTL rules out IXFR, but the history stays readable.
     bench
         .write(|tx| {
             Box::pin(async move {
@@ -184,26 +184,26 @@ pub async fn a_past_state_comes_by_pages(bench: Bench) {
     assert_eq!(read(100).await, None);
 }
 
-/// Once they are published, changes show, and later ones do not.
+/// Published changes appear in transfers, and later ones do not.
 pub async fn a_publish_shows_them(bench: Bench) {
     let zone = created(&bench).await;
     many_changes(&bench, &zone).await;
     publish(&bench, &zone).await;
     change(&bench, &zone, "late.example.org.", Some("192.0.2.200")).await;
     for limit in [1, 2, 100] {
-        let wanted = [
+        let expected = [
             "a.example.org. 3600 A 192.0.2.8",
             "c.example.org. 3600 A 192.0.2.9",
             "empty.example.org. 3600 A 192.0.2.5",
             "new.example.org. 3600 A 192.0.2.3",
         ];
-        assert_eq!(published(&bench, zone.id, limit).await, wanted, "{limit}");
+        assert_eq!(published(&bench, zone.id, limit).await, expected, "{limit}");
     }
     let header = bench.read(|tx| Box::pin(published::published_zone(tx, zone.id))).await.unwrap();
     assert_eq!((header.serial, header.generation), (Serial::new(101), Generation::new(10)));
 }
 
-/// A new default TTL shows with the next publish, in sets that have none of their own.
+/// A new default TTL takes effect at the next publish, for recordsets without their own TTL.
 pub async fn the_default_ttl_is_that_of_the_publish(bench: Bench) {
     let zone = created(&bench).await;
     let own =
@@ -230,11 +230,11 @@ pub async fn the_default_ttl_is_that_of_the_publish(bench: Bench) {
     assert_eq!(published(&bench, zone.id, 100).await, with_own(" 60 "));
 }
 
-/// The SOA set is in the head of the transfer, not in its pages; a zone that is not there has no transfer.
+/// The SOA is in the transfer header, not in its pages. A missing or deleted zone has no transfer.
 pub async fn the_soa_comes_apart(bench: Bench) {
     let zone = created(&bench).await;
     let transfer = bench.read(|tx| Box::pin(published::open(tx, zone.id))).await.unwrap();
-    let soa = transfer.soa.as_ref().map(told);
+    let soa = transfer.soa.as_ref().map(to_text);
     assert_eq!(soa.as_deref(), Some("example.org. 3600 SOA ns1. a. 100 1 2 3 4"));
     assert_eq!((transfer.zone.serial, transfer.zone.ttl), (zone.serial, zone.ttl));
     assert!(bench.read(|tx| Box::pin(published::open(tx, ZoneId::random()))).await.is_none());
@@ -242,7 +242,7 @@ pub async fn the_soa_comes_apart(bench: Bench) {
     assert!(bench.read(|tx| Box::pin(published::open(tx, zone.id))).await.is_none());
 }
 
-/// What others write and publish during a transfer is not in it.
+/// A transfer does not see concurrent writes and publishes.
 pub async fn a_transfer_is_of_one_state(bench: Bench) {
     let zone = created(&bench).await;
     let mut tx = bench.store.begin(Mode::Read).await.unwrap();
@@ -250,13 +250,13 @@ pub async fn a_transfer_is_of_one_state(bench: Bench) {
     let first = published::next_page(&mut *tx, &mut transfer, 2).await.unwrap();
     many_changes(&bench, &zone).await;
     publish(&bench, &zone).await;
-    let mut lines: Vec<_> = first.iter().map(told).collect();
+    let mut lines: Vec<_> = first.iter().map(to_text).collect();
     lines.extend(drain(&mut *tx, &mut transfer, 1).await.unwrap());
     lines.sort();
     assert_eq!(lines, ORIGINAL);
 }
 
-/// A name finds the zone of each pool that has it, and tells if it is being deleted.
+/// A name resolves to one zone per pool, and a zone being deleted is withheld.
 pub async fn names_find_their_zones(bench: Bench) {
     let one = created(&bench).await;
     let elsewhere = &Zone {
@@ -274,7 +274,7 @@ pub async fn names_find_their_zones(bench: Bench) {
     assert!(bench.read(|tx| Box::pin(async { published::find(tx, &name("org.")).await })).await.is_empty());
 }
 
-/// Small zones without news come together, whole or not at all; the others are left out.
+/// Small, fully published zones are loaded in a batch, each completely or not at all.
 pub async fn small_zones_come_together(bench: Bench) {
     let (mut zones_made, mut sets) = (Vec::new(), Vec::new());
     for n in 0..10 {
@@ -302,17 +302,17 @@ pub async fn small_zones_come_together(bench: Bench) {
         .await;
     let ids: Vec<ZoneId> = zones_made.iter().map(|zone| zone.id).collect();
     let ids = ids.as_slice();
-    let look = async |most| bench.read(|tx| Box::pin(published::small(tx, ids, most))).await;
-    for (zone, mut sets) in look(4).await {
+    let load = async |max_sets| bench.read(|tx| Box::pin(published::small(tx, ids, max_sets))).await;
+    for (zone, mut sets) in load(4).await {
         sets.sort_by_key(|set| set.kind.to_string());
         let origin = zone.name.to_string();
-        let wanted =
+        let expected =
             [format!("w.{origin} 3600 A 192.0.2.1"), format!("{origin} 3600 SOA ns1. a. 100 1 2 3 4")];
-        assert_eq!(sets.iter().map(told).collect::<Vec<_>>(), wanted);
+        assert_eq!(sets.iter().map(to_text).collect::<Vec<_>>(), expected);
     }
-    assert!(look(2).await.is_empty());
-    let some = look(3).await;
-    assert!((3..7).contains(&some.len()), "twelve rows are of four zones at most: {}", some.len());
+    assert!(load(2).await.is_empty());
+    let some = load(3).await;
+    assert!((3..7).contains(&some.len()), "12 rows cover at most 4 zones: {}", some.len());
     assert!(some.iter().all(|(_, sets)| sets.len() == 2));
     assert!(bench.read(|tx| Box::pin(published::small(tx, &[], 10))).await.is_empty());
 }

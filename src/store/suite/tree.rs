@@ -1,4 +1,4 @@
-//! Zones above and below a name.
+//! Conformance tests for ancestor and descendant zones.
 
 use std::collections::BTreeSet;
 
@@ -21,11 +21,11 @@ async fn insert(bench: &Bench, all: &[Zone]) {
         .await;
 }
 
-fn told(zones: &[Zone]) -> Vec<&str> {
+fn names(zones: &[Zone]) -> Vec<&str> {
     zones.iter().map(|z| z.name.as_str()).collect()
 }
 
-/// The zones above a name, across pools, without the name itself.
+/// Ancestors span all pools and exclude the name itself.
 pub async fn ancestors_are_nearest_first(bench: Bench) {
     let elsewhere = Zone { pool_id: PoolId::random(), created_at: at(2), ..zone("example.org.") };
     let all =
@@ -34,16 +34,16 @@ pub async fn ancestors_are_nearest_first(bench: Bench) {
     insert(&bench, &[elsewhere]).await;
     let found =
         bench.read(|tx| Box::pin(async { zones::ancestors(tx, &name("A.B.example.ORG.")).await })).await;
-    assert_eq!(told(&found), ["b.example.org.", "Example.org.", "example.org."]);
+    assert_eq!(names(&found), ["b.example.org.", "Example.org.", "example.org."]);
     let none = bench.read(|tx| Box::pin(async { zones::ancestors(tx, &name("example.com.")).await })).await;
     assert!(none.is_empty());
 }
 
-/// Below means below a dot that separates labels.
+/// Descendants are matched at label boundaries only.
 pub async fn descendants_end_at_label_borders(bench: Bench) {
     let all = ["example.org.", "a.example.org.", "B.a.Example.ORG.", "notexample.org.", "dot\\.example.org."];
     insert(&bench, &all.map(zone)).await;
-    for (above, wanted) in [
+    for (above, expected) in [
         ("example.org.", vec!["a.example.org.", "B.a.Example.ORG."]),
         ("a.EXAMPLE.org.", vec!["B.a.Example.ORG."]),
         ("b.a.example.org.", vec![]),
@@ -59,13 +59,13 @@ pub async fn descendants_end_at_label_borders(bench: Bench) {
         ),
     ] {
         let found = bench.read(|tx| Box::pin(async { zones::descendants(tx, &name(above), 10).await })).await;
-        assert_eq!(BTreeSet::from_iter(told(&found)), BTreeSet::from_iter(wanted), "{above}");
+        assert_eq!(BTreeSet::from_iter(names(&found)), BTreeSet::from_iter(expected), "{above}");
     }
     let some = bench.read(|tx| Box::pin(async { zones::descendants(tx, &name("org."), 2).await })).await;
     assert_eq!(some.len(), 2);
 }
 
-/// Many descendants, and many names that only look like one, are gone through completely.
+/// The scan covers several batches of descendants and skips lookalike names.
 pub async fn descendants_are_found_beyond_a_batch(bench: Bench) {
     let mut all: Vec<_> = (0..250).map(|n| zone(&format!("z{n:03}.example.org."))).collect();
     all.extend((0..250).map(|n| zone(&format!("z{n:03}\\.example.org."))));
@@ -76,7 +76,7 @@ pub async fn descendants_are_found_beyond_a_batch(bench: Bench) {
     assert!(found.iter().all(|z| z.name.is_below(above)));
 }
 
-/// Children belong to the parent they were given last.
+/// Children are counted under their most recent parent.
 pub async fn children_are_counted_and_moved(bench: Bench) {
     let (old, new) = (zone("org.example."), zone("x.org.example."));
     let children: Vec<_> = ["a.x.org.example.", "b.x.org.example."]

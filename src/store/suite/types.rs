@@ -1,4 +1,4 @@
-//! Values, arguments and the schema.
+//! Conformance tests for values, placeholders and migrations.
 
 use uuid::Uuid;
 
@@ -19,7 +19,7 @@ async fn stored(bench: &Bench, number: i64, text: Option<&str>) -> Row {
     row
 }
 
-/// Numbers to both ends, every kind of text, ids, octets and NULL survive.
+/// Extreme integers, special characters, ids and NULL round-trip.
 pub async fn values_come_back_as_they_went_in(bench: Bench) {
     for number in [0, -1, 1, i64::MIN, i64::MAX] {
         let mut row = stored(&bench, number, None).await;
@@ -31,14 +31,14 @@ pub async fn values_come_back_as_they_went_in(bench: Bench) {
     }
 }
 
-/// `$n` means the n-th argument wherever and however often it stands.
+/// `$n` refers to the n-th argument, regardless of where and how often it appears.
 pub async fn arguments_go_by_number(bench: Bench) {
     let mut row = stored(&bench, 42, Some("both")).await;
     assert_eq!((row.text("body").unwrap(), row.text("project_id").unwrap()), ("both".into(), "both".into()));
     assert_eq!((row.int("progress").unwrap(), row.int("created_at").unwrap()), (42, 42));
 }
 
-/// A getter of another type, of a missing column, or of NULL fails, and names the column.
+/// A getter fails with `Corrupt` on a wrong type, a missing column or an unexpected NULL.
 pub async fn wrong_types_are_told_not_guessed(bench: Bench) {
     let mut row = stored(&bench, 5, None).await;
     for error in [
@@ -51,7 +51,7 @@ pub async fn wrong_types_are_told_not_guessed(bench: Bench) {
     }
 }
 
-/// The schema has the newest version, and migrating it again leaves everything as it is.
+/// Migrating an up-to-date database changes nothing.
 pub async fn migrating_again_changes_nothing(bench: Bench) {
     assert_eq!(bench.store.schema_version().await.unwrap(), Some(Store::latest_version()));
     stored(&bench, 1, None).await;

@@ -1,4 +1,4 @@
-//! Zones: rows, visibility, filters.
+//! Conformance tests for zones: storage, visibility and filters.
 
 use std::collections::BTreeMap;
 
@@ -79,7 +79,7 @@ fn full() -> Zone {
     }
 }
 
-/// What is inserted is what is read.
+/// Every field of a zone round-trips.
 pub async fn every_field_comes_back(bench: Bench) {
     for one in [full(), zone("plain.example.org.")] {
         insert(&bench, &[&one]).await;
@@ -89,7 +89,7 @@ pub async fn every_field_comes_back(bench: Bench) {
     }
 }
 
-/// The same name, in whatever case, is refused in one pool and taken in another.
+/// Zone names are unique per pool, ignoring case.
 pub async fn a_name_is_taken_once_per_pool_without_case(bench: Bench) {
     let one = zone("example.org.");
     insert(&bench, &[&one]).await;
@@ -102,15 +102,15 @@ pub async fn a_name_is_taken_once_per_pool_without_case(bench: Bench) {
     assert_eq!(found.iter().map(|z| z.id).collect::<Vec<_>>(), [one.id, elsewhere.id]);
 }
 
-/// Owners, sharees and callers for all projects see a zone; `shared` tells of any share.
+/// A zone is visible to its owner, its share targets and all-projects callers. `shared` reflects any share.
 pub async fn who_sees_a_zone(bench: Bench) {
-    let (one, nobodys) = (zone("example.org."), Zone { project_id: None, ..zone("example.net.") });
-    insert(&bench, &[&one, &nobodys]).await;
+    let (one, unowned) = (zone("example.org."), Zone { project_id: None, ..zone("example.net.") });
+    insert(&bench, &[&one, &unowned]).await;
     assert_eq!(get(&bench, one.id, of("p1")).await.map(|z| z.shared), Some(false));
     assert!(get(&bench, one.id, of("p2")).await.is_none());
     assert!(get(&bench, one.id, Scope::Project(None)).await.is_none());
-    assert!(get(&bench, nobodys.id, Scope::Project(None)).await.is_some());
-    assert!(get(&bench, nobodys.id, of("p1")).await.is_none());
+    assert!(get(&bench, unowned.id, Scope::Project(None)).await.is_some());
+    assert!(get(&bench, unowned.id, of("p1")).await.is_none());
     share(&bench, &one, "p2").await;
     for scope in [of("p1"), of("p2"), Scope::AllProjects] {
         assert_eq!(get(&bench, one.id, scope).await.map(|z| z.shared), Some(true));
@@ -118,27 +118,27 @@ pub async fn who_sees_a_zone(bench: Bench) {
     assert!(get(&bench, one.id, of("p3")).await.is_none());
 }
 
-/// An update writes all that can change and counts the version.
+/// An update saves all mutable fields and increments the version.
 pub async fn an_update_writes_every_field_and_the_next_version(bench: Bench) {
     let old = zone("example.org.");
     insert(&bench, &[&old]).await;
     let (id, created_at, name) = (old.id, old.created_at, old.name.clone());
-    let wanted =
+    let expected =
         &Zone { id, created_at, name, kind: old.kind, version: 1, published_at: Some(at(7)), ..full() };
     let written = bench
         .write(|tx| {
             Box::pin(async move {
-                let mut zone = wanted.clone();
+                let mut zone = expected.clone();
                 zones::update(tx, &mut zone, at(8)).await?;
                 Ok(zone)
             })
         })
         .await;
-    assert_eq!(written, Zone { version: 2, updated_at: Some(at(8)), ..wanted.clone() });
+    assert_eq!(written, Zone { version: 2, updated_at: Some(at(8)), ..expected.clone() });
     assert_eq!(get(&bench, id, Scope::AllProjects).await, Some(written));
 }
 
-/// A zone that was changed since it was read is not overwritten.
+/// An update fails if the zone changed since it was read.
 pub async fn an_outdated_zone_is_not_written(bench: Bench) {
     let one = &zone("example.org.");
     insert(&bench, &[one]).await;
@@ -148,7 +148,7 @@ pub async fn an_outdated_zone_is_not_written(bench: Bench) {
     assert!(refused.unwrap_err().is_retry() && tx.commit().await.is_err());
 }
 
-/// A gone zone is nowhere to be seen, and its name can be had again.
+/// A deleted zone is invisible, and its name can be reused.
 pub async fn a_gone_zone_frees_its_name(bench: Bench) {
     let mut one = zone("example.org.");
     one.progress = one.progress.deleting();
@@ -172,7 +172,7 @@ pub async fn a_gone_zone_frees_its_name(bench: Bench) {
     assert!(refused.as_ref().is_err_and(StoreError::is_retry), "{refused:?}");
 }
 
-/// Counts are of one project, or of one pool.
+/// Zones are counted per project and per pool.
 pub async fn zones_are_counted_per_project_and_pool(bench: Bench) {
     let other = PoolId::random();
     let (a, b) = (zone("a.example."), Zone { pool_id: other, ..zone("b.example.") });
@@ -188,10 +188,10 @@ pub async fn zones_are_counted_per_project_and_pool(bench: Bench) {
     let d = Zone { pool_id: other, ..zone("d.example.") };
     insert(&bench, &[&d]).await;
     let (low, high) = (b.id.min(d.id), b.id.max(d.id));
-    for (after, limit, wanted) in
+    for (after, limit, expected) in
         [(None, 9, vec![low, high]), (None, 1, vec![low]), (Some(low), 9, vec![high])]
     {
-        assert_eq!(bench.read(|tx| Box::pin(zones::in_pool(tx, other, after, limit))).await, wanted);
+        assert_eq!(bench.read(|tx| Box::pin(zones::in_pool(tx, other, after, limit))).await, expected);
     }
 }
 
@@ -201,7 +201,7 @@ fn filter(set: impl FnOnce(&mut ZoneFilter)) -> ZoneFilter {
     filter
 }
 
-/// Each filter selects by its column, names without case; `*` stands for any run of characters.
+/// Each filter matches its own column. Names ignore case, and `*` is a wildcard.
 pub async fn filters_select(bench: Bench) {
     let a = Zone { description: Some("first".into()), ttl: ttl(300), ..zone("A.example.org.") };
     let b = Zone { kind: ZoneKind::Secondary, email: "b@example.net".into(), ..zone("b.example.org.") };
@@ -209,7 +209,7 @@ pub async fn filters_select(bench: Bench) {
     c.progress.status = Status::Active;
     insert(&bench, &[&a, &b, &c]).await;
     let text = |text: &str| Some(text.to_owned());
-    for (wanted, filter) in [
+    for (expected, filter) in [
         ("abc", ZoneFilter::default()),
         ("a", filter(|f| f.name = text("a.EXAMPLE.org."))),
         ("ab", filter(|f| f.name = text("*.Example.org."))),
@@ -228,14 +228,14 @@ pub async fn filters_select(bench: Bench) {
         ("a", filter(|f| f.ttl = text("30*"))),
         ("", filter(|f| f.ttl = text("many"))),
     ] {
-        let told = format!("{filter:?}");
+        let label = format!("{filter:?}");
         let found = names(&bench, Scope::AllProjects, filter).await;
         let initials: String = found.iter().map(|n| n[..1].to_lowercase()).collect();
-        assert_eq!(initials, wanted, "{told}");
+        assert_eq!(initials, expected, "{label}");
     }
 }
 
-/// What other pattern languages give a meaning stands for itself.
+/// LIKE and GLOB metacharacters other than `*` are literal.
 pub async fn only_the_star_is_a_wildcard(bench: Bench) {
     for (at, description) in
         ["50% off", "50x off", "a_b", "axb", "[ab]", "a", "who?", "whom", "back\\slash"].iter().enumerate()
@@ -243,7 +243,7 @@ pub async fn only_the_star_is_a_wildcard(bench: Bench) {
         let zone = Zone { description: Some((*description).into()), ..zone(&format!("{at}.example.")) };
         insert(&bench, &[&zone]).await;
     }
-    for (pattern, wanted) in [
+    for (pattern, expected) in [
         ("50%*", "0"),
         ("50% off", "0"),
         ("a_b*", "2"),
@@ -255,19 +255,19 @@ pub async fn only_the_star_is_a_wildcard(bench: Bench) {
     ] {
         let found = names(&bench, of("p1"), filter(|f| f.description = Some(pattern.into()))).await;
         let initials: String = found.iter().map(|n| &n[..1]).collect();
-        assert_eq!(initials, wanted, "{pattern}");
+        assert_eq!(initials, expected, "{pattern}");
     }
 }
 
-/// A filter beyond what the engine takes is an argument at fault, never a failure of the engine.
+/// An oversized filter matches nothing or fails with `StoreError::Argument`, never with another error.
 pub async fn a_filter_may_be_too_much(bench: Bench) {
     insert(&bench, &[&zone("a.example.")]).await;
     let (scope, page) = (&of("p1"), &first(100, ZoneSortKey::Name));
     for text in ["a".repeat(60_000), format!("*{}", "a".repeat(60_000)), "*a".repeat(30_000), "a\0".into()] {
         for name in [false, true] {
-            let wanted = &filter(|f| *(if name { &mut f.name } else { &mut f.email }) = Some(text.clone()));
+            let expected = &filter(|f| *(if name { &mut f.name } else { &mut f.email }) = Some(text.clone()));
             let found: Result<_, StoreError> =
-                bench.store.read(|tx| Box::pin(zones::find(tx, scope, wanted, page))).await;
+                bench.store.read(|tx| Box::pin(zones::find(tx, scope, expected, page))).await;
             match found {
                 Ok(found) => assert!(found.items.is_empty(), "{name} {text:.5}"),
                 Err(error) => assert!(matches!(error, StoreError::Argument { .. }), "{error}"),
@@ -276,7 +276,7 @@ pub async fn a_filter_may_be_too_much(bench: Bench) {
     }
 }
 
-/// A zone shared with several projects is one item in every list it is in.
+/// A zone shared with several projects appears once in each list.
 pub async fn a_shared_zone_is_listed_once(bench: Bench) {
     let (mine, shared) = (Zone { project_id: Some(project("p2")), ..zone("a.example.") }, zone("b.example."));
     insert(&bench, &[&mine, &shared, &zone("c.example.")]).await;

@@ -1,10 +1,12 @@
-//! Statements that travel together, and COMMIT behind them.
+//! Pipelines a batch of statements, optionally followed by COMMIT.
 //!
-//! Each is answered by itself, in order. After one has failed the database refuses those behind it, and takes COMMIT for
-//! ROLLBACK; so all of it happens or nothing does, as long as everything is sent.
+//! Responses arrive in order. After a statement fails, the server rejects the rest and treats COMMIT as ROLLBACK, so a
+//! batch is atomic as long as all of it is sent.
 //!
-//! Invariants: nothing is sent before every statement is known to the database and every value fits it; what must change a
-//! row fails in the database if it does not; whether a COMMIT arrived is never guessed.
+//! Invariants:
+//! - Nothing is sent until every statement is prepared and every argument is type-checked.
+//! - Row count requirements are enforced by the server.
+//! - A COMMIT with an unknown outcome is reported as unknown.
 
 use std::borrow::Cow;
 
@@ -20,10 +22,10 @@ use crate::store::error::StoreError;
 use crate::store::row::Row;
 use crate::store::value::Value;
 
-/// Statements longer than this insert many rows: they are not kept, since each is large and seldom comes again.
-const LONG: usize = 8 * 1024;
-/// Prepared statements kept by a connection.
-const STATEMENTS: usize = 256;
+/// Longer statements are multi-row inserts. They are large and rarely repeat, so they are not cached.
+const MAX_CACHED_SQL_LEN: usize = 8 * 1024;
+/// Prepared statements cached per connection.
+const STATEMENT_CACHE_SIZE: usize = 256;
 
 /// A statement with its arguments.
 #[derive(Debug)]
@@ -31,22 +33,22 @@ pub(super) struct Step {
     sql: Cow<'static, str>,
     args: Vec<Value>,
     has_rows: bool,
-    /// What it means if it changes fewer rows than it must.
+    /// The error to return if the statement changes too few rows.
     otherwise: Option<StoreError>,
 }
 
 impl Step {
-    /// Its rows are wanted.
+    /// A statement that returns rows.
     pub(super) const fn query(sql: Cow<'static, str>, args: Vec<Value>) -> Self {
         Self { sql, args, has_rows: true, otherwise: None }
     }
 
-    /// The number of rows that it changes is wanted.
+    /// A statement that returns the number of rows changed.
     pub(super) const fn execute(sql: Cow<'static, str>, args: Vec<Value>) -> Self {
         Self { sql, args, has_rows: false, otherwise: None }
     }
 
-    /// A division by zero is made of a change of fewer rows than there must be.
+    /// A deferred statement. With `must`, it is wrapped so that changing too few rows raises a division by zero.
     pub(super) fn later(sql: Cow<'static, str>, args: Vec<Value>, must: Option<Must>) -> Self {
         let sql = match &must {
             Some(Must { change, .. }) => {
@@ -58,18 +60,15 @@ impl Step {
         Self { sql, args, has_rows: false, otherwise: must.map(|must| must.otherwise) }
     }
 
-    /// True if it leaves no trace.
     pub(super) fn only_reads(&self) -> bool {
         self.sql.starts_with("SELECT")
     }
 }
 
-/// What came of a statement.
+/// The result of a statement.
 #[derive(Debug)]
 pub(super) enum Answer {
-    /// Rows were changed.
     Changed(u64),
-    /// Rows were found.
     Found(Vec<tokio_postgres::Row>),
 }
 
@@ -89,26 +88,25 @@ impl Answer {
     }
 }
 
-/// Why it did not work.
+/// The stage at which a batch failed.
 #[derive(Debug)]
 pub(super) enum Failed {
-    /// There is no transaction.
+    /// BEGIN failed, so there is no transaction.
     Begin(Error),
-    /// Nothing was sent.
+    /// Preparing failed. Nothing was sent.
     Prepare(Error),
-    /// Nothing was sent: the statement wants other values.
+    /// The arguments do not match the statement's parameters. Nothing was sent.
     Misfit(String),
-    /// The statement of this number failed.
+    /// The statement at this index failed.
     Step(usize, Error),
-    /// It is not known whether the transaction was committed.
+    /// The commit outcome is unknown.
     Unsettled(Error),
-    /// COMMIT was refused.
+    /// COMMIT failed.
     Commit(Error),
 }
 
 impl Failed {
-    /// What it means.
-    pub(super) fn read(self, steps: &[Step], mode: Mode) -> StoreError {
+    pub(super) fn into_store_error(self, steps: &[Step], mode: Mode) -> StoreError {
         match self {
             Self::Begin(error) | Self::Prepare(error) => failure::read(&error, mode),
             Self::Misfit(reason) => StoreError::Statement { reason },
@@ -130,41 +128,41 @@ impl Failed {
     }
 }
 
-/// A statement that can be sent.
+/// A prepared statement with type-checked arguments.
 pub(super) struct Prepared<'s> {
     statement: Statement,
     step: &'s Step,
 }
 
-/// Makes the statements known to the database, and sees to it that their values can be sent.
+/// Prepares the statements and type-checks their arguments.
 pub(super) async fn prepare<'s>(connection: &Object, steps: &'s [Step]) -> Result<Vec<Prepared<'s>>, Failed> {
-    let statements = try_join_all(steps.iter().map(|step| known(connection, &step.sql))).await;
+    let statements = try_join_all(steps.iter().map(|step| prepare_one(connection, &step.sql))).await;
     let statements = statements.map_err(Failed::Prepare)?;
     let prepared = steps.iter().zip(statements).map(|(step, statement)| {
-        let wanted = statement.params();
-        let fits =
-            wanted.len() == step.args.len() && step.args.iter().zip(wanted).all(|(value, ty)| value.fits(ty));
+        let expected = statement.params();
+        let fits = expected.len() == step.args.len()
+            && step.args.iter().zip(expected).all(|(value, ty)| value.fits(ty));
         if fits {
             Ok(Prepared { statement, step })
         } else {
-            Err(Failed::Misfit(format!("the statement wants {wanted:?}: {}", step.sql)))
+            Err(Failed::Misfit(format!("statement expects parameter types {expected:?}: {}", step.sql)))
         }
     });
     prepared.collect()
 }
 
-/// The statement, from the connection's cache if it was used before.
-async fn known(connection: &Object, sql: &str) -> Result<Statement, Error> {
-    if sql.len() > LONG {
+/// Prepares a statement, using the connection's cache.
+async fn prepare_one(connection: &Object, sql: &str) -> Result<Statement, Error> {
+    if sql.len() > MAX_CACHED_SQL_LEN {
         return connection.prepare(sql).await;
     }
-    if connection.statement_cache.size() >= STATEMENTS {
+    if connection.statement_cache.size() >= STATEMENT_CACHE_SIZE {
         connection.statement_cache.clear();
     }
     connection.prepare_cached(sql).await
 }
 
-/// Sends all of it, and waits for every answer.
+/// Sends all statements and waits for every response.
 pub(super) async fn run(connection: &Object, prepared: Vec<Prepared<'_>>) -> Result<Vec<Answer>, Failed> {
     let answers = join_all(send(connection, &prepared)).await;
     answers
@@ -174,15 +172,15 @@ pub(super) async fn run(connection: &Object, prepared: Vec<Prepared<'_>>) -> Res
         .collect()
 }
 
-/// Sends all of it and COMMIT.
+/// Sends all statements followed by COMMIT.
 pub(super) async fn commit(connection: &Object, prepared: Vec<Prepared<'_>>) -> Result<(), Failed> {
     let steps = join_all(send(connection, &prepared));
-    // Polled in this order, and so sent.
+    // `join` polls in argument order, so COMMIT is sent last.
     let (answers, committed) = join(steps, connection.batch_execute("COMMIT")).await;
     for (at, answer) in answers.into_iter().enumerate() {
         match answer {
             Ok(_) => {}
-            // The database said no: it took COMMIT for ROLLBACK.
+            // The server rejected the statement and treated COMMIT as ROLLBACK.
             Err(error) if error.as_db_error().is_some() => return Err(Failed::Step(at, error)),
             Err(error) => return Err(Failed::Unsettled(error)),
         }
@@ -190,7 +188,7 @@ pub(super) async fn commit(connection: &Object, prepared: Vec<Prepared<'_>>) -> 
     committed.map_err(Failed::Commit)
 }
 
-/// Futures that send their statements when they are polled first.
+/// Returns futures that each send their statement when first polled.
 fn send<'c>(
     connection: &'c Object,
     prepared: &'c [Prepared<'_>],

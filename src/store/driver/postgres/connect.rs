@@ -1,7 +1,8 @@
-//! Opens connections, and has the settings of their sessions.
+//! Opens PostgreSQL connections and configures their sessions.
 //!
-//! Invariants: a connection belongs to the runtime that made the connector, since that of a caller may end before it; a
-//! session has its time-outs before anybody uses it.
+//! Invariants:
+//! - Connections run on the runtime that created the connector, because a caller's runtime may shut down earlier.
+//! - Session timeouts are set before a connection is used.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -21,29 +22,28 @@ use crate::store::connections::Connections;
 use crate::store::driver::Mode;
 use crate::store::error::StoreError;
 
-/// How long an idle peer may stay silent before it is asked for a sign of life, and how long it may take to answer.
+/// TCP keepalive idle time, also used as the TCP user timeout.
 const KEEPALIVE: Duration = Duration::from_secs(15);
 
-/// How to open a connection.
 #[derive(Clone)]
 pub(super) struct Connector {
     config: Config,
     tls: Option<MakeRustlsConnect>,
-    bounds: Connections,
+    limits: Connections,
     runtime: Handle,
 }
 
 impl std::fmt::Debug for Connector {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Connector").field("bounds", &self.bounds).finish_non_exhaustive()
+        f.debug_struct("Connector").field("limits", &self.limits).finish_non_exhaustive()
     }
 }
 
 impl Connector {
-    pub(super) fn new(target: Target, bounds: Connections) -> Result<Self, StoreError> {
+    pub(super) fn new(target: Target, limits: Connections) -> Result<Self, StoreError> {
         let mut config = target.config;
         config
-            .connect_timeout(bounds.connect)
+            .connect_timeout(limits.connect)
             .keepalives(true)
             .keepalives_idle(KEEPALIVE)
             .tcp_user_timeout(KEEPALIVE);
@@ -52,40 +52,40 @@ impl Connector {
         }
         let runtime =
             Handle::try_current().map_err(|error| StoreError::Unavailable { reason: error.to_string() })?;
-        Ok(Self { config, tls: tls::connector(&target.trust)?, bounds, runtime })
+        Ok(Self { config, tls: tls::connector(&target.trust)?, limits, runtime })
     }
 
     pub(super) fn config(&self) -> Config {
         self.config.clone()
     }
 
-    /// A connection outside of any pool, with its session set up, and the task that moves its data; it ends with either.
+    /// Opens an unpooled connection. Returns the client and its I/O task; dropping either closes the connection.
     pub(super) async fn open(&self) -> Result<(Client, AbortOnDropHandle<()>), StoreError> {
-        let opened = timeout(self.bounds.connect, self.start()).await;
-        let opened = opened.map_err(|_| StoreError::Unavailable { reason: "it does not answer".into() })?;
+        let opened = timeout(self.limits.connect, self.start()).await;
+        let opened = opened.map_err(|_| StoreError::Unavailable { reason: "connection timed out".into() })?;
         let (client, task) = opened.map_err(|error| failure::read(&error, Mode::Write))?;
         Ok((client, AbortOnDropHandle::new(task)))
     }
 
     async fn start(&self) -> Result<(Client, JoinHandle<()>), Error> {
-        let Self { config, tls, bounds, runtime } = self.clone();
+        let Self { config, tls, limits, runtime } = self.clone();
         let opening = runtime.clone().spawn(async move {
             let (client, task) = match tls {
                 Some(tls) => {
                     let (client, connection) = config.connect(tls).await?;
-                    (client, runtime.spawn(carry(connection)))
+                    (client, runtime.spawn(drive_connection(connection)))
                 }
                 None => {
                     let (client, connection) = config.connect(NoTls).await?;
-                    (client, runtime.spawn(carry(connection)))
+                    (client, runtime.spawn(drive_connection(connection)))
                 }
             };
-            client.batch_execute(&session(&bounds)).await?;
+            client.batch_execute(&session_sql(&limits)).await?;
             Ok((client, task))
         });
         match AbortOnDropHandle::new(opening).await {
             Ok(opened) => opened,
-            // The runtime is ending, and all who wait with it.
+            // The runtime is shutting down, which also cancels the callers.
             Err(_) => std::future::pending().await,
         }
     }
@@ -100,32 +100,32 @@ impl Connect for Connector {
     }
 }
 
-async fn carry(connection: impl Future<Output = Result<(), Error>> + Send) {
+async fn drive_connection(connection: impl Future<Output = Result<(), Error>> + Send) {
     if let Err(error) = connection.await {
-        tracing::debug!(%error, "a database connection ended");
+        tracing::debug!(%error, "database connection closed with an error");
     }
 }
 
-/// What a session begins with. The database looks after its end of the connection as this process does after its own. Lists
-/// are read in the order of an index: with a bitmap all of a zone or project would be read and sorted for each page where the
-/// statistics take it for small.
-fn session(bounds: &Connections) -> String {
+/// SQL that initializes a session. It enables server-side keepalives to match the client's. Bitmap scans are disabled
+/// so that lists are read in index order: if statistics underestimate a zone or project, a bitmap scan would read and
+/// sort all its rows for every page.
+fn session_sql(limits: &Connections) -> String {
     let millis = |duration: Duration| duration.as_millis().clamp(1, i32::MAX as u128);
     format!(
         "SET statement_timeout = {}; SET lock_timeout = {}; SET idle_in_transaction_session_timeout = {}; \
          SET tcp_keepalives_idle = {alive}; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3; \
          SET tcp_user_timeout = '{alive}s'; SET client_min_messages = warning; \
          SET enable_bitmapscan = off",
-        millis(bounds.statement),
-        millis(bounds.lock),
-        millis(bounds.idle_in_transaction),
+        millis(limits.statement),
+        millis(limits.lock),
+        millis(limits.idle_in_transaction),
         alive = KEEPALIVE.as_secs(),
     )
 }
 
-/// The settings for statements that find all their rows by their keys, each made by `$set`. PostgreSQL would plan a statement anew the
-/// first five times on each connection, and one with a list of keys mostly every time, which takes as long as running it. A plan
-/// that stays has to go along an index, however small its table is now.
+/// Planner settings for statements that find all rows by key, each prefixed with `$set`. By default PostgreSQL replans
+/// a statement the first five times on each connection, and almost always if it takes a list of keys. Planning takes as
+/// long as execution. A generic plan must use an index, however small the table currently is.
 macro_rules! by_keys {
     ($set:literal) => {
         concat!(

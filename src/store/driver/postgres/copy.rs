@@ -1,6 +1,6 @@
-//! Many rows for one table, by COPY: several times as quick as statements that hold them.
+//! Bulk inserts with COPY, which is several times faster than multi-row INSERT.
 //!
-//! Invariants: every value is known to fit its column before anything is sent.
+//! Invariants: every value is type-checked against its column before anything is sent.
 
 use std::pin::pin;
 
@@ -11,7 +11,7 @@ use tokio_postgres::types::{ToSql, Type};
 use super::batch::Failed;
 use crate::store::value::Value;
 
-/// Inserts the rows, inside the transaction that the connection is in.
+/// Inserts the rows within the connection's current transaction.
 pub(super) async fn rows_into(
     connection: &Object,
     table: &str,
@@ -26,7 +26,7 @@ pub(super) async fn rows_into(
         row.len() == types.len() && row.iter().zip(&types).all(|(value, ty)| value.fits(ty))
     };
     if !rows.iter().all(fits) {
-        return Err(Failed::Misfit(format!("{table} wants {types:?}")));
+        return Err(Failed::Misfit(format!("{table} expects column types {types:?}")));
     }
     let copy = format!("COPY {table} ({columns}) FROM STDIN (FORMAT binary)");
     let sink = connection.copy_in(&copy).await.map_err(Failed::Prepare)?;

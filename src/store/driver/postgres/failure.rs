@@ -1,7 +1,8 @@
-//! What PostgreSQL's failures mean.
+//! Maps PostgreSQL errors to [`StoreError`].
 //!
-//! Invariants: only what the engine calls a collision is one, so nothing runs again whose outcome is unknown; the detail
-//! of a message, which may hold values, is left out.
+//! Invariants:
+//! - Only conflicts reported by the server are retryable, so a transaction with an unknown outcome is never rerun.
+//! - The error's DETAIL field is omitted because it may contain values.
 
 use deadpool_postgres::PoolError;
 use tokio_postgres::Error;
@@ -10,29 +11,31 @@ use tokio_postgres::error::{DbError, SqlState};
 use crate::store::driver::Mode;
 use crate::store::error::StoreError;
 
-/// Reads the failure of a statement, or of a connection.
+/// Maps a statement or connection error.
 pub(super) fn read(error: &Error, mode: Mode) -> StoreError {
     match error.as_db_error() {
-        Some(error) => told(error, mode),
-        // The statement was not even sent if the values do not fit; all else is the connection's fault.
-        None if is_misfit(error) => StoreError::Statement { reason: chain(error) },
+        Some(error) => from_db_error(error, mode),
+        // A type mismatch is detected client-side. Any other error is a connection failure.
+        None if is_type_mismatch(error) => StoreError::Statement { reason: chain(error) },
         None => StoreError::Unavailable { reason: chain(error) },
     }
 }
 
-/// Reads why there is no connection.
+/// Maps a failure to acquire a pooled connection.
 pub(super) fn pool(error: &PoolError) -> StoreError {
     match error {
         PoolError::Backend(error) => match read(error, Mode::Write) {
             StoreError::Statement { reason } => StoreError::Unavailable { reason },
             other => other,
         },
-        PoolError::Timeout(_) => StoreError::Unavailable { reason: "no connection came free in time".into() },
+        PoolError::Timeout(_) => {
+            StoreError::Unavailable { reason: "timed out waiting for a pooled connection".into() }
+        }
         other => StoreError::Unavailable { reason: other.to_string() },
     }
 }
 
-fn told(error: &DbError, mode: Mode) -> StoreError {
+fn from_db_error(error: &DbError, mode: Mode) -> StoreError {
     let code = error.code();
     let reason = format!("{} ({})", error.message(), code.code());
     if *code == SqlState::UNIQUE_VIOLATION {
@@ -42,10 +45,10 @@ fn told(error: &DbError, mode: Mode) -> StoreError {
         return StoreError::Reference;
     }
     let class = code.code().get(..2).unwrap_or_default();
-    // A database that takes no writes is one that was demoted, or follows another.
+    // A read-only server is a standby or a demoted primary.
     let demoted = *code == SqlState::READ_ONLY_SQL_TRANSACTION && mode == Mode::Write;
-    // What an operator can set right without us: a limit, a missing database, a missing grant.
-    let withheld = [
+    // Conditions that an operator can fix: a timeout, a missing database or a missing grant.
+    let operational = [
         SqlState::QUERY_CANCELED,
         SqlState::LOCK_NOT_AVAILABLE,
         SqlState::IDLE_IN_TRANSACTION_SESSION_TIMEOUT,
@@ -53,7 +56,7 @@ fn told(error: &DbError, mode: Mode) -> StoreError {
         SqlState::INSUFFICIENT_PRIVILEGE,
     ]
     .contains(code);
-    let unfit = [
+    let bad_argument = [
         SqlState::CHARACTER_NOT_IN_REPERTOIRE,
         SqlState::UNTRANSLATABLE_CHARACTER,
         SqlState::PROGRAM_LIMIT_EXCEEDED,
@@ -65,20 +68,20 @@ fn told(error: &DbError, mode: Mode) -> StoreError {
         "40" => StoreError::Retry { reason },
         // Connections, credentials, resources, shutdown and crashes, files.
         "08" | "28" | "53" | "57" | "58" | "XX" => StoreError::Unavailable { reason },
-        _ if unfit => StoreError::Argument { reason },
-        _ if demoted || withheld => StoreError::Unavailable { reason },
+        _ if bad_argument => StoreError::Argument { reason },
+        _ if demoted || operational => StoreError::Unavailable { reason },
         _ => StoreError::Statement { reason },
     }
 }
 
-fn is_misfit(error: &Error) -> bool {
+fn is_type_mismatch(error: &Error) -> bool {
     let text = error.to_string();
     ["error serializing parameter", "error deserializing column", "expected "]
         .iter()
         .any(|s| text.starts_with(s))
 }
 
-/// The error with its causes.
+/// Formats the error with its chain of causes.
 fn chain(error: &Error) -> String {
     let mut text = error.to_string();
     let mut cause = std::error::Error::source(error);

@@ -1,9 +1,11 @@
-//! PostgreSQL: one database for every process of a deployment.
+//! PostgreSQL driver, for a database shared by all processes of a deployment.
 //!
-//! Invariants: a writing transaction is READ COMMITTED, so a row lock that was waited for shows the newest row, and what
-//! must not interleave takes a lock (`FOR UPDATE`, [`Dialect::alone`](super::Dialect::alone)) or checks the row's
-//! version; a reading one is REPEATABLE READ and READ ONLY; a connection serves the next transaction only after the
-//! ROLLBACK or COMMIT of the last one; connections live on the runtime that opened the driver, whoever uses them.
+//! Invariants:
+//! - Write transactions are READ COMMITTED, so waiting for a row lock yields the newest row. Operations that must not
+//!   interleave take a lock (`FOR UPDATE`, [advisory](super::Dialect::advisory_locks)) or check the row version.
+//! - Read transactions are REPEATABLE READ and READ ONLY.
+//! - A connection is reused only after the previous transaction's ROLLBACK or COMMIT.
+//! - Connections run on the runtime that opened the driver.
 
 mod batch;
 mod connect;
@@ -33,7 +35,7 @@ use crate::store::connections::Connections;
 use crate::store::error::StoreError;
 use crate::store::migrate;
 
-/// PostgreSQL behind a pool of connections.
+/// A pooled PostgreSQL driver.
 #[derive(Debug)]
 pub struct PostgresDriver {
     pool: Pool,
@@ -43,21 +45,21 @@ pub struct PostgresDriver {
 }
 
 impl PostgresDriver {
-    /// A driver for a URL as libpq has them, `postgresql://user:password@host/database?sslmode=…`. Connects when the
-    /// first transaction begins; to be called inside the runtime that is to keep the connections.
+    /// Creates a driver from a libpq-style URL, `postgresql://user:password@host/database?sslmode=…`. Connects lazily,
+    /// on the first transaction. Call this inside the runtime that should own the connections.
     ///
     /// # Errors
-    /// If the URL is not understood, or the certificates that it wants to trust cannot be read.
+    /// If the URL is invalid or the trusted certificates cannot be read.
     pub fn open(url: &str, connections: Connections) -> Result<Self, StoreError> {
         let target = Target::parse(url)?;
         let connector = Connector::new(target, connections)?;
-        let shared = Readers::among(connections.pool);
+        let shared = Readers::shared_count(connections.pool);
         let pool = pool(&connector, connections, connections.pool.saturating_sub(shared).max(1))?;
         let readers = Arc::new(Readers::new(self::pool(&connector, connections, shared)?));
         Ok(Self { pool, readers, connector, growth: Growth::default() })
     }
 
-    /// Sees whether a URL can be used.
+    /// Validates a URL without connecting.
     pub(in crate::store) fn check_url(url: &str) -> Result<(), StoreError> {
         Target::parse(url).map(drop)
     }
@@ -72,7 +74,7 @@ fn pool(connector: &Connector, connections: Connections, size: usize) -> Result<
     let manager = Manager::from_connect(connector.config(), connector.clone(), config);
     Pool::builder(manager)
         .max_size(size)
-        // Few connections do most of the work: those that have their statements prepared and planned.
+        // LIFO concentrates work on the few connections whose statements are already prepared and planned.
         .queue_mode(QueueMode::Lifo)
         .timeouts(Timeouts {
             wait: Some(connections.patience),
@@ -88,7 +90,7 @@ async fn lease(pool: &Pool) -> Result<Object, StoreError> {
     pool.get().await.map_err(|error| failure::pool(&error))
 }
 
-/// What a failure of PostgreSQL means, outside of transactions.
+/// Maps a PostgreSQL error raised outside a transaction.
 pub(in crate::store) fn failure(error: &tokio_postgres::Error) -> StoreError {
     failure::read(error, Mode::Write)
 }
@@ -100,7 +102,7 @@ impl Driver for PostgresDriver {
                 Mode::Read => PostgresTx::reading(self.pool.clone(), Arc::clone(&self.readers)),
                 Mode::Write => {
                     let connection = self.lease().await?;
-                    self.growth.note(&self.pool);
+                    self.growth.record_write(&self.pool);
                     PostgresTx::writing(connection)
                 }
             };
@@ -110,7 +112,7 @@ impl Driver for PostgresDriver {
 
     fn migrate(&self, token: Option<u64>) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
-            // A connection of its own: the lock ends with it, however this ends.
+            // Use a dedicated connection, so that closing it releases the migration lock on every exit path.
             let (mut client, _task) = self.connector.open().await?;
             migrate::postgres(&mut client, token).await
         })

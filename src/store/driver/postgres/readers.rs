@@ -1,10 +1,11 @@
-//! Connections that many share to read a few rows.
+//! Shared connections for small reads.
 //!
-//! A statement that needs no transaction is sent behind those of others without waiting for their answers. So a database that has
-//! much to answer goes from one to the next instead of waking a process for each.
+//! Statements that need no transaction are pipelined behind those of other callers. A busy server then runs them back
+//! to back instead of waking one backend process for each.
 //!
-//! Invariants: only statements that read a few rows by their keys come here, since nobody is answered before those that were first;
-//! a connection that was closed is replaced.
+//! Invariants:
+//! - Only reads of a few rows by key use these connections, because a slow statement delays all those behind it.
+//! - A closed connection is replaced.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -17,47 +18,47 @@ use super::failure;
 use crate::store::driver::Mode;
 use crate::store::error::StoreError;
 
-/// Of so many connections one is shared.
-const ONE_OF: usize = 8;
+/// One in this many pool connections is shared.
+const SHARE_RATIO: usize = 8;
 
-/// The shared connections.
 #[derive(Debug)]
 pub(super) struct Readers {
     pool: Pool,
     shared: Vec<Mutex<Option<Arc<Object>>>>,
-    turn: AtomicUsize,
+    cursor: AtomicUsize,
 }
 
 impl Readers {
-    /// How many of a process's connections are shared; none if it has few.
-    pub(super) const fn among(connections: usize) -> usize {
-        connections / ONE_OF
+    /// The number of connections to share. Zero for small pools.
+    pub(super) const fn shared_count(connections: usize) -> usize {
+        connections / SHARE_RATIO
     }
 
-    /// All connections of this pool, which nobody else takes from.
+    /// Takes exclusive use of all connections of `pool`.
     pub(super) fn new(pool: Pool) -> Self {
         let shared = (0..pool.status().max_size).map(|_| Mutex::default()).collect();
-        Self { pool, shared, turn: AtomicUsize::new(0) }
+        Self { pool, shared, cursor: AtomicUsize::new(0) }
     }
 
-    /// The first that nobody uses, whose server has all it needs in the processor's cache, or else each in turn; `None` if there are none.
+    /// Returns the first idle connection, whose backend is likely to have a warm CPU cache. Uses round-robin if all are
+    /// busy. Returns `None` if no connections are shared.
     pub(super) async fn next(&self) -> Result<Option<Arc<Object>>, StoreError> {
-        let unused = self.shared.iter().position(|place| {
-            place.try_lock().is_ok_and(|place| place.as_ref().is_none_or(|open| Arc::strong_count(open) == 1))
+        let unused = self.shared.iter().position(|slot| {
+            slot.try_lock().is_ok_and(|slot| slot.as_ref().is_none_or(|open| Arc::strong_count(open) == 1))
         });
-        let turn = unused.unwrap_or_else(|| self.turn.fetch_add(1, Ordering::Relaxed));
-        let Some(place) = turn.checked_rem(self.shared.len()).and_then(|at| self.shared.get(at)) else {
+        let cursor = unused.unwrap_or_else(|| self.cursor.fetch_add(1, Ordering::Relaxed));
+        let Some(slot) = cursor.checked_rem(self.shared.len()).and_then(|at| self.shared.get(at)) else {
             return Ok(None);
         };
-        let mut place = place.lock().await;
-        if let Some(open) = place.as_ref().filter(|connection| !connection.is_closed()) {
+        let mut slot = slot.lock().await;
+        if let Some(open) = slot.as_ref().filter(|connection| !connection.is_closed()) {
             return Ok(Some(Arc::clone(open)));
         }
-        // The pool finds a closed one out when it is back.
-        drop(place.take());
+        // The pool discards a closed connection once it is returned.
+        drop(slot.take());
         let opened = Arc::new(super::lease(&self.pool).await?);
         opened.batch_execute(by_keys!("SET")).await.map_err(|error| failure::read(&error, Mode::Read))?;
-        *place = Some(Arc::clone(&opened));
+        *slot = Some(Arc::clone(&opened));
         Ok(Some(opened))
     }
 }

@@ -1,7 +1,7 @@
-//! Which servers are trusted.
+//! TLS configuration for PostgreSQL connections.
 //!
-//! Invariants: `verify-ca` and `verify-full` refuse a server whose certificate does not fit its name; the others encrypt
-//! only, as libpq does; ring is the only provider.
+//! Invariants: `verify-ca` and `verify-full` both reject a certificate that does not match the host name. Other modes
+//! only encrypt, as in libpq. ring is the only crypto provider.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -16,14 +16,14 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use super::url::Trust;
 use crate::store::error::StoreError;
 
-/// The encryption of a connection; `None` if it is to have none.
+/// Builds the TLS connector, or returns `None` if TLS is disabled.
 pub(super) fn connector(trust: &Trust) -> Result<Option<MakeRustlsConnect>, StoreError> {
     let provider = Arc::new(ring::default_provider());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
     let builder = builder.with_safe_default_protocol_versions().map_err(|e| unusable(&e))?;
     let config = match trust {
-        Trust::Nobody => return Ok(None),
-        Trust::Anybody => builder
+        Trust::NoTls => return Ok(None),
+        Trust::AnyCertificate => builder
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(Unverified { provider }))
             .with_no_client_auth(),
@@ -37,7 +37,7 @@ fn system() -> Result<RootCertStore, StoreError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     if roots.is_empty() {
-        return Err(unusable(&"the system trusts no certificates; name some with sslrootcert"));
+        return Err(unusable(&"no system root certificates found; set sslrootcert"));
     }
     Ok(roots)
 }
@@ -51,7 +51,7 @@ fn file(path: &Path) -> Result<RootCertStore, StoreError> {
         roots.add(certificate).map_err(|e| unusable(&format!("sslrootcert: {e}")))?;
     }
     if roots.is_empty() {
-        return Err(unusable(&format!("sslrootcert: there is no certificate in {}", path.display())));
+        return Err(unusable(&format!("sslrootcert: no certificate found in {}", path.display())));
     }
     Ok(roots)
 }
@@ -60,7 +60,7 @@ fn unusable(error: &(impl ToString + ?Sized)) -> StoreError {
     StoreError::Unavailable { reason: error.to_string() }
 }
 
-/// Takes every certificate: the connection is encrypted, and nothing more.
+/// Accepts any certificate, so the connection is encrypted but not authenticated.
 #[derive(Debug)]
 struct Unverified {
     provider: Arc<CryptoProvider>,

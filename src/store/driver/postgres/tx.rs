@@ -1,10 +1,12 @@
 //! A transaction on one PostgreSQL connection.
 //!
-//! Invariants: BEGIN travels with the first statement unless that writes; what need not be waited for travels with the next
-//! statement that is waited for, or with COMMIT, and a failure among it makes the database roll back; a connection's
-//! messages are answered in order, so a ROLLBACK that was sent is as good as done for whoever uses the connection next, and
-//! nobody waits for it; a connection whose statement was cut off is closed, since nobody knows when that statement ends; a reader
-//! takes a connection of its own when it needs one, which a look at a few rows does not.
+//! Invariants:
+//! - BEGIN is pipelined with the first statement, unless that statement writes.
+//! - Deferred statements are sent with the next awaited statement or with COMMIT. If one fails, the server rolls back.
+//! - ROLLBACK is not awaited. The server processes messages in order, so it completes before the next user's
+//!   statements.
+//! - A connection whose statement was cancelled is closed, because the statement may still be running.
+//! - A reader acquires a dedicated connection lazily. A single read of a few rows does not need one.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -24,30 +26,29 @@ use crate::store::row::Row;
 use crate::store::value::Value;
 use crate::store::vault::Vault;
 
-/// Statements that may wait to be sent together.
-const MOST_WAITING: usize = 128;
+/// Maximum number of deferred statements before they are flushed.
+const MAX_DEFERRED: usize = 128;
 
-/// Of a writer that finds all its rows by their keys.
+/// BEGIN for a writer that finds all its rows by key.
 const BEGIN_BY_KEYS: &str =
     concat!("BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE; ", by_keys!("SET LOCAL"));
 
-/// A transaction.
 pub(super) struct PostgresTx {
-    /// `None` before a reader needs one of its own, and once it has ended.
+    /// `None` until a reader needs a dedicated connection, and after the transaction has ended.
     connection: Option<Object>,
-    /// Where a reader takes connections from.
+    /// The pools that a reader acquires connections from.
     sources: Option<(Pool, Arc<Readers>)>,
     mode: Mode,
     begun: bool,
-    /// The next statements need no transaction if they only read.
-    alone: bool,
-    /// They read a few rows by their keys.
-    few: bool,
-    /// A statement is under way; if that is so between statements, its caller went away.
+    /// The next statements may run without a transaction if they only read.
+    autocommit: bool,
+    /// Statements read a few rows by key.
+    by_key: bool,
+    /// A statement is in flight. If still set between statements, the caller's future was dropped.
     busy: bool,
     doomed: Option<StoreError>,
-    /// Not sent yet.
-    waiting: Vec<Step>,
+    /// Statements not yet sent.
+    deferred: Vec<Step>,
     vault: Vault,
 }
 
@@ -66,45 +67,46 @@ impl PostgresTx {
             sources,
             mode,
             begun: false,
-            alone: false,
-            few: false,
+            autocommit: false,
+            by_key: false,
             busy: false,
             doomed: None,
-            waiting: Vec::new(),
+            deferred: Vec::new(),
             vault: Vault::default(),
         }
     }
 
-    /// Sends what waits and these statements, inside the transaction; the answers are those of the latter.
+    /// Sends the deferred statements followed by `steps`, and returns the results of `steps`.
     async fn run(&mut self, steps: Vec<Step>) -> Result<Vec<Answer>, StoreError> {
         if self.doomed.is_some() {
-            return Err(StoreError::Statement { reason: "the transaction failed before".into() });
+            return Err(StoreError::Statement { reason: "transaction has already failed".into() });
         }
-        let mut all = std::mem::take(&mut self.waiting);
+        let mut all = std::mem::take(&mut self.deferred);
         let before = all.len();
         all.extend(steps);
-        let alone = std::mem::take(&mut self.alone) && !self.begun && all.iter().all(Step::only_reads);
+        let autocommit =
+            std::mem::take(&mut self.autocommit) && !self.begun && all.iter().all(Step::only_reads);
         if let Some((pool, readers)) = self.sources.as_ref().filter(|_| self.connection.is_none()) {
-            if alone
-                && self.few
+            if autocommit
+                && self.by_key
                 && let Some(shared) = readers.next().await?
             {
-                return among_others(&shared, &all).await;
+                return run_shared(&shared, &all).await;
             }
             self.connection = Some(super::lease(pool).await?);
         }
         let Some(connection) = self.connection.as_ref().filter(|_| !self.busy) else {
-            return Err(cut_off());
+            return Err(cancelled());
         };
-        let begin = (!self.begun && !alone).then_some(match self.mode {
+        let begin = (!self.begun && !autocommit).then_some(match self.mode {
             Mode::Read => "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY",
-            Mode::Write if self.few => BEGIN_BY_KEYS,
+            Mode::Write if self.by_key => BEGIN_BY_KEYS,
             Mode::Write => "BEGIN ISOLATION LEVEL READ COMMITTED READ WRITE",
         });
         self.busy = true;
-        self.begun |= !alone;
-        // First statements that leave no trace need not wait for the answer to BEGIN.
-        let harmless = self.mode == Mode::Read || all.iter().all(Step::only_reads);
+        self.begun |= !autocommit;
+        // Read-only statements need not wait for the response to BEGIN.
+        let read_only = self.mode == Mode::Read || all.iter().all(Step::only_reads);
         let outcome = async {
             let begin = async {
                 match begin {
@@ -112,7 +114,7 @@ impl PostgresTx {
                     None => Ok(()),
                 }
             };
-            if harmless {
+            if read_only {
                 let run = async { batch::run(connection, batch::prepare(connection, &all).await?).await };
                 try_join(begin, run).await.map(|((), answers)| answers)
             } else {
@@ -125,63 +127,63 @@ impl PostgresTx {
         match outcome {
             Ok(mut answers) => Ok(answers.split_off(before.min(answers.len()))),
             Err(failed) => {
-                let error = failed.read(&all, self.mode);
+                let error = failed.into_store_error(&all, self.mode);
                 self.doomed = Some(error.clone());
                 Err(error)
             }
         }
     }
 
-    /// Ends the transaction if it has not ended, and gives the connection back.
+    /// Ends the transaction if it is still open, and releases the connection.
     fn end(&mut self) {
         let Some(connection) = self.connection.take() else { return };
         if self.busy {
-            // Closes it: the database undoes what was not committed.
+            // Closing the connection makes the server roll back.
             drop(Object::take(connection));
         } else if self.begun {
-            // The first poll sends it; the connection's task reads the answer away.
+            // The first poll sends the statement. The connection task discards the response.
             let _answer = connection.batch_execute("ROLLBACK").now_or_never();
         }
     }
 
-    /// Sends what waits, and COMMIT behind it.
+    /// Sends the deferred statements followed by COMMIT.
     async fn finish(&mut self) -> Result<(), StoreError> {
         if let Some(why) = &self.doomed {
             return Err(why.clone());
         }
         if self.busy {
-            return Err(cut_off());
+            return Err(cancelled());
         }
-        if !self.begun && !self.waiting.is_empty() {
-            // What writes does not travel with BEGIN.
+        if !self.begun && !self.deferred.is_empty() {
+            // Writes are never pipelined with BEGIN.
             self.run(Vec::new()).await?;
         }
         if self.mode == Mode::Read || !self.begun {
             return Ok(());
         }
-        let waiting = std::mem::take(&mut self.waiting);
+        let deferred = std::mem::take(&mut self.deferred);
         let Some(connection) = &self.connection else { return Ok(()) };
-        // Until it is answered, nobody knows: a caller that goes away leaves a connection that is closed.
+        // The outcome is unknown until the response arrives. If the caller is dropped first, the connection is closed.
         self.busy = true;
-        let prepared = batch::prepare(connection, &waiting).await;
+        let prepared = batch::prepare(connection, &deferred).await;
         let committed = match prepared {
             Ok(prepared) => batch::commit(connection, prepared).await,
             Err(failed) => Err(failed),
         };
         self.busy = false;
         self.begun = committed.is_err();
-        committed.map_err(|failed| failed.read(&waiting, self.mode))
+        committed.map_err(|failed| failed.into_store_error(&deferred, self.mode))
     }
 }
 
-/// Runs statements that read on a connection that others use at the same time.
-async fn among_others(connection: &Object, steps: &[Step]) -> Result<Vec<Answer>, StoreError> {
+/// Runs read-only statements on a shared connection.
+async fn run_shared(connection: &Object, steps: &[Step]) -> Result<Vec<Answer>, StoreError> {
     let run = async { batch::run(connection, batch::prepare(connection, steps).await?).await };
-    run.await.map_err(|failed| failed.read(steps, Mode::Read))
+    run.await.map_err(|failed| failed.into_store_error(steps, Mode::Read))
 }
 
-fn cut_off() -> StoreError {
-    StoreError::Statement { reason: "a statement of the transaction was cut off".into() }
+fn cancelled() -> StoreError {
+    StoreError::Statement { reason: "an earlier statement of the transaction was cancelled".into() }
 }
 
 impl Drop for PostgresTx {
@@ -200,11 +202,11 @@ impl Tx for PostgresTx {
     }
 
     fn expect_one(&mut self) {
-        self.alone = true;
+        self.autocommit = true;
     }
 
     fn expect_few(&mut self) {
-        self.few = true;
+        self.by_key = true;
     }
 
     fn dialect(&self) -> Dialect {
@@ -230,7 +232,7 @@ impl Tx for PostgresTx {
             let mut answers = Vec::with_capacity(queries.len());
             let mut steps = queries.into_iter().map(|(sql, args)| Step::query(sql, args));
             loop {
-                let some: Vec<Step> = steps.by_ref().take(MOST_WAITING / 2).collect();
+                let some: Vec<Step> = steps.by_ref().take(MAX_DEFERRED / 2).collect();
                 if some.is_empty() {
                     break;
                 }
@@ -263,14 +265,14 @@ impl Tx for PostgresTx {
         rows: Vec<Vec<Value>>,
     ) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
-            // What came before, and BEGIN.
+            // Send BEGIN and any deferred statements first.
             self.run(Vec::new()).await?;
-            let Some(connection) = &self.connection else { return Err(cut_off()) };
+            let Some(connection) = &self.connection else { return Err(cancelled()) };
             self.busy = true;
             let copied = copy::rows_into(connection, table, columns, &rows).await;
             self.busy = false;
             copied.map_err(|failed| {
-                let error = failed.read(&[], self.mode);
+                let error = failed.into_store_error(&[], self.mode);
                 self.doom(error.clone());
                 error
             })
@@ -285,10 +287,10 @@ impl Tx for PostgresTx {
     ) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
             if self.doomed.is_some() {
-                return Err(StoreError::Statement { reason: "the transaction failed before".into() });
+                return Err(StoreError::Statement { reason: "transaction has already failed".into() });
             }
-            self.waiting.push(Step::later(sql, args, must));
-            if self.waiting.len() >= MOST_WAITING {
+            self.deferred.push(Step::later(sql, args, must));
+            if self.deferred.len() >= MAX_DEFERRED {
                 self.run(Vec::new()).await?;
             }
             Ok(())

@@ -1,7 +1,7 @@
-//! The URL of a PostgreSQL database.
+//! Parses PostgreSQL connection URLs.
 //!
-//! Invariants: `sslmode` and `sslrootcert` mean what they mean to libpq, except that `verify-ca` also checks the name; an
-//! error never repeats the URL, which may hold a password.
+//! Invariants: `sslmode` and `sslrootcert` behave as in libpq, except that `verify-ca` also checks the host name.
+//! Errors never include the URL, which may contain a password.
 
 use std::path::PathBuf;
 
@@ -10,20 +10,19 @@ use tokio_postgres::config::SslMode;
 
 use crate::store::error::StoreError;
 
-/// Whose certificate is accepted.
+/// Which server certificates are accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Trust {
-    /// No encryption.
-    Nobody,
-    /// Whoever answers.
-    Anybody,
-    /// Those that the system trusts.
+    NoTls,
+    /// Encrypt without verification.
+    AnyCertificate,
+    /// Verify against the system's root certificates.
     System,
-    /// Those that the certificates in this file vouch for.
+    /// Verify against the CA certificates in this file.
     File(PathBuf),
 }
 
-/// Where to connect to.
+/// A parsed connection URL.
 pub(super) struct Target {
     pub(super) config: Config,
     pub(super) trust: Trust,
@@ -41,9 +40,9 @@ impl Target {
             }
         }
         let (ssl_mode, trust) = match (mode.unwrap_or("prefer"), roots) {
-            ("disable", _) => (SslMode::Disable, Trust::Nobody),
-            ("allow" | "prefer", _) => (SslMode::Prefer, Trust::Anybody),
-            ("require", None) => (SslMode::Require, Trust::Anybody),
+            ("disable", _) => (SslMode::Disable, Trust::NoTls),
+            ("allow" | "prefer", _) => (SslMode::Prefer, Trust::AnyCertificate),
+            ("require", None) => (SslMode::Require, Trust::AnyCertificate),
             ("require" | "verify-ca" | "verify-full", Some(file)) => (SslMode::Require, Trust::File(file)),
             ("verify-ca" | "verify-full", None) => (SslMode::Require, Trust::System),
             _ => return Err(StoreError::Url),
@@ -59,7 +58,7 @@ impl Target {
     }
 }
 
-/// `%2F` as `/`.
+/// Decodes percent escapes such as `%2F`.
 fn decoded(text: &str) -> Result<String, StoreError> {
     let mut octets = Vec::with_capacity(text.len());
     let mut rest = text.bytes();
@@ -87,11 +86,11 @@ mod tests {
     }
 
     #[test]
-    fn sslmode_says_who_is_trusted() {
+    fn sslmode_selects_trust_roots() {
         let file = Trust::File("/etc/ca file.pem".into());
-        assert_eq!(trust(""), Ok(Trust::Anybody));
-        assert_eq!(trust("?sslmode=disable"), Ok(Trust::Nobody));
-        assert_eq!(trust("?connect_timeout=3&sslmode=require"), Ok(Trust::Anybody));
+        assert_eq!(trust(""), Ok(Trust::AnyCertificate));
+        assert_eq!(trust("?sslmode=disable"), Ok(Trust::NoTls));
+        assert_eq!(trust("?connect_timeout=3&sslmode=require"), Ok(Trust::AnyCertificate));
         assert_eq!(trust("?sslmode=verify-full"), Ok(Trust::System));
         assert_eq!(trust("?sslmode=require&sslrootcert=/etc/ca%20file.pem"), Ok(file.clone()));
         assert_eq!(trust("?sslrootcert=%2fetc/ca%20file.pem&sslmode=verify-ca"), Ok(file));
@@ -100,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn other_parameters_reach_the_connection() {
+    fn other_parameters_are_passed_through() {
         let target = Target::parse(
             "postgres://u@/db?sslmode=disable&host=/run/postgresql&options=-csearch_path%3Dx&application_name=n",
         );
@@ -110,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_url_without_host_or_with_unknown_parameters_is_refused() {
+    fn rejects_missing_host_and_unknown_parameters() {
         for url in ["postgresql:///db", "postgresql://h/db?colour=red", "postgresql://h:port/db"] {
             assert!(matches!(Target::parse(url), Err(StoreError::Url)), "{url}");
         }

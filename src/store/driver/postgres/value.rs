@@ -1,7 +1,7 @@
-//! Values as PostgreSQL sends them.
+//! Converts [`Value`] to and from PostgreSQL's wire types.
 //!
-//! Invariants: the type of an argument is the one the statement needs, and a value of another type is refused before
-//! anything is sent; a column of a type that no value has is a failure, never a guess.
+//! Invariants: an argument that does not match the parameter's type is rejected before anything is sent. A column of an
+//! unsupported type is an error.
 
 use std::error::Error;
 
@@ -11,11 +11,11 @@ use uuid::Uuid;
 
 use crate::store::value::Value;
 
-/// Octets of one value; all of a statement's go into one message of at most 2 GiB.
-const LARGEST: usize = 1 << 28;
+/// Maximum size of one value. All arguments of a statement share one message of at most 2 GiB.
+const MAX_VALUE_BYTES: usize = 1 << 28;
 
 impl Value {
-    /// True if it can be sent where the statement wants this type.
+    /// True if the value can be bound to a parameter of type `ty`.
     pub(super) fn fits(&self, ty: &Type) -> bool {
         match (self, ty) {
             (Self::Null, _)
@@ -25,9 +25,9 @@ impl Value {
             (Self::Int(number), &Type::INT4) => i32::try_from(*number).is_ok(),
             (Self::Int(number), &Type::INT2) => i16::try_from(*number).is_ok(),
             (Self::Text(text), &(Type::TEXT | Type::VARCHAR | Type::NAME | Type::UNKNOWN)) => {
-                text.len() <= LARGEST
+                text.len() <= MAX_VALUE_BYTES
             }
-            (Self::Bytes(octets), &Type::BYTEA) => octets.len() <= LARGEST,
+            (Self::Bytes(octets), &Type::BYTEA) => octets.len() <= MAX_VALUE_BYTES,
             _ => false,
         }
     }
@@ -46,7 +46,7 @@ impl ToSql for Value {
             }
             (Self::Uuid(uuid), &Type::UUID) => uuid.to_sql(ty, out),
             (Self::Bytes(octets), &Type::BYTEA) => octets.to_sql(ty, out),
-            _ => Err(format!("the statement wants {ty} there").into()),
+            _ => Err(format!("expected a parameter of type {ty}").into()),
         }
     }
 
@@ -67,7 +67,7 @@ impl<'a> FromSql<'a> for Value {
             Type::TEXT | Type::VARCHAR | Type::NAME | Type::UNKNOWN => Self::Text(String::from_sql(ty, raw)?),
             Type::UUID => Self::Uuid(Uuid::from_sql(ty, raw)?),
             Type::BYTEA => Self::Bytes(raw.to_vec()),
-            _ => return Err(format!("{ty} is no type of this program").into()),
+            _ => return Err(format!("unsupported column type {ty}").into()),
         })
     }
 

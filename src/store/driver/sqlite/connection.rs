@@ -1,6 +1,6 @@
-//! A connection with what is known of its statements.
+//! A SQLite connection with a cache of column names.
 //!
-//! Invariant: a statement names its columns, so their names depend on nothing but its text.
+//! Invariants: statements list their columns explicitly, so column names depend only on the SQL text.
 
 use std::collections::HashMap;
 use std::ops::{Deref, DerefMut};
@@ -8,23 +8,22 @@ use std::sync::Arc;
 
 use rusqlite::{Connection, Statement};
 
-/// Prepared statements, and names of columns, kept by a connection.
-pub(super) const STATEMENTS: usize = 256;
+/// Capacity of a connection's prepared statement cache and column name cache.
+pub(super) const STATEMENT_CACHE_SIZE: usize = 256;
 
-/// An open connection.
 #[derive(Debug)]
-pub(super) struct Desk {
+pub(super) struct CachedConnection {
     pub(super) connection: Connection,
     pub(super) columns: Columns,
 }
 
-impl From<Connection> for Desk {
+impl From<Connection> for CachedConnection {
     fn from(connection: Connection) -> Self {
         Self { connection, columns: Columns::default() }
     }
 }
 
-impl Deref for Desk {
+impl Deref for CachedConnection {
     type Target = Connection;
 
     fn deref(&self) -> &Connection {
@@ -32,24 +31,24 @@ impl Deref for Desk {
     }
 }
 
-impl DerefMut for Desk {
+impl DerefMut for CachedConnection {
     fn deref_mut(&mut self) -> &mut Connection {
         &mut self.connection
     }
 }
 
-/// Names of the columns of statements, by their text.
+/// Column names, keyed by SQL text.
 #[derive(Debug, Default)]
 pub(super) struct Columns(HashMap<String, Arc<[String]>>);
 
 impl Columns {
-    /// Those of a statement with this text.
+    /// Returns the statement's column names, cached if there is room.
     pub(super) fn of(&mut self, sql: &str, statement: &Statement<'_>) -> Arc<[String]> {
         if let Some(known) = self.0.get(sql) {
             return Arc::clone(known);
         }
         let names: Arc<[String]> = statement.column_names().map(str::to_owned).collect();
-        if self.0.len() < STATEMENTS {
+        if self.0.len() < STATEMENT_CACHE_SIZE {
             self.0.insert(sql.to_owned(), Arc::clone(&names));
         }
         names

@@ -1,13 +1,12 @@
-//! What SQLite's failures mean.
+//! Maps SQLite errors to [`StoreError`].
 //!
-//! Invariants: constraint names are those of the PostgreSQL migration (`table_column_column`).
+//! Invariants: constraint names match those in the PostgreSQL migrations (`table_column_column`).
 
 use rusqlite::ffi;
 use rusqlite::{Error, ErrorCode};
 
 use crate::store::error::StoreError;
 
-/// Reads a failure.
 pub(super) fn read(error: &Error) -> StoreError {
     let Error::SqliteFailure(failure, message) = error else {
         return StoreError::Statement { reason: error.to_string() };
@@ -30,14 +29,14 @@ pub(super) fn read(error: &Error) -> StoreError {
             | ErrorCode::FileLockingProtocolFailed,
             _,
         ) => StoreError::Unavailable { reason },
-        // The engine has no code for this: a pattern of more than 50000 bytes, the most that it was built for.
+        // SQLite has no error code for a pattern above its compile-time limit of 50000 bytes.
         _ if reason.ends_with("pattern too complex") => StoreError::Argument { reason },
         (ErrorCode::TooBig, _) => StoreError::Argument { reason },
         _ => StoreError::Statement { reason },
     }
 }
 
-/// `UNIQUE constraint failed: table.a, table.b` as `table_a_b`.
+/// Converts `UNIQUE constraint failed: table.a, table.b` to `table_a_b`.
 fn constraint(message: &str) -> String {
     let columns = message.rsplit(": ").next().unwrap_or(message);
     let mut name = String::new();

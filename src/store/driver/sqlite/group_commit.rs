@@ -1,13 +1,15 @@
-//! Bringing commits to the disk, several with one write.
+//! Group commit: makes several SQLite commits durable with one `fdatasync`.
 //!
-//! SQLite itself could do it within COMMIT (`synchronous=FULL`), but then every writer waits for the disk while it holds
-//! the only writing connection. With `synchronous=NORMAL` it only orders its own writes, so that the file stays whole
-//! whatever happens; what was committed is in the log file, and one `fdatasync` of that brings all of it to the disk.
+//! With `synchronous=FULL`, every writer would wait for the disk while holding the only write connection. With
+//! `synchronous=NORMAL`, SQLite only orders its writes, which keeps the file consistent after a crash. Committed data
+//! is in the WAL, so one `fdatasync` of the WAL makes all earlier commits durable.
 //!
-//! Invariants: what [`Flush::kept`] answers with `Ok` survives a power cut, with everything committed before it; once
-//! the disk has failed, whoever was told, nothing counts as kept any more until the database is opened anew, since a second
-//! attempt may succeed without the data. One thread at a time waits for the disk, on behalf of all. Who keeps others from writing may do so until
-//! the disk begins with his commit, and no longer.
+//! Invariants:
+//! - When [`GroupCommit::wait_durable`] returns `Ok`, that commit and all earlier ones survive a power failure.
+//! - After any sync failure, no commit is reported durable until the database is reopened, because a retried sync can
+//!   succeed although the data was lost.
+//! - At most one thread syncs at a time, on behalf of all waiters.
+//! - A waiter's write guard is dropped no later than the start of the sync that covers its commit.
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
@@ -22,12 +24,12 @@ use tokio::task::spawn_blocking;
 
 use crate::store::driver::Held;
 
-/// The log of one database file.
+/// Syncs the WAL of one database file.
 #[derive(Debug)]
-pub(super) struct Flush {
+pub(super) struct GroupCommit {
     log: PathBuf,
-    /// The log as it was last synced. It stays open: a failure is told once to each who has the file open, and to nobody who
-    /// opens it after somebody else has heard of it.
+    /// The WAL file as of the last sync. It stays open because the kernel reports a writeback error once per open file,
+    /// and not at all to a file opened after the error was reported elsewhere.
     open: Mutex<Option<File>>,
     committed: AtomicU64,
     state: Mutex<State>,
@@ -35,35 +37,34 @@ pub(super) struct Flush {
 
 #[derive(Debug)]
 struct State {
-    /// The commits on the disk; `None` after a failure.
+    /// The number of durable commits, or `None` after a sync failure.
     flushed: Option<u64>,
     waiting: Vec<Waiter>,
-    /// Somebody works off what waits.
+    /// A thread is running the sync loop.
     busy: bool,
 }
 
 #[derive(Debug)]
 struct Waiter {
     commit: u64,
-    /// Dropped when the disk is asked for this commit.
+    /// Dropped when the sync for this commit starts.
     held: Option<Held>,
-    tell: oneshot::Sender<io::Result<()>>,
+    sender: oneshot::Sender<io::Result<()>>,
 }
 
-/// A commit that may not be on the disk yet.
+/// Sequence number of a commit that may not be durable yet.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Commit(u64);
 
-/// What the disk said.
-enum Said {
-    Kept,
-    /// It was not asked; the next one may try.
-    NotAsked(io::Error),
+enum SyncOutcome {
+    Synced,
+    /// The WAL could not be opened. A later sync may succeed.
+    Skipped(io::Error),
     Failed(io::Error),
 }
 
-impl Flush {
-    /// For the database at `path`.
+impl GroupCommit {
+    /// Creates the group commit state for the database file at `path`.
     pub(super) fn of(path: &Path) -> Self {
         let mut log = path.as_os_str().to_owned();
         log.push("-wal");
@@ -75,12 +76,12 @@ impl Flush {
         Self { log, open: Mutex::default(), committed: AtomicU64::new(0), state: Mutex::new(state) }
     }
 
-    /// Takes note of a commit. To be called before another may write.
+    /// Registers a commit. Must be called before the write connection is released.
     pub(super) fn committed(&self) -> Commit {
         Commit(self.committed.fetch_add(1, Ordering::SeqCst) + 1)
     }
 
-    /// To be called if SQLite was told that the disk failed: what was committed may be lost.
+    /// Records a sync failure that SQLite observed. Committed data may have been lost.
     pub(super) fn failed(&self) {
         self.state.lock().flushed = None;
     }
@@ -89,102 +90,106 @@ impl Flush {
         self.state.lock().flushed.is_none()
     }
 
-    /// Resolves when a commit is on the disk. Whoever comes while the disk is busy is served together by the next write; what he
-    /// has `held` is dropped when that begins.
-    pub(super) async fn kept(self: Arc<Self>, Commit(commit): Commit, held: Held) -> io::Result<()> {
-        let (told, begin) = {
+    /// Waits until the commit is durable. Callers that arrive during a sync share the next one, and their `held` guards
+    /// are dropped when it starts.
+    pub(super) async fn wait_durable(self: Arc<Self>, Commit(commit): Commit, held: Held) -> io::Result<()> {
+        let (receiver, begin) = {
             let mut state = self.state.lock();
             match state.flushed {
-                None => return Err(failed_before()),
+                None => return Err(earlier_failure()),
                 Some(flushed) if flushed >= commit => return Ok(()),
                 Some(_) => {}
             }
-            let (tell, told) = oneshot::channel();
+            let (sender, receiver) = oneshot::channel();
             let begin = !std::mem::replace(&mut state.busy, true);
-            let (held, free) = if begin { (None, Some(held)) } else { (Some(held), None) };
-            state.waiting.push(Waiter { commit, held, tell });
+            let (held, released) = if begin { (None, Some(held)) } else { (Some(held), None) };
+            state.waiting.push(Waiter { commit, held, sender });
             drop(state);
-            drop(free);
-            (told, begin)
+            drop(released);
+            (receiver, begin)
         };
         if begin {
-            drop(spawn_blocking(move || while self.serve() {}));
+            drop(spawn_blocking(move || while self.sync_once() {}));
         }
-        told.await.unwrap_or_else(|_| Err(io::Error::other("nobody waited for the disk")))
+        receiver.await.unwrap_or_else(|_| Err(io::Error::other("WAL sync task exited")))
     }
 
-    /// Writes once, and tells those whom it serves; false if nobody is left.
-    pub(super) fn serve(&self) -> bool {
+    /// Syncs once and notifies the waiters it covers. Returns true if waiters remain.
+    pub(super) fn sync_once(&self) -> bool {
         let upto = self.committed.load(Ordering::SeqCst);
-        let free: Vec<_> = {
+        let released: Vec<_> = {
             let mut state = self.state.lock();
-            let served = state.waiting.iter_mut().filter(|one| one.commit <= upto);
-            served.filter_map(|one| one.held.take()).collect()
+            let served = state.waiting.iter_mut().filter(|waiter| waiter.commit <= upto);
+            served.filter_map(|waiter| waiter.held.take()).collect()
         };
-        drop(free);
-        let said = self.sync();
-        let (said, served, more) = {
+        drop(released);
+        let outcome = self.sync();
+        let (outcome, served, more) = {
             let mut state = self.state.lock();
-            // Somebody else may have been told of a failure meanwhile.
-            let said = if state.flushed.is_some() { said } else { Said::Failed(failed_before()) };
+            // SQLite may have observed a failure during the sync.
+            let outcome =
+                if state.flushed.is_some() { outcome } else { SyncOutcome::Failed(earlier_failure()) };
             let waiting = std::mem::take(&mut state.waiting);
-            let (served, rest) = match &said {
-                Said::Failed(_) => (waiting, Vec::new()),
-                Said::Kept | Said::NotAsked(_) => waiting.into_iter().partition(|one| one.commit <= upto),
+            let (served, rest) = match &outcome {
+                SyncOutcome::Failed(_) => (waiting, Vec::new()),
+                SyncOutcome::Synced | SyncOutcome::Skipped(_) => {
+                    waiting.into_iter().partition(|waiter| waiter.commit <= upto)
+                }
             };
-            match &said {
-                Said::Kept => state.flushed = Some(upto),
-                Said::NotAsked(_) => {}
-                Said::Failed(_) => state.flushed = None,
+            match &outcome {
+                SyncOutcome::Synced => state.flushed = Some(upto),
+                SyncOutcome::Skipped(_) => {}
+                SyncOutcome::Failed(_) => state.flushed = None,
             }
             state.busy = !rest.is_empty();
             state.waiting = rest;
-            (said, served, state.busy)
+            (outcome, served, state.busy)
         };
-        for Waiter { tell, .. } in served {
-            let said = match &said {
-                Said::Kept => Ok(()),
-                Said::NotAsked(error) | Said::Failed(error) => {
+        for Waiter { sender, .. } in served {
+            let outcome = match &outcome {
+                SyncOutcome::Synced => Ok(()),
+                SyncOutcome::Skipped(error) | SyncOutcome::Failed(error) => {
                     Err(io::Error::new(error.kind(), error.to_string()))
                 }
             };
-            // Whoever went away does not want to know.
-            let _gone = tell.send(said);
+            // The waiter may have been cancelled.
+            let _gone = sender.send(outcome);
         }
         more
     }
 
-    /// From now on whoever waits does so until somebody calls [`Self::serve`].
+    /// Blocks waiters until the test calls [`Self::sync_once`].
     #[cfg(test)]
     pub(super) fn stall(&self) {
         self.state.lock().busy = true;
     }
 
     #[cfg(test)]
-    pub(super) fn is_waited_for(&self) -> bool {
+    pub(super) fn has_waiters(&self) -> bool {
         !self.state.lock().waiting.is_empty()
     }
 
-    fn sync(&self) -> Said {
+    fn sync(&self) -> SyncOutcome {
         let mut open = self.open.lock();
         match self.current(&mut open) {
             Ok(log) => match log.sync_data() {
-                Ok(()) => Said::Kept,
-                Err(error) => Said::Failed(error),
+                Ok(()) => SyncOutcome::Synced,
+                Err(error) => SyncOutcome::Failed(error),
             },
-            // Whoever closes the database last brings all of it into the main file first.
-            Err(error) if error.kind() == ErrorKind::NotFound => Said::Kept,
-            // Having no file descriptor left for it is no failure of the disk: the next one may try again.
-            Err(error) => Said::NotAsked(error),
+            // The last connection to close checkpoints the WAL before removing it.
+            Err(error) if error.kind() == ErrorKind::NotFound => SyncOutcome::Synced,
+            // Running out of file descriptors is not a disk failure, so a later sync may try again.
+            Err(error) => SyncOutcome::Skipped(error),
         }
     }
 
-    /// The log that is there now: SQLite makes a new one after it has removed the old one.
+    /// Returns the current WAL file, reopening it if SQLite has removed and recreated it.
     fn current<'a>(&self, open: &'a mut Option<File>) -> io::Result<&'a File> {
-        let there = std::fs::metadata(&self.log)?;
-        let is_there =
-            |log: &File| log.metadata().is_ok_and(|log| (log.dev(), log.ino()) == (there.dev(), there.ino()));
-        let log = match open.take().filter(is_there) {
+        let on_disk = std::fs::metadata(&self.log)?;
+        let is_current = |log: &File| {
+            log.metadata().is_ok_and(|log| (log.dev(), log.ino()) == (on_disk.dev(), on_disk.ino()))
+        };
+        let log = match open.take().filter(is_current) {
             Some(log) => log,
             None => File::open(&self.log)?,
         };
@@ -192,8 +197,8 @@ impl Flush {
     }
 }
 
-fn failed_before() -> io::Error {
-    io::Error::other("the disk has failed before")
+fn earlier_failure() -> io::Error {
+    io::Error::other("an earlier WAL sync failed")
 }
 
 #[cfg(test)]
@@ -201,96 +206,104 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn one_write_serves_everybody_who_committed_before_it() {
+    async fn one_sync_covers_all_earlier_commits() {
         let folder = tempfile::tempdir().unwrap();
-        let flush = Arc::new(Flush::of(&folder.path().join("ordain.db")));
+        let group_commit = Arc::new(GroupCommit::of(&folder.path().join("ordain.db")));
         std::fs::write(folder.path().join("ordain.db-wal"), "frames").unwrap();
-        let (first, second) = (flush.committed(), flush.committed());
-        flush.clone().kept(first, Box::new(())).await.unwrap();
-        assert_eq!(flush.state.lock().flushed, Some(2));
-        // No way to the log any more: it is not asked again.
+        let (first, second) = (group_commit.committed(), group_commit.committed());
+        group_commit.clone().wait_durable(first, Box::new(())).await.unwrap();
+        assert_eq!(group_commit.state.lock().flushed, Some(2));
+        // Make the WAL unreachable to show that no second sync happens.
         std::fs::remove_dir_all(folder.path()).unwrap();
         std::fs::write(folder.path(), "no folder").unwrap();
-        flush.clone().kept(second, Box::new(())).await.unwrap();
+        group_commit.clone().wait_durable(second, Box::new(())).await.unwrap();
         std::fs::remove_file(folder.path()).unwrap();
     }
 
     #[tokio::test]
-    async fn a_log_that_was_removed_is_in_the_main_file() {
+    async fn missing_wal_counts_as_durable() {
         let folder = tempfile::tempdir().unwrap();
-        let flush = Arc::new(Flush::of(&folder.path().join("ordain.db")));
-        flush.clone().kept(flush.committed(), Box::new(())).await.unwrap();
+        let group_commit = Arc::new(GroupCommit::of(&folder.path().join("ordain.db")));
+        group_commit.clone().wait_durable(group_commit.committed(), Box::new(())).await.unwrap();
     }
 
     #[tokio::test]
-    async fn after_a_failure_of_the_disk_nothing_counts_as_kept() {
-        // What is opened here cannot be brought to any disk.
-        let flush = Arc::new(Flush::at("/dev/null".into()));
-        let commit = flush.committed();
-        assert!(flush.clone().kept(commit, Box::new(())).await.is_err());
+    async fn sync_failure_is_permanent() {
+        // /dev/null can be opened but not synced.
+        let group_commit = Arc::new(GroupCommit::at("/dev/null".into()));
+        let commit = group_commit.committed();
+        assert!(group_commit.clone().wait_durable(commit, Box::new(())).await.is_err());
         assert!(
-            flush.clone().kept(commit, Box::new(())).await.unwrap_err().to_string().contains("failed before")
+            group_commit
+                .clone()
+                .wait_durable(commit, Box::new(()))
+                .await
+                .unwrap_err()
+                .to_string()
+                .contains("earlier WAL sync failed")
         );
-        assert!(flush.clone().kept(flush.committed(), Box::new(())).await.is_err());
+        assert!(group_commit.clone().wait_durable(group_commit.committed(), Box::new(())).await.is_err());
     }
 
     #[tokio::test]
-    async fn a_failure_that_somebody_else_was_told_of_counts_for_all() {
+    async fn failure_seen_by_sqlite_fails_all_waiters() {
         let folder = tempfile::tempdir().unwrap();
-        let flush = Arc::new(Flush::of(&folder.path().join("ordain.db")));
+        let group_commit = Arc::new(GroupCommit::of(&folder.path().join("ordain.db")));
         std::fs::write(folder.path().join("ordain.db-wal"), "frames").unwrap();
-        flush.stall();
-        let waits = tokio::spawn(flush.clone().kept(flush.committed(), Box::new(())));
-        while !flush.is_waited_for() {
+        group_commit.stall();
+        let waits = tokio::spawn(group_commit.clone().wait_durable(group_commit.committed(), Box::new(())));
+        while !group_commit.has_waiters() {
             tokio::task::yield_now().await;
         }
-        flush.failed();
-        assert!(!flush.serve(), "nobody is left");
-        assert!(waits.await.unwrap().is_err(), "the disk said yes to what was written anew alone");
-        assert!(flush.clone().kept(flush.committed(), Box::new(())).await.is_err());
+        group_commit.failed();
+        assert!(!group_commit.sync_once(), "no waiters remain");
+        assert!(waits.await.unwrap().is_err(), "a successful sync must not hide the earlier failure");
+        assert!(group_commit.clone().wait_durable(group_commit.committed(), Box::new(())).await.is_err());
     }
 
     #[tokio::test]
-    async fn a_log_that_was_made_anew_is_the_one_that_is_synced() {
+    async fn recreated_wal_is_reopened() {
         let folder = tempfile::tempdir().unwrap();
-        let flush = Arc::new(Flush::of(&folder.path().join("ordain.db")));
+        let group_commit = Arc::new(GroupCommit::of(&folder.path().join("ordain.db")));
         let log = folder.path().join("ordain.db-wal");
         for text in ["old", "new"] {
             let _there_is_none_yet = std::fs::remove_file(&log);
             std::fs::write(&log, text).unwrap();
-            flush.clone().kept(flush.committed(), Box::new(())).await.unwrap();
-            let synced = flush.open.lock().as_ref().map(|log| io::read_to_string(log).unwrap());
+            group_commit.clone().wait_durable(group_commit.committed(), Box::new(())).await.unwrap();
+            let synced = group_commit.open.lock().as_ref().map(|log| io::read_to_string(log).unwrap());
             assert_eq!(synced.as_deref(), Some(text));
         }
     }
 
     #[tokio::test]
-    async fn a_log_that_cannot_be_opened_now_may_be_later() {
+    async fn wal_open_failure_is_transient() {
         let folder = tempfile::tempdir().unwrap();
         let home = folder.path().join("home");
         std::fs::write(&home, "no folder").unwrap();
-        let flush = Arc::new(Flush::of(&home.join("ordain.db")));
-        let commit = flush.committed();
-        assert!(flush.clone().kept(commit, Box::new(())).await.is_err());
+        let group_commit = Arc::new(GroupCommit::of(&home.join("ordain.db")));
+        let commit = group_commit.committed();
+        assert!(group_commit.clone().wait_durable(commit, Box::new(())).await.is_err());
         std::fs::remove_file(&home).unwrap();
         std::fs::create_dir(&home).unwrap();
         std::fs::write(home.join("ordain.db-wal"), "frames").unwrap();
-        flush.clone().kept(commit, Box::new(())).await.unwrap();
+        group_commit.clone().wait_durable(commit, Box::new(())).await.unwrap();
     }
 
     #[tokio::test]
-    async fn many_at_a_time_are_all_told() {
+    async fn all_concurrent_waiters_are_notified() {
         let folder = tempfile::tempdir().unwrap();
-        let flush = Arc::new(Flush::of(&folder.path().join("ordain.db")));
+        let group_commit = Arc::new(GroupCommit::of(&folder.path().join("ordain.db")));
         std::fs::write(folder.path().join("ordain.db-wal"), "frames").unwrap();
         let all = (0..200).map(|_| {
-            let flush = Arc::clone(&flush);
-            tokio::spawn(async move { flush.clone().kept(flush.committed(), Box::new(())).await })
+            let group_commit = Arc::clone(&group_commit);
+            tokio::spawn(async move {
+                group_commit.clone().wait_durable(group_commit.committed(), Box::new(())).await
+            })
         });
-        for one in futures::future::join_all(all).await {
-            one.unwrap().unwrap();
+        for waiter in futures::future::join_all(all).await {
+            waiter.unwrap().unwrap();
         }
-        let state = flush.state.lock();
+        let state = group_commit.state.lock();
         assert_eq!((state.flushed, state.waiting.len(), state.busy), (Some(200), 0, false));
     }
 }

@@ -1,8 +1,11 @@
-//! SQLite: one writer and several readers on one file in WAL mode, for a single process or a few on one host.
+//! SQLite driver: one writer and several readers on one file in WAL mode, for processes on a single host.
 //!
-//! Invariants: a commit to a durable file is on the disk when it is answered; every statement that may take long runs
-//! on tokio's blocking pool, never on a thread of our own, so a paused clock waits for it; an in-memory database is a
-//! private directory that goes with its driver, so that readers and the writer are as independent as in a file.
+//! Invariants:
+//! - A commit to a persistent file is durable when it returns.
+//! - Slow statements run on tokio's blocking pool rather than a dedicated thread, so a paused test clock waits for
+//!   them.
+//! - An "in-memory" database is a temporary directory, so that readers and the writer are as independent as with a
+//!   file.
 
 mod connection;
 mod failure;
@@ -18,34 +21,34 @@ use rusqlite::Connection;
 use tempfile::TempDir;
 use tokio::task::spawn_blocking;
 
-use self::group_commit::Flush;
-use self::pool::{File, Shelf};
+use self::group_commit::GroupCommit;
+use self::pool::{File, Pool};
 use self::tx::SqliteTx;
 use super::{Driver, Mode, Tx};
 use crate::store::connections::Connections;
 use crate::store::error::StoreError;
 use crate::store::migrate;
 
-/// SQLite in one file.
+/// A driver for one SQLite database file.
 #[derive(Debug)]
 pub struct SqliteDriver {
-    writer: Arc<Shelf>,
-    readers: Arc<Shelf>,
+    writer: Arc<Pool>,
+    readers: Arc<Pool>,
 }
 
 impl SqliteDriver {
-    /// Opens a file, made if it is not there.
+    /// Opens the file, creating it if necessary.
     ///
     /// # Errors
-    /// If the file cannot be opened or is no database.
+    /// If the file cannot be opened or is not a database.
     pub async fn open(path: impl Into<PathBuf>, connections: Connections) -> Result<Self, StoreError> {
         Self::start(path.into(), connections, None).await
     }
 
-    /// A database that is gone once its driver is.
+    /// Creates a temporary database that is deleted with its driver.
     ///
     /// # Errors
-    /// If no temporary directory can be made.
+    /// If the temporary directory cannot be created.
     pub async fn in_memory(connections: Connections) -> Result<Self, StoreError> {
         let made = spawn_blocking(|| tempfile::Builder::new().prefix("ordain-").tempdir()).await;
         let directory = made.map_err(|e| unavailable(&e))?.map_err(|e| unavailable(&e))?;
@@ -58,18 +61,22 @@ impl SqliteDriver {
         directory: Option<TempDir>,
     ) -> Result<Self, StoreError> {
         let directory = directory.map(Arc::new);
-        let flush = directory.is_none().then(|| Arc::new(Flush::of(&path)));
-        let shelf = |mode, size| {
-            let file = File { path: path.clone(), flush: flush.clone(), _directory: directory.clone() };
-            Arc::new(Shelf::new(file, mode, size, connections.patience))
+        let group_commit = directory.is_none().then(|| Arc::new(GroupCommit::of(&path)));
+        let pool = |mode, size| {
+            let file = File {
+                path: path.clone(),
+                group_commit: group_commit.clone(),
+                _directory: directory.clone(),
+            };
+            Arc::new(Pool::new(file, mode, size, connections.patience))
         };
-        let driver = Self { writer: shelf(Mode::Write, 1), readers: shelf(Mode::Read, connections.readers) };
-        // Also leaves the file in WAL mode, before any reader comes.
+        let driver = Self { writer: pool(Mode::Write, 1), readers: pool(Mode::Read, connections.readers) };
+        // This also switches the file to WAL mode before any reader connects.
         driver.with_writer(|_| Ok(())).await?;
         Ok(driver)
     }
 
-    /// Runs blocking work on the writing connection, outside of any transaction.
+    /// Runs blocking work on the write connection, outside a transaction.
     async fn with_writer<T: Send + 'static>(
         &self,
         work: impl FnOnce(&mut Connection) -> Result<T, StoreError> + Send + 'static,
@@ -77,21 +84,21 @@ impl SqliteDriver {
         let mut lease = Arc::clone(&self.writer).lease().await?;
         let done = spawn_blocking(move || {
             let done = work(lease.connection().map_err(|e| failure::read(&e))?)?;
-            Ok((done, lease.give_back()))
+            Ok((done, lease.release()))
         });
-        let (done, kept) = done.await.map_err(|e| unavailable(&e))??;
-        kept.wait(Box::new(())).await?;
+        let (done, pending_sync) = done.await.map_err(|e| unavailable(&e))??;
+        pending_sync.wait(Box::new(())).await?;
         Ok(done)
     }
 }
 
 impl Driver for SqliteDriver {
     fn begin(&self, mode: Mode) -> BoxFuture<'_, Result<Box<dyn Tx>, StoreError>> {
-        let shelf = match mode {
+        let pool = match mode {
             Mode::Read => Arc::clone(&self.readers),
             Mode::Write => Arc::clone(&self.writer),
         };
-        Box::pin(async move { Ok(Box::new(SqliteTx::new(shelf.lease().await?, mode)) as Box<dyn Tx>) })
+        Box::pin(async move { Ok(Box::new(SqliteTx::new(pool.lease().await?, mode)) as Box<dyn Tx>) })
     }
 
     fn migrate(&self, token: Option<u64>) -> BoxFuture<'_, Result<(), StoreError>> {
@@ -103,7 +110,7 @@ impl Driver for SqliteDriver {
     }
 
     fn expect_writable(&self) -> Result<(), StoreError> {
-        self.writer.expect_kept()
+        self.writer.check_disk()
     }
 
     fn schema_version(&self) -> BoxFuture<'_, Result<Option<u32>, StoreError>> {
@@ -115,7 +122,7 @@ fn unavailable(error: &impl ToString) -> StoreError {
     StoreError::Unavailable { reason: error.to_string() }
 }
 
-/// The folder of a database file, if it names one.
+/// The parent directory, if the path has one.
 fn folder(path: &Path) -> Option<&Path> {
     path.parent().filter(|p| !p.as_os_str().is_empty())
 }

@@ -1,7 +1,8 @@
-//! Connections that wait for the next transaction.
+//! Pool of SQLite connections.
 //!
-//! Invariants: at most `size` connections are in use at a time, first come first served; a connection goes back outside
-//! of any transaction, whatever became of the one it served; one that is lost on the way is opened anew.
+//! Invariants:
+//! - At most `size` connections are in use at a time. Waiters are served in FIFO order.
+//! - A connection is never returned to the pool with an open transaction. A lost connection is reopened.
 
 use std::fs::Permissions;
 use std::io;
@@ -18,87 +19,88 @@ use tempfile::TempDir;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
-use super::connection::{Desk, STATEMENTS};
-use super::group_commit::{Commit, Flush};
+use super::connection::{CachedConnection, STATEMENT_CACHE_SIZE};
+use super::group_commit::{Commit, GroupCommit};
 use super::{folder, unavailable};
 use crate::store::driver::{Held, Mode};
 use crate::store::error::StoreError;
 
 /// How long a statement waits for another process's lock on the file.
-const BUSY: Duration = Duration::from_secs(5);
-/// After about so many rows the log is brought into the main file: up to some 30 MB. Writers wait meanwhile, mostly for the
-/// same pages each time.
-const LOG: usize = 4000;
-/// A transaction of at most so many rows is committed in place.
-const LIGHT: usize = 64;
+const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
+/// Checkpoint the WAL after about this many rows (up to roughly 30 MB). Writers wait during a checkpoint, which mostly
+/// rewrites the same pages each time.
+const CHECKPOINT_ROWS: usize = 4000;
+/// Transactions of up to this many rows are committed on the calling thread.
+const MAX_INLINE_COMMIT_ROWS: usize = 64;
 
-/// What is connected to.
+/// The database file.
 #[derive(Debug)]
 pub(super) struct File {
     pub(super) path: PathBuf,
-    /// How commits get to the disk; they need not without.
-    pub(super) flush: Option<Arc<Flush>>,
+    /// `None` for a temporary database, whose commits need not be durable.
+    pub(super) group_commit: Option<Arc<GroupCommit>>,
     /// Removed once the last connection is closed.
     pub(super) _directory: Option<Arc<TempDir>>,
 }
 
-/// Connections of one kind to one file.
+/// Either the read connections or the write connection of one file.
 #[derive(Debug)]
-pub(super) struct Shelf {
-    idle: Mutex<Vec<Desk>>,
-    seats: Arc<Semaphore>,
-    patience: Duration,
+pub(super) struct Pool {
+    idle: Mutex<Vec<CachedConnection>>,
+    permits: Arc<Semaphore>,
+    acquire_timeout: Duration,
     mode: Mode,
     file: File,
-    /// About how much was written since the log was last brought into the main file.
-    logged: AtomicUsize,
+    /// Approximate number of rows written since the last checkpoint.
+    wal_rows: AtomicUsize,
 }
 
-impl Shelf {
-    /// At most `size` connections; a transaction waits for one as long as `patience`.
-    pub(super) fn new(file: File, mode: Mode, size: usize, patience: Duration) -> Self {
-        let seats = Arc::new(Semaphore::new(size.clamp(1, Semaphore::MAX_PERMITS)));
-        Self { idle: Mutex::default(), seats, patience, mode, file, logged: AtomicUsize::new(0) }
+impl Pool {
+    pub(super) fn new(file: File, mode: Mode, size: usize, acquire_timeout: Duration) -> Self {
+        let permits = Arc::new(Semaphore::new(size.clamp(1, Semaphore::MAX_PERMITS)));
+        Self { idle: Mutex::default(), permits, acquire_timeout, mode, file, wal_rows: AtomicUsize::new(0) }
     }
 
-    /// Sees to it that the disk has not failed.
-    pub(super) fn expect_kept(&self) -> Result<(), StoreError> {
-        match &self.file.flush {
-            Some(flush) if flush.has_failed() => Err(unavailable(
-                &"the disk has failed: nothing is written until this process is started again",
-            )),
+    /// Fails if a WAL sync has failed.
+    pub(super) fn check_disk(&self) -> Result<(), StoreError> {
+        match &self.file.group_commit {
+            Some(group_commit) if group_commit.has_failed() => {
+                Err(unavailable(&"disk sync failed; writes are disabled until the process is restarted"))
+            }
             _ => Ok(()),
         }
     }
 
-    /// Waits for a connection to be free. It is opened, if need be, at its first use.
+    /// Waits for a free slot. The connection is opened lazily.
     pub(super) async fn lease(self: Arc<Self>) -> Result<Lease, StoreError> {
-        let seat = timeout(self.patience, Arc::clone(&self.seats).acquire_owned()).await;
-        let seat = seat.map_err(|_| unavailable(&"no connection came free"))?.map_err(|e| unavailable(&e))?;
+        let permit = timeout(self.acquire_timeout, Arc::clone(&self.permits).acquire_owned()).await;
+        let permit = permit
+            .map_err(|_| unavailable(&"timed out waiting for a pooled connection"))?
+            .map_err(|e| unavailable(&e))?;
         let connection = self.idle.lock().pop();
-        Ok(Lease { connection, shelf: self, _seat: seat })
+        Ok(Lease { connection, pool: self, _permit: permit })
     }
 
     fn open(&self) -> Result<Connection, rusqlite::Error> {
         if let Some(folder) = folder(&self.file.path) {
-            // If this fails, opening the file says why.
-            let _opening_tells = std::fs::create_dir_all(folder);
+            // If this fails, opening the file reports the cause.
+            let _best_effort = std::fs::create_dir_all(folder);
         }
-        // It holds secrets. SQLite gives its other files the same mode.
+        // The database contains secrets. SQLite gives its WAL and shared-memory files the same mode.
         let made = std::fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&self.file.path);
         if made.is_err() {
-            hide(&self.file.path);
+            restrict_permissions(&self.file.path);
         }
         let flags = OpenFlags::SQLITE_OPEN_READ_WRITE
             | OpenFlags::SQLITE_OPEN_CREATE
             | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let connection = Connection::open_with_flags(&self.file.path, flags)?;
-        connection.busy_timeout(BUSY)?;
-        connection.set_prepared_statement_cache_capacity(STATEMENTS);
-        // Otherwise a kept statement is planned anew whenever an argument that an index looks for changes.
+        connection.busy_timeout(BUSY_TIMEOUT)?;
+        connection.set_prepared_statement_cache_capacity(STATEMENT_CACHE_SIZE);
+        // Without this, a cached statement is replanned whenever an argument used in an index lookup changes.
         connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
-        let synchronous = if self.file.flush.is_some() { "NORMAL" } else { "OFF" };
-        // A commit after pages were split goes through all of the cache, so that of the writer is small.
+        let synchronous = if self.file.group_commit.is_some() { "NORMAL" } else { "OFF" };
+        // A commit after a page split scans the whole page cache, so the writer's cache is small.
         let (query_only, cache_kib) = if self.mode == Mode::Read { ("ON", 16_384) } else { ("OFF", 3072) };
         if self.mode == Mode::Write {
             connection.execute_batch(
@@ -114,106 +116,109 @@ impl Shelf {
     }
 }
 
-/// Lets nobody read a database that is there already but those who own it. Where that is somebody else's, he sees to it.
-fn hide(path: &Path) {
+/// Removes world permissions from existing database files. Best effort: they may belong to another user.
+fn restrict_permissions(path: &Path) {
     for end in ["", "-wal", "-shm"] {
         let mut file = path.as_os_str().to_owned();
         file.push(end);
-        let Ok(about) = std::fs::metadata(&file) else { continue };
-        let mode = about.permissions().mode();
+        let Ok(metadata) = std::fs::metadata(&file) else { continue };
+        let mode = metadata.permissions().mode();
         if mode & 0o007 != 0 {
-            let _not_ours = std::fs::set_permissions(&file, Permissions::from_mode(mode & !0o007));
+            let _best_effort_chmod = std::fs::set_permissions(&file, Permissions::from_mode(mode & !0o007));
         }
     }
 }
 
-/// The right to a connection; gives it back when dropped, rolling back what was not committed.
+/// A pooled connection. Dropping it rolls back any open transaction and returns the connection.
 #[derive(Debug)]
 pub(super) struct Lease {
-    connection: Option<Desk>,
-    shelf: Arc<Shelf>,
-    /// Given back after `drop` has put the connection back.
-    _seat: OwnedSemaphorePermit,
+    connection: Option<CachedConnection>,
+    pool: Arc<Pool>,
+    /// Released after `drop` has returned the connection to the pool.
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Lease {
-    /// The connection, opened if it is not yet. Blocks.
-    pub(super) fn connection(&mut self) -> Result<&mut Desk, rusqlite::Error> {
+    /// Returns the connection, opening it if necessary. May block.
+    pub(super) fn connection(&mut self) -> Result<&mut CachedConnection, rusqlite::Error> {
         let connection = match self.connection.take() {
             Some(connection) => connection,
-            None => self.shelf.open()?.into(),
+            None => self.pool.open()?.into(),
         };
         Ok(self.connection.insert(connection))
     }
 
-    /// Whether the connection is open, so that nothing has to be waited for.
+    /// True if [`Self::connection`] will not block.
     pub(super) const fn is_open(&self) -> bool {
         self.connection.is_some()
     }
 
-    /// Begins, if that takes no waiting: the connection is open and, for writing, no other process writes.
-    pub(super) fn begins_at_once(&mut self, begin: &str) -> bool {
+    /// Begins a transaction without blocking. Fails if the connection is not open or another process has the write
+    /// lock.
+    pub(super) fn try_begin(&mut self, begin: &str) -> bool {
         let Some(connection) = &self.connection else { return false };
         if connection.busy_timeout(Duration::ZERO).is_err() {
             return false;
         }
         let begun = connection.prepare_cached(begin).and_then(|mut begin| begin.raw_execute());
-        let patient = connection.busy_timeout(BUSY);
-        begun.is_ok() && patient.is_ok()
+        let restored = connection.busy_timeout(BUSY_TIMEOUT);
+        begun.is_ok() && restored.is_ok()
     }
 
-    /// True if a transaction of so many rows may be committed in place: it writes to the log, not to the disk. The first one in
-    /// a log waits for the disk.
-    pub(super) fn is_light(&self, rows: usize) -> bool {
-        let logged = self.shelf.logged.load(Ordering::Relaxed);
-        rows <= LIGHT && logged > 0 && logged + rows < LOG
+    /// True if committing this many rows only appends to the WAL. The first commit after a checkpoint waits for the
+    /// disk.
+    pub(super) fn can_commit_inline(&self, rows: usize) -> bool {
+        let wal_rows = self.pool.wal_rows.load(Ordering::Relaxed);
+        rows <= MAX_INLINE_COMMIT_ROWS && wal_rows > 0 && wal_rows + rows < CHECKPOINT_ROWS
     }
 
-    /// Commits a transaction of about so many rows and gives the connection back. Blocks, unless it is a light one.
-    pub(super) fn commit(mut self, rows: usize) -> Result<Flushing, rusqlite::Error> {
+    /// Commits about `rows` rows and releases the connection. Blocks unless [`Self::can_commit_inline`] holds.
+    pub(super) fn commit(mut self, rows: usize) -> Result<PendingSync, rusqlite::Error> {
         let committed = self.connection()?.prepare_cached("COMMIT")?.raw_execute();
-        committed.inspect_err(|error| self.heed(error))?;
+        committed.inspect_err(|error| self.record_sync_error(error))?;
         let rows = rows.max(1);
-        if self.shelf.logged.fetch_add(rows, Ordering::Relaxed) + rows >= LOG {
-            self.shelf.logged.store(0, Ordering::Relaxed);
-            // What readers are in the way of is brought there the next time.
+        if self.pool.wal_rows.fetch_add(rows, Ordering::Relaxed) + rows >= CHECKPOINT_ROWS {
+            self.pool.wal_rows.store(0, Ordering::Relaxed);
+            // Frames that readers still need are left for the next checkpoint.
             let checkpoint = self.connection()?.query_row("PRAGMA wal_checkpoint(PASSIVE)", [], |_| Ok(()));
             if let Err(error) = checkpoint {
-                self.heed(&error);
-                tracing::warn!(%error, "the log was not brought into the database file");
+                self.record_sync_error(&error);
+                tracing::warn!(%error, "WAL checkpoint failed");
             }
         }
-        Ok(self.give_back())
+        Ok(self.release())
     }
 
-    /// The disk tells its failure once: if SQLite hears of it, nobody else does.
-    fn heed(&self, error: &rusqlite::Error) {
+    /// Forwards an fsync error to the group commit. The kernel reports it only once, so it would otherwise be missed.
+    fn record_sync_error(&self, error: &rusqlite::Error) {
         let code = error.sqlite_error().map(|error| error.extended_code);
-        if let (Some(ffi::SQLITE_IOERR_FSYNC), Some(flush)) = (code, &self.shelf.file.flush) {
-            flush.failed();
+        if let (Some(ffi::SQLITE_IOERR_FSYNC), Some(group_commit)) = (code, &self.pool.file.group_commit) {
+            group_commit.failed();
         }
     }
 
-    /// Gives the connection back after a commit.
-    pub(super) fn give_back(self) -> Flushing {
-        // Noted before another may write.
-        Flushing(self.shelf.file.flush.clone().map(|flush| (flush.committed(), flush)))
+    /// Releases the connection after a commit.
+    pub(super) fn release(self) -> PendingSync {
+        // Register the commit before another writer can start.
+        PendingSync(
+            self.pool.file.group_commit.clone().map(|group_commit| (group_commit.committed(), group_commit)),
+        )
     }
 }
 
-/// A commit on its way to the disk.
+/// A commit that is not yet known to be durable.
 #[must_use]
 #[derive(Debug)]
-pub(super) struct Flushing(Option<(Commit, Arc<Flush>)>);
+pub(super) struct PendingSync(Option<(Commit, Arc<GroupCommit>)>);
 
-impl Flushing {
-    /// Resolves when it is there. What is `held` is dropped when the disk is not busy with earlier ones any more. After a failure
-    /// others see what was done, but it may not survive.
+impl PendingSync {
+    /// Waits until the commit is durable. `held` is dropped once earlier syncs have finished. After an error, the
+    /// commit is visible to others but may not survive a crash.
     pub(super) async fn wait(self, held: Held) -> Result<(), StoreError> {
         match self.0 {
-            Some((commit, flush)) => {
+            Some((commit, group_commit)) => {
                 let unsettled = |error: io::Error| StoreError::Unsettled { reason: error.to_string() };
-                flush.kept(commit, held).await.map_err(unsettled)
+                group_commit.wait_durable(commit, held).await.map_err(unsettled)
             }
             None => Ok(()),
         }
@@ -223,10 +228,10 @@ impl Flushing {
 impl Drop for Lease {
     fn drop(&mut self) {
         let Some(connection) = self.connection.take() else { return };
-        // A rollback only forgets pages in memory. A connection that cannot even do that is closed.
+        // A rollback only discards pages in memory. If even that fails, the connection is closed.
         let roll_back = || connection.prepare_cached("ROLLBACK")?.raw_execute();
         if connection.is_autocommit() || roll_back().is_ok() {
-            self.shelf.idle.lock().push(connection);
+            self.pool.idle.lock().push(connection);
         }
     }
 }
@@ -240,28 +245,28 @@ mod tests {
     use super::*;
     use crate::store::{Connections, Store};
 
-    /// A database with a table, and its way to the disk.
-    async fn open(folder: &TempDir) -> (Store, Arc<Flush>) {
+    /// Opens a database with one table, and returns it with its group commit state.
+    async fn open(folder: &TempDir) -> (Store, Arc<GroupCommit>) {
         let driver =
             SqliteDriver::open(folder.path().join("ordain.db"), Connections::default()).await.unwrap();
-        let flush = driver.writer.file.flush.clone().unwrap();
+        let group_commit = driver.writer.file.group_commit.clone().unwrap();
         let store = Store::new(driver);
         work(&store, "CREATE TABLE t (n INTEGER)").0.await.unwrap().unwrap();
-        (store, flush)
+        (store, group_commit)
     }
 
-    /// Works within a turn; also tells when that has ended.
+    /// Runs `sql` under a write guard. The receiver resolves when the guard is dropped.
     fn work(
         store: &Store,
         sql: &'static str,
     ) -> (JoinHandle<Result<u64, StoreError>>, oneshot::Receiver<()>) {
-        let ((turn, ended), store) = (oneshot::channel::<()>(), store.clone());
-        let work = async move { store.transact_within(turn, |tx| Box::pin(tx.run(sql, Vec::new()))).await };
+        let ((guard, ended), store) = (oneshot::channel::<()>(), store.clone());
+        let work = async move { store.transact_within(guard, |tx| Box::pin(tx.run(sql, Vec::new()))).await };
         (tokio::spawn(work), ended)
     }
 
     #[tokio::test]
-    async fn a_database_is_hidden_from_others_also_if_it_was_there() {
+    async fn existing_database_loses_world_permissions() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("ordain.db");
         std::fs::write(&path, "").unwrap();
@@ -274,8 +279,8 @@ mod tests {
     }
 
     #[test]
-    fn a_turn_ends_while_the_disk_is_waited_for() {
-        // One thread for what blocks: while it is taken, nothing gets to the disk.
+    fn write_guard_is_dropped_before_sync_completes() {
+        // With the only blocking thread occupied, no sync can run.
         let runtime =
             tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).enable_all().build();
         runtime.unwrap().block_on(async {
@@ -284,8 +289,8 @@ mod tests {
             let (free, taken) = std::sync::mpsc::channel::<()>();
             let taken = tokio::task::spawn_blocking(move || taken.recv());
             let (work, ended) = work(&store, "INSERT INTO t VALUES (1)");
-            assert!(ended.await.is_err(), "it was dropped");
-            assert!(!work.is_finished(), "nothing is on the disk");
+            assert!(ended.await.is_err(), "the guard was dropped");
+            assert!(!work.is_finished(), "the commit is not durable yet");
             drop(free);
             work.await.unwrap().unwrap();
             assert!(taken.await.unwrap().is_err());
@@ -293,17 +298,17 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_turn_lasts_while_the_disk_is_busy_with_earlier_ones() {
+    async fn write_guard_is_held_during_earlier_sync() {
         let folder = tempfile::tempdir().unwrap();
-        let (store, flush) = open(&folder).await;
-        flush.stall();
+        let (store, group_commit) = open(&folder).await;
+        group_commit.stall();
         let (work, mut ended) = work(&store, "INSERT INTO t VALUES (1)");
-        while !flush.is_waited_for() {
+        while !group_commit.has_waiters() {
             tokio::task::yield_now().await;
         }
         assert!(ended.try_recv().is_err_and(|error| error == oneshot::error::TryRecvError::Empty));
-        while flush.serve() {}
-        assert!(ended.await.is_err(), "it was dropped");
+        while group_commit.sync_once() {}
+        assert!(ended.await.is_err(), "the guard was dropped");
         work.await.unwrap().unwrap();
     }
 }

@@ -1,12 +1,13 @@
 //! A transaction on one SQLite connection.
 //!
-//! Invariants: BEGIN goes with the first statement (IMMEDIATE for writers, so that no lock is ever upgraded); whatever
-//! may wait for the disk, for another process's lock or for many rows runs on the blocking pool, where the connection
-//! travels and whence it comes back, so a caller that goes away in between leaves it to the lease, which rolls back.
+//! Some operations run inline, on the calling thread: a writer's short statements, an uncontended BEGIN, a small
+//! COMMIT, and reads of a few rows by key. They take about 10 µs. A round trip to the blocking pool takes longer, much
+//! longer under load, and all other writers would wait for it.
 //!
-//! The short statements of a writing transaction, its BEGIN if no other process writes, its COMMIT if it wrote little, and
-//! reads of a few rows by their keys run in place: they take some ten microseconds, a way to the pool and back takes longer
-//! than that, and on a busy machine much longer, while every other writer waits.
+//! Invariants:
+//! - BEGIN runs with the first statement. Writers use IMMEDIATE, so locks are never upgraded.
+//! - Anything that may wait for the disk, another process's lock or many rows runs on the blocking pool. The lease
+//!   moves with it and rolls back if the caller is cancelled.
 
 use std::borrow::Cow;
 
@@ -16,33 +17,32 @@ use rusqlite::types::{ToSql, ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Statement};
 use tokio::task::spawn_blocking;
 
-use super::connection::Desk;
+use super::connection::CachedConnection;
 use super::failure;
-use super::pool::{Flushing, Lease};
-use crate::store::driver::{Dialect, Kept, Mode, Tx, kept};
+use super::pool::{Lease, PendingSync};
+use crate::store::driver::{Dialect, Kept, Mode, Tx, already_durable};
 use crate::store::error::StoreError;
 use crate::store::row::Row;
 use crate::store::sql::insert_into;
 use crate::store::value::Value;
 use crate::store::vault::Vault;
 
-/// Statements longer than this insert many rows: they are not kept, since each is large and seldom comes again.
-const LONG: usize = 16 * 1024;
+/// Longer statements are multi-row inserts. They are large and rarely repeat, so they are not cached.
+const MAX_CACHED_SQL_LEN: usize = 16 * 1024;
 
-/// What a statement counts for whose rows take others with them.
-const HEAVY: usize = 100;
+/// The row count assumed for a statement that may cascade.
+const HEAVY_STATEMENT_ROWS: usize = 100;
 
-/// A transaction.
 pub(super) struct SqliteTx {
-    /// `None` after a statement whose caller went away.
+    /// `None` after a statement was cancelled.
     lease: Option<Lease>,
     mode: Mode,
-    /// Reads a few rows by their keys.
-    few: bool,
-    /// What is next needs no transaction.
-    alone: bool,
+    /// Statements read a few rows by key.
+    by_key: bool,
+    /// The next read may run without a transaction.
+    autocommit: bool,
     begun: bool,
-    /// About how many rows it wrote.
+    /// Approximate number of rows written.
     rows: usize,
     doomed: Option<StoreError>,
     vault: Vault,
@@ -53,8 +53,8 @@ impl SqliteTx {
         Self {
             lease: Some(lease),
             mode,
-            few: false,
-            alone: false,
+            by_key: false,
+            autocommit: false,
             begun: false,
             rows: 0,
             doomed: None,
@@ -62,30 +62,29 @@ impl SqliteTx {
         }
     }
 
-    /// Runs a statement.
     async fn statement<T: Send + 'static>(
         &mut self,
         sql: Cow<'static, str>,
         args: Vec<Value>,
-        run: fn(&mut Desk, &str, &[Value]) -> Result<T, rusqlite::Error>,
+        run: fn(&mut CachedConnection, &str, &[Value]) -> Result<T, rusqlite::Error>,
     ) -> Result<T, StoreError> {
-        let is_quick = self.few || self.mode == Mode::Write && is_short(&sql);
+        let is_quick = self.by_key || self.mode == Mode::Write && is_short(&sql);
         self.run(is_quick, move |connection| run(connection, &sql, &args)).await
     }
 
-    /// Runs `work` on the connection: in place if it is quick and nothing has to be waited for, otherwise on the blocking pool.
+    /// Runs `work` inline if it is quick and cannot block, and on the blocking pool otherwise.
     async fn run<T: Send + 'static>(
         &mut self,
         is_quick: bool,
-        work: impl FnOnce(&mut Desk) -> Result<T, rusqlite::Error> + Send + 'static,
+        work: impl FnOnce(&mut CachedConnection) -> Result<T, rusqlite::Error> + Send + 'static,
     ) -> Result<T, StoreError> {
-        let alone = std::mem::take(&mut self.alone) && !self.begun;
+        let autocommit = std::mem::take(&mut self.autocommit) && !self.begun;
         if self.doomed.is_none()
             && is_quick
             && let Some(lease) = &mut self.lease
-            && (self.begun || if alone { lease.is_open() } else { lease.begins_at_once(begin(self.mode)) })
+            && (self.begun || if autocommit { lease.is_open() } else { lease.try_begin(begin(self.mode)) })
         {
-            self.begun |= !alone;
+            self.begun |= !autocommit;
             let done = lease.connection().and_then(work).map_err(|e| failure::read(&e));
             if let Err(error) = &done {
                 self.doomed = Some(error.clone());
@@ -95,19 +94,19 @@ impl SqliteTx {
         self.run_on_pool(work).await
     }
 
-    /// Runs `work` on the connection, inside the transaction, on the blocking pool.
+    /// Runs `work` on the blocking pool, inside the transaction.
     async fn run_on_pool<T: Send + 'static>(
         &mut self,
-        work: impl FnOnce(&mut Desk) -> Result<T, rusqlite::Error> + Send + 'static,
+        work: impl FnOnce(&mut CachedConnection) -> Result<T, rusqlite::Error> + Send + 'static,
     ) -> Result<T, StoreError> {
         if self.doomed.is_some() {
-            return Err(StoreError::Statement { reason: "the transaction failed before".into() });
+            return Err(StoreError::Statement { reason: "transaction has already failed".into() });
         }
         let Some(mut lease) = self.lease.take() else {
-            return Err(cut_off());
+            return Err(cancelled());
         };
         let begin = (!self.begun).then(|| begin(self.mode));
-        let hop = spawn_blocking(move || {
+        let blocking = spawn_blocking(move || {
             let done = lease.connection().and_then(|connection| {
                 if let Some(begin) = begin {
                     connection.prepare_cached(begin)?.raw_execute()?;
@@ -116,13 +115,13 @@ impl SqliteTx {
             });
             (lease, done)
         });
-        let outcome = match hop.await {
+        let outcome = match blocking.await {
             Ok((lease, done)) => {
                 self.lease = Some(lease);
                 self.begun = true;
                 done.map_err(|e| failure::read(&e))
             }
-            Err(cut) => Err(StoreError::Unavailable { reason: cut.to_string() }),
+            Err(join_error) => Err(StoreError::Unavailable { reason: join_error.to_string() }),
         };
         if let Err(error) = &outcome {
             self.doomed = Some(error.clone());
@@ -145,11 +144,11 @@ impl Tx for SqliteTx {
     }
 
     fn expect_one(&mut self) {
-        self.alone = self.mode == Mode::Read;
+        self.autocommit = self.mode == Mode::Read;
     }
 
     fn expect_few(&mut self) {
-        self.few = self.mode == Mode::Read;
+        self.by_key = self.mode == Mode::Read;
     }
 
     fn query(
@@ -166,11 +165,11 @@ impl Tx for SqliteTx {
     ) -> BoxFuture<'_, Result<Vec<Vec<Row>>, StoreError>> {
         Box::pin(async move {
             if self.mode == Mode::Read {
-                // If they go to the pool, then together.
-                let all = move |connection: &mut Desk| {
+                // Use at most one round trip to the blocking pool.
+                let all = move |connection: &mut CachedConnection| {
                     queries.iter().map(|(sql, args)| query(connection, sql, args)).collect()
                 };
-                return self.run(self.few, all).await;
+                return self.run(self.by_key, all).await;
             }
             let mut found = Vec::with_capacity(queries.len());
             for (sql, args) in queries {
@@ -188,9 +187,9 @@ impl Tx for SqliteTx {
         Box::pin(async move {
             let is_short = is_short(&sql);
             let rows = self.statement(sql, args, execute).await?;
-            // More may depend on a row than is counted.
-            let least = if is_short || rows == 0 { 0 } else { HEAVY };
-            let counted = usize::try_from(rows).unwrap_or(usize::MAX).max(least);
+            // The count excludes cascaded rows.
+            let min_rows = if is_short || rows == 0 { 0 } else { HEAVY_STATEMENT_ROWS };
+            let counted = usize::try_from(rows).unwrap_or(usize::MAX).max(min_rows);
             self.rows = self.rows.saturating_add(counted);
             Ok(rows)
         })
@@ -203,8 +202,8 @@ impl Tx for SqliteTx {
         rows: Vec<Vec<Value>>,
     ) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
-            self.rows = self.rows.saturating_add(rows.len().max(HEAVY));
-            self.run_on_pool(move |desk| insert_each(desk, &insert_into(table, columns), &rows)).await
+            self.rows = self.rows.saturating_add(rows.len().max(HEAVY_STATEMENT_ROWS));
+            self.run_on_pool(move |cached| insert_each(cached, &insert_into(table, columns), &rows)).await
         })
     }
 
@@ -214,7 +213,9 @@ impl Tx for SqliteTx {
         rows: Vec<Vec<Value>>,
     ) -> BoxFuture<'_, Result<(), StoreError>> {
         self.rows = self.rows.saturating_add(rows.len());
-        Box::pin(self.run(rows.len() <= HEAVY, move |desk| insert_each(desk, &insert, &rows)))
+        Box::pin(
+            self.run(rows.len() <= HEAVY_STATEMENT_ROWS, move |cached| insert_each(cached, &insert, &rows)),
+        )
     }
 
     fn doomed(&self) -> Option<&StoreError> {
@@ -235,12 +236,12 @@ impl Tx for SqliteTx {
                 Some(why) => Err(why.clone()),
                 None if self.begun && self.mode == Mode::Write => match self.lease.take() {
                     Some(lease) => {
-                        let flushing = commit(lease, self.rows).await?;
-                        Ok(Box::new(|held| flushing.wait(held).boxed()) as Kept)
+                        let pending = commit(lease, self.rows).await?;
+                        Ok(Box::new(|held| pending.wait(held).boxed()) as Kept)
                     }
-                    None => Err(cut_off()),
+                    None => Err(cancelled()),
                 },
-                None => Ok(kept()),
+                None => Ok(already_durable()),
             }
         })
     }
@@ -257,30 +258,29 @@ const fn begin(mode: Mode) -> &'static str {
     }
 }
 
-/// Commits; the next writer may go on while the disk is waited for.
-async fn commit(lease: Lease, rows: usize) -> Result<Flushing, StoreError> {
-    let committed = if lease.is_light(rows) {
+/// Commits. The next writer can proceed while the sync is pending.
+async fn commit(lease: Lease, rows: usize) -> Result<PendingSync, StoreError> {
+    let committed = if lease.can_commit_inline(rows) {
         lease.commit(rows)
     } else {
-        let hop = spawn_blocking(move || lease.commit(rows)).await;
-        hop.map_err(|cut| StoreError::Unsettled { reason: cut.to_string() })?
+        let blocking = spawn_blocking(move || lease.commit(rows)).await;
+        blocking.map_err(|join_error| StoreError::Unsettled { reason: join_error.to_string() })?
     };
     committed.map_err(|e| failure::read(&e))
 }
 
-fn cut_off() -> StoreError {
-    StoreError::Statement { reason: "a statement of the transaction was cut off".into() }
+fn cancelled() -> StoreError {
+    StoreError::Statement { reason: "an earlier statement of the transaction was cancelled".into() }
 }
 
-/// True for statements that touch a few rows: a DELETE may take all that depends on a row with it, a long one inserts
-/// many.
+/// True for statements that touch few rows. A DELETE may cascade, and a long statement is a multi-row insert.
 fn is_short(sql: &str) -> bool {
-    sql.len() <= LONG && !sql.starts_with("DELETE")
+    sql.len() <= MAX_CACHED_SQL_LEN && !sql.starts_with("DELETE")
 }
 
-fn query(desk: &mut Desk, sql: &str, args: &[Value]) -> Result<Vec<Row>, rusqlite::Error> {
-    let mut statement = prepared(&desk.connection, sql, args)?;
-    let columns = desk.columns.of(sql, &statement);
+fn query(cached: &mut CachedConnection, sql: &str, args: &[Value]) -> Result<Vec<Row>, rusqlite::Error> {
+    let mut statement = prepared(&cached.connection, sql, args)?;
+    let columns = cached.columns.of(sql, &statement);
     let mut rows = statement.raw_query();
     let mut found = Vec::new();
     while let Some(row) = rows.next()? {
@@ -289,16 +289,16 @@ fn query(desk: &mut Desk, sql: &str, args: &[Value]) -> Result<Vec<Row>, rusqlit
     Ok(found)
 }
 
-fn execute(connection: &mut Desk, sql: &str, args: &[Value]) -> Result<u64, rusqlite::Error> {
+fn execute(connection: &mut CachedConnection, sql: &str, args: &[Value]) -> Result<u64, rusqlite::Error> {
     let mut statement = prepared(connection, sql, args)?;
     let changed = statement.raw_execute()?;
-    if sql.len() > LONG {
+    if sql.len() > MAX_CACHED_SQL_LEN {
         statement.discard();
     }
     Ok(u64::try_from(changed).unwrap_or(u64::MAX))
 }
 
-/// Row by row: for a statement of several SQLite copies every page that it changes, to be able to undo that statement alone.
+/// Inserts row by row. For a multi-row INSERT, SQLite copies every changed page to a statement journal.
 fn insert_each(connection: &Connection, insert: &str, rows: &[Vec<Value>]) -> Result<(), rusqlite::Error> {
     let Some(first) = rows.first() else { return Ok(()) };
     let mut statement =
@@ -310,7 +310,7 @@ fn insert_each(connection: &Connection, insert: &str, rows: &[Vec<Value>]) -> Re
     Ok(())
 }
 
-/// The statement with its arguments bound, from the connection's cache if it was used before.
+/// Prepares a statement, using the connection's cache, and binds its arguments.
 fn prepared<'c>(
     connection: &'c Connection,
     sql: &str,
@@ -331,7 +331,7 @@ fn bind(statement: &mut Statement<'_>, args: &[Value]) -> Result<(), rusqlite::E
     Ok(())
 }
 
-/// `$n` as `?n`: SQLite takes `$n` for a name, numbered by its first appearance. Text in quotes stays as it is.
+/// Rewrites `$n` to `?n` outside quotes. SQLite treats `$n` as a name and numbers it by first appearance.
 fn numbered(sql: &str) -> String {
     let (mut out, mut quoted) = (String::with_capacity(sql.len()), false);
     for part in sql.split_inclusive('$') {
@@ -374,7 +374,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn arguments_keep_their_number_and_quoted_text_its_dollar() {
+    fn placeholders_are_rewritten_outside_quotes() {
         assert_eq!(numbered("a = $2 AND b = '$1''$' AND c = $10"), "a = ?2 AND b = '$1''$' AND c = ?10");
     }
 }

@@ -1,4 +1,4 @@
-//! Patterns of names that no zone may have.
+//! Blacklist patterns that zone names must not match.
 
 use crate::domain::ids::BlacklistId;
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
@@ -6,30 +6,27 @@ use crate::domain::tenancy::blacklist_entry::Blacklist;
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
-use crate::store::repo::Asked;
+use crate::store::repo::BoundQuery;
 use crate::store::repo::list::List;
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::args;
 
 const COLUMNS: &str = "b.id, b.pattern, b.description, b.version, b.created_at, b.updated_at";
-/// The constraint that a second entry of the same pattern violates.
+/// The unique constraint on the pattern.
 pub const TAKEN: &str = "blacklists_pattern";
 
-/// Asks for all patterns, in order.
-pub(crate) fn patterns_query() -> Asked {
+/// Builds the query for all patterns, sorted.
+pub(crate) fn patterns_query() -> BoundQuery {
     ("SELECT pattern FROM blacklists ORDER BY pattern".into(), args![])
 }
 
-/// Reads what [`patterns_query`] found.
+/// Decodes the result of [`patterns_query`].
 pub(crate) fn read_patterns(rows: Vec<Row>) -> Result<Vec<String>, StoreError> {
     rows.into_iter().map(|mut row| row.text("pattern")).collect()
 }
 
-/// Adds an entry.
-///
-/// # Errors
-/// [`TAKEN`] if its pattern is there.
+/// Inserts an entry. Violates [`TAKEN`] if the pattern already exists.
 pub async fn insert(tx: &mut dyn Tx, entry: &Blacklist) -> Result<(), StoreError> {
     let sql = "INSERT INTO blacklists (id, pattern, description, version, created_at) \
                VALUES ($1, $2, $3, $4, $5)";
@@ -39,19 +36,12 @@ pub async fn insert(tx: &mut dyn Tx, entry: &Blacklist) -> Result<(), StoreError
     Ok(())
 }
 
-/// The entry of an id.
-///
-/// # Errors
-/// If the database fails.
 pub async fn get(tx: &mut dyn Tx, id: BlacklistId) -> Result<Option<Blacklist>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM blacklists b WHERE b.id = $1");
     tx.row(sql, args![id]).await?.map(read).transpose()
 }
 
-/// A page of the entries.
-///
-/// # Errors
-/// [`StoreError::MarkerNotFound`] if the marker is none of them.
+/// Returns a page of entries. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
 pub async fn find(
     tx: &mut dyn Tx,
     pattern: Option<&str>,
@@ -68,10 +58,10 @@ pub async fn find(
     Ok(Page { items, total: Some(total) })
 }
 
-/// Writes everything of an entry that can change, with its next version and `now` as time of update.
+/// Saves an entry, incrementing its version and setting `updated_at` to `now`.
 ///
 /// # Errors
-/// [`TAKEN`] if another has its pattern; [`StoreError::Retry`] if the row is not the version that was read.
+/// [`TAKEN`] if another entry has the pattern, [`StoreError::Retry`] if the row changed since it was read.
 pub async fn update(tx: &mut dyn Tx, entry: &mut Blacklist, now: Timestamp) -> Result<(), StoreError> {
     let sql = "UPDATE blacklists SET pattern = $1, description = $2, updated_at = $3, version = version + 1 \
                WHERE id = $4 AND version = $5";
@@ -84,10 +74,7 @@ pub async fn update(tx: &mut dyn Tx, entry: &mut Blacklist, now: Timestamp) -> R
     Ok(())
 }
 
-/// Removes an entry; answers whether it was there.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes an entry and returns whether it existed.
 pub async fn delete(tx: &mut dyn Tx, id: BlacklistId) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM blacklists WHERE id = $1", args![id]).await? > 0)
 }

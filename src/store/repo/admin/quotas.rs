@@ -1,6 +1,7 @@
-//! Limits that differ from the defaults, per project.
+//! Per-project quota overrides.
 //!
-//! Invariants: a limit that is not set is the default at the time of asking; so are all where projects have none of their own.
+//! Invariants: a quota without an override uses the current default, as do all quotas if per-project quotas are
+//! disabled.
 
 use crate::domain::ids::ProjectId;
 use crate::domain::tenancy::quota::{QuotaRules, Quotas, Resource};
@@ -8,10 +9,7 @@ use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::value::args;
 
-/// The limits of a project: its own, the defaults for the rest.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the defaults with the project's overrides applied.
 pub async fn effective(
     tx: &mut dyn Tx,
     project: &ProjectId,
@@ -28,17 +26,14 @@ pub async fn effective(
     Ok(quotas)
 }
 
-/// Applies a row of a project.
+/// Applies one override row. Unknown resources are ignored.
 pub(crate) fn override_one(quotas: &mut Quotas, name: &str, limit: i64) {
     if let Some(resource) = Resource::ALL.into_iter().find(|r| r.as_str() == name) {
         quotas.set(resource, limit);
     }
 }
 
-/// Gives a project a limit of its own; negative means none.
-///
-/// # Errors
-/// If the database fails.
+/// Overrides one quota of a project. A negative limit means unlimited.
 pub async fn set(
     tx: &mut dyn Tx,
     project: &ProjectId,
@@ -51,10 +46,7 @@ pub async fn set(
     Ok(())
 }
 
-/// Takes a project back to the defaults.
-///
-/// # Errors
-/// If the database fails.
+/// Removes all overrides of a project.
 pub async fn reset(tx: &mut dyn Tx, project: &ProjectId) -> Result<(), StoreError> {
     tx.run("DELETE FROM quotas WHERE project_id = $1", args![project]).await?;
     Ok(())

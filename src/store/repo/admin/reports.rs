@@ -1,6 +1,6 @@
-//! Numbers of zones, records and projects.
+//! Counts of zones, records and projects.
 //!
-//! Invariants: zones that are gone are not counted.
+//! Invariants: deleted zones are not counted.
 
 use crate::domain::dns::name::Name;
 use crate::domain::ids::ProjectId;
@@ -9,27 +9,18 @@ use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::sql::Query;
 
-/// How many zones the caller's project has.
-///
-/// # Errors
-/// If the database fails.
+/// Counts the zones in `scope`.
 pub async fn zones(tx: &mut dyn Tx, scope: &Scope) -> Result<u64, StoreError> {
     count(tx, "SELECT count(*) AS n FROM zones z", scope, "").await
 }
 
-/// How many of them have changes that are not published.
-///
-/// # Errors
-/// If the database fails.
+/// Counts the zones in `scope` that have unpublished changes.
 pub async fn unpublished(tx: &mut dyn Tx, scope: &Scope) -> Result<u64, StoreError> {
     let lags = " AND z.published_generation < z.generation AND z.action <> 'DELETE'";
     count(tx, "SELECT count(*) AS n FROM zones z", scope, lags).await
 }
 
-/// How many records are in them, those included that the service makes.
-///
-/// # Errors
-/// If the database fails.
+/// Counts the records in `scope`, including generated ones.
 pub async fn records(tx: &mut dyn Tx, scope: &Scope) -> Result<u64, StoreError> {
     let each = tx.dialect().each_text("r.records");
     let sql =
@@ -37,18 +28,12 @@ pub async fn records(tx: &mut dyn Tx, scope: &Scope) -> Result<u64, StoreError> 
     count(tx, &sql, scope, "").await
 }
 
-/// How many projects have zones.
-///
-/// # Errors
-/// If the database fails.
+/// Counts the projects that have zones.
 pub async fn projects(tx: &mut dyn Tx, scope: &Scope) -> Result<u64, StoreError> {
     count(tx, "SELECT count(DISTINCT z.project_id) AS n FROM zones z", scope, "").await
 }
 
-/// The projects that have zones, and how many each has.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the zone count of each project that has zones.
 pub async fn zones_by_project(tx: &mut dyn Tx, scope: &Scope) -> Result<Vec<(ProjectId, u64)>, StoreError> {
     let mut query = visible("SELECT z.project_id, count(*) AS n FROM zones z", scope);
     query.push(" AND z.project_id IS NOT NULL GROUP BY z.project_id ORDER BY z.project_id");
@@ -56,10 +41,7 @@ pub async fn zones_by_project(tx: &mut dyn Tx, scope: &Scope) -> Result<Vec<(Pro
     rows.into_iter().map(|mut row| Ok((ProjectId::new(row.text("project_id")?), row.number("n")?))).collect()
 }
 
-/// The names of a project's zones.
-///
-/// # Errors
-/// If the database fails.
+/// Lists the names of a project's zones.
 pub async fn zone_names(tx: &mut dyn Tx, project: &ProjectId) -> Result<Vec<Name>, StoreError> {
     let mut query = visible("SELECT z.name FROM zones z", &Scope::Project(Some(project.clone())));
     query.push(" ORDER BY z.name_key, z.id");

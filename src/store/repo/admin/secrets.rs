@@ -1,6 +1,6 @@
-//! Which columns hold secrets, and under which names they are sealed.
+//! Encrypts and decrypts the columns that hold secrets.
 //!
-//! Invariants: a secret is sealed for its table, column and row, so it opens nowhere else.
+//! Invariants: a ciphertext is bound to its table, column and row, and cannot be decrypted anywhere else.
 
 use std::collections::BTreeMap;
 
@@ -10,76 +10,75 @@ use crate::store::error::StoreError;
 use crate::store::value::{args, json};
 use crate::store::vault::Vault;
 
-/// Options of a pool's target.
+/// The driver options of a pool target.
 type Options = BTreeMap<String, String>;
 
-/// True if the option of a driver is a password or the like.
+/// True if a driver option holds a credential.
 fn is_secret(option: &str) -> bool {
     ["password", "secret", "token", "api_key"].iter().any(|end| option.ends_with(end))
 }
 
-fn option_place(target: TargetId, option: &str) -> String {
+fn option_context(target: TargetId, option: &str) -> String {
     format!("pool_targets.options.{option}.{target}")
 }
 
-/// Where the secret of a TSIG key is.
-pub(crate) fn tsig_place(key: TsigKeyId) -> String {
+/// The encryption context of a TSIG key's secret.
+pub(crate) fn tsig_context(key: TsigKeyId) -> String {
     format!("tsig_keys.secret.{key}")
 }
 
-/// A target's options as they are kept.
+/// Encrypts the secret options of a target for storage.
 pub(crate) fn sealed(vault: &Vault, target: TargetId, options: &Options) -> Result<Options, StoreError> {
-    let keep = |(option, text): (&String, &String)| {
-        let kept = match is_secret(option) {
-            true => vault.seal(&option_place(target, option), text)?,
+    let encrypt = |(option, text): (&String, &String)| {
+        let stored = match is_secret(option) {
+            true => vault.seal(&option_context(target, option), text)?,
             false => text.clone(),
         };
-        Ok((option.clone(), kept))
+        Ok((option.clone(), stored))
     };
-    options.iter().map(keep).collect()
+    options.iter().map(encrypt).collect()
 }
 
-/// A target's options of what is kept; something stands for what does not open.
-pub(crate) fn readable(vault: &Vault, target: TargetId, kept: Options) -> Options {
+/// Decrypts stored options, substituting a placeholder for secrets that cannot be decrypted.
+pub(crate) fn readable(vault: &Vault, target: TargetId, stored: Options) -> Options {
     let open = |(option, text): (String, String)| {
         let is_secret = is_secret(&option);
         let text =
-            if is_secret { vault.open_or_stand_in(&option_place(target, &option), &text) } else { text };
+            if is_secret { vault.open_or_stand_in(&option_context(target, &option), &text) } else { text };
         (option, text)
     };
-    kept.into_iter().map(open).collect()
+    stored.into_iter().map(open).collect()
 }
 
-/// A target's options of what is kept.
-fn opened(vault: &Vault, target: TargetId, kept: Options) -> Result<Options, StoreError> {
+/// Decrypts stored options, failing if a secret cannot be decrypted.
+fn decrypt_options(vault: &Vault, target: TargetId, stored: Options) -> Result<Options, StoreError> {
     let open = |(option, text): (String, String)| {
-        let text = if is_secret(&option) { vault.open(&option_place(target, &option), &text)? } else { text };
+        let text =
+            if is_secret(&option) { vault.open(&option_context(target, &option), &text)? } else { text };
         Ok((option, text))
     };
-    kept.into_iter().map(open).collect()
+    stored.into_iter().map(open).collect()
 }
 
-/// Seals what is plain or sealed with an older key; answers how many secrets. Does nothing without a key.
-///
-/// # Errors
-/// If the database fails, or a secret does not open.
+/// Encrypts secrets that are in plaintext or use an older key, and returns their number. Does nothing if no key is
+/// configured. Fails if a secret cannot be decrypted.
 pub async fn seal_all(tx: &mut dyn Tx) -> Result<u64, StoreError> {
     let vault = tx.vault().clone();
     let mut done = 0;
     for mut row in tx.rows("SELECT id, secret FROM tsig_keys ORDER BY id", args![]).await? {
-        let (id, kept): (TsigKeyId, String) = (row.id("id")?, row.text("secret")?);
-        if vault.is_outdated(&kept) {
-            let place = tsig_place(id);
-            let kept = vault.seal(&place, &vault.open(&place, &kept)?)?;
-            done += tx.run("UPDATE tsig_keys SET secret = $1 WHERE id = $2", args![kept, id]).await?;
+        let (id, stored): (TsigKeyId, String) = (row.id("id")?, row.text("secret")?);
+        if vault.is_outdated(&stored) {
+            let context = tsig_context(id);
+            let stored = vault.seal(&context, &vault.open(&context, &stored)?)?;
+            done += tx.run("UPDATE tsig_keys SET secret = $1 WHERE id = $2", args![stored, id]).await?;
         }
     }
     for mut row in tx.rows("SELECT id, options FROM pool_targets ORDER BY id", args![]).await? {
-        let (id, kept): (TargetId, Options) = (row.id("id")?, row.json("options")?);
+        let (id, stored): (TargetId, Options) = (row.id("id")?, row.json("options")?);
         let outdated = |(option, text): &(&String, &String)| is_secret(option) && vault.is_outdated(text);
-        let secrets = kept.iter().filter(outdated).count();
+        let secrets = stored.iter().filter(outdated).count();
         if secrets > 0 {
-            let options = sealed(&vault, id, &opened(&vault, id, kept)?)?;
+            let options = sealed(&vault, id, &decrypt_options(&vault, id, stored)?)?;
             let sql = "UPDATE pool_targets SET options = $1 WHERE id = $2";
             tx.run(sql, args![json(&options)?, id]).await?;
             done += u64::try_from(secrets).unwrap_or(u64::MAX);

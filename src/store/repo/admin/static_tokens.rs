@@ -1,6 +1,6 @@
-//! Tokens that operators made.
+//! Static API tokens created by operators.
 //!
-//! Invariants: only hashes are kept; a name is given once.
+//! Invariants: only token hashes are stored. Names are unique.
 
 use crate::domain::auth::static_token::{StaticToken, TokenHash};
 use crate::domain::ids::{ProjectId, StaticTokenId};
@@ -10,15 +10,12 @@ use crate::store::error::StoreError;
 use crate::store::row::Row;
 use crate::store::value::{args, json};
 
-/// The constraint that giving a name a second time violates.
+/// The unique constraint on the token name.
 pub const NAME_TAKEN: &str = "static_tokens_name";
 
 const COLUMNS: &str = "id, name, user_id, project_id, roles, created_at, expires_at";
 
-/// Adds one.
-///
-/// # Errors
-/// [`NAME_TAKEN`] if there is one of that name.
+/// Inserts a token. Violates [`NAME_TAKEN`] if the name is in use.
 pub async fn insert(tx: &mut dyn Tx, token: &StaticToken, hash: &TokenHash) -> Result<(), StoreError> {
     let sql = "INSERT INTO static_tokens (id, hash, name, user_id, project_id, roles, created_at, expires_at) \
                VALUES ($1, $2, $3, $4, $5, $6, $7, $8)";
@@ -36,10 +33,7 @@ pub async fn insert(tx: &mut dyn Tx, token: &StaticToken, hash: &TokenHash) -> R
     Ok(())
 }
 
-/// The one with a hash, unless it has ended.
-///
-/// # Errors
-/// If the database fails.
+/// Finds an unexpired token by its hash.
 pub async fn by_hash(
     tx: &mut dyn Tx,
     hash: &TokenHash,
@@ -51,19 +45,13 @@ pub async fn by_hash(
     tx.row(sql, args![hash.as_str(), now]).await?.map(token).transpose()
 }
 
-/// All of them, the oldest first.
-///
-/// # Errors
-/// If the database fails.
+/// Lists all tokens, oldest first.
 pub async fn all(tx: &mut dyn Tx) -> Result<Vec<StaticToken>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM static_tokens ORDER BY created_at, id");
     tx.rows(sql, args![]).await?.into_iter().map(token).collect()
 }
 
-/// Removes the one of a name; false if there is none.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes the named token and returns whether it existed.
 pub async fn remove(tx: &mut dyn Tx, name: &str) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM static_tokens WHERE name = $1", args![name]).await? > 0)
 }

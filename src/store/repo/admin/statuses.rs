@@ -1,6 +1,6 @@
-//! The services that run or lately ran.
+//! Status rows of running and recently stopped services.
 //!
-//! Invariants: one row per service, host and instance; its first heartbeat gives it its id and time of creation.
+//! Invariants: there is one row per service, host and instance. The first heartbeat sets its id and creation time.
 
 use crate::domain::ids::{InstanceId, ServiceStatusId};
 use crate::domain::page::{Page, PageRequest, ServiceFilter, ServiceSortKey};
@@ -16,10 +16,7 @@ use crate::store::value::{args, json};
 const COLUMNS: &str = "s.id, s.service_name, s.hostname, s.instance, s.status, s.stats, s.capabilities, \
      s.heartbeated_at, s.created_at, s.updated_at";
 
-/// Writes what a service says of itself; an earlier row of the same instance keeps its id and time of creation.
-///
-/// # Errors
-/// If the database fails.
+/// Upserts a service's heartbeat. An existing row keeps its id and creation time.
 pub async fn heartbeat(tx: &mut dyn Tx, status: &ServiceStatus) -> Result<(), StoreError> {
     let sql = "INSERT INTO service_statuses (id, service_name, hostname, instance, status, stats, capabilities, \
                heartbeated_at, created_at) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) \
@@ -41,10 +38,7 @@ pub async fn heartbeat(tx: &mut dyn Tx, status: &ServiceStatus) -> Result<(), St
     Ok(())
 }
 
-/// A page of the rows.
-///
-/// # Errors
-/// [`StoreError::MarkerNotFound`] if the marker is none of them.
+/// Returns a page of statuses. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
 pub async fn find(
     tx: &mut dyn Tx,
     filter: &ServiceFilter,
@@ -64,29 +58,20 @@ pub async fn find(
     Ok(Page { items, total: Some(total) })
 }
 
-/// The row of an id.
-///
-/// # Errors
-/// If the database fails.
 pub async fn get(tx: &mut dyn Tx, id: ServiceStatusId) -> Result<Option<ServiceStatus>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM service_statuses s WHERE s.id = $1");
     tx.row(sql, args![id]).await?.map(status).transpose()
 }
 
-/// Calls those down that are UP but were last heard of before a time; answers how many.
-///
-/// # Errors
-/// If the database fails.
+/// Marks UP services as DOWN if their last heartbeat is older than `before`. Returns their number.
 pub async fn mark_down(tx: &mut dyn Tx, before: Timestamp, now: Timestamp) -> Result<u64, StoreError> {
     let sql = "UPDATE service_statuses SET status = 'DOWN', updated_at = $1 \
                WHERE status = 'UP' AND heartbeated_at < $2";
     tx.run(sql, args![now, before]).await
 }
 
-/// Calls those down that said they hold a lease and do not, and were last heard of before a time; answers how many.
-///
-/// # Errors
-/// If the database fails.
+/// Marks services as DOWN if they advertise a lease but are not in `leased`, and their last heartbeat is older than
+/// `before`. Returns their number.
 pub async fn mark_lost(
     tx: &mut dyn Tx,
     leased: &[InstanceId],
@@ -109,21 +94,14 @@ pub async fn mark_lost(
     Ok(lost)
 }
 
-/// Removes the rows of services that stopped, and of those that are down and were last heard of before a time; answers
-/// how many.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes STOPPED services, and DOWN services whose last heartbeat is older than `before`. Returns their number.
 pub async fn remove_gone(tx: &mut dyn Tx, before: Timestamp) -> Result<u64, StoreError> {
     let sql =
         "DELETE FROM service_statuses WHERE status = 'STOPPED' OR (status = 'DOWN' AND heartbeated_at < $1)";
     tx.run(sql, args![before]).await
 }
 
-/// Removes every row of a service last heard of before a time; answers how many.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes all services whose last heartbeat is older than `before`. Returns their number.
 pub async fn delete_silent(tx: &mut dyn Tx, before: Timestamp) -> Result<u64, StoreError> {
     tx.run("DELETE FROM service_statuses WHERE heartbeated_at < $1", args![before]).await
 }

@@ -1,6 +1,6 @@
-//! Top-level domains that zones may be created under.
+//! Top-level domains under which zones may be created.
 //!
-//! Invariants: an empty list admits every name; names compare without case.
+//! Invariants: an empty list allows every name. Names are compared case-insensitively.
 
 use std::collections::BTreeSet;
 
@@ -12,53 +12,53 @@ use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::list::List;
-use crate::store::repo::{Answers, Asked};
+use crate::store::repo::{BoundQuery, QueryResults};
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::{Value, args};
 
 const COLUMNS: &str = "t.id, t.name, t.description, t.version, t.created_at, t.updated_at";
-/// The constraint that a second entry of the same name violates.
+/// The unique constraint on the TLD name.
 pub const TAKEN: &str = "tlds_name";
 
-/// What the list says of a zone name.
+/// The result of checking a zone name against the TLD list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// It lies below an entry, or there are none.
+    /// The name is below a listed TLD, or the list is empty.
     Admissible,
-    /// It is an entry itself.
+    /// The name is itself a listed TLD.
     IsATld,
-    /// It lies below no entry.
+    /// The name is not below any listed TLD.
     NotBelowATld,
 }
 
-fn whole(name: &Name) -> String {
+fn normalized(name: &Name) -> String {
     name.key().trim_end_matches('.').to_owned()
 }
 
-/// The name itself, and what is left of it without its first labels.
-fn endings(whole: &str) -> impl Iterator<Item = &str> {
-    std::iter::successors(Some(whole), |rest| rest.split_once('.').map(|(_, rest)| rest))
+/// Yields the name and each of its parent domains.
+fn suffixes(normalized: &str) -> impl Iterator<Item = &str> {
+    std::iter::successors(Some(normalized), |rest| rest.split_once('.').map(|(_, rest)| rest))
 }
 
-/// Asks the list about names.
-pub(crate) fn verdict_queries(names: &[&Name]) -> [Asked; 2] {
-    let names: Vec<String> = names.iter().map(|name| whole(name)).collect();
-    let endings: BTreeSet<&str> = names.iter().flat_map(|name| endings(name)).collect();
+/// Builds the queries that check `names` against the TLD list.
+pub(crate) fn verdict_queries(names: &[&Name]) -> [BoundQuery; 2] {
+    let names: Vec<String> = names.iter().map(|name| normalized(name)).collect();
+    let suffixes: BTreeSet<&str> = names.iter().flat_map(|name| suffixes(name)).collect();
     let mut query = Query::new("SELECT lower(name) AS name FROM tlds WHERE lower(name) IN ");
-    query.bind_set(endings.into_iter().map(Value::from).collect());
+    query.bind_set(suffixes.into_iter().map(Value::from).collect());
     [(query.sql.into(), query.args), ("SELECT 1 AS one FROM tlds LIMIT 1".into(), args![])]
 }
 
-/// What the answers to [`verdict_queries`] say of each name.
-pub(crate) fn read_verdicts(names: &[&Name], answers: &mut Answers) -> Result<Vec<Verdict>, StoreError> {
-    let (found, any) = (answers.next().unwrap_or_default(), answers.next().unwrap_or_default());
+/// Decodes the results of [`verdict_queries`] into one verdict per name.
+pub(crate) fn read_verdicts(names: &[&Name], results: &mut QueryResults) -> Result<Vec<Verdict>, StoreError> {
+    let (found, any) = (results.next().unwrap_or_default(), results.next().unwrap_or_default());
     let found = found.into_iter().map(|mut row| row.text("name")).collect::<Result<BTreeSet<_>, _>>()?;
     let verdict = |name: &&Name| {
-        let name = whole(name);
+        let name = normalized(name);
         if found.contains(&name) {
             Verdict::IsATld
-        } else if any.is_empty() || endings(&name).any(|ending| found.contains(ending)) {
+        } else if any.is_empty() || suffixes(&name).any(|suffix| found.contains(suffix)) {
             Verdict::Admissible
         } else {
             Verdict::NotBelowATld
@@ -67,31 +67,21 @@ pub(crate) fn read_verdicts(names: &[&Name], answers: &mut Answers) -> Result<Ve
     Ok(names.iter().map(verdict).collect())
 }
 
-/// Adds an entry.
-///
-/// # Errors
-/// [`TAKEN`] if there is one of its name.
+/// Inserts a TLD. Violates [`TAKEN`] if the name already exists.
 pub async fn insert(tx: &mut dyn Tx, tld: &Tld) -> Result<(), StoreError> {
-    free(tx, tld).await?;
+    check_name_unused(tx, tld).await?;
     let sql = "INSERT INTO tlds (id, name, description, version, created_at) VALUES ($1, $2, $3, $4, $5)";
     let args = args![tld.id, tld.name.as_str(), tld.description.as_deref(), tld.version, tld.created_at];
     tx.run(sql, args).await?;
     Ok(())
 }
 
-/// The entry of an id.
-///
-/// # Errors
-/// If the database fails.
 pub async fn get(tx: &mut dyn Tx, id: TldId) -> Result<Option<Tld>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM tlds t WHERE t.id = $1");
     tx.row(sql, args![id]).await?.map(read).transpose()
 }
 
-/// A page of the entries.
-///
-/// # Errors
-/// [`StoreError::MarkerNotFound`] if the marker is none of them.
+/// Returns a page of TLDs. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
 pub async fn find(
     tx: &mut dyn Tx,
     name: Option<&str>,
@@ -108,12 +98,12 @@ pub async fn find(
     Ok(Page { items, total: Some(total) })
 }
 
-/// Writes everything of an entry that can change, with its next version and `now` as time of update.
+/// Saves a TLD, incrementing its version and setting `updated_at` to `now`.
 ///
 /// # Errors
-/// [`TAKEN`] if there is another of its name; [`StoreError::Retry`] if the row is not the version that was read.
+/// [`TAKEN`] if another TLD has the name, [`StoreError::Retry`] if the row changed since it was read.
 pub async fn update(tx: &mut dyn Tx, tld: &mut Tld, now: Timestamp) -> Result<(), StoreError> {
-    free(tx, tld).await?;
+    check_name_unused(tx, tld).await?;
     let sql = "UPDATE tlds SET name = $1, description = $2, updated_at = $3, version = version + 1 \
                WHERE id = $4 AND version = $5";
     let args = args![tld.name.as_str(), tld.description.as_deref(), now, tld.id, tld.version];
@@ -125,16 +115,13 @@ pub async fn update(tx: &mut dyn Tx, tld: &mut Tld, now: Timestamp) -> Result<()
     Ok(())
 }
 
-/// Removes an entry; answers whether it was there.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes a TLD and returns whether it existed.
 pub async fn delete(tx: &mut dyn Tx, id: TldId) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM tlds WHERE id = $1", args![id]).await? > 0)
 }
 
-/// The constraint of the table knows case; here nobody does.
-async fn free(tx: &mut dyn Tx, tld: &Tld) -> Result<(), StoreError> {
+/// Checks uniqueness case-insensitively. The table's constraint is case-sensitive.
+async fn check_name_unused(tx: &mut dyn Tx, tld: &Tld) -> Result<(), StoreError> {
     let sql = "SELECT 1 AS one FROM tlds WHERE lower(name) = $1 AND id <> $2";
     match tx.row(sql, args![tld.name.to_ascii_lowercase(), tld.id]).await? {
         Some(_) => Err(StoreError::Unique { constraint: TAKEN.to_owned() }),

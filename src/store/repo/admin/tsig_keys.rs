@@ -1,10 +1,10 @@
 //! TSIG keys.
 //!
-//! Invariants: secrets pass through here and are in no error.
+//! Invariants: errors never contain a key's secret.
 
 use uuid::Uuid;
 
-use super::secrets::tsig_place;
+use super::secrets::tsig_context;
 use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret};
 use crate::domain::ids::{PoolId, TsigKeyId, ZoneId};
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
@@ -20,12 +20,12 @@ use crate::store::vault::Vault;
 
 const COLUMNS: &str = "k.id, k.name, k.algorithm, k.secret, k.scope, k.resource_id, k.version, k.created_at, \
      k.updated_at";
-/// The constraint that a second key of the same name violates.
+/// The unique constraint on the key name.
 pub const TAKEN: &str = "tsig_keys_name";
 
-/// Refuses a key if another one has its name in DNS, where neither case nor the final dot counts. One that had it before this was
-/// seen to keeps it.
-async fn expect_free(tx: &mut dyn Tx, key: &TsigKey) -> Result<(), StoreError> {
+/// Fails if another key has the same DNS name, ignoring case and the trailing dot. Existing duplicates may keep their
+/// names.
+async fn check_name_unused(tx: &mut dyn Tx, key: &TsigKey) -> Result<(), StoreError> {
     hold_key_names(tx).await?;
     let plain = key.name.trim_end_matches('.').to_ascii_lowercase();
     let sql = "SELECT 1 AS n FROM tsig_keys WHERE lower(name) IN ($1, $2) AND id <> $3 AND NOT EXISTS \
@@ -36,19 +36,16 @@ async fn expect_free(tx: &mut dyn Tx, key: &TsigKey) -> Result<(), StoreError> {
     }
 }
 
-/// Adds a key.
-///
-/// # Errors
-/// [`TAKEN`] if there is one of its name.
+/// Inserts a key. Violates [`TAKEN`] if the name is in use.
 pub async fn insert(tx: &mut dyn Tx, key: &TsigKey) -> Result<(), StoreError> {
-    expect_free(tx, key).await?;
+    check_name_unused(tx, key).await?;
     let sql = "INSERT INTO tsig_keys (id, name, algorithm, secret, scope, resource_id, version, created_at) \
                VALUES ($1, $2, $3, $4, $5, $6, $7, $8)";
     let args = args![
         key.id,
         key.name.as_str(),
         key.algorithm.as_str(),
-        sealed(tx, key)?,
+        encrypt_secret(tx, key)?,
         key.scope.as_str(),
         key.resource_id,
         key.version,
@@ -58,27 +55,21 @@ pub async fn insert(tx: &mut dyn Tx, key: &TsigKey) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// The key of an id.
-///
-/// # Errors
-/// If the database fails.
+/// Returns a key with its decrypted secret.
 pub async fn get(tx: &mut dyn Tx, id: TsigKeyId) -> Result<Option<TsigKey>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM tsig_keys k WHERE k.id = $1");
     let row = tx.row(sql, args![id]).await?;
     row.map(|row| read(tx.vault(), row)).transpose()
 }
 
-/// The key of an id as it is shown and changed: something stands for a secret that cannot be read.
-///
-/// # Errors
-/// If the database fails.
+/// Returns a key for display or update. A secret that cannot be decrypted is replaced by a placeholder.
 pub async fn shown(tx: &mut dyn Tx, id: TsigKeyId) -> Result<Option<TsigKey>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM tsig_keys k WHERE k.id = $1");
     let row = tx.row(sql, args![id]).await?;
-    row.map(|row| readable(tx.vault(), row)).transpose()
+    row.map(|row| read_or_placeholder(tx.vault(), row)).transpose()
 }
 
-/// What changes when any key does.
+/// A fingerprint of the key table that changes whenever any key does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Mark {
     count: u64,
@@ -87,10 +78,7 @@ pub struct Mark {
     updated: i64,
 }
 
-/// What changes when any key does.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the current fingerprint of the key table.
 pub async fn mark(tx: &mut dyn Tx) -> Result<Mark, StoreError> {
     let sql = "SELECT COUNT(*) AS n, CAST(COALESCE(SUM(version), 0) AS BIGINT) AS versions, \
                COALESCE(MAX(created_at), 0) AS created, COALESCE(MAX(updated_at), 0) AS updated FROM tsig_keys";
@@ -104,11 +92,8 @@ pub async fn mark(tx: &mut dyn Tx) -> Result<Mark, StoreError> {
     })
 }
 
-/// At most `limit` keys, oldest first. One that cannot be read, such as one that is sealed with a key which is not configured, is
-/// left out: whoever wants all is not to go without the others for it.
-///
-/// # Errors
-/// If the database fails.
+/// Returns up to `limit` keys, oldest first. An unreadable key, such as one whose encryption key is not configured, is
+/// logged and skipped so that the others remain usable.
 pub async fn all(tx: &mut dyn Tx, limit: u32) -> Result<Vec<TsigKey>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM tsig_keys k ORDER BY k.created_at, k.id LIMIT $1");
     let rows = tx.rows(sql, args![limit]).await?;
@@ -116,17 +101,16 @@ pub async fn all(tx: &mut dyn Tx, limit: u32) -> Result<Vec<TsigKey>, StoreError
     for row in rows {
         match read(tx.vault(), row) {
             Ok(key) => keys.push(key),
-            Err(error @ StoreError::Corrupt { .. }) => tracing::error!(%error, "a TSIG key is left out"),
+            Err(error @ StoreError::Corrupt { .. }) => {
+                tracing::error!(%error, "skipping unreadable TSIG key")
+            }
             Err(error) => return Err(error),
         }
     }
     Ok(keys)
 }
 
-/// The keys of these ids.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the keys with the given ids.
 pub async fn get_all(tx: &mut dyn Tx, ids: &[TsigKeyId]) -> Result<Vec<TsigKey>, StoreError> {
     let mut query = Query::new(&format!("SELECT {COLUMNS} FROM tsig_keys k WHERE k.id IN "));
     query.bind_list(ids.iter().copied());
@@ -134,10 +118,7 @@ pub async fn get_all(tx: &mut dyn Tx, ids: &[TsigKeyId]) -> Result<Vec<TsigKey>,
     rows.into_iter().map(|row| read(tx.vault(), row)).collect()
 }
 
-/// The oldest key that is for one zone alone.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the oldest key scoped to the zone.
 pub async fn of_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<TsigKey>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM tsig_keys k WHERE k.scope = 'ZONE' AND k.resource_id = $1 \
@@ -147,30 +128,21 @@ pub async fn of_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<TsigKey>, S
     row.map(|row| read(tx.vault(), row)).transpose()
 }
 
-/// True if a pool has a key for all its zones.
-///
-/// # Errors
-/// If the database fails.
+/// True if a key is scoped to the pool.
 pub async fn pool_has_one(tx: &mut dyn Tx, pool: PoolId) -> Result<bool, StoreError> {
     let sql = "SELECT 1 AS one FROM tsig_keys WHERE scope = 'POOL' AND resource_id = $1 LIMIT 1";
     Ok(tx.row(sql, args![pool]).await?.is_some())
 }
 
-/// Which keys a list shows: each a text that the column must equal, `*` standing for any run of characters.
+/// Filters for listing keys. Each must match the whole column, with `*` as a wildcard.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Filter<'a> {
-    /// Name.
     pub name: Option<&'a str>,
-    /// Algorithm.
     pub algorithm: Option<&'a str>,
-    /// Scope.
     pub scope: Option<&'a str>,
 }
 
-/// A page of the keys, each as [`shown`] has it.
-///
-/// # Errors
-/// [`StoreError::MarkerNotFound`] if the marker is none of them.
+/// Returns a page of keys, decrypted as by [`shown`]. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
 pub async fn find(
     tx: &mut dyn Tx,
     filter: Filter<'_>,
@@ -186,22 +158,22 @@ pub async fn find(
                 .and_text(dialect, "k.scope", filter.scope);
         })
         .await?;
-    let items = rows.into_iter().map(|row| readable(tx.vault(), row)).collect::<Result<_, _>>()?;
+    let items = rows.into_iter().map(|row| read_or_placeholder(tx.vault(), row)).collect::<Result<_, _>>()?;
     Ok(Page { items, total: Some(total) })
 }
 
-/// Writes everything of a key that can change, with its next version and `now` as time of update.
+/// Saves a key, incrementing its version and setting `updated_at` to `now`.
 ///
 /// # Errors
-/// [`TAKEN`] if another has its name; [`StoreError::Retry`] if the row is not the version that was read.
+/// [`TAKEN`] if another key has the name, [`StoreError::Retry`] if the row changed since it was read.
 pub async fn update(tx: &mut dyn Tx, key: &mut TsigKey, now: Timestamp) -> Result<(), StoreError> {
-    expect_free(tx, key).await?;
+    check_name_unused(tx, key).await?;
     let sql = "UPDATE tsig_keys SET name = $1, algorithm = $2, secret = $3, scope = $4, resource_id = $5, \
                updated_at = $6, version = version + 1 WHERE id = $7 AND version = $8";
     let args = args![
         key.name.as_str(),
         key.algorithm.as_str(),
-        sealed(tx, key)?,
+        encrypt_secret(tx, key)?,
         key.scope.as_str(),
         key.resource_id,
         now,
@@ -216,18 +188,12 @@ pub async fn update(tx: &mut dyn Tx, key: &mut TsigKey, now: Timestamp) -> Resul
     Ok(())
 }
 
-/// Removes a key; answers whether it was there.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes a key and returns whether it existed.
 pub async fn delete(tx: &mut dyn Tx, id: TsigKeyId) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM tsig_keys WHERE id = $1", args![id]).await? > 0)
 }
 
-/// True if there is a pool or a zone that a key can be for.
-///
-/// # Errors
-/// If the database fails.
+/// True if the pool or zone that a key would be scoped to exists.
 pub async fn resource_exists(tx: &mut dyn Tx, scope: TsigScope, id: Uuid) -> Result<bool, StoreError> {
     let sql = match scope {
         TsigScope::Pool => "SELECT 1 AS one FROM pools WHERE id = $1",
@@ -236,17 +202,17 @@ pub async fn resource_exists(tx: &mut dyn Tx, scope: TsigScope, id: Uuid) -> Res
     Ok(tx.row(sql, args![id]).await?.is_some())
 }
 
-/// The secret as it is kept.
-fn sealed(tx: &dyn Tx, key: &TsigKey) -> Result<String, StoreError> {
-    tx.vault().seal(&tsig_place(key.id), key.secret.reveal())
+/// Encrypts the key's secret for storage.
+fn encrypt_secret(tx: &dyn Tx, key: &TsigKey) -> Result<String, StoreError> {
+    tx.vault().seal(&tsig_context(key.id), key.secret.reveal())
 }
 
 fn read(vault: &Vault, row: Row) -> Result<TsigKey, StoreError> {
-    with_secret(row, |place, kept| vault.open(place, kept))
+    with_secret(row, |context, stored| vault.open(context, stored))
 }
 
-fn readable(vault: &Vault, row: Row) -> Result<TsigKey, StoreError> {
-    with_secret(row, |place, kept| Ok(vault.open_or_stand_in(place, kept)))
+fn read_or_placeholder(vault: &Vault, row: Row) -> Result<TsigKey, StoreError> {
+    with_secret(row, |context, stored| Ok(vault.open_or_stand_in(context, stored)))
 }
 
 fn with_secret(
@@ -254,7 +220,7 @@ fn with_secret(
     open: impl FnOnce(&str, &str) -> Result<String, StoreError>,
 ) -> Result<TsigKey, StoreError> {
     let id = row.id("id")?;
-    let secret = open(&tsig_place(id), &row.text("secret")?)?;
+    let secret = open(&tsig_context(id), &row.text("secret")?)?;
     Ok(TsigKey {
         id,
         name: row.text("name")?,

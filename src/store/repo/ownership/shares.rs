@@ -1,6 +1,6 @@
-//! Zones shared with other projects.
+//! Zone shares.
 //!
-//! Invariants: a zone is shared with a project once at most.
+//! Invariants: a zone is shared with each project at most once.
 
 use uuid::Uuid;
 
@@ -17,13 +17,10 @@ use crate::store::value::args;
 
 const COLUMNS: &str = "s.id, s.zone_id, s.project_id, s.target_project_id, s.created_at, s.updated_at";
 const FROM: &str = "shares s JOIN zones z ON z.id = s.zone_id";
-/// The constraint that sharing a zone with a project a second time violates.
+/// The unique constraint on zone and target project.
 pub const TAKEN: &str = "shares_zone_id_target_project_id";
 
-/// Shares a zone of `owner` with `target`.
-///
-/// # Errors
-/// [`TAKEN`] if it is shared with it already.
+/// Shares a zone of `owner` with `target`. Violates [`TAKEN`] if that share already exists.
 pub async fn insert(
     tx: &mut dyn Tx,
     id: Uuid,
@@ -38,45 +35,29 @@ pub async fn insert(
     Ok(())
 }
 
-/// The projects a zone is shared with, in the order it was.
-///
-/// # Errors
-/// If the database fails.
+/// Lists the projects that a zone is shared with, oldest share first.
 pub async fn targets_of(tx: &mut dyn Tx, zone: ZoneId) -> Result<Vec<ProjectId>, StoreError> {
     let sql = "SELECT target_project_id FROM shares WHERE zone_id = $1 ORDER BY created_at, id";
     let rows = tx.rows(sql, args![zone]).await?;
     rows.into_iter().map(|mut row| row.text("target_project_id").map(ProjectId::new)).collect()
 }
 
-/// True if a zone is shared with a project.
-///
-/// # Errors
-/// If the database fails.
 pub async fn is_shared_with(tx: &mut dyn Tx, zone: ZoneId, project: &ProjectId) -> Result<bool, StoreError> {
     let sql = "SELECT 1 AS one FROM shares WHERE zone_id = $1 AND target_project_id = $2";
     Ok(tx.row(sql, args![zone, project]).await?.is_some())
 }
 
-/// Ends all shares of a zone; answers how many there were.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes all shares of a zone and returns their number.
 pub async fn delete_all(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError> {
     tx.run("DELETE FROM shares WHERE zone_id = $1", args![zone]).await
 }
 
 /// True if a zone is shared with any project.
-///
-/// # Errors
-/// If the database fails.
 pub async fn has_any(tx: &mut dyn Tx, zone: ZoneId) -> Result<bool, StoreError> {
     Ok(tx.row("SELECT 1 AS one FROM shares WHERE zone_id = $1 LIMIT 1", args![zone]).await?.is_some())
 }
 
-/// A share of a zone, if the caller may see it: its project made it, or it is for it, or the zone is its own.
-///
-/// # Errors
-/// If the database fails.
+/// Returns a share if the caller's project created it, is its target or owns the zone.
 pub async fn get(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -89,10 +70,8 @@ pub async fn get(
     tx.row(sql, query.args).await?.map(read).transpose()
 }
 
-/// A page of the shares of a zone that the caller may see.
-///
-/// # Errors
-/// [`StoreError::MarkerNotFound`] if the marker is none of them.
+/// Returns a page of the zone's shares visible in `scope`. Fails with [`StoreError::MarkerNotFound`] for an unknown
+/// marker.
 pub async fn find(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -116,18 +95,12 @@ pub async fn find(
     Ok(Page { items, total: Some(total) })
 }
 
-/// Ends a share; answers whether it was there.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes a share and returns whether it existed.
 pub async fn delete(tx: &mut dyn Tx, id: ShareId) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM shares WHERE id = $1", args![id]).await? > 0)
 }
 
-/// Ends the share of a zone with a project, if there is one.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes the zone's share with `target`, if any.
 pub async fn delete_with(tx: &mut dyn Tx, zone: ZoneId, target: &ProjectId) -> Result<(), StoreError> {
     let sql = "DELETE FROM shares WHERE zone_id = $1 AND target_project_id = $2";
     tx.run(sql, args![zone, target]).await?;

@@ -1,6 +1,6 @@
-//! Accepted offers of zones.
+//! Accepted zone ownership transfers.
 //!
-//! Invariants: goes with its offer.
+//! Invariants: an accept is deleted together with its transfer request.
 
 use crate::domain::ids::{ProjectId, TransferAcceptId};
 use crate::domain::page::{Page, PageRequest, PlainSortKey, Scope};
@@ -14,10 +14,6 @@ use crate::store::value::args;
 
 const COLUMNS: &str = "a.id, a.request_id, a.zone_id, a.project_id, a.status, a.created_at, a.updated_at";
 
-/// Adds one.
-///
-/// # Errors
-/// If the database fails.
 pub async fn insert(tx: &mut dyn Tx, accept: &TransferAccept) -> Result<(), StoreError> {
     let sql = "INSERT INTO zone_transfer_accepts (id, request_id, zone_id, project_id, status, created_at) \
                VALUES ($1, $2, $3, $4, $5, $6)";
@@ -33,10 +29,7 @@ pub async fn insert(tx: &mut dyn Tx, accept: &TransferAccept) -> Result<(), Stor
     Ok(())
 }
 
-/// The one of an id, if it is the caller's project's.
-///
-/// # Errors
-/// If the database fails.
+/// Returns an accept if it is visible in `scope`.
 pub async fn get(
     tx: &mut dyn Tx,
     id: TransferAcceptId,
@@ -48,10 +41,7 @@ pub async fn get(
     tx.row(sql, query.args).await?.map(read).transpose()
 }
 
-/// A page of those of the caller's project.
-///
-/// # Errors
-/// [`StoreError::MarkerNotFound`] if the marker is none of them.
+/// Returns a page of the accepts in `scope`. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
 pub async fn find(
     tx: &mut dyn Tx,
     scope: &Scope,

@@ -1,6 +1,6 @@
-//! Offers of zones to other projects.
+//! Requests to transfer a zone's ownership to another project.
 //!
-//! Invariants: a zone has one active offer at most; offers of a zone that is gone are not shown, and can be deleted.
+//! Invariants: a zone has at most one active request. Requests for a deleted zone are hidden but can still be deleted.
 
 use crate::domain::ids::{ProjectId, TransferRequestId};
 use crate::domain::page::{Page, PageRequest, PlainSortKey, Scope};
@@ -16,13 +16,10 @@ use crate::store::value::args;
 const COLUMNS: &str = "t.id, t.zone_id, z.name AS zone_name, t.project_id, t.target_project_id, t.secret, \
      t.description, t.status, t.version, t.created_at, t.updated_at";
 const FROM: &str = "zone_transfer_requests t JOIN zones z ON z.id = t.zone_id";
-/// The constraint that a second active offer of a zone violates.
+/// The unique constraint on a zone's active request.
 pub const TAKEN: &str = "zone_transfer_requests_zone_id";
 
-/// Adds an offer.
-///
-/// # Errors
-/// [`TAKEN`] if the zone has an active one.
+/// Inserts a request. Violates [`TAKEN`] if the zone already has an active one.
 pub async fn insert(tx: &mut dyn Tx, request: &TransferRequest) -> Result<(), StoreError> {
     let sql = "INSERT INTO zone_transfer_requests (id, zone_id, project_id, target_project_id, secret, description, \
                status, version, created_at) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9)";
@@ -41,19 +38,13 @@ pub async fn insert(tx: &mut dyn Tx, request: &TransferRequest) -> Result<(), St
     Ok(())
 }
 
-/// The offer of an id, whoever made it.
-///
-/// # Errors
-/// If the database fails.
+/// Returns a request, regardless of its project.
 pub async fn get(tx: &mut dyn Tx, id: TransferRequestId) -> Result<Option<TransferRequest>, StoreError> {
     let sql = format!("SELECT {COLUMNS} FROM {FROM} WHERE z.deleted = '0' AND t.id = $1");
     tx.row(sql, args![id]).await?.map(read).transpose()
 }
 
-/// The same, even if the zone is gone.
-///
-/// # Errors
-/// If the database fails.
+/// Like [`get`], but also finds requests for deleted zones.
 pub async fn get_of_any_zone(
     tx: &mut dyn Tx,
     id: TransferRequestId,
@@ -62,10 +53,8 @@ pub async fn get_of_any_zone(
     tx.row(sql, args![id]).await?.map(read).transpose()
 }
 
-/// A page of the offers that the caller's project made or is meant by.
-///
-/// # Errors
-/// [`StoreError::MarkerNotFound`] if the marker is none of them.
+/// Returns a page of the requests made by or addressed to the caller's project. Fails with
+/// [`StoreError::MarkerNotFound`] for an unknown marker.
 pub async fn find(
     tx: &mut dyn Tx,
     scope: &Scope,
@@ -99,10 +88,8 @@ pub async fn find(
     Ok(Page { items, total: Some(total) })
 }
 
-/// Writes text and status, with the next version and `now` as time of update.
-///
-/// # Errors
-/// [`StoreError::Retry`] if the row is not the version that was read.
+/// Saves the description and status, incrementing the version and setting `updated_at` to `now`. Fails with
+/// [`StoreError::Retry`] if the row changed since it was read.
 pub async fn update(
     tx: &mut dyn Tx,
     request: &mut TransferRequest,
@@ -120,10 +107,7 @@ pub async fn update(
     Ok(())
 }
 
-/// Removes an offer with what was accepted of it; answers whether it was there.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes a request and its accepts, and returns whether it existed.
 pub async fn delete(tx: &mut dyn Tx, id: TransferRequestId) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM zone_transfer_requests WHERE id = $1", args![id]).await? > 0)
 }

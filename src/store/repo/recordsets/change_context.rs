@@ -1,6 +1,6 @@
-//! All that a change of a zone's recordsets is decided on, in one look.
+//! Loads everything needed to validate a recordset change, in one round trip.
 //!
-//! Invariants: the zone is held from the look until the transaction ends, and everything else is as it is under that hold.
+//! Invariants: the zone stays locked until the transaction ends, and all other rows are read under that lock.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -14,42 +14,38 @@ use crate::domain::zone::recordset::Recordset;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::admin::quotas;
-use crate::store::repo::{Asked, zones};
+use crate::store::repo::{BoundQuery, zones};
 use crate::store::row::Row;
 use crate::store::value::args;
 
-/// What is there.
+/// The context of one recordset change.
 #[derive(Debug)]
 pub struct Ground {
-    /// The zone.
     pub zone: Zone,
-    /// The recordset to be changed, if there is one of that id.
+    /// The recordset to change, if it exists.
     pub set: Option<Recordset>,
-    /// The types of the recordsets at the name.
+    /// The record types that exist at the owner name.
     pub kinds: Vec<RecordType>,
-    /// The zone has zones below it.
+    /// The zone has child zones.
     pub has_children: bool,
-    /// The limits of the project that owns the zone, `None` if nobody does.
+    /// The quotas of the zone's project, or `None` if it has no project.
     pub quotas: Option<Quotas>,
 }
 
-/// What is to be changed.
+/// The target of a change.
 #[derive(Debug, Clone, Copy)]
 pub enum Subject<'a> {
-    /// A recordset that is to be at this name.
+    /// A new recordset with this name.
     New(&'a Name),
-    /// This recordset.
+    /// An existing recordset.
     Old(RecordsetId),
 }
 
-const AROUND: &str = "UNION ALL SELECT 'limit', q.resource, q.hard_limit FROM quotas q \
+const QUOTAS_AND_CHILDREN: &str = "UNION ALL SELECT 'limit', q.resource, q.hard_limit FROM quotas q \
      WHERE q.project_id = (SELECT z.project_id FROM zones z WHERE z.id = $1) \
      UNION ALL SELECT 'child', '', 1 WHERE EXISTS (SELECT 1 FROM zones c WHERE c.parent_id = $1 AND c.deleted = '0')";
 
-/// Takes hold of a zone and looks at it, at what is at the name, and at the limits; `None` if there is no such zone.
-///
-/// # Errors
-/// If the database fails.
+/// Locks a zone and loads the context of one change. Returns `None` if the zone does not exist.
 pub async fn ground(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -59,33 +55,28 @@ pub async fn ground(
     Ok(grounds(tx, &[(zone, subject)], rules).await?.pop().flatten())
 }
 
-/// As [`ground`], for several changes of one zone in one look. Each sees what was there before all of them.
-///
-/// # Errors
-/// If the database fails.
+/// Like [`ground`], for several changes to one zone. Each context shows the state before any of the changes.
 pub async fn grounds(
     tx: &mut dyn Tx,
     changes: &[(ZoneId, Subject<'_>)],
     rules: QuotaRules,
 ) -> Result<Vec<Option<Ground>>, StoreError> {
     let lock = tx.dialect().for_update();
-    look(tx, lock, changes, rules).await
+    load(tx, lock, changes, rules).await
 }
 
-/// As [`grounds`], for changes of any zones. Nobody is waited for: of a zone that somebody else holds there is `None`, too.
-///
-/// # Errors
-/// If the database fails.
+/// Like [`grounds`], for changes to any zones. Does not wait for locks: a zone locked by another transaction also
+/// yields `None`.
 pub async fn free_grounds(
     tx: &mut dyn Tx,
     changes: &[(ZoneId, Subject<'_>)],
     rules: QuotaRules,
 ) -> Result<Vec<Option<Ground>>, StoreError> {
     let lock = tx.dialect().for_update_if_free();
-    look(tx, lock, changes, rules).await
+    load(tx, lock, changes, rules).await
 }
 
-async fn look(
+async fn load(
     tx: &mut dyn Tx,
     lock: &str,
     changes: &[(ZoneId, Subject<'_>)],
@@ -100,33 +91,33 @@ async fn look(
         counts.push((all.len(), queries.len()));
         all.extend(queries);
     }
-    let mut answers = tx.query_all(all).await?;
-    let mut answer = |at: usize| answers.get_mut(at).map(std::mem::take).unwrap_or_default().into_iter();
-    let held: Result<HashMap<ZoneId, Zone>, _> =
-        answer(0).map(|row| zones::read(row).map(|zone| (zone.id, zone))).collect();
-    let held = held?;
+    let mut results = tx.query_all(all).await?;
+    let mut rows_at = |at: usize| results.get_mut(at).map(std::mem::take).unwrap_or_default().into_iter();
+    let locked: Result<HashMap<ZoneId, Zone>, _> =
+        rows_at(0).map(|row| zones::read(row).map(|zone| (zone.id, zone))).collect();
+    let locked = locked?;
     let ground = |((zone, _), (at, count)): (&(ZoneId, _), (usize, usize))| {
-        let Some(zone) = held.get(zone).cloned() else { return Ok(None) };
-        let set = if count > 1 { answer(at + 1).next() } else { None };
-        Ground::read(zone, set, answer(at), rules).map(Some)
+        let Some(zone) = locked.get(zone).cloned() else { return Ok(None) };
+        let set = if count > 1 { rows_at(at + 1).next() } else { None };
+        Ground::read(zone, set, rows_at(at), rules).map(Some)
     };
     changes.iter().zip(counts).map(ground).collect()
 }
 
-/// What is around a change, and the set that is to be changed.
-fn queries(zone: ZoneId, subject: Subject<'_>) -> Vec<Asked> {
+/// Builds the queries for a change's context and, if it exists already, its recordset.
+fn queries(zone: ZoneId, subject: Subject<'_>) -> Vec<BoundQuery> {
     match subject {
         Subject::New(name) => {
             let sql = format!(
                 "SELECT 'kind' AS what, r.kind AS label, 0 AS n FROM recordsets r \
-                 WHERE r.zone_id = $1 AND r.name_key = $2 {AROUND}"
+                 WHERE r.zone_id = $1 AND r.name_key = $2 {QUOTAS_AND_CHILDREN}"
             );
             vec![(sql.into(), args![zone, name.key()])]
         }
         Subject::Old(id) => {
             let sql = format!(
                 "SELECT 'kind' AS what, r.kind AS label, 0 AS n FROM recordsets r WHERE r.zone_id = $1 \
-                 AND r.name_key = (SELECT o.name_key FROM recordsets o WHERE o.id = $2) {AROUND}"
+                 AND r.name_key = (SELECT o.name_key FROM recordsets o WHERE o.id = $2) {QUOTAS_AND_CHILDREN}"
             );
             vec![(sql.into(), args![zone, id]), super::get_query(zone, id)]
         }
@@ -137,7 +128,7 @@ impl Ground {
     fn read(
         zone: Zone,
         set: Option<Row>,
-        around: impl Iterator<Item = Row>,
+        related: impl Iterator<Item = Row>,
         rules: QuotaRules,
     ) -> Result<Self, StoreError> {
         let mut ground = Self {
@@ -147,7 +138,7 @@ impl Ground {
             quotas: zone.project_id.is_some().then_some(rules.defaults),
             zone,
         };
-        for row in around {
+        for row in related {
             ground.add(row, rules.per_project)?;
         }
         Ok(ground)

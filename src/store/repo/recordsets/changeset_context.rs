@@ -1,6 +1,6 @@
-//! All that a change of many recordsets of one zone is decided on.
+//! Loads everything needed to validate a changeset for one zone.
 //!
-//! Invariants: the zone is held from the look until the transaction ends, and everything else is as it is under that hold.
+//! Invariants: the zone stays locked until the transaction ends, and all other rows are read under that lock.
 
 use std::collections::HashMap;
 
@@ -17,26 +17,23 @@ use crate::store::repo::admin::quotas;
 use crate::store::sql::Query;
 use crate::store::value::args;
 
-/// Names or ids of one statement.
-const AT_ONCE: usize = 1000;
+/// Maximum names or ids per statement.
+const BATCH_SIZE: usize = 1000;
 
-/// What is there.
+/// The context of a changeset.
 #[derive(Debug)]
 pub struct Spread {
-    /// The recordsets at all of the names, and those of the ids.
+    /// All recordsets at the affected names.
     pub rows: HashMap<Place, Recordset>,
-    /// The places of those of the ids that are there.
+    /// The keys of the requested ids that exist.
     pub places: HashMap<RecordsetId, Place>,
-    /// The zones below the zone.
+    /// The names of the child zones.
     pub children: Vec<Name>,
-    /// The limits of the project that owns the zone, `None` if nobody does.
+    /// The quotas of the zone's project, or `None` if it has no project.
     pub quotas: Option<Quotas>,
 }
 
-/// Looks at what is at these names and at those of the recordsets of these ids, in a zone that is held.
-///
-/// # Errors
-/// If the database fails.
+/// Loads the recordsets at `names` and at the names of `ids`. The caller must have locked the zone.
 pub async fn spread(
     tx: &mut dyn Tx,
     zone: &Zone,
@@ -46,7 +43,7 @@ pub async fn spread(
 ) -> Result<Spread, StoreError> {
     let mut places = HashMap::new();
     let mut keys: Vec<String> = names.map(Name::key).collect();
-    for ids in ids.chunks(AT_ONCE) {
+    for ids in ids.chunks(BATCH_SIZE) {
         let mut query = Query::new(&format!("SELECT {COLUMNS} FROM {FROM} AND r.zone_id = "));
         query.bind(zone.id).push(" AND r.id IN ").bind_list(ids.iter().copied());
         for row in tx.rows(query.sql, query.args).await? {
@@ -58,7 +55,7 @@ pub async fn spread(
     keys.sort_unstable();
     keys.dedup();
     let mut rows = HashMap::new();
-    for keys in keys.chunks(AT_ONCE) {
+    for keys in keys.chunks(BATCH_SIZE) {
         let mut query = Query::new(&format!("SELECT {COLUMNS} FROM {FROM} AND r.zone_id = "));
         query.bind(zone.id).push(" AND r.name_key IN ").bind_list(keys.iter().map(String::as_str));
         for row in tx.rows(query.sql, query.args).await? {

@@ -1,8 +1,9 @@
-//! Lists of recordsets.
+//! Paginated recordset lists.
 //!
-//! Invariants: a recordset with several records that match is in the list once. A zone's own are read without the table of
-//! zones, so that PostgreSQL takes them in the order of their index: it believes that a new zone is small, and would read
-//! the whole of it and sort that for each page.
+//! Invariants:
+//! - A recordset is listed once, even if several of its records match.
+//! - Listing one zone does not join `zones`, so that PostgreSQL reads in index order. With the join it assumes that a
+//!   new zone is small, and reads and sorts all of it for each page.
 
 use super::super::list::List;
 use super::row::{self, COLUMNS, OWN_COLUMNS};
@@ -15,22 +16,19 @@ use crate::store::error::StoreError;
 use crate::store::repo::zones;
 use crate::store::sql::Query;
 
-/// A page of so many rows in the order of an index is short.
-const FEW: u64 = 100;
+/// Pages of up to this many rows, read in index order, count as small reads.
+const SMALL_PAGE_ROWS: u64 = 100;
 
-/// Which recordsets a list is about.
+/// The set of recordsets to list.
 #[derive(Debug, Clone, Copy)]
 pub enum Within<'a> {
-    /// All of one zone, which was read in this transaction.
+    /// Those of one zone, which must have been read in this transaction.
     Zone(&'a Zone),
-    /// Those owned by the caller's project, in whatever zone, or everybody's.
+    /// Those owned by the projects in the scope, in any zone.
     Owned(&'a Scope),
 }
 
-/// A page of recordsets.
-///
-/// # Errors
-/// [`StoreError::MarkerNotFound`] if the marker is none of them.
+/// Returns a page of recordsets. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
 pub async fn find(
     tx: &mut dyn Tx,
     within: Within<'_>,
@@ -50,7 +48,7 @@ pub async fn find(
     };
     let list = List { columns, from, id: "r.id", sort: sort(page.sort_key) };
     let (rows, total) = match within {
-        // Every page would count every row there is.
+        // Sum the per-zone counters, to avoid counting every row for each page.
         Within::Owned(Scope::AllProjects) if *filter == RecordsetFilter::default() => {
             let total = "SELECT CAST(COALESCE(SUM(z.recordset_count), 0) AS BIGINT) AS n FROM zones z \
                          WHERE z.deleted = '0'";
@@ -70,10 +68,8 @@ pub async fn find(
     Ok(Page { items, total: Some(total) })
 }
 
-/// A page of a zone's recordsets; `None` if the caller may not see the zone. Without a filter in one look.
-///
-/// # Errors
-/// As [`find`].
+/// Like [`find`] for one zone. Returns `None` if the zone is not visible in `scope`. Without a filter, this takes one
+/// round trip.
 pub async fn find_in_zone(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -85,15 +81,15 @@ pub async fn find_in_zone(
         let Some(zone) = zones::get(tx, zone, scope).await? else { return Ok(None) };
         return find(tx, Within::Zone(&zone), filter, page).await.map(Some);
     }
-    if page.limit <= FEW && page.sort_key == RecordsetSortKey::CreatedAt {
+    if page.limit <= SMALL_PAGE_ROWS && page.sort_key == RecordsetSortKey::CreatedAt {
         tx.expect_few();
     }
     let list = List { columns: OWN_COLUMNS, from: "recordsets r", id: "r.id", sort: sort(page.sort_key) };
     let mut of_zone = Query::default();
     of_zone.push(" WHERE r.zone_id = ").bind(zone);
     let Query { sql, args } = list.query(&of_zone, of_zone.clone(), page);
-    let mut answers = tx.query_all(vec![zones::get_query(zone), (sql.into(), args)]).await?.into_iter();
-    let mut next = || answers.next().unwrap_or_default();
+    let mut results = tx.query_all(vec![zones::get_query(zone), (sql.into(), args)]).await?.into_iter();
+    let mut next = || results.next().unwrap_or_default();
     let (zone, rows) = (next().pop().map(zones::read).transpose()?, next());
     let Some(zone) = zones::seen_by(tx, zone, scope).await? else { return Ok(None) };
     let mut items = Vec::with_capacity(rows.len());
@@ -103,7 +99,7 @@ pub async fn find_in_zone(
     Ok(Some(Page { items, total: Some(zone.recordset_count) }))
 }
 
-/// Appends what the caller asks for.
+/// Appends the filter's conditions.
 fn matching(query: &mut Query, dialect: Dialect, within: Within<'_>, filter: &RecordsetFilter) {
     if let Some(status) = filter.status.as_deref() {
         let column = match within {

@@ -1,6 +1,6 @@
-//! The sets that the service writes itself at a zone's apex.
+//! The SOA and NS recordsets that the service generates at a zone's apex.
 //!
-//! Invariants: they are managed, have no TTL of their own, and stay the same row for the zone's life.
+//! Invariants: they are managed, use the zone's TTL, and keep the same row for the lifetime of the zone.
 
 use super::{add, by_name_type, update};
 use crate::domain::dns::record_type::RecordType;
@@ -14,18 +14,18 @@ use crate::domain::zone::status::{Action, Status};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 
-/// What making an apex set did.
+/// The result of writing a generated recordset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Generated {
-    /// The journal's line for it.
+    /// The journal entry for the change.
     pub line: JournalEntry,
-    /// There was no such set.
+    /// The recordset did not exist before.
     pub is_new: bool,
-    /// Records that were a client's until now, so that they count no longer.
+    /// The number of replaced user records, which no longer count against the quota.
     pub released: u64,
 }
 
-/// The apex set of a type (SOA, NS) that a zone has from a generation on.
+/// Builds a new apex recordset (SOA or NS) for the given generation.
 #[must_use]
 pub fn generated(
     zone: &Zone,
@@ -55,11 +55,8 @@ pub fn generated(
     }
 }
 
-/// Makes the apex set of a type (SOA, NS) these records, as part of a generation, whoever wrote it before. Answers
-/// `None` if the set is like that already.
-///
-/// # Errors
-/// If the database fails.
+/// Sets the apex SOA or NS recordset to `records` in the given generation, replacing any user-written one. Returns
+/// `None` if it is unchanged.
 pub async fn set_generated(
     tx: &mut dyn Tx,
     zone: &Zone,
@@ -72,10 +69,7 @@ pub async fn set_generated(
     set_generated_over(tx, zone, old, kind, records, generation, now).await
 }
 
-/// As [`set_generated`], for whoever holds the zone and has read the set that there is.
-///
-/// # Errors
-/// If the database fails.
+/// Like [`set_generated`], for a caller that has locked the zone and already read the existing recordset.
 pub async fn set_generated_over(
     tx: &mut dyn Tx,
     zone: &Zone,
@@ -102,7 +96,7 @@ pub async fn set_generated_over(
         set.change = Action::Update;
     }
     update(tx, &mut set, now).await?;
-    // A set without records was none in DNS.
+    // An empty recordset did not exist in DNS.
     let before = (!before.records.is_empty()).then_some(before);
     Ok(Some(Generated { line: line(before), is_new: false, released }))
 }

@@ -1,6 +1,6 @@
-//! Recordsets by their ids alone.
+//! Looks up recordsets by id, without knowing their zone.
 //!
-//! Invariant: a recordset and what is told of its zone are of the same moment, since they are one statement.
+//! Invariants: a recordset and its zone's attributes are read by one statement, so they are consistent.
 
 use super::row::{self, COLUMNS, FROM};
 use crate::domain::ids::{ProjectId, RecordsetId};
@@ -12,21 +12,15 @@ use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::Value;
 
-/// A recordset, with what it takes to decide whether the owner of its zone may see it.
+/// A recordset with the zone attributes needed for an access check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Located {
-    /// Who owns its zone.
     pub zone_owner: Option<ProjectId>,
-    /// The type of its zone.
     pub zone_kind: ZoneKind,
-    /// The recordset.
     pub set: Recordset,
 }
 
-/// The recordsets of these ids that are there, whoever owns them, in no particular order.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the existing recordsets among `ids`, regardless of project, in no particular order.
 pub async fn locate(tx: &mut dyn Tx, ids: &[RecordsetId]) -> Result<Vec<Located>, StoreError> {
     let mut query = Query::new(&format!(
         "SELECT z.project_id AS zone_owner, z.kind AS zone_kind, {COLUMNS} FROM {FROM} AND r.id IN "

@@ -1,7 +1,8 @@
-//! Who asked for a managed recordset: here, floating IPs for the PTR records of their addresses.
+//! Links managed PTR recordsets to their floating IPs.
 //!
-//! Invariants: a PTR recordset of the service belongs to one floating IP of one project; its row here goes with it. What was
-//! made for one project is found without looking at what was made for others.
+//! Invariants:
+//! - A managed PTR recordset belongs to one floating IP of one project. The link is deleted with the recordset.
+//! - Listing one project's links does not scan those of other projects.
 
 use super::row::{self, COLUMNS, FROM};
 use crate::domain::dns::name::Name;
@@ -16,30 +17,28 @@ use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::args;
 
-/// What kind of thing asked.
+/// Value of the `resource_type` column.
 const FLOATING_IP: &str = "ptr:floatingip";
-/// Which part of the service saw to it.
+/// Value of the `plugin` column.
 const PLUGIN: &str = "floatingip";
-/// Names asked for at once.
-const BATCH: usize = 500;
+/// Maximum names per query.
+const BATCH_SIZE: usize = 500;
 
-/// The PTR recordset of a floating IP, as it was made.
+/// The PTR recordset of a floating IP.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ManagedPtr {
-    /// The recordset.
     pub set: Recordset,
-    /// The TTL that it has if it has none of its own.
+    /// The zone's default TTL.
     pub zone_ttl: Ttl,
-    /// The project whose floating IP it was.
+    /// The project that owned the floating IP when the recordset was assigned.
     pub tenant: Option<ProjectId>,
-    /// The region of the floating IP.
     pub region: String,
-    /// The floating IP, as far as its id can be read.
+    /// `None` if the stored id cannot be parsed.
     pub floating_ip: Option<FloatingIpId>,
 }
 
 impl ManagedPtr {
-    /// True if it was made for this floating IP of this project.
+    /// True if the recordset was assigned to this project's floating IP.
     #[must_use]
     pub fn is_of(&self, project: &ProjectId, ip: &FloatingIp) -> bool {
         self.tenant.as_ref() == Some(project) && self.region == ip.region && self.floating_ip == Some(ip.id)
@@ -63,15 +62,12 @@ fn read(mut row: Row) -> Result<ManagedPtr, StoreError> {
     })
 }
 
-/// The PTR recordsets at these names that were made for floating IPs.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the floating IP PTR recordsets at `names`.
 pub async fn at(tx: &mut dyn Tx, names: &[Name]) -> Result<Vec<ManagedPtr>, StoreError> {
     let mut found = Vec::new();
-    for names in names.chunks(BATCH) {
+    for names in names.chunks(BATCH_SIZE) {
         let mut query = select();
-        // Not by the index of resources: it is one entry for all floating IPs.
+        // `|| ''` avoids the resource index, in which all floating IPs share one key.
         query.push(" AND m.resource_type || '' = ").bind(FLOATING_IP);
         query.push(" AND r.name_key IN ").bind_list(names.iter().map(Name::key));
         for row in tx.rows(query.sql, query.args).await? {
@@ -81,20 +77,14 @@ pub async fn at(tx: &mut dyn Tx, names: &[Name]) -> Result<Vec<ManagedPtr>, Stor
     Ok(found)
 }
 
-/// The PTR recordsets that were made for floating IPs of a project.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the floating IP PTR recordsets of a project.
 pub async fn of(tx: &mut dyn Tx, project: &ProjectId) -> Result<Vec<ManagedPtr>, StoreError> {
     let mut query = select();
     query.push(" AND m.tenant = ").bind(project).push(" AND m.resource_type = ").bind(FLOATING_IP);
     tx.rows(query.sql, query.args).await?.into_iter().map(read).collect()
 }
 
-/// Notes for which floating IP of which project a recordset is from now on.
-///
-/// # Errors
-/// If the database fails.
+/// Links a recordset to a project's floating IP, replacing any earlier link.
 pub async fn assign(
     tx: &mut dyn Tx,
     set: &Recordset,
@@ -124,10 +114,7 @@ pub async fn assign(
     Ok(())
 }
 
-/// Forgets for whom a recordset is.
-///
-/// # Errors
-/// If the database fails.
+/// Removes a recordset's link.
 pub async fn release(tx: &mut dyn Tx, set: RecordsetId) -> Result<(), StoreError> {
     tx.run("DELETE FROM managed_records WHERE recordset_id = $1", args![set]).await?;
     Ok(())

@@ -1,8 +1,9 @@
-//! Recordsets: one row each, its records in the row.
+//! Recordsets, each stored as one row that includes its records.
 //!
-//! Invariants: status and action are derived from the zone's progress, by the rule of
-//! [`Progress::of_recordset`](crate::domain::zone::status::Progress::of_recordset), and never stored; a row is written
-//! only if it is still the version that was read.
+//! Invariants:
+//! - Status and action are not stored. They are derived from the zone's progress by
+//!   [`Progress::of_recordset`](crate::domain::zone::status::Progress::of_recordset).
+//! - Updates use optimistic locking on the row version.
 
 mod change_context;
 mod changeset_context;
@@ -36,14 +37,14 @@ use crate::store::error::StoreError;
 use crate::store::sql::{self, Query};
 use crate::store::value::{Value, args, json};
 
-/// The constraint that a second recordset of the same name and type in a zone violates.
+/// The unique constraint on zone, name and type.
 pub const TAKEN: &str = "recordsets_zone_id_name_key_kind";
 
-/// Recordsets that are handed to the database at a time.
-const PIECE: usize = 4096;
+/// Recordsets per bulk insert.
+const BULK_INSERT_ROWS: usize = 4096;
 
-/// What [`values`] gives.
-const WRITTEN: [&str; 15] = [
+/// The columns produced by [`values`].
+const INSERT_COLUMNS: [&str; 15] = [
     "id",
     "zone_id",
     "project_id",
@@ -61,36 +62,27 @@ const WRITTEN: [&str; 15] = [
     "updated_at",
 ];
 
-/// Writes a new recordset.
-///
-/// # Errors
-/// [`TAKEN`] if its zone has one of that name and type.
+/// Inserts a recordset. Violates [`TAKEN`] if the zone has one with the same name and type.
 pub async fn insert(tx: &mut dyn Tx, set: &Recordset) -> Result<(), StoreError> {
-    let mut query = Query::new(&sql::insert_into("recordsets", &WRITTEN));
+    let mut query = Query::new(&sql::insert_into("recordsets", &INSERT_COLUMNS));
     query.bind_list(values(set)?);
     tx.run(query.sql, query.args).await.map(drop)
 }
 
-/// Writes new recordsets without being waited for: for whoever holds their zones and saw that there are none like them.
-///
-/// # Errors
-/// If the database fails.
+/// Inserts recordsets with a deferred statement. The caller must have locked their zones and checked for duplicates.
 pub async fn add(tx: &mut dyn Tx, sets: &[&Recordset]) -> Result<(), StoreError> {
     let rows = sets.iter().map(|set| values(set)).collect::<Result<_, _>>()?;
-    tx.insert_later(sql::insert_into("recordsets", &WRITTEN).into(), rows).await
+    tx.insert_later(sql::insert_into("recordsets", &INSERT_COLUMNS).into(), rows).await
 }
 
-/// Writes new recordsets, some thousands at a time.
-///
-/// # Errors
-/// [`TAKEN`] if a zone has one of that name and type.
+/// Bulk-inserts recordsets. Violates [`TAKEN`] if a zone has one with the same name and type.
 pub async fn insert_many(tx: &mut dyn Tx, sets: &[Recordset]) -> Result<(), StoreError> {
     if let [set] = sets {
         return insert(tx, set).await;
     }
-    for sets in sets.chunks(PIECE) {
+    for sets in sets.chunks(BULK_INSERT_ROWS) {
         let rows = sets.iter().map(values).collect::<Result<_, _>>()?;
-        tx.insert_all("recordsets", &WRITTEN, rows).await?;
+        tx.insert_all("recordsets", &INSERT_COLUMNS, rows).await?;
     }
     Ok(())
 }
@@ -115,10 +107,6 @@ fn values(set: &Recordset) -> Result<Vec<Value>, StoreError> {
     ])
 }
 
-/// A recordset of a zone.
-///
-/// # Errors
-/// If the database fails.
 pub async fn get(tx: &mut dyn Tx, zone: ZoneId, id: RecordsetId) -> Result<Option<Recordset>, StoreError> {
     let (sql, args) = get_query(zone, id);
     tx.row(sql, args).await?.map(row::recordset).transpose()
@@ -129,10 +117,6 @@ fn get_query(zone: ZoneId, id: RecordsetId) -> (Cow<'static, str>, Vec<Value>) {
     (sql.into(), args![id, zone])
 }
 
-/// The recordset of a name and type in a zone.
-///
-/// # Errors
-/// If the database fails.
 pub async fn by_name_type(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -143,20 +127,14 @@ pub async fn by_name_type(
     tx.row(sql, args![zone, name.key(), kind]).await?.map(row::recordset).transpose()
 }
 
-/// The types of the recordsets that a zone has at a name.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the record types that exist at a name.
 pub async fn kinds_at(tx: &mut dyn Tx, zone: ZoneId, name: &Name) -> Result<Vec<RecordType>, StoreError> {
     let sql = "SELECT kind FROM recordsets WHERE zone_id = $1 AND name_key = $2 ORDER BY kind";
     let rows = tx.rows(sql, args![zone, name.key()]).await?;
     rows.into_iter().map(|mut row| row.record_type("kind")).collect()
 }
 
-/// At most `limit` recordsets of a zone after a place, in the order of places: for going through all of them.
-///
-/// # Errors
-/// If the database fails.
+/// Returns up to `limit` recordsets after a cursor, ordered by name and type, for iterating over a whole zone.
 pub async fn page_after(
     tx: &mut dyn Tx,
     zone: &Zone,
@@ -165,18 +143,16 @@ pub async fn page_after(
 ) -> Result<Vec<Recordset>, StoreError> {
     let mut query = Query::new(&format!("SELECT {OWN_COLUMNS} FROM recordsets r WHERE r.zone_id = "));
     query.bind(zone.id);
-    if let Some(place) = after {
-        query.push(" AND (r.name_key, r.kind) > (").bind(place.name_key.as_str());
-        query.push(", ").bind(place.kind.as_str()).push(")");
+    if let Some(cursor) = after {
+        query.push(" AND (r.name_key, r.kind) > (").bind(cursor.name_key.as_str());
+        query.push(", ").bind(cursor.kind.as_str()).push(")");
     }
     query.push(" ORDER BY r.name_key, r.kind LIMIT ").bind(limit);
     tx.rows(query.sql, query.args).await?.into_iter().map(|row| row::of_zone(row, zone)).collect()
 }
 
-/// Writes everything of a recordset that can change, with its next version and `now` as time of update.
-///
-/// # Errors
-/// [`StoreError::Retry`], at the latest from the commit, if the row is not the version that was read.
+/// Saves a recordset with a deferred statement, incrementing its version and setting `updated_at` to `now`. Fails with
+/// [`StoreError::Retry`] if the row changed since it was read.
 pub async fn update(tx: &mut dyn Tx, set: &mut Recordset, now: Timestamp) -> Result<(), StoreError> {
     let sql = "UPDATE recordsets SET project_id = $1, ttl = $2, description = $3, records = $4, managed = $5, \
                generation = $6, change = $7, updated_at = $8, version = version + 1 WHERE id = $9 AND version = $10";
@@ -192,50 +168,35 @@ pub async fn update(tx: &mut dyn Tx, set: &mut Recordset, now: Timestamp) -> Res
         set.id,
         set.version,
     ];
-    tx.soon_unless_stale(sql, args, "recordset").await?;
+    tx.defer_checked(sql, args, "recordset").await?;
     set.version += 1;
     set.updated_at = Some(now);
     Ok(())
 }
 
-/// Removes a recordset; answers whether it was there.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes a recordset and returns whether it existed.
 pub async fn delete(tx: &mut dyn Tx, id: RecordsetId) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM recordsets WHERE id = $1", args![id]).await? > 0)
 }
 
-/// As [`delete`], without being waited for: for whoever holds the zone and saw it.
-///
-/// # Errors
-/// If the database fails.
+/// Like [`delete`], with a deferred statement. The caller must have locked the zone and read the recordset.
 pub async fn take_away(tx: &mut dyn Tx, set: &Recordset) -> Result<(), StoreError> {
     let sql = "DELETE FROM recordsets WHERE id = $1 AND version = $2";
-    tx.soon_unless_stale(sql, args![set.id, set.version], "recordset").await
+    tx.defer_checked(sql, args![set.id, set.version], "recordset").await
 }
 
-/// Removes every recordset of a zone; answers how many there were.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes all recordsets of a zone and returns their number.
 pub async fn delete_all(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError> {
     tx.run("DELETE FROM recordsets WHERE zone_id = $1", args![zone]).await
 }
 
-/// How many of a zone's recordsets belong to a project.
-///
-/// # Errors
-/// If the database fails.
+/// Counts a project's recordsets in a zone.
 pub async fn count_of_project(tx: &mut dyn Tx, zone: ZoneId, project: &ProjectId) -> Result<u64, StoreError> {
     let sql = "SELECT count(*) AS n FROM recordsets WHERE zone_id = $1 AND project_id = $2";
     tx.count(sql, args![zone, project]).await
 }
 
-/// Gives every recordset of a zone to a project.
-///
-/// # Errors
-/// If the database fails.
+/// Reassigns all recordsets of a zone to a project.
 pub async fn give_all(tx: &mut dyn Tx, zone: ZoneId, project: &ProjectId) -> Result<u64, StoreError> {
     let sql = "UPDATE recordsets SET project_id = $1, version = version + 1 WHERE zone_id = $2";
     tx.run(sql, args![project, zone]).await

@@ -1,7 +1,8 @@
-//! A zone's recordsets as they were at a generation, whatever was changed since.
+//! Reads a zone's recordsets as of an earlier generation.
 //!
-//! Invariants: pages come in the order of places, each from whatever transaction: together they are that one state. No more rows
-//! are read than were asked for, and no more changes are taken from the journal.
+//! Invariants:
+//! - Pages are ordered by name and type, and form one consistent state even if read in different transactions.
+//! - A page reads at most `limit` recordsets and `limit` changes from the journal.
 
 use std::collections::BTreeMap;
 
@@ -17,30 +18,25 @@ use crate::store::repo::{journal, versions};
 use crate::store::row::Row;
 use crate::store::sql::Query;
 
-/// A set of records as it was.
+/// An RRset as of an earlier generation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PastSet {
-    /// Owner name.
     pub name: Name,
-    /// Type.
     pub kind: RecordType,
-    /// TTL and records.
     pub set: RrSet,
 }
 
-/// Some sets in the order of places.
+/// A page of RRsets, ordered by name and type.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PastPage {
-    /// The sets; there may be none although more are to come.
+    /// May be empty even if more pages follow.
     pub sets: Vec<PastSet>,
-    /// The last one that was looked at, unless it is the end.
+    /// The cursor for the next page, or `None` at the end.
     pub next: Option<(Name, RecordType)>,
 }
 
-/// At most `limit` sets of a zone after a place, as they were at the generation `at`; `None` if the journal no longer tells.
-///
-/// # Errors
-/// If the database fails.
+/// Returns a page of RRsets after the cursor, as of generation `at`. Returns `None` if the journal no longer reaches
+/// back that far.
 pub async fn page_at(
     tx: &mut dyn Tx,
     zone: &Zone,
@@ -48,17 +44,18 @@ pub async fn page_at(
     after: Option<&Place>,
     limit: u32,
 ) -> Result<Option<PastPage>, StoreError> {
-    let most = usize::try_from(limit).unwrap_or(usize::MAX);
+    let max_rows = usize::try_from(limit).unwrap_or(usize::MAX);
     let mut query = Query::new("SELECT name, kind, ttl, records FROM recordsets WHERE zone_id = ");
     query.bind(zone.id);
-    if let Some(place) = after {
-        query.push(" AND (name_key, kind) > (").bind(place.name_key.as_str());
-        query.push(", ").bind(place.kind.as_str()).push(")");
+    if let Some(key) = after {
+        query.push(" AND (name_key, kind) > (").bind(key.name_key.as_str());
+        query.push(", ").bind(key.kind.as_str()).push(")");
     }
     query.push(" ORDER BY name_key, kind LIMIT ").bind(limit);
     let rows = tx.rows(query.sql, query.args).await?;
     let rows = rows.into_iter().map(present).collect::<Result<Vec<_>, _>>()?;
-    let mut next = rows.last().filter(|_| rows.len() == most).map(|(_, set)| (set.name.clone(), set.kind));
+    let mut next =
+        rows.last().filter(|_| rows.len() == max_rows).map(|(_, set)| (set.name.clone(), set.kind));
     if zone.progress.generation == at {
         return Ok(Some(PastPage { sets: rows.into_iter().map(|(_, set)| set).collect(), next }));
     }
@@ -68,20 +65,20 @@ pub async fn page_at(
     let mut sets: BTreeMap<_, _> = rows.into_iter().collect();
     let upto = next.as_ref().map(|(name, kind)| Place::of(name, *kind));
     let changed = journal::undo(tx, zone.id, at, after, upto.as_ref(), limit).await?;
-    if let Some((name, kind, _)) = changed.last().filter(|_| changed.len() == most) {
+    if let Some((name, kind, _)) = changed.last().filter(|_| changed.len() == max_rows) {
         let last = Place::of(name, *kind);
-        sets.retain(|place, _| *place <= last);
+        sets.retain(|key, _| *key <= last);
         next = Some((name.clone(), *kind));
     }
     for (name, kind, before) in changed {
-        let place = Place::of(&name, kind);
+        let key = Place::of(&name, kind);
         match before {
             Some(set) => {
-                // The name is written as it is now, if there is such a set.
-                let past = sets.entry(place).or_insert(PastSet { name, kind, set: set.clone() });
+                // If the recordset still exists, keep the current spelling of its name.
+                let past = sets.entry(key).or_insert(PastSet { name, kind, set: set.clone() });
                 past.set = set;
             }
-            None => drop(sets.remove(&place)),
+            None => drop(sets.remove(&key)),
         }
     }
     Ok(Some(PastPage { sets: sets.into_values().collect(), next }))

@@ -1,4 +1,4 @@
-//! A recordset's row.
+//! Decodes recordset rows.
 
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
@@ -9,7 +9,7 @@ use crate::domain::zone::status::{Action, Progress, Status};
 use crate::store::error::StoreError;
 use crate::store::row::Row;
 
-/// The tables of [`COLUMNS`], with the condition that the zone is there.
+/// The FROM clause for [`COLUMNS`], excluding deleted zones.
 pub(super) const FROM: &str = "recordsets r JOIN zones z ON z.id = r.zone_id WHERE z.deleted = '0'";
 
 macro_rules! own {
@@ -19,14 +19,14 @@ macro_rules! own {
     };
 }
 
-/// What [`recordset`] reads.
+/// The columns that [`recordset`] decodes.
 pub(in crate::store::repo) const COLUMNS: &str =
     concat!("z.propagated_generation, z.failed_generation, r.zone_id, z.name AS zone_name, ", own!());
 
-/// What [`of_zone`] reads, from `recordsets r` alone.
+/// The columns that [`of_zone`] decodes. They need no join.
 pub(super) const OWN_COLUMNS: &str = own!();
 
-/// The derived status, as [`Progress::of_recordset`] has it of a zone that came so far.
+/// SQL equivalent of the status that [`Progress::of_recordset`] derives.
 pub(super) fn status(propagated: &str, failed: &str) -> String {
     format!(
         "CASE WHEN r.records = '[]' OR r.generation <= {propagated} THEN 'ACTIVE' \
@@ -34,7 +34,7 @@ pub(super) fn status(propagated: &str, failed: &str) -> String {
     )
 }
 
-/// Where a recordset stands among those of its zone: by name without case, then by type.
+/// A recordset's key and sort position within its zone: the lowercase name, then the type.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Place {
     pub(in crate::store::repo) name_key: String,
@@ -42,7 +42,6 @@ pub struct Place {
 }
 
 impl Place {
-    /// The place of a recordset of this name and type.
     #[must_use]
     pub fn of(name: &Name, kind: RecordType) -> Self {
         Self { name_key: name.key(), kind: kind.to_string() }
@@ -55,9 +54,9 @@ impl From<&Recordset> for Place {
     }
 }
 
-/// Reads a row of [`COLUMNS`].
+/// Decodes a row of [`COLUMNS`].
 pub(in crate::store::repo) fn recordset(mut row: Row) -> Result<Recordset, StoreError> {
-    // Only how far the zone's generations have come matters to a recordset.
+    // A recordset's status depends only on these two generations of the zone.
     let progress = Progress {
         propagated: row.generation("propagated_generation")?,
         failed: row.generation("failed_generation")?,
@@ -67,7 +66,7 @@ pub(in crate::store::repo) fn recordset(mut row: Row) -> Result<Recordset, Store
     read(row, zone_id, zone_name, progress)
 }
 
-/// Reads a row of [`OWN_COLUMNS`], of this zone.
+/// Decodes a row of [`OWN_COLUMNS`] that belongs to `zone`.
 pub(super) fn of_zone(row: Row, zone: &Zone) -> Result<Recordset, StoreError> {
     read(row, zone.id, zone.name.clone(), zone.progress)
 }

@@ -1,7 +1,7 @@
-//! What creating zones is decided on, found in one look.
+//! Loads everything needed to validate new zones, in one batch of queries.
 //!
-//! Invariants: where the zones are to be created, their names, and their project if that has a limit, are held from before the
-//! look until the transaction ends. The limit is the one that stood when the look began.
+//! Invariants: the locks on the pools, the names and (if it has a zone quota) the project are taken before the reads
+//! and held until the transaction ends. The quota itself is read before locking.
 
 use super::locks;
 use super::tree::{self, Around};
@@ -15,51 +15,45 @@ use crate::store::error::StoreError;
 use crate::store::repo::admin::{blacklists, quotas, tlds};
 use crate::store::repo::pools;
 
-/// Whose zones they would be, and of what names.
+/// The zones that a project wants to create.
 #[derive(Debug, Clone, Copy)]
 pub struct Wish<'a> {
-    /// The owner.
     pub project: &'a ProjectId,
-    /// The names, of which none is another one or lies below it.
+    /// Distinct names, none of which is below another.
     pub names: &'a [&'a Name],
-    /// Where they would be, if that does not depend on what pools there are.
+    /// The target pool, if it is known without scheduling.
     pub pool: Option<PoolId>,
-    /// Limits of projects.
     pub rules: QuotaRules,
 }
 
-/// What is there for a zone of one name.
+/// The context for creating one zone.
 #[derive(Debug)]
 pub struct Plot {
-    /// The project's limits.
     pub quotas: Quotas,
-    /// How many zones the project has, as far as that matters to its limit.
+    /// The project's zone count, capped at its quota.
     pub count: u64,
-    /// What the list of top-level domains says.
     pub tld: tlds::Verdict,
-    /// Patterns that names must not match, in order.
+    /// The blacklist patterns, sorted.
     pub blacklist: Vec<String>,
-    /// The zones that one of this name has to do with.
+    /// Existing zones at, above and below the name.
     pub around: Around,
-    /// The pool that was asked for, or all, oldest first.
+    /// The requested pool, or else all pools, oldest first.
     pub pools: Vec<Pool>,
-    /// The serial that the last zone of this name ended with in the pool that was asked for.
+    /// The final serial of the last deleted zone with this name. Only loaded if a pool was requested.
     pub last: Option<Serial>,
 }
 
-/// Looks whether zones could be created, and answers for each name. With `holds` everything stays like that for whoever
-/// creates them next.
-///
-/// # Errors
-/// If the database fails, or others hold on for too long.
-pub async fn plots(tx: &mut dyn Tx, wish: Wish<'_>, holds: bool) -> Result<Vec<Plot>, StoreError> {
-    let Wish { project, names, pool, rules } = wish;
+/// Loads the create context for each name. With `take_locks`, the result stays valid until the transaction ends, and
+/// the call can fail with a lock timeout.
+pub async fn plots(tx: &mut dyn Tx, request: Wish<'_>, take_locks: bool) -> Result<Vec<Plot>, StoreError> {
+    let Wish { project, names, pool, rules } = request;
     let quotas = quotas::effective(tx, project, rules).await?;
-    // A limit that is negative, or more than there will ever be, needs no count: such zones may come into being side by side.
+    // An unlimited or unreachable quota needs no count and no project lock, so zones can be created concurrently.
     let limit = u32::try_from(quotas.zones).ok();
-    let hold = holds.then(|| locks::create_query(tx.dialect(), limit.map(|_| project), names)).flatten();
-    let is_held = hold.is_some();
-    let mut queries = Vec::from_iter(hold);
+    let lock_query =
+        take_locks.then(|| locks::create_query(tx.dialect(), limit.map(|_| project), names)).flatten();
+    let has_lock_query = lock_query.is_some();
+    let mut queries = Vec::from_iter(lock_query);
     queries.extend([super::count_query(project, limit.unwrap_or(0)), blacklists::patterns_query()]);
     queries.extend(pools::queries_for(pool));
     queries.extend(tlds::verdict_queries(names));
@@ -67,21 +61,21 @@ pub async fn plots(tx: &mut dyn Tx, wish: Wish<'_>, holds: bool) -> Result<Vec<P
         queries.extend(names.iter().map(|name| tree::last_serial_query(name)));
     }
     queries.extend(tree::around_queries(names));
-    let mut answers = tx.query_all(queries).await?.into_iter();
-    if is_held {
-        answers.next();
+    let mut results = tx.query_all(queries).await?.into_iter();
+    if has_lock_query {
+        results.next();
     }
-    let mut next = || answers.next().unwrap_or_default();
+    let mut next = || results.next().unwrap_or_default();
     let count = next().pop().map(|mut row| row.number("n")).transpose()?.unwrap_or_default();
     let blacklist = blacklists::read_patterns(next())?;
-    let pools = pools::read(tx, &mut answers)?;
-    let verdicts = tlds::read_verdicts(names, &mut answers)?;
+    let pools = pools::read(tx, &mut results)?;
+    let verdicts = tlds::read_verdicts(names, &mut results)?;
     let last = |_: &_| match pool {
-        Some(_) => tree::read_last_serial(answers.next().unwrap_or_default()),
+        Some(_) => tree::read_last_serial(results.next().unwrap_or_default()),
         None => Ok(None),
     };
     let serials = names.iter().map(last).collect::<Result<Vec<_>, _>>()?;
-    let around = Around::read(tx, names, &mut answers).await?;
+    let around = Around::read(tx, names, &mut results).await?;
     let plots = verdicts.into_iter().zip(serials).zip(around).map(|((tld, last), around)| Plot {
         quotas,
         count,

@@ -1,6 +1,6 @@
-//! Lists of zones.
+//! Paginated zone lists.
 //!
-//! Invariants: a zone shared with the caller's project is in the list once, like its own.
+//! Invariants: a zone shared with the caller's project is listed once, like the project's own zones.
 
 use super::super::list::List;
 use super::row::{self, COLUMNS, FROM};
@@ -11,10 +11,8 @@ use crate::store::error::StoreError;
 use crate::store::sql::Query;
 use crate::store::value::args;
 
-/// A page of the zones that the caller may see.
-///
-/// # Errors
-/// [`StoreError::MarkerNotFound`] if the caller may not see the marker or it is none.
+/// Returns a page of the zones visible in `scope`. Fails with [`StoreError::MarkerNotFound`] for an unknown or
+/// invisible marker.
 pub async fn find(
     tx: &mut dyn Tx,
     scope: &Scope,
@@ -34,7 +32,7 @@ pub async fn find(
                 .and_text(dialect, "z.status", filter.status.as_deref())
                 .and_text(dialect, "z.description", filter.description.as_deref())
                 .and_decimal(dialect, "z.ttl", filter.ttl.as_deref());
-            if let Some(end) = filter.name.as_deref().and_then(plain_end) {
+            if let Some(end) = filter.name.as_deref().and_then(reversed_suffix) {
                 query.and_starts("z.name_rev", &end);
             }
             if filter.hide_catalogs {
@@ -46,7 +44,7 @@ pub async fn find(
     Ok(Page { items, total: Some(total) })
 }
 
-/// Appends ` AND the zone is the caller's, or shared with its project`.
+/// Appends a condition that the zone is owned by or shared with the caller's project.
 async fn and_visible(tx: &mut dyn Tx, query: &mut Query, scope: &Scope) -> Result<(), StoreError> {
     let project = match scope {
         Scope::AllProjects => return Ok(()),
@@ -58,7 +56,7 @@ async fn and_visible(tx: &mut dyn Tx, query: &mut Query, scope: &Scope) -> Resul
     };
     let sql = "SELECT 1 AS one FROM shares WHERE target_project_id = $1 LIMIT 1";
     if tx.row(sql, args![project]).await?.is_none() {
-        // Without the alternative the index by project and creation time serves pages directly.
+        // Without the UNION, the index on project and creation time serves pages directly.
         query.push(" AND z.project_id = ").bind(project);
         return Ok(());
     }
@@ -70,8 +68,8 @@ async fn and_visible(tx: &mut dyn Tx, query: &mut Query, scope: &Scope) -> Resul
     Ok(())
 }
 
-/// What the reversed keys of all matches start with, if the text ends plainly after its last wildcard.
-fn plain_end(text: &str) -> Option<String> {
+/// Returns the reversed literal suffix after the last wildcard, which is a prefix of `name_rev` in all matches.
+fn reversed_suffix(text: &str) -> Option<String> {
     let (_, end) = text.rsplit_once('*')?;
     (!end.is_empty()).then(|| end.chars().rev().map(|c| c.to_ascii_lowercase()).collect())
 }

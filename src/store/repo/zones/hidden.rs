@@ -1,7 +1,8 @@
-//! Zones that are being made of a file, piece by piece.
+//! Staging rows for zones that are being imported in chunks.
 //!
-//! Invariants: a hidden zone is marked as gone, but has no time at which it went, and holds no name: nobody sees it, nobody
-//! purges it, and its name is free. It becomes a zone by [`reveal`], whole, or one that is gone by [`discard`].
+//! Invariants: a hidden zone is marked deleted but has no deletion time and no name key. It is therefore invisible, is
+//! not purged, and does not reserve its name. [`reveal`] makes it a zone atomically, and [`discard`] makes it
+//! purgeable.
 
 use super::{insert, insert_query};
 use crate::domain::ids::ZoneId;
@@ -11,7 +12,7 @@ use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::value::args;
 
-/// What of a row is written when it is revealed: all but its id.
+/// The columns that [`reveal`] overwrites: all except the id.
 const COLUMNS: [&str; 37] = [
     "shard",
     "pool_id",
@@ -52,10 +53,7 @@ const COLUMNS: [&str; 37] = [
     "deleted",
 ];
 
-/// Writes a zone that nobody sees yet.
-///
-/// # Errors
-/// [`super::NAME_TAKEN`] if the pool has a zone of that name.
+/// Inserts a hidden zone. Violates [`super::NAME_TAKEN`] if the pool has a zone with that name.
 pub async fn hide(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) -> Result<(), StoreError> {
     insert(tx, zone, now).await?;
     let sql = "UPDATE zones SET deleted = $1, name_key = '', name_rev = '' WHERE id = $2";
@@ -63,10 +61,11 @@ pub async fn hide(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) -> Result<(), St
     Ok(())
 }
 
-/// Writes a new zone, in the place of the hidden one of its id if there is one.
+/// Inserts a zone, replacing the hidden zone with the same id if there is one.
 ///
 /// # Errors
-/// [`super::NAME_TAKEN`] if the pool has a zone of that name; [`StoreError::Retry`] if that id is no hidden one's.
+/// [`super::NAME_TAKEN`] if the pool has a zone with that name, [`StoreError::Retry`] if the id belongs to a zone that
+/// is not hidden.
 pub async fn reveal(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) -> Result<(), StoreError> {
     let mut query = insert_query(&[zone], now)?;
     let columns = COLUMNS.map(|column| format!("{column} = excluded.{column}")).join(", ");
@@ -78,10 +77,7 @@ pub async fn reveal(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) -> Result<(), 
     Ok(())
 }
 
-/// Gives a hidden zone up: it is purged like any other that is gone. Does nothing to one that is not hidden.
-///
-/// # Errors
-/// If the database fails.
+/// Abandons a hidden zone, so that it is purged like a deleted one. Has no effect on other zones.
 pub async fn discard(tx: &mut dyn Tx, id: ZoneId, now: Timestamp) -> Result<(), StoreError> {
     let sql = "UPDATE zones SET deleted_at = $1 WHERE id = $2 AND deleted <> '0' AND deleted_at IS NULL";
     tx.run(sql, args![now, id]).await?;

@@ -1,17 +1,18 @@
-//! Holding what a decision depends on although no row stands for it: that a name stays free, that a count stays right.
+//! Advisory locks for conditions that no row lock covers, such as a name staying unused or a count staying correct.
 //!
 //! ```text
-//! create NAME in PROJECT   pools shared, PROJECT alone if its zones are counted, every name above shared, NAME alone
-//! delete NAME              NAME alone
-//! delete a pool            pools alone
-//! name a TSIG key          names of TSIG keys alone
+//! create NAME in PROJECT   pools shared, PROJECT exclusive (if it has a quota), ancestors shared, NAME exclusive
+//! delete NAME              NAME exclusive
+//! delete a pool            pools exclusive
+//! name a TSIG key          TSIG key names exclusive
 //! ```
 //!
-//! So a zone and one above or below it are never created, or one created and the other deleted, at the same time, and no
-//! project's zones are counted while one of them is being created; everything else goes on side by side.
+//! Creating a zone is therefore serialized with creating or deleting its ancestors and descendants, and with counting
+//! the project's zones. Everything else runs concurrently. Any of these functions can fail with a lock timeout.
 //!
-//! Invariants: to be called before anything that it covers is read, and before anything is locked; held until the
-//! transaction ends; taken in one order everywhere (pools, project, names from the root down), so nobody waits in a circle.
+//! Invariants:
+//! - Take these locks before any row lock and before reading what they protect. They last until the transaction ends.
+//! - The lock order is always pools, project, then names from the root down, which prevents deadlocks.
 
 use std::collections::BTreeMap;
 
@@ -19,82 +20,74 @@ use crate::domain::dns::name::Name;
 use crate::domain::ids::ProjectId;
 use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;
-use crate::store::repo::Asked;
+use crate::store::repo::BoundQuery;
 use crate::store::sql::Query;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum With {
-    Others,
-    Nobody,
+enum LockMode {
+    Shared,
+    Exclusive,
 }
 
-/// Before a zone is admitted: the zones of its project, if they are counted, its name, and whether the zones above it stand,
-/// stay as they are.
-///
-/// # Errors
-/// If the database fails, or others hold on for too long.
+/// Takes the locks for creating a zone. Pass the project as `counted` if its zone quota is checked.
 pub async fn hold_for_create(
     tx: &mut dyn Tx,
     counted: Option<&ProjectId>,
     name: &Name,
 ) -> Result<(), StoreError> {
-    hold(tx, &for_create(counted, &[name])).await
+    acquire(tx, &for_create(counted, &[name])).await
 }
 
-/// What [`hold_for_create`] asks, for names of which none lies below another.
-pub(super) fn create_query(dialect: Dialect, counted: Option<&ProjectId>, names: &[&Name]) -> Option<Asked> {
+/// Builds the query for [`hold_for_create`] with several names, none of which may be below another.
+pub(super) fn create_query(
+    dialect: Dialect,
+    counted: Option<&ProjectId>,
+    names: &[&Name],
+) -> Option<BoundQuery> {
     query(dialect, &for_create(counted, names))
 }
 
-/// In an order that is the same for everybody, so that nobody waits for who waits for him.
-fn for_create(counted: Option<&ProjectId>, names: &[&Name]) -> Vec<(i64, With)> {
-    let mut holds = vec![(pools(), With::Others)];
-    holds.extend(counted.map(|project| (key("project", project.as_str()), With::Nobody)));
-    let place = |name: &Name| (name.label_count(), name.key());
-    let above = names.iter().flat_map(|name| name.ancestors()).map(|name| (place(&name), With::Others));
-    let named = names.iter().map(|name| (place(name), With::Nobody));
+/// Lists the locks for creating zones, in lock order.
+fn for_create(counted: Option<&ProjectId>, names: &[&Name]) -> Vec<(i64, LockMode)> {
+    let mut locks = vec![(pools(), LockMode::Shared)];
+    locks.extend(counted.map(|project| (key("project", project.as_str()), LockMode::Exclusive)));
+    let lock_order = |name: &Name| (name.label_count(), name.key());
+    let above =
+        names.iter().flat_map(|name| name.ancestors()).map(|name| (lock_order(&name), LockMode::Shared));
+    let named = names.iter().map(|name| (lock_order(name), LockMode::Exclusive));
     let ordered: BTreeMap<_, _> = above.chain(named).collect();
-    holds.extend(ordered.into_iter().map(|((_, name), with)| (key("name", &name), with)));
-    holds
+    locks.extend(ordered.into_iter().map(|((_, name), mode)| (key("name", &name), mode)));
+    locks
 }
 
-/// Before a zone is deleted: no zone comes into being below it.
-///
-/// # Errors
-/// As [`hold_for_create`].
+/// Takes the lock for deleting a zone, which blocks the creation of zones below it.
 pub async fn hold_for_delete(tx: &mut dyn Tx, name: &Name) -> Result<(), StoreError> {
-    hold(tx, &[(key("name", &name.key()), With::Nobody)]).await
+    acquire(tx, &[(key("name", &name.key()), LockMode::Exclusive)]).await
 }
 
-/// Before a pool is deleted: no zone comes into being in any.
-///
-/// # Errors
-/// As [`hold_for_create`].
+/// Blocks zone creation in all pools, for example while a pool is deleted.
 pub async fn hold_pools(tx: &mut dyn Tx) -> Result<(), StoreError> {
-    hold(tx, &[(pools(), With::Nobody)]).await
+    acquire(tx, &[(pools(), LockMode::Exclusive)]).await
 }
 
-/// Before a TSIG key gets a name: no other one does.
-///
-/// # Errors
-/// As [`hold_for_create`].
+/// Serializes the naming of TSIG keys.
 pub async fn hold_key_names(tx: &mut dyn Tx) -> Result<(), StoreError> {
-    hold(tx, &[(key("tsig keys", ""), With::Nobody)]).await
+    acquire(tx, &[(key("tsig keys", ""), LockMode::Exclusive)]).await
 }
 
-async fn hold(tx: &mut dyn Tx, holds: &[(i64, With)]) -> Result<(), StoreError> {
-    match query(tx.dialect(), holds) {
+async fn acquire(tx: &mut dyn Tx, locks: &[(i64, LockMode)]) -> Result<(), StoreError> {
+    match query(tx.dialect(), locks) {
         Some((sql, args)) => tx.rows(sql, args).await.map(drop),
         None => Ok(()),
     }
 }
 
-fn query(dialect: Dialect, holds: &[(i64, With)]) -> Option<Asked> {
-    let (shared, alone) = dialect.advisory_locks()?;
+fn query(dialect: Dialect, locks: &[(i64, LockMode)]) -> Option<BoundQuery> {
+    let (shared, exclusive) = dialect.advisory_locks()?;
     let mut query = Query::new("SELECT ");
-    for (at, (key, with)) in holds.iter().enumerate() {
+    for (at, (key, mode)) in locks.iter().enumerate() {
         query.push(if at == 0 { "" } else { ", " });
-        query.push(if *with == With::Others { shared } else { alone }).push("(").bind(*key);
+        query.push(if *mode == LockMode::Shared { shared } else { exclusive }).push("(").bind(*key);
         query.push(&format!(")::text AS held{at}"));
     }
     Some((query.sql.into(), query.args))
@@ -104,9 +97,9 @@ fn pools() -> i64 {
     key("pools", "")
 }
 
-/// The number that stands for a thing (FNV-1a). Two things of one number wait for each other, nothing worse.
-fn key(kind: &str, thing: &str) -> i64 {
-    let bytes = kind.bytes().chain(*b"/").chain(thing.bytes());
+/// Derives a lock key with FNV-1a. A collision only causes unnecessary waiting.
+fn key(kind: &str, id: &str) -> i64 {
+    let bytes = kind.bytes().chain(*b"/").chain(id.bytes());
     let hash = bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3)
     });

@@ -1,12 +1,14 @@
-//! What periodic tasks, name servers and operators want of many zones at once.
+//! Multi-zone queries for periodic tasks, the change feed and operators.
 //!
-//! Invariants: a zone lags exactly while its newest generation is not propagated; feed positions grow with
-//! every published or deleted zone, whatever the clocks do, as far as one transaction sees another.
+//! Invariants:
+//! - A zone is lagging exactly when its latest generation has not been propagated.
+//! - Each publish or deletion gets a feed position greater than all those visible to its transaction, even if the clock
+//!   goes back.
 
 use std::ops::RangeInclusive;
 
 use super::super::shards;
-use super::NEXT_IN_FEED;
+use super::NEXT_FEED_POSITION;
 use super::row::{self, COLUMNS, FROM};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
@@ -20,24 +22,21 @@ use crate::store::repo::published::WITHHELD;
 use crate::store::sql::Query;
 use crate::store::value::args;
 
-/// A zone whose newest generation is not on the name servers yet.
+/// A zone whose latest generation has not reached the name servers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lagging {
-    /// The zone.
     pub zone: Zone,
-    /// How often this generation was tried again already.
+    /// Retries so far for this generation.
     pub attempts: u32,
     /// When the next attempt was due.
     pub due: Timestamp,
 }
 
-/// Zones of these shards that lag and whose next attempt is due, longest due first; not those that have yet to arrive from
-/// their masters. A change is due at once, so a caller
-/// that wants to leave time to the first attempt gives an earlier `due_by`. One that would be due after `latest` was
-/// scheduled by a clock that was ahead of this one, and is due, too.
+/// Returns the lagging zones in these shards whose next attempt is due, most overdue first. Excludes secondary zones
+/// that await their first transfer.
 ///
-/// # Errors
-/// If the database fails.
+/// A change is due immediately, so pass an earlier `due_by` to leave time for the first attempt. An attempt scheduled
+/// after `latest` is attributed to clock skew and also counts as due.
 pub async fn lagging(
     tx: &mut dyn Tx,
     ranges: &[RangeInclusive<Shard>],
@@ -61,11 +60,8 @@ pub async fn lagging(
     rows.into_iter().map(lagging).collect()
 }
 
-/// Says when a lagging zone is to be tried next, and how often it was. Leaves its version as it is; a newer change
-/// starts over.
-///
-/// # Errors
-/// If the database fails.
+/// Sets the attempt count and next attempt time of a lagging zone, without changing its version. A newer change resets
+/// the count.
 pub async fn schedule(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -77,31 +73,25 @@ pub async fn schedule(
     Ok(())
 }
 
-/// One step of the change feed: what DNS shows of a zone changed.
+/// A change feed entry, which reports that a zone's published state changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Published {
-    /// The zone.
     pub id: ZoneId,
-    /// Its name.
     pub name: Name,
-    /// The pool it is in.
     pub pool_id: PoolId,
-    /// What it shows now.
+    /// The currently published serial.
     pub serial: Serial,
-    /// It is not to be served, as [`transfer`](crate::store::repo::published) has it, or gone.
+    /// The zone is deleted or [withheld](crate::store::repo::published::PublishedZone::withheld).
     pub withdrawn: bool,
-    /// It is to be served as soon as its masters give it.
+    /// The zone is withheld only until the next transfer from its masters.
     pub missing: bool,
-    /// The feed's position: ask for those after it next.
+    /// The feed position, to use as the cursor for the next read.
     pub position: i64,
 }
 
-/// The steps of the change feed after that of a zone at a position (start with `i64::MIN`), in order: several zones may be at one. Each
-/// zone appears once, at its last change. A step may come to be visible after later ones: look a little further back than the last one
-/// seen.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the feed entries after the cursor (`position`, `zone`), in order. Start at `i64::MIN`. Zones can share a
+/// position, and each zone appears once, at its latest change. An entry can become visible after later ones, so readers
+/// should overlap their reads.
 pub async fn published_after(
     tx: &mut dyn Tx,
     position: i64,
@@ -128,20 +118,14 @@ pub async fn published_after(
     tx.rows(sql, args![position, zone, limit]).await?.into_iter().map(published).collect()
 }
 
-/// Moves the change feed: whether the zone is to be served changed, though not what it shows.
-///
-/// # Errors
-/// If the database fails.
+/// Adds a feed entry for a zone that was withheld or released without a new serial.
 pub async fn tell_feed(tx: &mut dyn Tx, zone: ZoneId, now: Timestamp) -> Result<(), StoreError> {
-    let sql = format!("UPDATE zones SET feed_at = {NEXT_IN_FEED} WHERE id = $2");
+    let sql = format!("UPDATE zones SET feed_at = {NEXT_FEED_POSITION} WHERE id = $2");
     tx.run(sql, args![now, zone]).await?;
     Ok(())
 }
 
-/// At most `limit` zones of these shards that were gone before `before`, longest gone first.
-///
-/// # Errors
-/// If the database fails.
+/// Returns up to `limit` zones in these shards that were deleted before `before`, oldest first.
 pub async fn purgeable(
     tx: &mut dyn Tx,
     before: Timestamp,
@@ -155,28 +139,21 @@ pub async fn purgeable(
     tx.rows(query.sql, query.args).await?.into_iter().map(|mut row| row.id("id")).collect()
 }
 
-/// Removes at most `limit` recordsets and journal lines of a zone that is gone; answers how many.
-///
-/// # Errors
-/// If the database fails.
+/// Deletes up to `limit` recordsets and journal entries of a deleted zone, and returns their number.
 pub async fn empty(tx: &mut dyn Tx, zone: ZoneId, limit: u64) -> Result<u64, StoreError> {
-    let of_gone = "zone_id = (SELECT z.id FROM zones z WHERE z.id = $1 AND z.deleted <> '0')";
+    let of_deleted = "zone_id = (SELECT z.id FROM zones z WHERE z.id = $1 AND z.deleted <> '0')";
     let sets = format!(
-        "DELETE FROM recordsets WHERE id IN (SELECT r.id FROM recordsets r WHERE r.{of_gone} LIMIT $2)"
+        "DELETE FROM recordsets WHERE id IN (SELECT r.id FROM recordsets r WHERE r.{of_deleted} LIMIT $2)"
     );
     let sets = tx.run(sets, args![zone, limit]).await?;
-    let lines = format!(
+    let entries = format!(
         "DELETE FROM zone_journal WHERE zone_id = $1 AND (generation, seq) IN (SELECT j.generation, j.seq \
-         FROM zone_journal j WHERE j.{of_gone} ORDER BY j.generation, j.seq LIMIT $2)"
+         FROM zone_journal j WHERE j.{of_deleted} ORDER BY j.generation, j.seq LIMIT $2)"
     );
-    Ok(sets + tx.run(lines, args![zone, limit.saturating_sub(sets)]).await?)
+    Ok(sets + tx.run(entries, args![zone, limit.saturating_sub(sets)]).await?)
 }
 
-/// Removes the row of a zone that is gone, with everything that belongs to it; its children get the parent that it had.
-/// Does nothing to a zone that is there.
-///
-/// # Errors
-/// If the database fails.
+/// Removes a deleted zone's row and all dependent rows, and reparents its children. Has no effect on a live zone.
 pub async fn purge(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
     let sql = "DELETE FROM zones WHERE id = $1 AND deleted <> '0' RETURNING parent_id";
     if let Some(mut row) = tx.row(sql, args![zone]).await? {
@@ -186,10 +163,7 @@ pub async fn purge(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// At most `limit` zones of these shards after `after`, in order of id.
-///
-/// # Errors
-/// If the database fails.
+/// Returns up to `limit` zones in these shards after `after`, ordered by id.
 pub async fn in_shards(
     tx: &mut dyn Tx,
     ranges: &[RangeInclusive<Shard>],
@@ -205,10 +179,7 @@ pub async fn in_shards(
     tx.rows(query.sql, query.args).await?.into_iter().map(row::zone).collect()
 }
 
-/// At most `limit` zones of a pool after `after`, in order of id.
-///
-/// # Errors
-/// If the database fails.
+/// Returns up to `limit` zone ids of a pool after `after`, in order.
 pub async fn in_pool(
     tx: &mut dyn Tx,
     pool: PoolId,
@@ -224,10 +195,7 @@ pub async fn in_pool(
     tx.rows(query.sql, query.args).await?.into_iter().map(|mut row| row.id("id")).collect()
 }
 
-/// Has zones lag by their last change, if they are ACTIVE: whether name servers have them is not known any more. Says how many.
-///
-/// # Errors
-/// If the database fails.
+/// Sets ACTIVE zones back to PENDING, so that their latest change is propagated again. Returns the number changed.
 pub async fn doubt(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<u64, StoreError> {
     let mut query = Query::new(
         "UPDATE zones SET propagated_generation = generation - 1, action = 'UPDATE', status = 'PENDING', attempts = 0, \

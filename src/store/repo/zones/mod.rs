@@ -1,7 +1,9 @@
-//! Zones.
+//! The zones table.
 //!
-//! Invariants: a row is written only if it is still the version that was read; the change feed moves exactly when what
-//! DNS shows of a zone changes; a zone that is gone keeps its row until it is purged, but frees its name at once.
+//! Invariants:
+//! - Updates use optimistic locking on the row version.
+//! - A zone's change feed position advances if and only if its published state changes.
+//! - A deleted zone releases its name immediately, but keeps its row until it is purged.
 
 mod create_context;
 mod find;
@@ -28,7 +30,7 @@ pub(super) use self::row::zone as read;
 use std::borrow::Cow;
 
 use self::row::{COLUMNS, FROM};
-use super::Asked;
+use super::BoundQuery;
 use super::ownership::shares;
 use crate::domain::ids::{PoolId, ProjectId, ZoneId};
 use crate::domain::page::Scope;
@@ -37,43 +39,37 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
-use crate::store::sql::{Query, pieces};
+use crate::store::sql::{Query, statement_chunks};
 use crate::store::value::{Value, args, json};
 
-/// The constraint that a second zone of the same name in the same pool violates.
+/// The unique constraint on zone name and pool.
 pub const NAME_TAKEN: &str = "zones_name_key_pool_id_deleted";
 
-/// New zones in one statement.
-const AT_ONCE: usize = 16;
+/// Maximum zones per INSERT.
+const INSERT_BATCH_SIZE: usize = 16;
 
-/// An expression for the next position of the change feed: argument `$1`, or one more than the greatest that is visible. It
-/// keeps nobody waiting, so one position may become visible after a later one, and two zones may get the same.
-const NEXT_IN_FEED: &str =
+/// SQL expression for the next change feed position: `$1`, or the greatest visible position plus one if that is larger.
+/// It takes no lock, so positions can repeat and can become visible out of order.
+const NEXT_FEED_POSITION: &str =
     "(SELECT CASE WHEN MAX(f.feed_at) >= $1 THEN MAX(f.feed_at) + 1 ELSE $1 END FROM zones f)";
 
-/// Writes a new zone.
-///
-/// # Errors
-/// [`NAME_TAKEN`] if the pool has a zone of that name.
+/// Inserts a zone. Violates [`NAME_TAKEN`] if the pool has a zone with that name.
 pub async fn insert(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) -> Result<(), StoreError> {
     let Query { sql, args } = insert_query(&[zone], now)?;
     tx.run(sql, args).await?;
     Ok(())
 }
 
-/// As [`insert`], for zones whose names are held and free. Nobody waits for it.
-///
-/// # Errors
-/// If the database fails; [`NAME_TAKEN`], at the latest from the commit, if a pool has a zone of one of the names.
+/// Like [`insert`] for several zones, with deferred statements. The caller must have locked the names and checked that
+/// they are unused.
 pub async fn add(tx: &mut dyn Tx, zones: &[&Zone], now: Timestamp) -> Result<(), StoreError> {
-    for some in pieces(zones, AT_ONCE) {
-        let Query { sql, args } = insert_query(some, now)?;
-        tx.soon(sql, args).await?;
+    for chunk in statement_chunks(zones, INSERT_BATCH_SIZE) {
+        let Query { sql, args } = insert_query(chunk, now)?;
+        tx.defer(sql, args).await?;
     }
     Ok(())
 }
 
-/// The statement of [`insert`].
 fn insert_query(zones: &[&Zone], now: Timestamp) -> Result<Query, StoreError> {
     let mut query = Query { args: args![now], ..Query::default() };
     query.push(
@@ -88,13 +84,13 @@ fn insert_query(zones: &[&Zone], now: Timestamp) -> Result<Query, StoreError> {
         for value in values(zone, now)? {
             query.bind(value).push(", ");
         }
-        // None of them sees the others.
-        query.push(&format!("{NEXT_IN_FEED} + {at}, '0')"));
+        // Rows of one statement do not see each other, so offset their feed positions.
+        query.push(&format!("{NEXT_FEED_POSITION} + {at}, '0')"));
     }
     Ok(query)
 }
 
-/// What is written of a new zone, but for its place in the feed.
+/// The column values of a new zone, except for its feed position.
 fn values(zone: &Zone, now: Timestamp) -> Result<Vec<Value>, StoreError> {
     let progress = &zone.progress;
     Ok(args![
@@ -137,19 +133,13 @@ fn values(zone: &Zone, now: Timestamp) -> Result<Vec<Value>, StoreError> {
     ])
 }
 
-/// The zone, if the caller may see it: its own project's, one shared with that project, or anybody's.
-///
-/// # Errors
-/// If the database fails.
+/// Returns a zone if it is owned by or shared with a project in `scope`.
 pub async fn get(tx: &mut dyn Tx, id: ZoneId, scope: &Scope) -> Result<Option<Zone>, StoreError> {
     let zone = get_any(tx, id).await?;
     seen_by(tx, zone, scope).await
 }
 
-/// The zone, if there is one and the caller may see it, as [`get`] has it.
-///
-/// # Errors
-/// If the database fails.
+/// Applies the visibility check of [`get`] to a zone that is already loaded.
 pub async fn seen_by(tx: &mut dyn Tx, zone: Option<Zone>, scope: &Scope) -> Result<Option<Zone>, StoreError> {
     let Some(zone) = zone else { return Ok(None) };
     let is_visible = is_own(&zone, scope)
@@ -162,7 +152,7 @@ pub async fn seen_by(tx: &mut dyn Tx, zone: Option<Zone>, scope: &Scope) -> Resu
     Ok(is_visible.then_some(zone))
 }
 
-/// True if the caller may see the zone though it may be shared with nobody.
+/// True if the zone is visible in `scope` without considering shares.
 #[must_use]
 pub fn is_own(zone: &Zone, scope: &Scope) -> bool {
     match scope {
@@ -171,69 +161,58 @@ pub fn is_own(zone: &Zone, scope: &Scope) -> bool {
     }
 }
 
-/// The zone, whoever owns it.
-///
-/// # Errors
-/// If the database fails.
+/// Returns a zone, regardless of its project.
 pub async fn get_any(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Zone>, StoreError> {
     let (sql, args) = get_query(id);
     tx.row(sql, args).await?.map(read).transpose()
 }
 
-/// The zones of these ids that are there, whoever owns them, in no particular order.
-///
-/// # Errors
-/// If the database fails.
+/// Returns the existing zones among `ids`, regardless of project, in no particular order.
 pub async fn get_all(tx: &mut dyn Tx, ids: &[ZoneId]) -> Result<Vec<Zone>, StoreError> {
     let (sql, args) = lock_all_query("", ids);
     tx.rows(sql, args).await?.into_iter().map(read).collect()
 }
 
-/// As [`get_all`], of those that nobody else holds; nobody else can change them until this transaction ends.
-///
-/// # Errors
-/// If the database fails.
+/// Like [`get_all`], but locks the zones and skips those locked by another transaction.
 pub async fn lock_free(tx: &mut dyn Tx, ids: &[ZoneId]) -> Result<Vec<Zone>, StoreError> {
     let (sql, args) = lock_all_query(tx.dialect().for_update_if_free(), ids);
     tx.rows(sql, args).await?.into_iter().map(read).collect()
 }
 
-/// The query of [`get_any`]; its row is for [`read`].
-pub(super) fn get_query(id: ZoneId) -> Asked {
+/// Builds the query for [`get_any`]. Decode its row with [`read`].
+pub(super) fn get_query(id: ZoneId) -> BoundQuery {
     lock_query("", id)
 }
 
-/// The zone, whoever owns it; nobody else can change it until this transaction ends.
-///
-/// # Errors
-/// If the database fails.
+/// Like [`get_any`], but locks the zone until the transaction ends.
 pub async fn lock(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Zone>, StoreError> {
     let (sql, args) = lock_query(tx.dialect().for_update(), id);
     tx.row(sql, args).await?.map(read).transpose()
 }
 
-/// The query of a zone with a way to take hold of it, or none; its row is for [`read`].
+/// Builds the query for one zone. `lock` is a locking clause or empty.
 fn lock_query(lock: &str, id: ZoneId) -> (Cow<'static, str>, Vec<Value>) {
     let sql = format!("SELECT {COLUMNS} FROM {FROM} WHERE z.deleted = '0' AND z.id = $1{lock}");
     (sql.into(), args![id])
 }
 
-/// As [`lock_query`], for several zones, at least one.
-pub(super) fn lock_all_query(lock: &str, ids: &[ZoneId]) -> Asked {
+/// Like [`lock_query`], for one or more zones.
+pub(super) fn lock_all_query(lock: &str, ids: &[ZoneId]) -> BoundQuery {
     let mut query = Query::new(&format!("SELECT {COLUMNS} FROM {FROM} WHERE z.deleted = '0' AND z.id IN "));
     query.bind_set(ids.iter().copied().map(Value::from).collect());
     query.push(lock);
     (query.sql.into(), query.args)
 }
 
-/// Writes everything of a zone that can change, with its next version and `now` as time of update. A zone whose every
-/// change is published shows its default TTL in DNS from here on; if that is another than before, the journal cannot
-/// tell all differences to earlier versions, so these are forgotten. Recovery is due from the first change on that has not
-/// arrived: later ones do not put it off.
+/// Saves a zone, incrementing its version and setting `updated_at` to `now`.
+///
+/// If the zone is fully published, its default TTL becomes the published one. The journal does not record the effect of
+/// a new default TTL, so earlier versions then stop being IXFR bases. Recovery is due from the first unpropagated
+/// change; later changes do not postpone it.
 ///
 /// # Errors
-/// [`NAME_TAKEN`] if it moves to a pool that has one of its name; [`StoreError::Retry`] if the row is not the version
-/// that was read.
+/// [`NAME_TAKEN`] if the zone moves to a pool that has its name, [`StoreError::Retry`] if the row changed since it was
+/// read.
 pub async fn update(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result<(), StoreError> {
     let progress = &zone.progress;
     if !progress.is_unpublished() {
@@ -241,7 +220,7 @@ pub async fn update(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result<
     }
     let sql = format!(
         "UPDATE zones SET \
-         feed_at = CASE WHEN serial <> $2 OR pool_id <> $3 OR (action <> 'DELETE' AND $4) THEN {NEXT_IN_FEED} \
+         feed_at = CASE WHEN serial <> $2 OR pool_id <> $3 OR (action <> 'DELETE' AND $4) THEN {NEXT_FEED_POSITION} \
          ELSE feed_at END, \
          published_ttl = CASE WHEN $5 THEN $6 ELSE published_ttl END, \
          attempts = CASE WHEN generation <> $7 THEN 0 ELSE attempts END, \
@@ -293,21 +272,15 @@ pub async fn update(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result<
     Ok(())
 }
 
-/// Writes how far a zone has come and how many recordsets it has, as [`update`] would; for a zone whose row is held and of
-/// which nothing else changed since it was read, nor anything that DNS shows. Nobody waits for it.
-///
-/// # Errors
-/// If the database fails; [`StoreError::Retry`], at the latest from the commit, if the row is not the version that was read.
+/// A cheaper, deferred [`update`] that saves only progress and counters. The zone must be locked, and its other fields
+/// and published state must be unchanged. Fails with [`StoreError::Retry`] if the row changed since it was read.
 pub async fn advance(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result<(), StoreError> {
     advance_all(tx, std::slice::from_mut(zone), now).await
 }
 
-/// As [`advance`], for several zones: those that have come equally far are written together.
-///
-/// # Errors
-/// As [`advance`].
+/// Like [`advance`] for several zones. Zones with identical values share a statement.
 pub async fn advance_all(tx: &mut dyn Tx, zones: &mut [Zone], now: Timestamp) -> Result<(), StoreError> {
-    let mut alike: Vec<(Vec<Value>, Vec<ZoneId>)> = Vec::new();
+    let mut groups: Vec<(Vec<Value>, Vec<ZoneId>)> = Vec::new();
     for zone in zones.iter() {
         let progress = &zone.progress;
         let args = args![
@@ -321,13 +294,13 @@ pub async fn advance_all(tx: &mut dyn Tx, zones: &mut [Zone], now: Timestamp) ->
             zone.record_count,
             zone.version,
         ];
-        match alike.iter_mut().find(|(others, _)| *others == args) {
+        match groups.iter_mut().find(|(others, _)| *others == args) {
             Some((_, ids)) => ids.push(zone.id),
-            None => alike.push((args, vec![zone.id])),
+            None => groups.push((args, vec![zone.id])),
         }
     }
-    for (args, ids) in alike {
-        for some in pieces(&ids, ids.len()) {
+    for (args, ids) in groups {
+        for chunk in statement_chunks(&ids, ids.len()) {
             let mut query = Query { args: args.clone(), ..Query::default() };
             query.push(
                 "UPDATE zones SET attempts = CASE WHEN generation <> $2 THEN 0 ELSE attempts END, \
@@ -337,8 +310,8 @@ pub async fn advance_all(tx: &mut dyn Tx, zones: &mut [Zone], now: Timestamp) ->
                  recordset_count = $7, record_count = $8, updated_at = $1, version = version + 1 \
                  WHERE version = $9 AND deleted = '0' AND id IN ",
             );
-            query.bind_list(some.iter().copied());
-            tx.soon_unless_any_stale(query.sql, query.args, some.len(), "zone").await?;
+            query.bind_list(chunk.iter().copied());
+            tx.defer_checked_rows(query.sql, query.args, chunk.len(), "zone").await?;
         }
     }
     for zone in zones {
@@ -348,42 +321,37 @@ pub async fn advance_all(tx: &mut dyn Tx, zones: &mut [Zone], now: Timestamp) ->
     Ok(())
 }
 
-/// Writes a version that was just published, as [`update`] would; for a zone whose row is held and of which nothing else
-/// changed since it was read. Nobody waits for it.
-///
-/// # Errors
-/// As [`advance`].
+/// A cheaper, deferred [`update`] that saves only a newly published version. The zone must be locked and otherwise
+/// unchanged. Fails like [`advance`].
 pub async fn publish(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result<(), StoreError> {
     mark_incomparable(tx, zone).await?;
     let sql = format!(
-        "UPDATE zones SET feed_at = CASE WHEN serial <> $2 THEN {NEXT_IN_FEED} ELSE feed_at END, serial = $2, published_ttl = ttl, published_generation = $3, \
+        "UPDATE zones SET feed_at = CASE WHEN serial <> $2 THEN {NEXT_FEED_POSITION} ELSE feed_at END, serial = $2, published_ttl = ttl, published_generation = $3, \
          published_at = $1, updated_at = $1, version = version + 1 WHERE id = $4 AND version = $5 AND deleted = '0'"
     );
     let args = args![now, zone.serial, zone.progress.published, zone.id, zone.version];
-    tx.soon_unless_stale(sql, args, "zone").await?;
+    tx.defer_checked(sql, args, "zone").await?;
     zone.version += 1;
     zone.updated_at = Some(now);
     zone.published_at = Some(now);
     Ok(())
 }
 
-/// Marks earlier versions of a zone that shows another default TTL from now on: what changed since cannot be told in DNS.
+/// If the published default TTL changes, marks earlier versions as unusable for IXFR.
 async fn mark_incomparable(tx: &mut dyn Tx, zone: &Zone) -> Result<(), StoreError> {
-    // The zone is looked at once, not for each of its versions.
+    // The subquery reads the zone once, not once per version.
     let sql = "UPDATE zone_versions SET generation = -2 - generation WHERE generation >= 0 AND generation < $2 \
                AND zone_id = (SELECT z.id FROM zones z WHERE z.id = $1 AND z.published_ttl <> $3)";
-    tx.soon(sql, args![zone.id, zone.progress.generation, zone.ttl]).await
+    tx.defer(sql, args![zone.id, zone.progress.generation, zone.ttl]).await
 }
 
-/// Marks a zone as gone, with the progress it has: invisible from here on, its name free, its shares, claims and refreshes ended,
-/// its children those of its own parent. Its recordsets and journal stay until [`purge`].
-///
-/// # Errors
-/// [`StoreError::Retry`] if the row is not the version that was read.
+/// Soft-deletes a zone and saves its progress. This hides it, releases its name, reparents its children and removes its
+/// shares, claims and refresh schedule. Recordsets and the journal remain until [`purge`]. Fails with
+/// [`StoreError::Retry`] if the row changed since it was read.
 pub async fn mark_gone(tx: &mut dyn Tx, zone: &Zone, at: Timestamp) -> Result<(), StoreError> {
     let progress = &zone.progress;
     let sql = format!(
-        "UPDATE zones SET feed_at = {NEXT_IN_FEED}, deleted = $2, deleted_at = $1, updated_at = $1, action = $3, \
+        "UPDATE zones SET feed_at = {NEXT_FEED_POSITION}, deleted = $2, deleted_at = $1, updated_at = $1, action = $3, \
          status = $4, generation = $5, propagated_generation = $6, version = version + 1 \
          WHERE id = $7 AND version = $8 AND deleted = '0'"
     );
@@ -400,7 +368,7 @@ pub async fn mark_gone(tx: &mut dyn Tx, zone: &Zone, at: Timestamp) -> Result<()
     if tx.run(sql, args).await? == 0 {
         return Err(tx.stale("zone"));
     }
-    // A zone may have come into being below one that was being deleted already.
+    // A child may have been created while this zone's deletion was in progress.
     let children =
         "UPDATE zones SET parent_id = $1, version = version + 1 WHERE parent_id = $2 AND deleted = '0'";
     tx.run(children, args![zone.parent_id, zone.id]).await?;
@@ -411,26 +379,19 @@ pub async fn mark_gone(tx: &mut dyn Tx, zone: &Zone, at: Timestamp) -> Result<()
     Ok(())
 }
 
-/// How many zones a project has, those being deleted included; `most` if there are more.
-///
-/// # Errors
-/// If the database fails.
-pub async fn count_for_project(tx: &mut dyn Tx, project: &ProjectId, most: u32) -> Result<u64, StoreError> {
-    let (sql, args) = count_query(project, most);
+/// Counts a project's zones, including those being deleted, up to `max`.
+pub async fn count_for_project(tx: &mut dyn Tx, project: &ProjectId, max: u32) -> Result<u64, StoreError> {
+    let (sql, args) = count_query(project, max);
     tx.count(sql, args).await
 }
 
-/// The query of [`count_for_project`].
-fn count_query(project: &ProjectId, most: u32) -> Asked {
+fn count_query(project: &ProjectId, max: u32) -> BoundQuery {
     let sql = "SELECT count(*) AS n FROM \
                (SELECT 1 AS one FROM zones z WHERE z.deleted = '0' AND z.project_id = $1 LIMIT $2) AS counted";
-    (sql.into(), args![project, most])
+    (sql.into(), args![project, max])
 }
 
-/// How many zones a pool has, those being deleted included.
-///
-/// # Errors
-/// If the database fails.
+/// Counts a pool's zones, including those being deleted.
 pub async fn count_in_pool(tx: &mut dyn Tx, pool: PoolId) -> Result<u64, StoreError> {
     tx.count("SELECT count(*) AS n FROM zones z WHERE z.deleted = '0' AND z.pool_id = $1", args![pool]).await
 }

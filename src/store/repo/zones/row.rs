@@ -1,4 +1,4 @@
-//! A zone's row.
+//! Decodes zone rows.
 
 use crate::domain::dns::serial::Serial;
 use crate::domain::zone::status::{Action, Progress, Status};
@@ -6,10 +6,10 @@ use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
 use crate::store::error::StoreError;
 use crate::store::row::Row;
 
-/// The tables of [`COLUMNS`].
+/// The FROM clause for [`COLUMNS`].
 pub(super) const FROM: &str = "zones z";
 
-/// What [`zone`] reads.
+/// The columns that [`zone`] decodes.
 pub(super) const COLUMNS: &str = "z.id, z.pool_id, z.project_id, z.name, z.kind, z.email, z.description, z.ttl, \
      z.refresh, z.retry, z.expire, z.minimum, z.serial, z.action, z.status, z.generation, z.published_generation, \
      z.propagated_generation, z.failed_generation, \
@@ -17,12 +17,11 @@ pub(super) const COLUMNS: &str = "z.id, z.pool_id, z.project_id, z.name, z.kind,
      z.recordset_count, z.record_count, z.hard_delete, z.version, z.created_at, z.updated_at, z.transferred_at, \
      z.published_at";
 
-/// Reads a row of [`COLUMNS`].
 pub(in crate::store::repo) fn zone(mut row: Row) -> Result<Zone, StoreError> {
     read(&mut row)
 }
 
-/// As [`zone`], for a row with more columns.
+/// Like [`zone`], but leaves the row for reading further columns.
 pub(super) fn read(row: &mut Row) -> Result<Zone, StoreError> {
     Ok(Zone {
         id: row.id("id")?,
