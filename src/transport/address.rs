@@ -1,20 +1,20 @@
-//! Who a parcel is for, and where an instance listens.
+//! Message addresses and service endpoints.
 //!
-//! Invariants: a service is found by name on each send, so services may refer to each other in circles and an instance
-//! may come and go at any time.
+//! Invariants: services are resolved by name on every send, so they may refer to each other cyclically and instances
+//! may start and stop at any time.
 
 use crate::domain::ids::InstanceId;
 
 use super::message::Service;
 
-/// The receiver of a parcel.
+/// The destination of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Address {
-    /// Some instance of the service.
+    /// Any one instance of the service.
     Any(&'static str),
-    /// This instance of the service.
+    /// A specific instance of the service.
     One(&'static str, InstanceId),
-    /// Every live instance of the service, each at most once.
+    /// Every live instance of the service, at most once each.
     All(&'static str),
 }
 
@@ -28,23 +28,23 @@ impl Address {
     }
 }
 
-/// One instance of a service, as the transport knows it.
+/// Identifies one instance of a service.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Endpoint {
     /// The name of the service.
     pub service: &'static str,
-    /// The instance.
+    /// The instance id.
     pub instance: InstanceId,
 }
 
 impl Endpoint {
-    /// An endpoint of `S` with a new instance id.
+    /// Creates an endpoint for `S` with a random instance id.
     #[must_use]
     pub fn new<S: Service>() -> Self {
         Self::of::<S>(InstanceId::random())
     }
 
-    /// The endpoint of `S` in the instance `instance`.
+    /// Creates the endpoint for `S` with the given instance id.
     #[must_use]
     pub const fn of<S: Service>(instance: InstanceId) -> Self {
         Self { service: S::NAME, instance }

@@ -1,8 +1,10 @@
-//! What the sender of a parcel hears.
+//! The future through which a sender awaits its reply.
 //!
-//! Invariants: resolves exactly once. Whoever waits for it on the runtime of the instance works on the parcel meanwhile, if that
-//! could begin at once: this saves the way to another thread and back. What is left when he stops waiting goes on by itself.
-//! From other runtimes, as those of the HTTP server, it does so from the start: their threads have connections to see to.
+//! If the handler could start immediately and the sender is on the instance's runtime, the sender polls the handler
+//! inline, which saves a thread hop. On other runtimes, such as the HTTP server's, the handler is spawned so that their
+//! threads stay free for connections.
+//!
+//! Invariants: it resolves exactly once. Dropping it spawns any unfinished work.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -15,15 +17,15 @@ use tokio::sync::oneshot;
 use super::fault::Fault;
 use super::payload::Payload;
 
-/// The outcome, or that nobody is left who could tell it.
-pub(super) type Heard = oneshot::Receiver<Result<Payload, Fault>>;
+/// Receives the outcome, or an error if the handler was dropped.
+pub(super) type OutcomeReceiver = oneshot::Receiver<Result<Payload, Fault>>;
 
-/// An answer to come.
-#[must_use = "dropping it lets the work go on by itself"]
+/// A pending reply.
+#[must_use = "dropping it detaches the work"]
 pub struct Answer {
-    heard: Heard,
+    outcome: OutcomeReceiver,
     work: Option<BoxFuture<'static, ()>>,
-    /// Of the instance.
+    /// The instance's runtime.
     runtime: Handle,
 }
 
@@ -34,17 +36,21 @@ impl std::fmt::Debug for Answer {
 }
 
 impl Answer {
-    pub(super) fn new(heard: Heard, work: Option<BoxFuture<'static, ()>>, runtime: &Handle) -> Self {
-        let mut answer = Self { heard, work, runtime: runtime.clone() };
-        let is_here = Handle::try_current().is_ok_and(|here| here.id() == runtime.id());
-        if !is_here {
-            answer.leave();
+    pub(super) fn new(
+        outcome: OutcomeReceiver,
+        work: Option<BoxFuture<'static, ()>>,
+        runtime: &Handle,
+    ) -> Self {
+        let mut answer = Self { outcome, work, runtime: runtime.clone() };
+        let is_same_runtime = Handle::try_current().is_ok_and(|here| here.id() == runtime.id());
+        if !is_same_runtime {
+            answer.detach();
         }
         answer
     }
 
-    /// Leaves the work to the runtime.
-    fn leave(&mut self) {
+    /// Spawns the remaining work on the instance's runtime.
+    fn detach(&mut self) {
         if let Some(work) = self.work.take() {
             drop(self.runtime.spawn(work));
         }
@@ -52,19 +58,19 @@ impl Answer {
 }
 
 impl Future for Answer {
-    type Output = <Heard as Future>::Output;
+    type Output = <OutcomeReceiver as Future>::Output;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         if self.work.as_mut().is_some_and(|work| work.as_mut().poll(cx).is_ready()) {
             self.work = None;
         }
-        self.heard.poll_unpin(cx)
+        self.outcome.poll_unpin(cx)
     }
 }
 
 impl Drop for Answer {
     fn drop(&mut self) {
-        self.leave();
+        self.detach();
     }
 }
 
@@ -72,20 +78,20 @@ impl Drop for Answer {
 mod tests {
     use super::*;
 
-    /// An answer of an instance on this runtime, and the thread that works for it.
+    /// Returns an answer for an instance on `runtime`, and a receiver for the id of the thread that ran the handler.
     fn answer(runtime: &Handle) -> (Answer, oneshot::Receiver<std::thread::ThreadId>) {
-        let ((tell, heard), (work, worked)) = (oneshot::channel(), oneshot::channel());
+        let ((reply, outcome), (work, worked)) = (oneshot::channel(), oneshot::channel());
         let work = async move {
-            // It has to wait first.
+            // Make the first poll return `Pending`.
             tokio::task::yield_now().await;
             assert!(work.send(std::thread::current().id()).is_ok());
-            assert!(tell.send(Ok(Payload::Accepted)).is_ok());
+            assert!(reply.send(Ok(Payload::Accepted)).is_ok());
         };
-        (Answer::new(heard, Some(work.boxed()), runtime), worked)
+        (Answer::new(outcome, Some(work.boxed()), runtime), worked)
     }
 
     #[tokio::test]
-    async fn who_waits_does_the_work_if_he_is_where_it_belongs() {
+    async fn handler_runs_inline_only_on_same_runtime() {
         let here = std::thread::current().id();
         let (own, worked) = answer(&Handle::current());
         assert!(own.work.is_some());
@@ -99,7 +105,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn work_that_nobody_waits_for_any_more_is_done() {
+    async fn work_continues_after_answer_is_dropped() {
         let (mut answer, worked) = answer(&Handle::current());
         assert!(futures::poll!(&mut answer).is_pending());
         drop(answer);

@@ -1,10 +1,12 @@
-//! A transport that makes the worst of what the contract allows, from a seed.
+//! A seeded fault-injection transport for tests.
 //!
-//! Casts are lost, delayed, overtake each other and, if they are repeatable, come twice; fanouts are lost or late; calls
-//! are late or break off, sometimes before and sometimes after the work.
+//! Casts are lost, delayed, reordered and, if repeatable, duplicated. Fanouts are lost or delayed. Calls are delayed,
+//! or fail before or after their handler runs.
 //!
-//! Invariants: nothing happens that a broker could not do. On a current-thread runtime one seed gives one course of
-//! events. After [`Chaos::heal`] it adds nothing of its own; what was delayed still comes.
+//! Invariants:
+//! - It only injects faults that a real broker could cause.
+//! - On a current-thread runtime, a seed determines the whole run.
+//! - After [`Chaos::heal`] it injects nothing, but messages already delayed still arrive.
 
 use std::fmt;
 use std::sync::Arc;
@@ -23,27 +25,27 @@ use super::inbox::Inbox;
 use super::payload::{Parcel, Payload, Want};
 use super::serving::Serving;
 
-/// How bad it is; chances are from 0 to 1.
+/// Fault probabilities, from 0 to 1.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct ChaosPlan {
-    /// Chance that a cast or fanout is lost after it was accepted.
+    /// Probability that an accepted cast or fanout is lost.
     pub lose: f64,
-    /// Chance that a repeatable cast comes twice.
+    /// Probability that a repeatable cast is delivered twice.
     pub duplicate: f64,
-    /// Chance that anything is late, so that others overtake it.
+    /// Probability that a message is delayed, so that later ones can overtake it.
     pub delay: f64,
-    /// The longest delay.
+    /// The maximum delay.
     pub longest_delay: Duration,
-    /// Chance that a call breaks off: half of them before the work, half of them after.
+    /// Probability that a call fails with a lost connection, equally often before and after its handler runs.
     pub break_off: f64,
 }
 
 impl ChaosPlan {
-    /// Nothing happens.
+    /// No faults.
     pub const CALM: Self =
         Self { lose: 0.0, duplicate: 0.0, delay: 0.0, longest_delay: Duration::ZERO, break_off: 0.0 };
 
-    /// A bad day.
+    /// Frequent faults of every kind.
     pub const ROUGH: Self = Self {
         lose: 0.2,
         duplicate: 0.2,
@@ -53,20 +55,20 @@ impl ChaosPlan {
     };
 }
 
-/// What became of the parcels.
+/// Counts of injected faults.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ChaosCounts {
-    /// Casts and fanouts lost.
+    /// Lost casts and fanouts.
     pub lost: u64,
-    /// Casts that came twice.
+    /// Duplicated casts.
     pub duplicated: u64,
-    /// Parcels that were late.
+    /// Delayed messages.
     pub delayed: u64,
-    /// Calls broken off.
+    /// Failed calls.
     pub broken: u64,
 }
 
-/// A transport over another one.
+/// A transport wrapper that injects faults.
 pub struct Chaos {
     inner: Arc<dyn Transport>,
     state: Mutex<State>,
@@ -88,9 +90,9 @@ impl fmt::Debug for Chaos {
     }
 }
 
-/// What is to become of one parcel.
+/// The faults chosen for one message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Fate {
+struct Decision {
     delay: Option<Duration>,
     second: Option<Duration>,
     end: End,
@@ -105,33 +107,33 @@ enum End {
 }
 
 impl Chaos {
-    /// Chaos over `inner`, as `seed` has it.
+    /// Wraps `inner`, with faults determined by `seed`.
     #[must_use]
     pub fn over(inner: Arc<dyn Transport>, seed: u64, plan: ChaosPlan) -> Arc<Self> {
         let random = StdRng::seed_from_u64(seed);
         Arc::new(Self { inner, state: Mutex::new(State { plan, random, counts: ChaosCounts::default() }) })
     }
 
-    /// From now on nothing happens any more.
+    /// Stops injecting faults.
     pub fn heal(&self) {
         self.turn(ChaosPlan::CALM);
     }
 
-    /// From now on this happens.
+    /// Switches to another plan.
     pub fn turn(&self, plan: ChaosPlan) {
         self.state.lock().plan = plan;
     }
 
-    /// What has become of the parcels so far.
+    /// Returns the faults injected so far.
     #[must_use]
     pub fn counts(&self) -> ChaosCounts {
         self.state.lock().counts
     }
 
-    fn decide(&self, to: Address, parcel: &Parcel) -> Fate {
+    fn decide(&self, to: Address, parcel: &Parcel) -> Decision {
         let mut guard = self.state.lock();
         let State { plan, random, counts } = &mut *guard;
-        // The same number of draws for every parcel: one fate does not shift the next one's.
+        // Always draw the same number of values, so that one decision does not shift later ones.
         let [late, gone, twice, after]: [f64; 4] = random.random();
         let [first, again]: [f64; 2] = random.random();
         let call = parcel.want == Want::Reply;
@@ -153,25 +155,25 @@ impl Chaos {
         counts.duplicated += u64::from(second.is_some());
         counts.lost += u64::from(end == End::Lost);
         counts.broken += u64::from(matches!(end, End::BreaksBefore | End::BreaksAfter));
-        Fate { delay, second, end }
+        Decision { delay, second, end }
     }
 
-    /// Sends it later; the sender was told that it is accepted.
+    /// Sends after a delay. The sender has already been given an acceptance.
     fn send_later(&self, to: Address, parcel: Parcel, delay: Duration) {
         let inner = Arc::clone(&self.inner);
         drop(tokio::spawn(async move {
             tokio::time::sleep(delay).await;
             if let Err(fault) = inner.send(to, parcel).await {
-                tracing::debug!(%fault, "a late parcel was not taken");
+                tracing::debug!(%fault, "delayed message was rejected");
             }
         }));
     }
 
-    async fn cast(&self, to: Address, parcel: Parcel, fate: Fate) -> Result<Payload, Fault> {
-        if let (Some(delay), Some(copy)) = (fate.second, parcel.duplicate()) {
+    async fn cast(&self, to: Address, parcel: Parcel, decision: Decision) -> Result<Payload, Fault> {
+        if let (Some(delay), Some(copy)) = (decision.second, parcel.duplicate()) {
             self.send_later(to, copy, delay);
         }
-        match (fate.end, fate.delay) {
+        match (decision.end, decision.delay) {
             (End::Arrives, None) => self.inner.send(to, parcel).await,
             (End::Arrives, Some(delay)) => {
                 self.send_later(to, parcel, delay);
@@ -181,35 +183,35 @@ impl Chaos {
         }
     }
 
-    /// In a task of its own, so that a caller that goes away while the call is late cancels nothing.
-    async fn call(&self, to: Address, parcel: Parcel, fate: Fate) -> Result<Payload, Fault> {
-        let broken = || Fault::unavailable("connection_lost", "the connection broke").and_maybe_done();
-        if fate.end == End::BreaksBefore {
+    /// A delayed call runs in its own task, so that dropping the caller does not cancel it.
+    async fn call(&self, to: Address, parcel: Parcel, decision: Decision) -> Result<Payload, Fault> {
+        let broken = || Fault::unavailable("connection_lost", "the connection was lost").and_maybe_done();
+        if decision.end == End::BreaksBefore {
             return Err(broken());
         }
         let inner = Arc::clone(&self.inner);
         let sending = async move {
-            if let Some(delay) = fate.delay {
+            if let Some(delay) = decision.delay {
                 tokio::time::sleep(delay).await;
             }
             inner.send(to, parcel).await
         };
-        let outcome = if fate.delay.is_some() {
+        let outcome = if decision.delay.is_some() {
             tokio::spawn(sending).await.unwrap_or_else(|_| Err(broken()))
         } else {
             sending.await
         };
-        if fate.end == End::BreaksAfter { Err(broken()) } else { outcome }
+        if decision.end == End::BreaksAfter { Err(broken()) } else { outcome }
     }
 }
 
 impl Transport for Chaos {
     fn send(&self, to: Address, parcel: Parcel) -> BoxFuture<'_, Result<Payload, Fault>> {
-        let fate = self.decide(to, &parcel);
+        let decision = self.decide(to, &parcel);
         async move {
             match parcel.want {
-                Want::Acceptance => self.cast(to, parcel, fate).await,
-                Want::Reply => self.call(to, parcel, fate).await,
+                Want::Acceptance => self.cast(to, parcel, decision).await,
+                Want::Reply => self.call(to, parcel, decision).await,
             }
         }
         .boxed()
@@ -243,8 +245,8 @@ mod tests {
         (ServiceRef::new(Arc::clone(chaos) as _), seen, fake)
     }
 
-    /// A hundred casts of a repeatable and of another message: what arrived, in order, and what became of them.
-    fn course(seed: u64) -> (Vec<(char, u64)>, ChaosCounts) {
+    /// Casts 100 repeatable and 100 non-repeatable messages. Returns the arrivals in order and the fault counts.
+    fn run_seed(seed: u64) -> (Vec<(char, u64)>, ChaosCounts) {
         run_paused(async move {
             let chaos = Chaos::over(Arc::new(InProcess::typed()), seed, ChaosPlan::ROUGH);
             let (probe, seen, fake) = mounted(&chaos).await;
@@ -264,16 +266,16 @@ mod tests {
     }
 
     #[test]
-    fn one_seed_is_one_course_of_events() {
-        assert_eq!(course(7), course(7));
-        assert_ne!(course(7), course(8));
+    fn same_seed_gives_same_run() {
+        assert_eq!(run_seed(7), run_seed(7));
+        assert_ne!(run_seed(7), run_seed(8));
     }
 
     #[test]
-    fn casts_are_lost_late_and_doubled_only_if_repeatable() {
-        let (seen, counts) = course(1);
+    fn only_repeatable_casts_are_duplicated() {
+        let (seen, counts) = run_seed(1);
         assert!(counts.lost > 0 && counts.duplicated > 0 && counts.delayed > 0, "{counts:?}");
-        assert!(!seen.is_sorted_by_key(|(_, number)| *number), "nothing overtook anything");
+        assert!(!seen.is_sorted_by_key(|(_, number)| *number), "no message was reordered");
         let mut once: Vec<_> = seen.iter().filter(|(kind, _)| *kind == 'l').collect();
         let all = once.len();
         once.sort();
@@ -282,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn broken_calls_say_that_they_may_be_done_and_healing_ends_it() {
+    fn broken_calls_are_maybe_done_until_healed() {
         run_paused(async {
             let plan = ChaosPlan { break_off: 1.0, ..ChaosPlan::CALM };
             let chaos = Chaos::over(Arc::new(InProcess::through_codec()), 3, plan);

@@ -1,47 +1,48 @@
-//! Values as bytes. The only file that knows which encoding that is.
+//! Binary encoding of messages. No other module depends on the format.
 //!
-//! Invariants: reading is bounded by [`MAX_BODY`], takes the whole input or fails (the encoding is positional: left-over
-//! bytes mean another shape), and never panics whatever the bytes are.
+//! Invariants:
+//! - Decoding is bounded by [`MAX_BODY`] and never panics.
+//! - Decoding must consume the whole input. The encoding is positional, so trailing bytes indicate a different schema.
 
 use bincode::config;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The longest body that is written or read, in bytes.
+/// Maximum size of an encoded body, in bytes.
 pub const MAX_BODY: usize = 32 * 1024 * 1024;
 
-/// Few headers and bodies are longer, in bytes: most are written without growing.
-const USUAL: usize = 256;
+/// Large enough for most headers and bodies.
+const INITIAL_CAPACITY: usize = 256;
 
-/// A value that does not become bytes, or bytes that do not become a value.
+/// An encoding or decoding error.
 #[derive(Debug, thiserror::Error)]
 pub enum CodecError {
-    /// The value has a form that the encoding cannot express.
-    #[error("cannot be encoded: {0}")]
+    /// The encoding cannot represent the value.
+    #[error("failed to encode: {0}")]
     Unencodable(#[from] bincode::error::EncodeError),
-    /// The bytes are not a value of this type.
-    #[error("cannot be decoded: {0}")]
+    /// The bytes are not a valid value of this type.
+    #[error("failed to decode: {0}")]
     Undecodable(#[from] bincode::error::DecodeError),
-    /// The value ended before the bytes did.
+    /// There are trailing bytes after the value.
     #[error("{left} of {length} bytes are left over")]
     LeftOver {
-        /// How many bytes were not read.
+        /// The number of unread bytes.
         left: usize,
-        /// How many there were.
+        /// The input length in bytes.
         length: usize,
     },
-    /// More than [`MAX_BODY`].
-    #[error("{length} bytes are more than the {MAX_BODY} that are allowed")]
+    /// The body exceeds [`MAX_BODY`].
+    #[error("{length} bytes exceed the limit of {MAX_BODY}")]
     TooLong {
         /// The length in bytes.
         length: usize,
     },
-    /// The message has no form in a schema as old as the receiver wants.
-    #[error("has schema {schema} and no form for {ceiling}")]
+    /// The message cannot be downgraded to the receiver's schema version.
+    #[error("cannot downgrade from schema {schema} to {ceiling}")]
     NoOlderForm {
-        /// The present schema.
+        /// The current schema version.
         schema: u16,
-        /// The newest that may be sent.
+        /// The highest version that may be sent.
         ceiling: u16,
     },
 }
@@ -50,12 +51,12 @@ fn format() -> config::Configuration<config::LittleEndian, config::Varint, confi
     config::standard().with_limit::<MAX_BODY>()
 }
 
-/// Writes `value`.
+/// Encodes `value`.
 ///
 /// # Errors
-/// If its type uses what the encoding cannot express, or the result is too long.
+/// If the encoding cannot represent its type, or the result exceeds [`MAX_BODY`].
 pub fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
-    let mut bytes = Vec::with_capacity(USUAL);
+    let mut bytes = Vec::with_capacity(INITIAL_CAPACITY);
     bincode::serde::encode_into_std_write(value, &mut bytes, format())?;
     if bytes.len() > MAX_BODY {
         return Err(CodecError::TooLong { length: bytes.len() });
@@ -63,10 +64,10 @@ pub fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
     Ok(bytes)
 }
 
-/// Reads a value that takes up all of `bytes`.
+/// Decodes a value that spans all of `bytes`.
 ///
 /// # Errors
-/// If the bytes are no such value, too long, or more than one value.
+/// If the input is invalid, too long or has trailing bytes.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
     if bytes.len() > MAX_BODY {
         return Err(CodecError::TooLong { length: bytes.len() });
@@ -97,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn another_shape_is_an_error_in_both_directions() {
+    fn schema_mismatch_fails_in_both_directions() {
         let old = encode(&Old { name: "a.".into() }).unwrap();
         let new = encode(&New { name: "a.".into(), ttl: Some(1) }).unwrap();
         assert!(matches!(decode::<New>(&old), Err(CodecError::Undecodable(_))));
@@ -105,21 +106,21 @@ mod tests {
     }
 
     #[test]
-    fn a_length_that_lies_is_refused_without_allocating() {
+    fn bogus_length_is_rejected_without_allocating() {
         let mut bytes = vec![253];
         bytes.extend(u64::MAX.to_le_bytes());
         assert!(decode::<Vec<u64>>(&bytes).is_err());
     }
 
     #[test]
-    fn too_long_a_body_is_not_written() {
+    fn oversized_body_is_not_encoded() {
         let long = vec![0_u8; MAX_BODY];
         assert!(matches!(encode(&long), Err(CodecError::TooLong { .. })));
     }
 
     proptest! {
         #[test]
-        fn any_bytes_are_read_or_refused(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+        fn decoding_arbitrary_bytes_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
             if let Ok(value) = decode::<New>(&bytes) {
                 prop_assert_eq!(decode::<New>(&encode(&value).unwrap()).unwrap(), value);
             }

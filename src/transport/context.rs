@@ -1,7 +1,8 @@
-//! The context of a request: who asked, until when, under which id. It travels in every parcel's header.
+//! The request context, which is sent in every message header: request id, caller, deadline and trace.
 //!
-//! Invariants: a nested call never gets more time than is left of its cause; request id, caller and trace id are the
-//! same in every call that one request leads to, in process or over a wire.
+//! Invariants:
+//! - A nested call never gets a later deadline than its parent.
+//! - Request id, caller and trace id propagate to every nested call, in process and over the wire.
 
 use std::fmt;
 use std::str::FromStr;
@@ -17,23 +18,24 @@ use crate::domain::auth::identity::Identity;
 use crate::domain::ids::RequestId;
 use crate::domain::rng;
 
-/// The context of one request; cheap to clone.
+/// The context of one request. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Cx {
     /// The id of the request that this work belongs to.
     pub request: RequestId,
-    /// On whose behalf.
+    /// The identity on whose behalf the work is done.
     pub caller: Arc<Identity>,
-    /// When the answer stops being of use.
+    /// The time after which the result is no longer useful.
     pub deadline: Instant,
     /// The position in the distributed trace.
     pub trace: TraceParent,
-    /// Set if the work must not be repeated: a handler claims it in the transaction that does the work.
+    /// The idempotency key, if the work must not be repeated. The handler records it in the transaction that does the
+    /// work.
     pub once: Option<OnceKey>,
 }
 
 impl Cx {
-    /// The context of a new request that has `budget` of time.
+    /// Creates the context of a new request with a deadline `budget` from now.
     #[must_use]
     pub fn new(caller: impl Into<Arc<Identity>>, budget: Duration) -> Self {
         Self {
@@ -45,13 +47,13 @@ impl Cx {
         }
     }
 
-    /// The context of work that a service starts by itself.
+    /// Creates the context for work that a service starts itself.
     #[must_use]
     pub fn system(budget: Duration) -> Self {
         Self::new(Identity::system(), budget)
     }
 
-    /// The time left; zero once the deadline has passed.
+    /// The time until the deadline, or zero if it has passed.
     #[must_use]
     pub fn remaining(&self) -> Duration {
         self.deadline.saturating_duration_since(Instant::now())
@@ -63,65 +65,64 @@ impl Cx {
         Instant::now() >= self.deadline
     }
 
-    /// The same request with at most `budget` left.
+    /// Returns a copy whose deadline is at most `budget` from now.
     #[must_use]
     pub fn within(&self, budget: Duration) -> Self {
         Self { deadline: self.deadline.min(after(budget)), ..self.clone() }
     }
 
-    /// The same request, some of whose time was spent on the way.
+    /// Moves the deadline earlier by `age`, the time spent in transit.
     #[must_use]
     pub fn older_by(self, age: Duration) -> Self {
         Self { deadline: self.deadline.checked_sub(age).unwrap_or_else(Instant::now), ..self }
     }
 
-    /// The same request, caller and trace for work that goes on after the caller has its answer.
-    ///
-    /// The idempotency key stays behind: it belongs to the original message.
+    /// Returns a copy with a new deadline, for work that continues after the reply. The idempotency key is dropped,
+    /// because it belongs to the original message.
     #[must_use]
     pub fn detached(&self, budget: Duration) -> Self {
         Self { deadline: after(budget), once: None, ..self.clone() }
     }
 
-    /// The same request, acting as the service itself (no ownership filter, every rule passes).
+    /// Returns a copy with the system identity, which bypasses ownership filters and policy rules.
     #[must_use]
     pub fn as_system(&self) -> Self {
         Self { caller: Arc::new(Identity::system()), ..self.clone() }
     }
 
-    /// The same request carrying an idempotency key.
+    /// Returns a copy with the given idempotency key.
     #[must_use]
     pub fn with_once(&self, key: OnceKey) -> Self {
         Self { once: Some(key), ..self.clone() }
     }
 
-    /// The same request with this id instead of a generated one.
+    /// Replaces the generated request id.
     #[must_use]
     pub fn with_request(self, request: RequestId) -> Self {
         Self { request, ..self }
     }
 
-    /// The same request as a part of this trace instead of a new one.
+    /// Joins an existing trace.
     #[must_use]
     pub fn with_trace(self, trace: TraceParent) -> Self {
         Self { trace, ..self }
     }
 
-    /// The context that a nested call carries: all of this one, one span deeper.
+    /// Returns the context for a nested call, with a child span.
     #[must_use]
     pub(crate) fn nested(&self) -> Self {
         Self { trace: self.trace.child(), ..self.clone() }
     }
 }
 
-/// `budget` from now; a budget beyond what the clock can express counts as thirty years.
+/// Returns the instant `budget` from now, capped at thirty years.
 fn after(budget: Duration) -> Instant {
-    const FAR: Duration = Duration::from_secs(30 * 365 * 86_400);
+    const MAX_BUDGET: Duration = Duration::from_secs(30 * 365 * 86_400);
     let now = Instant::now();
-    now.checked_add(budget.min(FAR)).unwrap_or(now)
+    now.checked_add(budget.min(MAX_BUDGET)).unwrap_or(now)
 }
 
-/// An idempotency key: two messages that carry the same key are the same message.
+/// An idempotency key. Messages with the same key are the same request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct OnceKey(Uuid);
 
@@ -132,7 +133,7 @@ impl OnceKey {
         OnceKeys::default().next()
     }
 
-    /// The UUID inside.
+    /// The underlying UUID.
     #[must_use]
     pub const fn uuid(self) -> Uuid {
         self.0
@@ -145,7 +146,7 @@ impl From<Uuid> for OnceKey {
     }
 }
 
-/// Keys of one origin. Each is greater than the one before, so that a database keeps what is done under them side by side.
+/// Generates increasing idempotency keys, which gives good locality in the database index.
 #[derive(Debug)]
 pub(crate) struct OnceKeys {
     origin: u64,
@@ -154,13 +155,13 @@ pub(crate) struct OnceKeys {
 
 impl Default for OnceKeys {
     fn default() -> Self {
-        // Half of the range is left: nobody counts that far.
+        // Start in the lower half of the range, so that the counter cannot wrap in practice.
         Self { origin: rng::random(), last: AtomicU64::new(rng::random::<u64>() >> 1) }
     }
 }
 
 impl OnceKeys {
-    /// A key that no other origin has, and this one never had.
+    /// Returns a new unique key.
     pub(crate) fn next(&self) -> OnceKey {
         OnceKey(Uuid::from_u64_pair(self.origin, self.last.fetch_add(1, Ordering::Relaxed)))
     }
@@ -169,16 +170,16 @@ impl OnceKeys {
 /// A W3C trace context (`traceparent`, version 00).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct TraceParent {
-    /// The trace; never zero.
+    /// The trace id. Never zero.
     trace: u128,
-    /// The span that is the parent of whatever comes next; never zero.
+    /// The parent span id. Never zero.
     span: u64,
     /// Bit 0: sampled.
     flags: u8,
 }
 
 impl TraceParent {
-    /// The start of a new trace.
+    /// Starts a new trace.
     #[must_use]
     pub fn new_root() -> Self {
         Self { trace: rng::random::<u128>().max(1), span: new_span(), flags: 1 }
@@ -213,7 +214,7 @@ impl fmt::Display for TraceParent {
     }
 }
 
-/// The text is no version 00 `traceparent` header.
+/// The text is not a valid version 00 `traceparent` header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not a traceparent header of version 00")]
 pub struct InvalidTraceParent;
@@ -250,7 +251,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_nested_budget_never_outlives_its_cause() {
+    async fn nested_deadline_never_exceeds_parent() {
         let cx = Cx::system(Duration::from_secs(5));
         assert_eq!(cx.within(Duration::from_secs(60)).remaining(), Duration::from_secs(5));
         assert_eq!(cx.within(Duration::from_secs(1)).remaining(), Duration::from_secs(1));
@@ -261,7 +262,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn nested_calls_stay_in_request_and_trace() {
+    async fn nested_call_keeps_request_and_trace_ids() {
         let cx = Cx::system(Duration::from_secs(5)).with_once(OnceKey::random());
         let nested = cx.nested();
         assert_eq!((nested.request, nested.trace.trace_id()), (cx.request, cx.trace.trace_id()));
@@ -271,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_differ_and_grow_where_they_come_from() {
+    fn keys_are_unique_and_increase_per_generator() {
         let (one, other) = (OnceKeys::default(), OnceKeys::default());
         let keys = [one.next(), one.next(), one.next()];
         assert!(keys.is_sorted_by_key(|key| key.uuid()) && keys[0] != keys[1] && keys[1] != keys[2]);
@@ -280,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn traceparent_reads_what_it_prints_and_refuses_the_rest() {
+    fn traceparent_round_trips_and_rejects_invalid() {
         let text = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
         assert_eq!(text.parse::<TraceParent>().unwrap().to_string(), text);
         for wrong in [

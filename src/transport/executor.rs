@@ -1,7 +1,7 @@
-//! Where a service runs: its actor on an arbiter's thread, its handlers on the shared runtime.
+//! The executor of a service: an arbiter thread for its actor and the shared runtime for its handlers.
 //!
-//! Invariants: nothing here starts a thread or a clock of its own, so on a current-thread runtime with a paused clock
-//! all of a deployment stands still together.
+//! Invariants: nothing here starts its own thread or clock, so a paused current-thread runtime controls a whole
+//! deployment.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -9,31 +9,31 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use actix_rt::{ArbiterHandle, System};
 use tokio::runtime::Handle;
 
-/// The arbiters that actors live on and the runtime that handlers run on; cheap to clone.
+/// An executor: the arbiters that run actors and the runtime that runs handlers. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Place {
     runtime: Handle,
     arbiters: Arc<[ArbiterHandle]>,
-    /// Shared by all clones, so that actors spread over the arbiters.
-    turn: Arc<AtomicUsize>,
+    /// Round-robin cursor, shared by all clones.
+    cursor: Arc<AtomicUsize>,
 }
 
-/// There is no running actix system (or tokio runtime) to take a place in.
+/// There is no running actix system or tokio runtime.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not inside a running actix system on a tokio runtime")]
 pub struct NoSystem;
 
 impl Place {
-    /// Actors take their places on `arbiters` (at least one) in turn, handlers run on `runtime`.
+    /// Actors are assigned round-robin to `arbiters`, which must not be empty. Handlers run on `runtime`.
     #[must_use]
     pub fn new(runtime: Handle, arbiters: Vec<ArbiterHandle>) -> Self {
-        Self { runtime, arbiters: arbiters.into(), turn: Arc::default() }
+        Self { runtime, arbiters: arbiters.into(), cursor: Arc::default() }
     }
 
-    /// The runtime and the system's own arbiter that the calling code runs in.
+    /// Uses the current runtime and the current system's arbiter.
     ///
     /// # Errors
-    /// If it runs outside an actix system or a tokio runtime.
+    /// If called outside an actix system or a tokio runtime.
     pub fn current() -> Result<Self, NoSystem> {
         let runtime = Handle::try_current().map_err(|_| NoSystem)?;
         let system = System::try_current().ok_or(NoSystem)?;
@@ -46,21 +46,21 @@ impl Place {
         &self.runtime
     }
 
-    /// Runs `work` on the arbiter whose turn it is or, if that one has ended, another. False if all have ended.
+    /// Runs `work` on the next live arbiter. Returns false if all have stopped.
     pub(super) fn spawn_fn(&self, work: impl Fn() + Clone + Send + 'static) -> bool {
         let number = self.arbiters.len();
-        let first = self.turn.fetch_add(1, Ordering::Relaxed) % number.max(1);
+        let first = self.cursor.fetch_add(1, Ordering::Relaxed) % number.max(1);
         self.arbiters.iter().cycle().skip(first).take(number).any(|arbiter| arbiter.spawn_fn(work.clone()))
     }
 }
 
-/// Runs `work` to its end in an actix system of its own, on this thread alone and on a paused clock: time passes only
-/// while everything waits, and then at once.
+/// Runs `work` to completion in a new single-threaded actix system with a paused clock. The clock jumps forward
+/// whenever all tasks are idle.
 ///
 /// # Panics
-/// If the operating system refuses a runtime.
+/// If the runtime cannot be built.
 #[cfg(feature = "testing")]
-#[expect(clippy::expect_used, reason = "a test without a runtime has nothing to go on with")]
+#[expect(clippy::expect_used, reason = "a test cannot continue without a runtime")]
 pub fn run_paused<F: Future>(work: F) -> F::Output {
     System::with_tokio_rt(|| {
         tokio::runtime::Builder::new_current_thread()
@@ -72,12 +72,12 @@ pub fn run_paused<F: Future>(work: F) -> F::Output {
     .block_on(work)
 }
 
-/// Runs `work` to its end in an actix system of its own, on a multi-thread runtime and in real time.
+/// Runs `work` to completion in a new actix system, on a multi-thread runtime in real time.
 ///
 /// # Panics
-/// If the operating system refuses a runtime.
+/// If the runtime cannot be built.
 #[cfg(feature = "testing")]
-#[expect(clippy::expect_used, reason = "a test without a runtime has nothing to go on with")]
+#[expect(clippy::expect_used, reason = "a test cannot continue without a runtime")]
 pub fn run_threaded<F: Future>(work: F) -> F::Output {
     System::with_tokio_rt(|| {
         tokio::runtime::Builder::new_multi_thread()

@@ -1,7 +1,7 @@
-//! A service made of closures, for tests of its callers.
+//! A fake service built from closures, for testing its callers.
 //!
-//! Invariants: it is mounted on a real transport behind a real host, so a caller cannot tell it from the service; what
-//! it has no closure for is answered as an unknown message.
+//! Invariants: it runs in a real host on a real transport, so callers cannot distinguish it from the service. A message
+//! without a closure fails as an unknown method.
 
 use std::collections::HashMap;
 use std::marker::PhantomData;
@@ -21,7 +21,7 @@ use super::payload::Payload;
 use super::routes::Routes;
 use super::serving::Serving;
 
-/// A fake of the service `S` in the making.
+/// Builder for a fake of service `S`.
 ///
 /// ```ignore
 /// let central = Fake::<Central>::on(|m: GetZone| Ok(zone(m.id))).and(|_: TouchZone| Ok(())).mount(&transport).await?;
@@ -32,7 +32,7 @@ pub struct Fake<S> {
     service: PhantomData<fn() -> S>,
 }
 
-/// How often each message came.
+/// Call counts by message name.
 #[derive(Debug, Default)]
 struct Calls(watch::Sender<HashMap<&'static str, usize>>);
 
@@ -43,14 +43,14 @@ impl<S: Service> std::fmt::Debug for Fake<S> {
 }
 
 impl<S: Service> Fake<S> {
-    /// A fake that answers `M` with `answer`.
+    /// Creates a fake that handles `M` with `answer`.
     pub fn on<M: Message<To = S>>(
         answer: impl Fn(M) -> Result<M::Reply, Fault> + Send + Sync + 'static,
     ) -> Self {
         Self { routes: Routes::new(), service: PhantomData }.and(answer)
     }
 
-    /// Answers `M`, too, with `answer`; the latest one for a message counts.
+    /// Also handles `M` with `answer`, replacing any earlier closure for it.
     pub fn and<M: Message<To = S>>(
         mut self,
         answer: impl Fn(M) -> Result<M::Reply, Fault> + Send + Sync + 'static,
@@ -69,10 +69,10 @@ impl<S: Service> Fake<S> {
         self
     }
 
-    /// Mounts it as one more instance of the service.
+    /// Mounts the fake as an instance of the service.
     ///
     /// # Errors
-    /// Outside an actix system, or if the transport does not take it.
+    /// If called outside an actix system, or if the transport fails to mount it.
     pub async fn mount(self, transport: &dyn Transport) -> Result<Faked, Fault> {
         let place = Place::current().map_err(|error| Fault::internal("no_system", error.to_string()))?;
         let calls = Arc::new(Calls::default());
@@ -82,35 +82,35 @@ impl<S: Service> Fake<S> {
     }
 }
 
-/// A mounted fake; dropping it takes it away.
+/// A mounted fake. Dropping it unmounts the fake.
 #[derive(Debug)]
-#[must_use = "dropping it takes the fake away"]
+#[must_use = "dropping it unmounts the fake"]
 pub struct Faked {
     serving: Serving,
     calls: Arc<Calls>,
 }
 
 impl Faked {
-    /// How often `M` has been answered.
+    /// The number of `M` messages handled so far.
     #[must_use]
     pub fn count<M: Message>(&self) -> usize {
         self.calls.0.borrow().get(M::NAME).copied().unwrap_or(0)
     }
 
-    /// Resolves once `M` has been answered `count` times.
+    /// Waits until `count` messages of type `M` have been handled.
     pub async fn answered<M: Message>(&self, count: usize) {
         let mut calls = self.calls.0.subscribe();
         // The sender lives as long as this fake.
         drop(calls.wait_for(|counts| counts.get(M::NAME).is_some_and(|seen| *seen >= count)).await);
     }
 
-    /// Takes the fake away as a service goes that is drained: with a goodbye, so that its callers find nobody at once.
+    /// Drains and unmounts the fake gracefully, so that later calls fail immediately as unreachable.
     pub async fn leave(self) {
-        const PATIENCE: Duration = Duration::from_secs(10);
-        self.serving.drain(Instant::now() + PATIENCE).await;
+        const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
+        self.serving.drain(Instant::now() + DRAIN_TIMEOUT).await;
     }
 
-    /// Its mount.
+    /// The handle of the mounted instance.
     pub const fn serving(&self) -> &Serving {
         &self.serving
     }
@@ -123,7 +123,7 @@ mod tests {
     use crate::transport::{Cx, FaultCode, InProcess, run_paused};
 
     #[test]
-    fn a_fake_answers_as_told_counts_and_goes_away() {
+    fn fake_replies_counts_calls_and_unmounts() {
         run_paused(async {
             let transport = InProcess::through_codec();
             let probe = transport.service_ref::<Probe>();

@@ -1,7 +1,8 @@
-//! The one error that crosses a service's edge.
+//! The only error type that crosses a service boundary.
 //!
-//! Invariants: a callee's own errors become a [`Fault`] before they leave it, and a caller never looks behind one, so
-//! nobody can tell a local failure from a remote one. `maybe_done` is false only when the work certainly had no effect.
+//! Invariants:
+//! - Services convert their errors to [`Fault`], so local and remote failures look the same to the caller.
+//! - `maybe_done` is false only if the request certainly had no effect.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -10,60 +11,60 @@ use serde::{Deserialize, Serialize};
 
 use crate::domain::violation::Violation;
 
-/// Why a message was not handled, or what its handler refused.
+/// An error from a handler or from the transport.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fault {
-    /// What kind of failure it is, for programs.
+    /// The error class.
     pub code: FaultCode,
-    /// The exact type, such as `zone_not_found`, as clients of the API see it.
+    /// The error type that API clients see, such as `zone_not_found`.
     pub kind: Cow<'static, str>,
-    /// A text for people, if there is one.
+    /// A human-readable description.
     pub message: Option<String>,
-    /// Findings of a structured validation; then there is no message.
+    /// Validation errors. If there are any, `message` is `None`.
     pub details: Vec<Violation>,
-    /// True if the work may have been done although it is reported as failed.
+    /// True if the request may have taken effect despite the error.
     pub maybe_done: bool,
 }
 
-/// The classes of failure; a small closed set. New variants go at the end and come with a new fault schema.
+/// Error classes. New variants must be appended and require a new fault schema version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum FaultCode {
-    /// The request makes no sense (400).
+    /// The request is invalid (400).
     Invalid,
-    /// The caller is unknown (401).
+    /// The caller is not authenticated (401).
     Unauthorized,
-    /// The caller may not do this (403).
+    /// The caller is not authorized (403).
     Forbidden,
-    /// There is no such thing (404).
+    /// The resource does not exist (404).
     NotFound,
-    /// It contradicts what is there (409).
+    /// The request conflicts with the current state (409).
     Conflict,
-    /// A size or quota would be exceeded (413).
+    /// A size limit or quota would be exceeded (413).
     TooLarge,
-    /// A defect on our side (500).
+    /// An internal error (500).
     Internal,
-    /// The service exists but cannot work now (503).
+    /// The service is temporarily unavailable (503).
     Unavailable,
-    /// No instance of the service is there (503).
+    /// The service has no reachable instance (503).
     Unreachable,
-    /// The service has more work than it can take (503).
+    /// The service is overloaded (503).
     Overloaded,
-    /// No answer before the deadline (504).
+    /// The deadline passed without a reply (504).
     Timeout,
-    /// The receiver cannot read this message or does not know its name (500).
+    /// The receiver does not support this message or its schema version (500).
     UnknownSchema,
     /// Any other HTTP status.
     Other(u16),
 }
 
 impl FaultCode {
-    /// True if it tells nothing of the work: nobody took the message, or no answer came.
+    /// True if the fault gives no verdict on the request, because it was not accepted or no reply arrived.
     #[must_use]
     pub const fn is_silence(self) -> bool {
         matches!(self, Self::Unavailable | Self::Unreachable | Self::Overloaded | Self::Timeout)
     }
 
-    /// The HTTP status that stands for this class.
+    /// The HTTP status code for this class.
     #[must_use]
     pub const fn status(self) -> u16 {
         match self {
@@ -92,57 +93,57 @@ macro_rules! constructors {
 }
 
 impl Fault {
-    /// The kind of fault that says that a message came in a schema the receiver does not know.
+    /// The fault kind for an unsupported schema version.
     pub const UNKNOWN_SCHEMA: &'static str = "unknown_schema";
 
-    /// The kind of fault that says that there is no connection to a broker.
+    /// The fault kind for a missing broker connection.
     pub const BROKER_AWAY: &'static str = "broker_away";
 
-    /// A fault without a text; certainly nothing was done.
+    /// Creates a fault without a message, for a request that had no effect.
     #[must_use]
     pub fn new(code: FaultCode, kind: impl Into<Cow<'static, str>>) -> Self {
         Self { code, kind: kind.into(), message: None, details: Vec::new(), maybe_done: false }
     }
 
     constructors! {
-        /// The request makes no sense (400).
+        /// The request is invalid (400).
         invalid => Invalid;
-        /// The caller is unknown (401).
+        /// The caller is not authenticated (401).
         unauthorized => Unauthorized;
-        /// The caller may not do this (403).
+        /// The caller is not authorized (403).
         forbidden => Forbidden;
-        /// There is no such thing (404).
+        /// The resource does not exist (404).
         not_found => NotFound;
-        /// It contradicts what is there (409).
+        /// The request conflicts with the current state (409).
         conflict => Conflict;
-        /// A size or quota would be exceeded (413).
+        /// A size limit or quota would be exceeded (413).
         too_large => TooLarge;
-        /// A defect on our side (500).
+        /// An internal error (500).
         internal => Internal;
-        /// Cannot work now, later perhaps (503).
+        /// The service is temporarily unavailable (503).
         unavailable => Unavailable;
     }
 
-    /// Findings of a structured validation (400, `invalid_object`).
+    /// Validation failed (400, `invalid_object`).
     #[must_use]
     pub fn violations(details: Vec<Violation>) -> Self {
         Self { details, ..Self::new(FaultCode::Invalid, "invalid_object") }
     }
 
-    /// No instance of `service` is there to take the message.
+    /// No instance of `service` is reachable.
     #[must_use]
     pub fn unreachable(service: &str) -> Self {
         Self::new(FaultCode::Unreachable, "unreachable")
             .with_message(format!("no instance of {service} is reachable"))
     }
 
-    /// The receiver has no room for one more message.
+    /// The receiver's queue is full.
     #[must_use]
     pub fn overloaded(service: &str) -> Self {
-        Self::new(FaultCode::Overloaded, "overloaded").with_message(format!("{service} has too much to do"))
+        Self::new(FaultCode::Overloaded, "overloaded").with_message(format!("{service} is overloaded"))
     }
 
-    /// No answer before the deadline; the work may have been done.
+    /// The deadline passed without a reply. The request may have taken effect.
     #[must_use]
     pub fn timeout() -> Self {
         Self::new(FaultCode::Timeout, "timeout")
@@ -150,33 +151,33 @@ impl Fault {
             .and_maybe_done()
     }
 
-    /// Refused because its deadline had passed before it was begun.
+    /// The deadline passed before the handler started.
     #[must_use]
     pub fn expired() -> Self {
         Self::new(FaultCode::Timeout, "timeout").with_message("the deadline passed before the work began")
     }
 
-    /// The receiver cannot read this message.
+    /// The receiver does not support this schema version of the message.
     #[must_use]
     pub fn unknown_schema(method: &str, schema: u16) -> Self {
         Self::new(FaultCode::UnknownSchema, Self::UNKNOWN_SCHEMA)
-            .with_message(format!("schema {schema} of {method} is not known here"))
+            .with_message(format!("unsupported schema {schema} of {method}"))
     }
 
-    /// The receiver has no handler of this name.
+    /// The receiver has no handler for this method.
     #[must_use]
     pub fn unknown_method(service: &str, method: &str) -> Self {
         Self::new(FaultCode::UnknownSchema, "unknown_method")
-            .with_message(format!("{service} knows no message {method}"))
+            .with_message(format!("{service} has no method {method}"))
     }
 
-    /// Adds a text for people.
+    /// Sets the human-readable description.
     #[must_use]
     pub fn with_message(self, message: impl Into<String>) -> Self {
         Self { message: Some(message.into()), ..self }
     }
 
-    /// Says that the work may have been done all the same.
+    /// Marks the request as possibly having taken effect.
     #[must_use]
     pub fn and_maybe_done(self) -> Self {
         Self { maybe_done: true, ..self }

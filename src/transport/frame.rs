@@ -1,13 +1,14 @@
-//! The frame: how a parcel or its answer looks as bytes.
+//! The wire format of requests and replies.
 //!
 //! ```text
 //! "ORDN" | frame version u8 | kind u8 | header schema u16 | header length u32 | header
 //!        | method length u8 | method | body schema u16 | body length u32 | body          (integers big-endian)
 //! ```
-//! Kind 1 is a request, 2 a reply, 3 a fault. The header of an answer is empty.
+//! Kind 1 is a request, 2 a reply and 3 a fault. Replies and faults have an empty header.
 //!
-//! Invariants: whatever follows the frame version is length-prefixed, so that a reader skips what it cannot read and
-//! still answers. Time travels as what is left of the budget, never as a point in time: hosts' clocks are not compared.
+//! Invariants:
+//! - Variable parts are length-prefixed, so a reader can skip what it cannot decode and still reply.
+//! - Deadlines are sent as remaining time, so hosts need no synchronized clocks.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -30,14 +31,14 @@ const VERSION: u8 = 1;
 const REQUEST: u8 = 1;
 const REPLY: u8 = 2;
 const FAULT: u8 = 3;
-/// Grows with every change of [`Header`].
+/// The schema version of [`Header`]. Increment it on every format change.
 pub const HEADER_SCHEMA: u16 = 1;
-/// The schema of a [`ScopedHeader`], which only those callers need that hold no token for a project.
+/// The schema version of [`ScopedHeader`], used only for callers whose token is not project-scoped.
 pub const SCOPED_HEADER_SCHEMA: u16 = 2;
-/// Grows with every change of [`Fault`].
+/// The schema version of [`Fault`]. Increment it on every format change.
 pub const FAULT_SCHEMA: u16 = 1;
 
-/// What a request's frame says besides the message.
+/// The header of a request frame.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Header<'a> {
     request: RequestId,
@@ -50,17 +51,17 @@ pub struct Header<'a> {
     want: Want,
 }
 
-/// A header whose caller's token is for something else than a project.
+/// The header for a caller whose token is not project-scoped.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ScopedHeader<'a> {
     plain: Header<'a>,
     scope: TokenScope,
 }
 
-/// Writes a parcel, its message in a schema not above `ceiling`.
+/// Encodes a request, with a message schema version of at most `ceiling`.
 ///
 /// # Errors
-/// `Internal` if the message has no form as bytes, `TooLarge` if that form is too long; it was certainly not sent.
+/// `Internal` if the message cannot be encoded, `TooLarge` if it is too long. Nothing has been sent in either case.
 pub fn write_request(parcel: &Parcel, ceiling: u16) -> Result<Bytes, Fault> {
     let header = Header {
         request: parcel.cx.request,
@@ -80,10 +81,10 @@ pub fn write_request(parcel: &Parcel, ceiling: u16) -> Result<Bytes, Fault> {
     Ok(write(REQUEST, schema, &header, parcel.method.as_str(), &body))
 }
 
-/// Reads what [`write_request`] wrote.
+/// Decodes a frame from [`write_request`].
 ///
 /// # Errors
-/// `UnknownSchema` if it is no frame, or one of a version or header that is not known here.
+/// `UnknownSchema` if the frame is malformed, or its version or header schema is unsupported.
 pub fn read_request(frame: &Bytes) -> Result<Parcel, Fault> {
     let parts = read(frame)?;
     let unreadable = |error: CodecError| malformed(&error.to_string());
@@ -93,7 +94,7 @@ pub fn read_request(frame: &Bytes) -> Result<Parcel, Fault> {
             let ScopedHeader { plain, scope } = codec::decode(&parts.header).map_err(unreadable)?;
             (plain, scope)
         }
-        _ => return Err(malformed("not a request of a known header schema")),
+        _ => return Err(malformed("not a request, or unsupported header schema")),
     };
     let Header { request, caller, budget, trace, once, lane, want } = header;
     let caller = Identity { scope, ..caller.into_owned() };
@@ -103,7 +104,7 @@ pub fn read_request(frame: &Bytes) -> Result<Parcel, Fault> {
     Ok(Parcel { method, want, cx, lane, repeatable: false, body: Payload::Wire(parts.body) })
 }
 
-/// Writes an answer. What cannot be written becomes a fault that says so, since the caller must be told something.
+/// Encodes a reply or fault. A reply that cannot be encoded becomes a fault, so that the caller always gets a response.
 #[must_use]
 pub fn write_reply(method: &str, outcome: &Result<Payload, Fault>) -> Bytes {
     match outcome {
@@ -115,10 +116,10 @@ pub fn write_reply(method: &str, outcome: &Result<Payload, Fault>) -> Bytes {
     }
 }
 
-/// Reads what [`write_reply`] wrote.
+/// Decodes a frame from [`write_reply`].
 ///
 /// # Errors
-/// The fault it carries; or `UnknownSchema`, maybe done, if it cannot be read.
+/// The fault in the frame, or `UnknownSchema` marked as maybe done if it cannot be decoded.
 pub fn read_reply(frame: &Bytes) -> Result<Payload, Fault> {
     let parts = read(frame).map_err(Fault::and_maybe_done)?;
     match parts.kind {
@@ -127,12 +128,12 @@ pub fn read_reply(frame: &Bytes) -> Result<Payload, Fault> {
             Ok(fault) => fault,
             Err(error) => malformed(&error.to_string()).and_maybe_done(),
         }),
-        _ => Err(malformed("not an answer of a known kind and schema").and_maybe_done()),
+        _ => Err(malformed("not a reply, or unsupported fault schema").and_maybe_done()),
     }
 }
 
 fn write_fault(method: &str, fault: &Fault) -> Bytes {
-    // A fault is strings and numbers, which always encode; an empty body would be reported as unreadable.
+    // Faults contain only strings and numbers, so this cannot fail. An empty body would be reported as unreadable.
     let body = codec::encode(fault).unwrap_or_default();
     write(FAULT, 0, &[], method, &Encoded { schema: FAULT_SCHEMA, body: body.into() })
 }
@@ -155,7 +156,7 @@ fn write(kind: u8, header_schema: u16, header: &[u8], method: &str, body: &Encod
     frame.freeze()
 }
 
-/// Lengths were bounded by [`MAX_BODY`] when the parts were encoded.
+/// Encoding has already limited lengths to [`MAX_BODY`].
 fn put_length(frame: &mut BytesMut, length: usize) {
     frame.put_u32(u32::try_from(length).unwrap_or(u32::MAX));
 }
@@ -171,10 +172,10 @@ struct Parts {
 fn read(frame: &Bytes) -> Result<Parts, Fault> {
     let mut rest = frame.clone();
     if take(&mut rest, MAGIC.len())?.as_ref() != MAGIC {
-        return Err(malformed("no frame"));
+        return Err(malformed("bad magic number"));
     }
     if u8_of(&mut rest)? != VERSION {
-        return Err(malformed("a frame of an unknown version"));
+        return Err(malformed("unsupported frame version"));
     }
     let kind = u8_of(&mut rest)?;
     let header_schema = u16_of(&mut rest)?;
@@ -182,18 +183,18 @@ fn read(frame: &Bytes) -> Result<Parts, Fault> {
     let header = take(&mut rest, length)?;
     let length = usize::from(u8_of(&mut rest)?);
     let method = String::from_utf8(take(&mut rest, length)?.to_vec())
-        .map_err(|_| malformed("the method is not text"))?;
+        .map_err(|_| malformed("method name is not UTF-8"))?;
     let schema = u16_of(&mut rest)?;
     let length = length_of(&mut rest)?;
     let body = take(&mut rest, length)?;
     if rest.has_remaining() {
-        return Err(malformed("bytes after its end"));
+        return Err(malformed("trailing bytes"));
     }
     Ok(Parts { kind, header_schema, header, method, body: Encoded { schema, body } })
 }
 
 fn take(rest: &mut Bytes, length: usize) -> Result<Bytes, Fault> {
-    if rest.len() < length { Err(malformed("it is cut short")) } else { Ok(rest.split_to(length)) }
+    if rest.len() < length { Err(malformed("truncated")) } else { Ok(rest.split_to(length)) }
 }
 
 fn u8_of(rest: &mut Bytes) -> Result<u8, Fault> {
@@ -206,7 +207,7 @@ fn u16_of(rest: &mut Bytes) -> Result<u16, Fault> {
 
 fn length_of(rest: &mut Bytes) -> Result<usize, Fault> {
     let length = usize::try_from(take(rest, 4)?.get_u32()).unwrap_or(usize::MAX);
-    if length > MAX_BODY { Err(malformed("a part is too long")) } else { Ok(length) }
+    if length > MAX_BODY { Err(malformed("part exceeds the size limit")) } else { Ok(length) }
 }
 
 fn malformed(why: &str) -> Fault {

@@ -1,13 +1,15 @@
-//! `Host<H>`: the actix actor around any service state.
+//! `Host<H>`: the actix actor that hosts a service's state.
 //!
-//! A parcel passes the mailbox (bounded), its lane (if it has a key), the door (permits) and then runs as a task of its
-//! own on the shared runtime. One without a key that finds a permit free need not wait for anything and passes the mailbox
-//! by: that saves the way through the actor's thread. Whoever waits for its answer on the same runtime works on it himself
-//! ([`Answer`](super::Answer)). With no permit free the actor pauses its mailbox, which fills, so that senders are told
-//! `Overloaded` at once.
+//! A message passes through the bounded mailbox, its lane (if it has a key) and admission control, and then runs as a
+//! task on the shared runtime. A message without a key bypasses the mailbox if a permit is free, which saves a hop
+//! through the actor's thread. A caller on the same runtime then polls the handler inline (see
+//! [`Answer`](super::Answer)). When no permit is free the actor pauses its mailbox. Once that is full, senders get
+//! `Overloaded` immediately.
 //!
-//! Invariants: nothing that input decides runs on the actor's thread; a panicking handler is an `Internal` fault and
-//! nothing else; an actor that dies is replaced after a pause, with the same state and behind the same [`Inbox`].
+//! Invariants:
+//! - No input-dependent work runs on the actor's thread.
+//! - A handler panic only results in an `Internal` fault.
+//! - A dead actor is restarted with backoff, with the same state and the same [`Inbox`].
 
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::AtomicBool;
@@ -26,26 +28,26 @@ use tracing::Instrument;
 
 use super::executor::Place;
 use super::fault::{Fault, FaultCode};
-use super::inbox::{Begun, Delivery, Direct, Inbox, Living, Shared};
+use super::inbox::{Delivery, Direct, DirectStart, Inbox, LiveActor, Shared};
 use super::layers::admit::{Admission, Permit, QueueLimits};
 use super::layers::deadline;
-use super::layers::lanes::{Lanes, Turn};
+use super::layers::lanes::{LaneGuard, Lanes};
 use super::layers::meter::Meter;
 use super::layers::trace;
 use super::payload::{Parcel, Payload};
 use super::routes::Routes;
 use crate::sync::backoff::Backoff;
 
-/// The limits of one instance.
+/// Concurrency and queue limits of one instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HostConfig {
-    /// How many handlers run at a time.
+    /// Maximum concurrent handlers.
     pub permits: usize,
-    /// What may wait for a permit.
+    /// Limits for messages waiting for a permit.
     pub queue: QueueLimits,
-    /// What may wait in one lane; all lanes together hold 64 times as much.
+    /// Limits for one lane. All lanes together hold up to 64 times its capacity.
     pub lane: QueueLimits,
-    /// After this a handler is given up, its caller long gone: whatever it hangs on, its permit is needed.
+    /// A handler that runs this long is cancelled to free its permit. Its caller has timed out by then.
     pub longest_run: Duration,
 }
 
@@ -60,16 +62,16 @@ impl Default for HostConfig {
     }
 }
 
-/// So many messages of a lane are handled at a time at most, if they can be.
-const TOGETHER: usize = 32;
+/// Maximum concurrent handlers for the batchable messages of one lane.
+const MAX_LANE_CONCURRENCY: usize = 32;
 
-/// What outlives the actor.
+/// State that survives actor restarts.
 struct Core<H> {
     state: Arc<H>,
     routes: Routes<H>,
     config: HostConfig,
-    place: Place,
-    door: Admission,
+    executor: Place,
+    admission: Admission,
     lanes: Arc<Lanes>,
     shared: Arc<Shared>,
 }
@@ -78,7 +80,7 @@ struct Core<H> {
 pub struct Host<H: Send + Sync + 'static> {
     core: Arc<Core<H>>,
     life: CancellationToken,
-    born: Instant,
+    started_at: Instant,
     deaths: u32,
 }
 
@@ -89,63 +91,63 @@ impl<H: Send + Sync + 'static> std::fmt::Debug for Host<H> {
 }
 
 impl<H: Send + Sync + 'static> Host<H> {
-    /// Starts an instance of the service that `routes` belong to, and gives the way into it, to be mounted with
+    /// Starts an instance that serves `routes`. Returns its inbox, to mount with
     /// [`Transport::serve`](super::Transport::serve).
-    pub fn start(state: Arc<H>, routes: Routes<H>, config: HostConfig, place: &Place) -> Inbox {
+    pub fn start(state: Arc<H>, routes: Routes<H>, config: HostConfig, executor: &Place) -> Inbox {
         let service = routes.service();
         let permits = config.permits.clamp(1, tokio::sync::Semaphore::MAX_PERMITS);
         let shared = Arc::new(Shared {
             service,
             permits,
             again: routes.again(),
-            living: ArcSwapOption::empty(),
+            actor: ArcSwapOption::empty(),
             up: watch::Sender::new(false),
             refusing: AtomicBool::new(false),
             stop: CancellationToken::new(),
             unfinished: TaskTracker::new(),
-            untold: TaskTracker::new(),
+            unsent_replies: TaskTracker::new(),
             meter: Arc::new(Meter::default()),
-            runtime: place.runtime().clone(),
+            runtime: executor.runtime().clone(),
             direct: OnceLock::new(),
         });
         let core = Arc::new(Core {
             state,
             routes,
             config,
-            place: place.clone(),
-            door: Admission::new(service, permits, config.queue.patience),
+            executor: executor.clone(),
+            admission: Admission::new(service, permits, config.queue.patience),
             lanes: Arc::new(Lanes::new(service, config.lane)),
             shared: Arc::clone(&shared),
         });
-        let at_once = Arc::downgrade(&core);
-        let direct = Direct(Box::new(move |delivery| match at_once.upgrade() {
-            Some(core) => core.begin_at_once(delivery),
+        let weak_core = Arc::downgrade(&core);
+        let direct = Direct(Box::new(move |delivery| match weak_core.upgrade() {
+            Some(core) => core.try_start_direct(delivery),
             None => Err(Box::new(delivery)),
         }));
-        // It is set this once.
+        // This is the only call to `set`, so it cannot fail.
         drop(shared.direct.set(direct));
-        begin_life(&core, 0);
+        spawn_actor(&core, 0);
         Inbox::new(shared)
     }
 }
 
-/// Puts a new actor into its place on one of the arbiters.
-fn begin_life<H: Send + Sync + 'static>(core: &Arc<Core<H>>, deaths: u32) {
-    let reborn = Arc::clone(core);
-    let begun = core.place.spawn_fn(move || {
-        let core = Arc::clone(&reborn);
-        let host = Host { core, life: CancellationToken::new(), born: Instant::now(), deaths };
+/// Starts a new actor on one of the arbiters.
+fn spawn_actor<H: Send + Sync + 'static>(core: &Arc<Core<H>>, deaths: u32) {
+    let actor_core = Arc::clone(core);
+    let begun = core.executor.spawn_fn(move || {
+        let core = Arc::clone(&actor_core);
+        let host = Host { core, life: CancellationToken::new(), started_at: Instant::now(), deaths };
         host.start_here();
     });
     if !begun {
-        tracing::debug!(service = core.shared.service, "no arbiter is left to host the actor");
+        tracing::debug!(service = core.shared.service, "cannot start the actor: all arbiters have stopped");
     }
 }
 
 impl<H: Send + Sync + 'static> Host<H> {
     fn start_here(self) {
         Self::create(|ctx| {
-            // To the channel a capacity of zero means none.
+            // actix treats a capacity of zero as unbounded.
             ctx.set_mailbox_capacity(self.core.config.queue.capacity.max(1));
             self
         });
@@ -160,55 +162,55 @@ impl<H: Send + Sync + 'static> Actor for Host<H> {
         let end = async move {
             tokio::select! {
                 biased;
-                () = stop.cancelled() => End::Told,
+                () = stop.cancelled() => End::Stopped,
                 () = life.cancelled() => End::Killed,
             }
         };
         ctx.spawn(end.into_actor(self).map(|end, _, ctx: &mut Context<Self>| match end {
-            End::Told => ctx.stop(),
+            End::Stopped => ctx.stop(),
             End::Killed => die(),
         }));
         let shared = &self.core.shared;
-        let living = Living { mailbox: ctx.address().recipient(), life: self.life.clone() };
-        shared.living.store(Some(Arc::new(living)));
+        let actor = LiveActor { mailbox: ctx.address().recipient(), life: self.life.clone() };
+        shared.actor.store(Some(Arc::new(actor)));
         if shared.stop.is_cancelled() {
-            shared.living.store(None);
+            shared.actor.store(None);
         } else {
             shared.up.send_replace(true);
         }
     }
 }
 
-/// Why an actor ends.
 enum End {
-    Told,
+    Stopped,
     Killed,
 }
 
-/// Unwinds the actor's task, as a defect in it would.
+/// Unwinds the actor's task, to simulate a panic.
 fn die() {
     std::panic::resume_unwind(Box::new("the actor was killed"));
 }
 
 impl<H: Send + Sync + 'static> Drop for Host<H> {
-    /// However the actor ended: unless it was told to, another takes its place.
+    /// Schedules a restart, unless the actor was stopped on purpose.
     fn drop(&mut self) {
-        const SHORT_LIFE: Duration = Duration::from_secs(30);
+        const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(30);
         let shared = &self.core.shared;
         if shared.stop.is_cancelled() {
             return;
         }
-        shared.living.store(None);
+        shared.actor.store(None);
         shared.up.send_replace(false);
         shared.meter.replaced();
-        let deaths = if self.born.elapsed() < SHORT_LIFE { self.deaths.saturating_add(1) } else { 1 };
+        let deaths =
+            if self.started_at.elapsed() < BACKOFF_RESET_AFTER { self.deaths.saturating_add(1) } else { 1 };
         let pause = Backoff::new(Duration::from_millis(10), Duration::from_secs(5)).delay(deaths - 1);
-        tracing::error!(service = shared.service, deaths, ?pause, "an actor died and will be replaced");
+        tracing::error!(service = shared.service, deaths, ?pause, "actor died; restarting it");
         let core = Arc::clone(&self.core);
-        self.core.place.runtime().spawn(async move {
+        self.core.executor.runtime().spawn(async move {
             tokio::select! {
                 biased;
-                () = tokio::time::sleep(pause) => begin_life(&core, deaths),
+                () = tokio::time::sleep(pause) => spawn_actor(&core, deaths),
                 () = core.shared.stop.cancelled() => {}
             }
         });
@@ -233,7 +235,7 @@ impl<H: Send + Sync + 'static> Handler<Delivery> for Host<H> {
             },
             None => delivery,
         };
-        if let Some(permit) = core.door.try_enter() {
+        if let Some(permit) = core.admission.try_enter() {
             return core.run(delivery, permit);
         }
         let core = Arc::clone(core);
@@ -241,9 +243,9 @@ impl<H: Send + Sync + 'static> Handler<Delivery> for Host<H> {
         let paused = async move {
             let entered = tokio::select! {
                 biased;
-                entered = core.door.enter(&delivery.parcel.cx, delivery.accepted) => entered,
+                entered = core.admission.enter(&delivery.parcel.cx, delivery.accepted) => entered,
                 () = core.shared.stop.cancelled() => Err(closing()),
-                // Dropping the delivery answers it.
+                // Dropping the delivery replies with a fault.
                 () = life.cancelled() => return true,
             };
             match entered {
@@ -265,18 +267,18 @@ fn closing() -> Fault {
 }
 
 impl<H: Send + Sync + 'static> Core<H> {
-    /// Runs the delivery, and whatever comes to wait in its lane meanwhile, on the shared runtime.
+    /// Runs the delivery, and any that queue up in its lane, on the shared runtime.
     fn run(self: &Arc<Self>, delivery: Delivery, permit: Permit) {
-        let turn = delivery.parcel.lane.map(|key| self.lanes.open(key));
+        let lane_guard = delivery.parcel.lane.map(|key| self.lanes.open(key));
         let core = Arc::clone(self);
-        // Whoever counts what is unfinished counts answers, so the task need not be tracked.
-        drop(self.place.runtime().spawn(core.run_all(delivery, turn, permit)));
+        // Draining tracks reply slots, so the task itself needs no tracking.
+        drop(self.executor.runtime().spawn(core.run_all(delivery, lane_guard, permit)));
     }
 
-    /// The work of a delivery without a lane, if a permit is free. Nobody is overtaken who waits for a permit: those that
-    /// become free go to him first.
-    fn begin_at_once(self: Arc<Self>, delivery: Delivery) -> Begun {
-        match self.door.try_enter() {
+    /// Returns the handler future if the delivery has no lane and a permit is free. This cannot overtake a waiting
+    /// message, because the semaphore is fair.
+    fn try_start_direct(self: Arc<Self>, delivery: Delivery) -> DirectStart {
+        match self.admission.try_enter() {
             Some(permit) if delivery.parcel.lane.is_none() => {
                 Ok(self.run_all(delivery, None, permit).boxed())
             }
@@ -284,26 +286,29 @@ impl<H: Send + Sync + 'static> Core<H> {
         }
     }
 
-    async fn run_all(self: Arc<Self>, first: Delivery, mut turn: Option<Turn>, permit: Permit) {
+    async fn run_all(self: Arc<Self>, first: Delivery, mut lane_guard: Option<LaneGuard>, permit: Permit) {
         let mut next = Some(first);
         while let Some(delivery) = next {
-            match &mut turn {
-                Some(turn) if self.is_together(&delivery) => self.run_together(delivery, turn).await,
+            match &mut lane_guard {
+                Some(lane_guard) if self.is_batchable(&delivery) => {
+                    self.run_concurrently(delivery, lane_guard).await
+                }
                 _ => self.execute(delivery).await,
             }
-            next = turn.as_mut().and_then(Turn::next);
+            next = lane_guard.as_mut().and_then(LaneGuard::next);
         }
         drop(permit);
     }
 
-    /// Handles a message of a lane, and beside it those that come after it, until none of them is left. They begin in their order.
-    async fn run_together(self: &Arc<Self>, first: Delivery, turn: &mut Turn) {
+    /// Runs consecutive batchable messages of a lane concurrently until none are left. They start in arrival order.
+    async fn run_concurrently(self: &Arc<Self>, first: Delivery, lane_guard: &mut LaneGuard) {
         let (mut running, mut next) = (JoinSet::new(), vec![first]);
         loop {
             for delivery in next {
                 let core = Arc::clone(self);
                 let mut work = async move { core.execute(delivery).await }.boxed();
-                // Tasks may begin in any order, so each begins here. What is left keeps no other from being answered.
+                // Poll once here, since spawned tasks may start in any order. Then spawn, so that it does not delay
+                // other replies.
                 if poll!(&mut work).is_pending() {
                     running.spawn(work);
                 }
@@ -311,14 +316,14 @@ impl<H: Send + Sync + 'static> Core<H> {
             tokio::select! {
                 biased;
                 ended = running.join_next() => if ended.is_none() { return },
-                () = turn.more() => {}
+                () = lane_guard.more() => {}
             }
-            let room = TOGETHER.saturating_sub(running.len());
-            next = turn.next_while(room, |delivery| self.is_together(delivery));
+            let free_slots = MAX_LANE_CONCURRENCY.saturating_sub(running.len());
+            next = lane_guard.next_while(free_slots, |delivery| self.is_batchable(delivery));
         }
     }
 
-    fn is_together(&self, delivery: &Delivery) -> bool {
+    fn is_batchable(&self, delivery: &Delivery) -> bool {
         self.routes.get(delivery.parcel.method.as_str()).is_some_and(|route| route.together)
     }
 
@@ -336,7 +341,7 @@ impl<H: Send + Sync + 'static> Core<H> {
         reply.begin();
         let span = trace::span(self.shared.service, &parcel);
         async {
-            let outcome = self.contain(route, parcel).await;
+            let outcome = self.run_guarded(route, parcel).await;
             if let Err(fault) = &outcome {
                 log_fault(fault);
             }
@@ -346,21 +351,21 @@ impl<H: Send + Sync + 'static> Core<H> {
         .await;
     }
 
-    /// Runs the handler so that neither a panic nor a hang gets out of it.
-    async fn contain(&self, route: &super::routes::Route<H>, parcel: Parcel) -> Result<Payload, Fault> {
+    /// Runs the handler, converting a panic or a hang into a fault.
+    async fn run_guarded(&self, route: &super::routes::Route<H>, parcel: Parcel) -> Result<Payload, Fault> {
         let Parcel { cx, body, .. } = parcel;
-        // A handler that panics while it is being called is contained as well: the call is inside the future.
+        // Call the handler inside the future, so that a panic in the call itself is also caught.
         let work = async { (route.run)(Arc::clone(&self.state), cx, body).await };
         let contained = AssertUnwindSafe(work).catch_unwind();
         match tokio::time::timeout(self.config.longest_run, contained).await {
             Ok(Ok(outcome)) => outcome,
             Ok(Err(_panic)) => {
                 self.shared.meter.panicked();
-                tracing::error!(method = route.name, "a handler panicked");
+                tracing::error!(method = route.name, "handler panicked");
                 Err(Fault::internal("handler_panicked", "the handler failed unexpectedly").and_maybe_done())
             }
             Err(_elapsed) => {
-                tracing::error!(method = route.name, "a handler was given up");
+                tracing::error!(method = route.name, "handler exceeded its time limit and was cancelled");
                 Err(Fault::timeout())
             }
         }
@@ -368,11 +373,11 @@ impl<H: Send + Sync + 'static> Core<H> {
 }
 
 fn log_fault(fault: &Fault) {
-    // A newer caller asks again in an older schema.
+    // `UnknownSchema` is routine: a newer caller retries with an older schema.
     if fault.code.status() >= 500 && fault.code != FaultCode::UnknownSchema {
-        tracing::warn!(kind = %fault.kind, reason = fault.message.as_deref(), "the handler failed");
+        tracing::warn!(kind = %fault.kind, reason = fault.message.as_deref(), "handler failed");
     } else {
-        tracing::debug!(kind = %fault.kind, reason = fault.message.as_deref(), "the handler refused");
+        tracing::debug!(kind = %fault.kind, reason = fault.message.as_deref(), "handler rejected the request");
     }
 }
 

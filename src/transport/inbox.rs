@@ -1,7 +1,9 @@
-//! The way into one instance of a service, whichever transport a parcel came by.
+//! The entry point of a service instance, shared by all transports.
 //!
-//! Invariants: every delivery is answered exactly once, also when its actor or its task dies under it, and the answer
-//! says truly whether the work had begun. The inbox outlives its actor: a replaced actor is found through the same one.
+//! Invariants:
+//! - Every delivery gets exactly one outcome, even if its actor or task dies. The outcome says whether the handler had
+//!   started.
+//! - The inbox outlives its actor and stays valid across restarts.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,13 +22,13 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use super::answer::{Answer, Heard};
+use super::answer::{Answer, OutcomeReceiver};
 use super::fault::{Fault, FaultCode};
 use super::layers::meter::{Meter, Reading};
 use super::payload::{Parcel, Payload};
-use super::routes::Again;
+use super::routes::Rerun;
 
-/// A parcel handed to an instance, with the way back for its answer.
+/// A message handed to an instance, with its reply channel.
 #[derive(Debug, actix::Message)]
 #[rtype(result = "()")]
 pub struct Delivery {
@@ -35,7 +37,7 @@ pub struct Delivery {
     pub(super) accepted: Instant,
 }
 
-/// Where the one answer of a delivery goes.
+/// The reply channel of a delivery. Sends a fault if it is dropped unused.
 #[derive(Debug)]
 pub(super) struct ReplySlot {
     to: Option<oneshot::Sender<Result<Payload, Fault>>>,
@@ -45,7 +47,7 @@ pub(super) struct ReplySlot {
 }
 
 impl ReplySlot {
-    /// From here on a lost answer means that the work may have been done.
+    /// Marks the handler as started, so that a lost reply is reported as maybe done.
     pub(super) const fn begin(&mut self) {
         self.begun = true;
     }
@@ -57,7 +59,7 @@ impl ReplySlot {
     fn settle(&mut self, outcome: Result<Payload, Fault>) {
         if let Some(to) = self.to.take() {
             self.meter.finished(outcome.as_ref().err());
-            // A caller that went away does not want its answer; that is no failure.
+            // The caller may have stopped waiting, which is not an error.
             drop(to.send(outcome));
         }
     }
@@ -66,21 +68,21 @@ impl ReplySlot {
 impl Drop for ReplySlot {
     fn drop(&mut self) {
         if self.to.is_some() {
-            let lost = Fault::unavailable("instance_lost", "the instance went away before it answered");
+            let lost = Fault::unavailable("instance_lost", "the instance was lost before it replied");
             let lost = if self.begun { lost.and_maybe_done() } else { lost };
             self.settle(Err(lost));
         }
     }
 }
 
-/// The actor that lives at the moment.
+/// The currently running actor.
 #[derive(Debug)]
-pub(super) struct Living {
+pub(super) struct LiveActor {
     pub(super) mailbox: Recipient<Delivery>,
     pub(super) life: CancellationToken,
 }
 
-/// The way into one instance of a service; cheap to clone.
+/// The entry point of a service instance. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Inbox(Arc<Shared>);
 
@@ -88,28 +90,28 @@ pub struct Inbox(Arc<Shared>);
 pub(super) struct Shared {
     pub(super) service: &'static str,
     pub(super) permits: usize,
-    pub(super) again: BTreeMap<&'static str, Again>,
-    pub(super) living: ArcSwapOption<Living>,
+    pub(super) again: BTreeMap<&'static str, Rerun>,
+    pub(super) actor: ArcSwapOption<LiveActor>,
     pub(super) up: watch::Sender<bool>,
-    /// Set by closing: nothing more is taken.
+    /// Set when closing starts. New messages are rejected.
     pub(super) refusing: AtomicBool,
-    /// Set at the end of a drain: what has not begun is refused, the actor stops and is not replaced.
+    /// Cancelled when a drain ends. Unstarted messages are rejected, and the actor stops for good.
     pub(super) stop: CancellationToken,
     pub(super) unfinished: TaskTracker,
-    /// Answers that their takers have not passed on.
-    pub(super) untold: TaskTracker,
+    /// Tracks replies that the transport has not yet forwarded.
+    pub(super) unsent_replies: TaskTracker,
     pub(super) meter: Arc<Meter>,
-    /// Where handlers run.
+    /// The runtime that handlers run on.
     pub(super) runtime: Handle,
-    /// The way past the mailbox.
+    /// The fast path that bypasses the mailbox.
     pub(super) direct: OnceLock<Direct>,
 }
 
-/// What [`Direct`] makes of a delivery: its work, or the delivery again.
-pub(super) type Begun = Result<BoxFuture<'static, ()>, Box<Delivery>>;
+/// The handler future, or the delivery itself if it must go through the mailbox.
+pub(super) type DirectStart = Result<BoxFuture<'static, ()>, Box<Delivery>>;
 
-/// Begins a delivery that need not wait for anything.
-pub(super) struct Direct(pub(super) Box<dyn Fn(Delivery) -> Begun + Send + Sync>);
+/// Starts a delivery that needs no queueing.
+pub(super) struct Direct(pub(super) Box<dyn Fn(Delivery) -> DirectStart + Send + Sync>);
 
 impl fmt::Debug for Direct {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -117,14 +119,13 @@ impl fmt::Debug for Direct {
     }
 }
 
-/// A parcel that was taken.
-pub(super) struct Taken {
-    /// What its sender hears.
-    pub(super) answer: Heard,
-    /// The work, if it is up to the taker to do it: to its end, on the runtime of the instance.
+/// An accepted message.
+pub(super) struct Accepted {
+    pub(super) answer: OutcomeReceiver,
+    /// The handler future, if the caller must drive it. It must run to completion on the instance's runtime.
     pub(super) work: Option<BoxFuture<'static, ()>>,
-    /// Kept until the sender has heard: a drain waits for it.
-    pub(super) untold: TaskTrackerToken,
+    /// Hold this until the reply has been forwarded. A drain waits for it.
+    pub(super) unsent_replies: TaskTrackerToken,
 }
 
 impl Inbox {
@@ -132,26 +133,26 @@ impl Inbox {
         Self(shared)
     }
 
-    /// Hands over a parcel without waiting for room.
+    /// Submits a message without waiting for queue space.
     ///
     /// # Errors
-    /// `Overloaded` if there is no room, `Unavailable` if the instance is being replaced or closed. The parcel was then
-    /// not begun, and comes back.
+    /// `Overloaded` if the queue is full, `Unavailable` if the instance is restarting or closing. The message is
+    /// returned unstarted.
     pub fn offer(&self, parcel: Parcel) -> Result<Answer, Box<Refused>> {
-        let Taken { answer, work, .. } = self.take(parcel)?;
+        let Accepted { answer, work, .. } = self.take(parcel)?;
         Ok(Answer::new(answer, work, &self.0.runtime))
     }
 
-    /// As [`Inbox::offer`], but what can begin at once is left to the caller, whose task it saves.
-    pub(super) fn take(&self, parcel: Parcel) -> Result<Taken, Box<Refused>> {
+    /// Like [`Inbox::offer`], but returns a handler that can start immediately to the caller, which saves a task.
+    pub(super) fn take(&self, parcel: Parcel) -> Result<Accepted, Box<Refused>> {
         let shared = &self.0;
-        let living = shared.living.load();
-        let (Some(living), false) = (living.as_ref(), shared.refusing.load(Ordering::Acquire)) else {
+        let actor = shared.actor.load();
+        let (Some(actor), false) = (actor.as_ref(), shared.refusing.load(Ordering::Acquire)) else {
             let away = Fault::unavailable("instance_away", "the instance is being replaced or closed");
             return Err(Box::new(Refused { fault: away, parcel }));
         };
         let (to, answer) = oneshot::channel();
-        let untold = shared.untold.token();
+        let unsent_replies = shared.unsent_replies.token();
         shared.meter.offered();
         let reply = ReplySlot {
             to: Some(to),
@@ -162,64 +163,64 @@ impl Inbox {
         let mut delivery = Delivery { parcel, reply, accepted: Instant::now() };
         if let Some(direct) = shared.direct.get() {
             match (direct.0)(delivery) {
-                Ok(work) => return Ok(Taken { answer, work: Some(work), untold }),
+                Ok(work) => return Ok(Accepted { answer, work: Some(work), unsent_replies }),
                 Err(back) => delivery = *back,
             }
         }
-        match living.mailbox.try_send(delivery) {
-            Ok(()) => Ok(Taken { answer, work: None, untold }),
+        match actor.mailbox.try_send(delivery) {
+            Ok(()) => Ok(Accepted { answer, work: None, unsent_replies }),
             Err(SendError::Full(delivery)) => Err(delivery.take_back(Fault::overloaded(shared.service))),
             Err(SendError::Closed(delivery)) => Err(delivery
                 .take_back(Fault::unavailable("instance_away", "the instance is being replaced or closed"))),
         }
     }
 
-    /// The name of the service behind it.
+    /// The name of the service.
     #[must_use]
     pub fn service(&self) -> &'static str {
         self.0.service
     }
 
-    /// Where handlers run.
+    /// The runtime that handlers run on.
     pub(super) fn runtime(&self) -> &Handle {
         &self.0.runtime
     }
 
-    /// How many handlers may run at a time: what a broker should let a consumer hold.
+    /// The maximum number of concurrent handlers, which is also the right prefetch for a broker consumer.
     #[must_use]
     pub fn permits(&self) -> usize {
         self.0.permits
     }
 
-    /// Whether the message may be run a second time if nobody knows how far the first time went.
+    /// True if the message is safe to run again after an attempt with an unknown outcome.
     #[must_use]
     pub fn may_run_again(&self, parcel: &Parcel) -> bool {
         match self.0.again.get(parcel.method.as_str()) {
-            Some(Again::Always) => true,
-            Some(Again::UnderKey) => parcel.cx.once.is_some(),
-            Some(Again::Never) | None => false,
+            Some(Rerun::Always) => true,
+            Some(Rerun::UnderKey) => parcel.cx.once.is_some(),
+            Some(Rerun::Never) | None => false,
         }
     }
 
-    /// Counts since the start.
+    /// Returns the counters since the instance started.
     #[must_use]
     pub fn reading(&self) -> Reading {
         self.0.meter.read()
     }
 
-    /// True while an actor is there to take parcels.
+    /// True while the instance accepts messages.
     #[must_use]
     pub fn is_up(&self) -> bool {
-        self.0.living.load().is_some() && !self.0.refusing.load(Ordering::Acquire)
+        self.0.actor.load().is_some() && !self.0.refusing.load(Ordering::Acquire)
     }
 
-    /// Resolves once an actor is there to take parcels.
+    /// Waits until the actor is running.
     ///
     /// # Errors
-    /// `Unavailable` if none is within `patience`.
-    pub async fn ready(&self, patience: Duration) -> Result<(), Fault> {
+    /// `Unavailable` if it does not start within `timeout`.
+    pub async fn ready(&self, timeout: Duration) -> Result<(), Fault> {
         let mut up = self.0.up.subscribe();
-        match tokio::time::timeout(patience, up.wait_for(|up| *up)).await {
+        match tokio::time::timeout(timeout, up.wait_for(|up| *up)).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(_)) | Err(_) => {
                 Err(Fault::unavailable("instance_not_started", "the actor did not start in time"))
@@ -227,38 +228,38 @@ impl Inbox {
         }
     }
 
-    /// Takes no more parcels; what was accepted goes on.
+    /// Rejects new messages. Accepted ones continue.
     pub fn refuse(&self) {
         self.0.refusing.store(true, Ordering::Release);
         self.0.unfinished.close();
-        self.0.untold.close();
+        self.0.unsent_replies.close();
     }
 
-    /// Takes no more parcels, lets what was accepted finish until `deadline`, then stops for good.
+    /// Rejects new messages, waits until `deadline` for accepted ones to finish, and then closes the instance.
     pub async fn drain(&self, deadline: Instant) -> Drained {
         self.refuse();
         let all = async {
             self.0.unfinished.wait().await;
-            self.0.untold.wait().await;
+            self.0.unsent_replies.wait().await;
         };
         let all = tokio::time::timeout_at(deadline, all).await.is_ok();
-        let left = self.0.unfinished.len().max(self.0.untold.len());
+        let left = self.0.unfinished.len().max(self.0.unsent_replies.len());
         self.close();
         if all { Drained::Complete } else { Drained::CutOff { left } }
     }
 
-    /// Stops for good at once. What waits is refused; what runs goes on to its end.
+    /// Closes the instance immediately. Queued messages are rejected, and running handlers continue.
     pub fn close(&self) {
         self.refuse();
         self.0.stop.cancel();
-        self.0.living.store(None);
+        self.0.actor.store(None);
         self.0.up.send_replace(false);
     }
 
-    /// Kills the actor as a defect in it would: what waits in its mailbox is lost, and a new actor takes its place.
+    /// Kills the actor as a panic would. Messages in its mailbox fail, and the actor is restarted.
     pub fn kill(&self) {
-        if let Some(living) = self.0.living.load().as_ref() {
-            living.life.cancel();
+        if let Some(actor) = self.0.actor.load().as_ref() {
+            actor.life.cancel();
         }
     }
 }
@@ -271,31 +272,31 @@ impl Delivery {
     }
 }
 
-/// A parcel that was not taken.
+/// A rejected message.
 #[derive(Debug)]
 pub struct Refused {
-    /// Why.
+    /// The reason.
     pub fault: Fault,
-    /// The parcel, to be offered to somebody else.
+    /// The message, which can be offered to another instance.
     pub parcel: Parcel,
 }
 
 impl Refused {
-    /// True if another instance might have room.
+    /// True if the instance was overloaded, so that another one might accept the message.
     #[must_use]
     pub fn is_overload(&self) -> bool {
         self.fault.code == FaultCode::Overloaded
     }
 }
 
-/// How a drain ended.
+/// The result of a drain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Drained {
-    /// Everything accepted was finished.
+    /// All accepted messages finished.
     Complete,
-    /// The deadline came first.
+    /// The deadline passed first.
     CutOff {
-        /// How many parcels were not finished.
+        /// The number of unfinished messages.
         left: usize,
     },
 }

@@ -1,7 +1,9 @@
-//! What a service is and what can be said to it; the contract that callers and handlers share.
+//! The service and message traits that callers and handlers share.
 //!
-//! Invariants: knows neither actors nor brokers. A wire name is never reused, and a change of a message's or its
-//! reply's shape comes with a new [`Message::SCHEMA`]. The reply always travels in the schema the request came in.
+//! Invariants:
+//! - These traits are independent of actors and brokers.
+//! - Wire names are never reused. Any format change of a message or its reply increments [`Message::SCHEMA`].
+//! - A reply uses the schema version of its request.
 
 use std::future::Future;
 use std::hash::{Hash, Hasher};
@@ -13,12 +15,12 @@ use super::address::Endpoint;
 use super::context::Cx;
 use super::fault::Fault;
 
-/// A zero-sized tag that callers name: `Central`, `Worker` …
+/// A zero-sized marker type that identifies a service, such as `Central` or `Worker`.
 pub trait Service: Send + Sync + 'static {
-    /// The name that instances mount under.
+    /// The name under which instances are mounted.
     const NAME: &'static str;
 
-    /// An endpoint for one more instance of this service, with an id of its own.
+    /// Creates an endpoint for a new instance of this service, with a random id.
     #[must_use]
     fn endpoint() -> Endpoint
     where
@@ -28,94 +30,95 @@ pub trait Service: Send + Sync + 'static {
     }
 }
 
-/// Something that can be said to a service. Declared with [`rpcs!`](crate::rpcs), not by hand.
+/// A request to a service. Implement it with [`rpcs!`](crate::rpcs).
 pub trait Message: Serialize + DeserializeOwned + Clone + Send + 'static {
     /// The service that handles it.
     type To: Service;
-    /// What a call of it resolves to; `()` for messages that can also be cast.
+    /// The reply type. Must be `()` for a message that can be cast.
     type Reply: Serialize + DeserializeOwned + Send + 'static;
-    /// The name on the wire, unique within the service, never reused.
+    /// The wire name. It is unique within the service and never reused.
     const NAME: &'static str;
-    /// Grows by one with every change of shape of the message or its reply.
+    /// The schema version. Increment it whenever the format of the message or its reply changes.
     const SCHEMA: u16 = 1;
-    /// True if running it twice does no harm: such messages are acknowledged after running and may be retried even
-    /// when the first attempt may have been done.
+    /// True if the handler is idempotent. Such messages are acknowledged after they run, and are retried even if an
+    /// earlier attempt may have taken effect.
     const REPEATABLE: bool = false;
 
-    /// True if the handler claims [`Cx::once`] in the transaction that does the work: sent again under the same key, it
-    /// is done at most once and answered with the first outcome. Calls of such messages carry a key.
+    /// True if the handler records [`Cx::once`] in the transaction that does the work. A retry with the same key then
+    /// returns the first outcome without repeating the work. Calls of such messages always carry a key.
     const ONCE: bool = false;
 
-    /// True if the handler waits for others of its kind and does the work of all at once: those that follow each other in a lane are
-    /// handled beside each other, begun in their order.
+    /// True if the handler batches concurrent messages. Consecutive batchable messages in a lane are then started in
+    /// order and run concurrently.
     const TOGETHER: bool = false;
 
-    /// Messages with equal keys are handled one at a time, in order of arrival, by one instance.
+    /// The lane key. An instance handles messages with equal keys one at a time, in arrival order.
     fn key(&self) -> Option<LaneKey> {
         None
     }
 
-    /// Reads a body of an older schema.
+    /// Decodes a message from an older schema version.
     fn upgrade(_from: u16, _body: &[u8]) -> Option<Self> {
         None
     }
 
-    /// Writes this message in an older schema, for services that are not upgraded yet.
+    /// Encodes this message in an older schema version, for receivers that have not been upgraded.
     fn downgrade(&self, _to: u16) -> Option<Vec<u8>> {
         None
     }
 
-    /// Reads a reply of an older schema.
+    /// Decodes a reply from an older schema version.
     fn upgrade_reply(_from: u16, _body: &[u8]) -> Option<Self::Reply> {
         None
     }
 
-    /// Writes a reply in the older schema its request came in.
+    /// Encodes a reply in the older schema version of its request.
     fn downgrade_reply(_reply: &Self::Reply, _to: u16) -> Option<Vec<u8>> {
         None
     }
 }
 
-/// How a message and its reply look in schemas before the present one; named in the table by `older = Type`.
+/// Converts a message and its reply to and from older schema versions. Selected with `older = Type` in
+/// [`rpcs!`](crate::rpcs).
 ///
-/// Every function defaults to «this schema is not known».
+/// Each function defaults to `None`, which means that the version is unsupported.
 pub trait Older<M: Message> {
-    /// Reads a message written in schema `from`.
+    /// Decodes a message from schema version `from`.
     fn read(_from: u16, _body: &[u8]) -> Option<M> {
         None
     }
 
-    /// Writes a message in schema `to`.
+    /// Encodes a message in schema version `to`.
     fn write(_message: &M, _to: u16) -> Option<Vec<u8>> {
         None
     }
 
-    /// Reads a reply written in schema `from`.
+    /// Decodes a reply from schema version `from`.
     fn read_reply(_from: u16, _body: &[u8]) -> Option<M::Reply> {
         None
     }
 
-    /// Writes a reply in schema `to`.
+    /// Encodes a reply in schema version `to`.
     fn write_reply(_reply: &M::Reply, _to: u16) -> Option<Vec<u8>> {
         None
     }
 }
 
-/// A service's state handling one kind of message.
+/// The handler for message type `M`, implemented by a service's state.
 pub trait Handle<M: Message>: Send + Sync + 'static {
-    /// Does the work. Runs as a task of its own, is not cancelled when the caller goes away, and should spend no more
-    /// than [`Cx::remaining`] on anything it waits for.
+    /// Handles the message. It is not cancelled if the caller stops waiting, so it should bound its own waits by
+    /// [`Cx::remaining`].
     fn handle(&self, cx: &Cx, message: M) -> impl Future<Output = Result<M::Reply, Fault>> + Send;
 }
 
-/// What messages of equal keys share: a lane, handled one at a time.
+/// Identifies a lane, which is a per-key FIFO queue of messages that are handled one at a time.
 ///
-/// A hash that every process computes alike; two keys that collide share a lane, which costs time and nothing else.
+/// It is a hash that is identical in every process. Colliding keys share a lane, which only reduces concurrency.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct LaneKey(u64);
 
 impl LaneKey {
-    /// The lane of `value`.
+    /// Hashes `value` into a lane key.
     #[must_use]
     pub fn of<T: Hash + ?Sized>(value: &T) -> Self {
         let mut hasher = Fnv(0xcbf2_9ce4_8422_2325);
@@ -124,7 +127,7 @@ impl LaneKey {
     }
 }
 
-/// FNV-1a, with integers always hashed in little-endian order, so that senders on all machines agree.
+/// FNV-1a that hashes integers as little-endian, so that the result is the same on all platforms.
 struct Fnv(u64);
 
 impl Hasher for Fnv {
@@ -164,7 +167,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lane_is_the_same_in_every_process() {
+    fn lane_key_is_stable() {
         assert_eq!(LaneKey::of("example.org."), LaneKey(0xda2f_6d05_36ba_40f6));
         assert_eq!(LaneKey::of("example.org."), LaneKey::of(&String::from("example.org.")));
         assert_ne!(LaneKey::of("example.org."), LaneKey::of("example.com."));

@@ -1,11 +1,10 @@
-//! The transport of a process whose services talk in process with each other and over a broker with everybody else.
+//! Hybrid transport: in-process for local services, and the broker for all others.
 //!
-//! Every instance is mounted on both sides. A message for some instance goes to one of this process if it takes it, and
-//! over the broker otherwise: when none is here, or none has room. One for a certain instance goes where that is. A fanout
-//! goes over the broker, which knows every instance, those of this process included; without a broker at least these are
-//! told.
+//! Every instance is mounted on both. A message for any instance goes to a local one if that accepts it, and otherwise
+//! to the broker. An addressed message goes wherever its instance is. A fanout goes through the broker, which also
+//! reaches local instances. Without a broker it reaches only those.
 //!
-//! Invariants: a parcel is handed to one side only, unless the other certainly did nothing with it.
+//! Invariants: a message falls back to the other transport only if the first attempt certainly had no effect.
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -18,7 +17,7 @@ use super::inbox::{Inbox, Refused};
 use super::payload::{Parcel, Payload};
 use super::{Serving, Transport};
 
-/// The transport within a process and beyond; cheap to clone.
+/// The hybrid transport. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Mixed {
     near: InProcess,
@@ -26,7 +25,7 @@ pub struct Mixed {
 }
 
 impl Mixed {
-    /// Services of this process talk in process, all others over `far`.
+    /// Delivers in-process where possible, and through `far` otherwise.
     #[must_use]
     pub fn over(far: Amqp) -> Self {
         Self { near: InProcess::typed(), far }
@@ -39,18 +38,18 @@ impl Mixed {
             Err(refused) => *refused,
         };
         match self.far.send(to, parcel).await {
-            // Being full says more than that nobody else could be asked.
+            // The local overload is more informative than the failure to reach a remote instance.
             Err(far) if near.code == FaultCode::Overloaded && !far.maybe_done => Err(near),
             outcome => outcome,
         }
     }
 
     async fn send_to_all(&self, to: Address, parcel: Parcel) -> Result<Payload, Fault> {
-        let spare = parcel.duplicate();
-        match (self.far.send(to, parcel).await, spare) {
-            (Err(fault), Some(spare)) if !fault.maybe_done => {
-                tracing::debug!(service = to.service(), %fault, "only instances of this process are told");
-                self.near.send(to, spare).await
+        let copy = parcel.duplicate();
+        match (self.far.send(to, parcel).await, copy) {
+            (Err(fault), Some(copy)) if !fault.maybe_done => {
+                tracing::debug!(service = to.service(), %fault, "broker fanout failed; delivering to local instances only");
+                self.near.send(to, copy).await
             }
             (outcome, _) => outcome,
         }

@@ -1,20 +1,21 @@
-//! Messages between services, and the transports that carry them.
+//! RPC between services, and the transports that carry it.
 //!
-//! A caller holds a [`ServiceRef`] and says `call`, `cast` or `fanout` with a [`Message`]; a service is plain state that
-//! implements [`Handle`] for its messages, hosted by the actor [`Host`]. Between them is a [`Transport`], which can be
-//! exchanged: nobody can tell from an answer which one it was.
+//! A caller holds a [`ServiceRef`] and sends a [`Message`] with `call`, `cast` or `fanout`. A service is plain state
+//! that implements [`Handle`] for its messages and is hosted by the [`Host`] actor. The [`Transport`] between them is
+//! interchangeable. It carries each message in an envelope, the [`Parcel`].
 //!
-//! What a caller may rely on, whatever the transport (and `suite` proves of each):
-//! 1. A call resolves by its deadline, with a reply or a [`Fault`]; never later, never twice.
+//! Every transport guarantees the following, as checked by `suite`:
+//! 1. A call resolves once, by its deadline, with a reply or a [`Fault`].
 //! 2. Dropping the caller's future does not cancel the work.
-//! 3. A cast is accepted, not done, and may be lost in a crash: it is a nudge, the database is the truth.
+//! 3. A cast returns once it is accepted and may be lost in a crash. It is only a wake-up; the database is
+//!    authoritative.
 //! 4. A fanout reaches every live instance at most once.
-//! 5. Messages of equal key are handled one at a time per instance, in order of arrival.
-//! 6. Overload answers `Overloaded` at once instead of queueing past the deadline.
-//! 7. A fault says `maybe_done`; a retry happens only if the message is repeatable, done once
-//!    under its key, or certainly nothing was done.
+//! 5. Each instance handles messages with equal keys one at a time, in arrival order.
+//! 6. An overloaded instance returns `Overloaded` immediately instead of queueing past the deadline.
+//! 7. Faults report `maybe_done`. A call is retried only if it is repeatable, has an idempotency key or certainly had
+//!    no effect.
 //!
-//! Invariants: this floor knows the domain and nothing above it.
+//! Invariants: this layer depends on the domain layer and on nothing above it.
 
 mod address;
 pub mod amqp;
@@ -74,25 +75,25 @@ pub use service_ref::ServiceRef;
 pub use serving::{Leave, Serving};
 pub use table::Visit;
 
-/// Carries parcels to services. Object-safe on purpose: the choice is one line of configuration.
+/// Delivers messages to services. It is object-safe, so that configuration can select the implementation.
 pub trait Transport: std::fmt::Debug + Send + Sync + 'static {
-    /// Carries a parcel, and its answer back if one is wanted.
+    /// Sends a message and waits for its reply or acceptance.
     ///
-    /// The work is not cancelled when the future is dropped. The caller's deadline is watched by [`ServiceRef`].
+    /// Dropping the future does not cancel the work. [`ServiceRef`] enforces the caller's deadline.
     fn send(&self, to: Address, parcel: Parcel) -> BoxFuture<'_, Result<Payload, Fault>>;
 
-    /// Mounts an instance, once its actor has started.
+    /// Waits for an instance's actor to start, and then mounts the instance.
     fn serve(&self, at: Endpoint, inbox: Inbox) -> BoxFuture<'_, Result<Serving, Fault>>;
 
-    /// Says goodbye to whoever is at the other end; nothing is carried any more.
+    /// Closes the transport gracefully. Nothing is delivered afterwards.
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
     }
 }
 
-/// What every transport gives besides.
+/// Convenience methods for any transport.
 pub trait TransportExt {
-    /// A reference to the service `S` on this transport.
+    /// Returns a reference to service `S` on this transport.
     fn service_ref<S: Service>(&self) -> ServiceRef<S>;
 }
 

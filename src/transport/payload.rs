@@ -1,7 +1,7 @@
-//! What a parcel carries: a typed value in process, bytes on a wire. Whoever passes it on cannot tell.
+//! Message envelopes and their payloads, which are typed values in process and bytes on the wire.
 //!
-//! Invariants: a typed body can always be written as bytes (in the schema the receiver reads), and opening a payload
-//! gives the same value whichever form it came in.
+//! Invariants: a typed payload can always be encoded for the receiver's schema version, and both forms yield the same
+//! value.
 
 use std::any::Any;
 use std::borrow::Cow;
@@ -15,26 +15,26 @@ use super::context::Cx;
 use super::fault::Fault;
 use super::message::{LaneKey, Message};
 
-/// One message on its way to a service.
+/// The envelope of one message.
 #[derive(Debug)]
 pub struct Parcel {
-    /// The name of the message within its service.
+    /// The message's wire name within its service.
     pub method: MethodName,
-    /// What the sender waits for.
+    /// Whether the sender waits for a reply or only for acceptance.
     pub want: Want,
-    /// The context it travels in.
+    /// The request context.
     pub cx: Cx,
-    /// The lane it must be handled in, if any.
+    /// The lane key, if the message has one.
     pub lane: Option<LaneKey>,
-    /// True if running it twice does no harm, be it that it is done once under its key. Senders know; a receiver asks its
-    /// [`Inbox`](super::Inbox) instead.
+    /// True if the message is idempotent or has an idempotency key. Only valid on the sending side; receivers ask their
+    /// [`Inbox`](super::Inbox).
     pub repeatable: bool,
-    /// The message itself.
+    /// The message.
     pub body: Payload,
 }
 
 impl Parcel {
-    /// A parcel holding `message`.
+    /// Wraps `message` in an envelope.
     #[must_use]
     pub fn new<M: Message>(cx: Cx, want: Want, message: M) -> Self {
         Self {
@@ -47,7 +47,7 @@ impl Parcel {
         }
     }
 
-    /// The same parcel once more.
+    /// Returns a copy, or `None` if the payload is a typed reply.
     #[must_use]
     pub fn duplicate(&self) -> Option<Self> {
         Some(Self {
@@ -61,12 +61,12 @@ impl Parcel {
     }
 }
 
-/// What the sender of a parcel waits for.
+/// What the sender waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Want {
     /// The handler's reply.
     Reply,
-    /// Only that the parcel was accepted.
+    /// Only confirmation that the message was accepted.
     Acceptance,
 }
 
@@ -81,7 +81,7 @@ impl MethodName {
         Self(Cow::Borrowed(M::NAME))
     }
 
-    /// A name read from a wire.
+    /// Wraps a name decoded from a frame.
     #[must_use]
     pub const fn read(name: String) -> Self {
         Self(Cow::Owned(name))
@@ -102,11 +102,11 @@ impl fmt::Display for MethodName {
 
 /// A message or a reply.
 pub enum Payload {
-    /// The value itself.
+    /// A typed value.
     Typed(Box<dyn Body>),
-    /// Its bytes.
+    /// An encoded value.
     Wire(Encoded),
-    /// Nothing: the answer to a parcel whose sender only wants acceptance.
+    /// The empty result of an accepted cast or fanout.
     Accepted,
 }
 
@@ -120,30 +120,30 @@ impl fmt::Debug for Payload {
     }
 }
 
-/// The bytes of a message or a reply, and the schema they are written in.
+/// An encoded message or reply with its schema version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Encoded {
-    /// The schema of the message.
+    /// The schema version.
     pub schema: u16,
-    /// Its body.
+    /// The encoded bytes.
     pub body: Bytes,
 }
 
-/// A typed value that can be written as bytes when it must leave the process.
+/// A type-erased value that can be encoded when it leaves the process.
 pub trait Body: Send {
-    /// Writes it in the highest schema known here that is not above `ceiling`.
+    /// Encodes the value in its current schema version, or in `ceiling` if that is lower.
     ///
     /// # Errors
-    /// If it cannot be written, or not in so old a schema.
+    /// If it cannot be encoded or downgraded.
     fn encode(&self, ceiling: u16) -> Result<Encoded, CodecError>;
 
-    /// The present schema of its message.
+    /// The current schema version of the message type.
     fn schema(&self) -> u16;
 
-    /// The same value once more; `None` for replies, which go to one receiver.
+    /// Clones a request. Returns `None` for a reply, which has a single receiver.
     fn duplicate(&self) -> Option<Box<dyn Body>>;
 
-    /// The value, to be taken out by its type.
+    /// Converts to `Any` for downcasting.
     fn into_any(self: Box<Self>) -> Box<dyn Any>;
 }
 
@@ -169,7 +169,7 @@ impl<M: Message> Body for RequestBody<M> {
 
 struct ReplyBody<M: Message> {
     reply: M::Reply,
-    /// The schema the request came in, which the caller is able to read.
+    /// The request's schema version, which the caller can decode.
     schema: u16,
 }
 
@@ -206,16 +206,16 @@ fn write(
 }
 
 impl Payload {
-    /// A reply to a request that came in `schema`.
+    /// Wraps the reply to a request with schema version `schema`.
     #[must_use]
     pub fn reply<M: Message>(reply: M::Reply, schema: u16) -> Self {
         Self::Typed(Box::new(ReplyBody::<M> { reply, schema }))
     }
 
-    /// Takes the message out, with the schema it came in.
+    /// Extracts the message and the schema version it was sent in.
     ///
     /// # Errors
-    /// `UnknownSchema` if the bytes are of a schema or form that is not known here.
+    /// `UnknownSchema` if the version is unsupported or the bytes are malformed.
     pub fn into_message<M: Message>(self) -> Result<(M, u16), Fault> {
         match self {
             Self::Typed(body) => match body.into_any().downcast::<RequestBody<M>>() {
@@ -233,10 +233,10 @@ impl Payload {
         }
     }
 
-    /// Takes the reply out. A reply that cannot be read means that the work was done all the same.
+    /// Extracts the reply. Errors are marked as maybe done, since the handler has run.
     ///
     /// # Errors
-    /// `UnknownSchema` if the bytes are of a schema or form that is not known here.
+    /// `UnknownSchema` if the version is unsupported or the bytes are malformed.
     pub fn into_reply<M: Message>(self) -> Result<M::Reply, Fault> {
         let outcome = match self {
             Self::Typed(body) => match body.into_any().downcast::<ReplyBody<M>>() {
@@ -254,10 +254,10 @@ impl Payload {
         outcome.map_err(Fault::and_maybe_done)
     }
 
-    /// Writes it as bytes, in a schema not above `ceiling`.
+    /// Encodes the payload with a schema version of at most `ceiling`.
     ///
     /// # Errors
-    /// If it cannot be written, or not in so old a schema.
+    /// If it cannot be encoded or downgraded.
     pub fn encode(&self, ceiling: u16) -> Result<Encoded, CodecError> {
         match self {
             Self::Typed(body) => body.encode(ceiling),
@@ -266,7 +266,7 @@ impl Payload {
         }
     }
 
-    /// The present schema of its message; of bytes, the one that they are written in.
+    /// The current schema version of a typed payload, or the version of an encoded one.
     #[must_use]
     pub fn schema(&self) -> u16 {
         match self {
@@ -276,7 +276,7 @@ impl Payload {
         }
     }
 
-    /// The same payload once more; `None` for typed replies.
+    /// Returns a copy, or `None` for a typed reply.
     #[must_use]
     pub fn duplicate(&self) -> Option<Self> {
         match self {
@@ -288,10 +288,10 @@ impl Payload {
 }
 
 fn mismatch(method: &str) -> Fault {
-    Fault::internal("payload_mismatch", format!("the payload is not what {method} declares"))
+    Fault::internal("payload_mismatch", format!("payload type does not match method {method}"))
 }
 
 fn unreadable(method: &str, error: &CodecError) -> Fault {
     Fault::new(super::fault::FaultCode::UnknownSchema, "unreadable_body")
-        .with_message(format!("the body of {method} cannot be read: {error}"))
+        .with_message(format!("invalid body for {method}: {error}"))
 }

@@ -1,7 +1,9 @@
-//! Which messages a service's state handles, with the types taken away.
+//! The type-erased dispatch table of a service.
 //!
-//! Invariants: a row exists only for a message whose handler exists (the compiler checks it); opening a body, running
-//! the handler and wrapping its reply happen in one future, so nothing that input decides runs on an actor's thread.
+//! Invariants:
+//! - The compiler checks that every route has a handler.
+//! - Decoding, handling and wrapping the reply happen in one future, so no input-dependent work runs on an actor's
+//!   thread.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,17 +20,17 @@ use super::payload::Payload;
 pub(super) type Run<H> =
     Arc<dyn Fn(Arc<H>, Cx, Payload) -> BoxFuture<'static, Result<Payload, Fault>> + Send + Sync>;
 
-/// Whether a message may be run a second time.
+/// Whether a message is safe to run twice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Again {
-    /// It does no harm.
+pub(super) enum Rerun {
+    /// The handler is idempotent.
     Always,
-    /// Under the same key it is done once.
+    /// Only if the request has an idempotency key.
     UnderKey,
     Never,
 }
 
-impl Again {
+impl Rerun {
     const fn of<M: Message>() -> Self {
         match (M::REPEATABLE, M::ONCE) {
             (true, _) => Self::Always,
@@ -38,15 +40,15 @@ impl Again {
     }
 }
 
-/// What a service does with one message.
+/// The handler for one message type.
 pub(super) struct Route<H> {
     pub(super) name: &'static str,
-    pub(super) again: Again,
+    pub(super) again: Rerun,
     pub(super) together: bool,
     pub(super) run: Run<H>,
 }
 
-/// The table of messages that `H` handles, made by the `routes()` of [`rpcs!`](crate::rpcs) tables.
+/// The dispatch table for state `H`, built by the `routes()` function that [`rpcs!`](crate::rpcs) generates.
 pub struct Routes<H> {
     service: &'static str,
     rows: BTreeMap<&'static str, Route<H>>,
@@ -65,13 +67,13 @@ impl<H> Default for Routes<H> {
 }
 
 impl<H> Routes<H> {
-    /// A table without rows.
+    /// Creates an empty table.
     #[must_use]
     pub const fn new() -> Self {
         Self { service: "", rows: BTreeMap::new() }
     }
 
-    /// Adds all rows of another table. Names are unique within a service, which `tests/wire_shapes.rs` checks.
+    /// Merges another table into this one. `tests/wire_shapes.rs` checks that names are unique within a service.
     #[must_use]
     pub fn and(mut self, other: Self) -> Self {
         self.rows.extend(other.rows);
@@ -79,19 +81,18 @@ impl<H> Routes<H> {
         self
     }
 
-    /// The name of the service that the messages belong to; empty without rows.
+    /// The service name, or an empty string if the table is empty.
     #[must_use]
     pub const fn service(&self) -> &'static str {
         self.service
     }
 
-    /// The names of the messages.
+    /// The wire names of the messages.
     pub fn names(&self) -> impl Iterator<Item = &'static str> {
         self.rows.keys().copied()
     }
 
-    /// Whether each message may be run twice.
-    pub(super) fn again(&self) -> BTreeMap<&'static str, Again> {
+    pub(super) fn again(&self) -> BTreeMap<&'static str, Rerun> {
         self.rows.values().map(|route| (route.name, route.again)).collect()
     }
 
@@ -99,16 +100,16 @@ impl<H> Routes<H> {
         self.rows.get(name)
     }
 
-    /// Adds a row by hand, for state that is no [`Handle`].
+    /// Adds a route directly, for state that does not implement [`Handle`].
     pub(super) fn insert<M: Message>(&mut self, run: Run<H>) {
         self.service = M::To::NAME;
         self.rows
-            .insert(M::NAME, Route { name: M::NAME, again: Again::of::<M>(), together: M::TOGETHER, run });
+            .insert(M::NAME, Route { name: M::NAME, again: Rerun::of::<M>(), together: M::TOGETHER, run });
     }
 }
 
 impl<H: Send + Sync + 'static> Routes<H> {
-    /// Adds the row of `M`.
+    /// Adds the route for `M`.
     #[must_use]
     pub fn route<M: Message>(mut self) -> Self
     where

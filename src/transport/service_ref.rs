@@ -1,7 +1,8 @@
-//! All that a caller ever holds of a service.
+//! The client handle for a service.
 //!
-//! Invariants: resolves its service by name on each send; may be used from any thread and in circles; every call
-//! resolves by its deadline, to a reply or a [`Fault`], once.
+//! Invariants:
+//! - The service is resolved by name on every send, so references can be cyclic and used from any thread.
+//! - Every call resolves once, by its deadline, to a reply or a [`Fault`].
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -19,7 +20,7 @@ use super::layers::retry::RetryPolicy;
 use super::message::{Message, Service};
 use super::payload::{Parcel, Payload, Want};
 
-/// A caller's reference to the service `S`; cheap to clone.
+/// A client for service `S`. Cheap to clone.
 pub struct ServiceRef<S> {
     transport: Arc<dyn Transport>,
     instance: Option<InstanceId>,
@@ -47,20 +48,20 @@ impl<S: Service> fmt::Debug for ServiceRef<S> {
 }
 
 impl<S: Service> ServiceRef<S> {
-    /// A reference to whatever instances of `S` are on `transport` when something is sent.
+    /// Creates a client that sends to any instance of `S` on `transport`.
     #[must_use]
     pub fn new(transport: Arc<dyn Transport>) -> Self {
         let keys = Arc::default();
         Self { transport, instance: None, retry: RetryPolicy::BRIEF, keys, service: PhantomData }
     }
 
-    /// A reference to one instance only.
+    /// Returns a client that sends only to `instance`.
     #[must_use]
     pub fn at(&self, instance: InstanceId) -> Self {
         Self { instance: Some(instance), ..self.clone() }
     }
 
-    /// The same reference with another persistence.
+    /// Returns a client with a different retry policy.
     #[must_use]
     pub fn retrying(&self, retry: RetryPolicy) -> Self {
         Self { retry, ..self.clone() }
@@ -69,24 +70,24 @@ impl<S: Service> ServiceRef<S> {
     /// Sends `message` to one instance and waits for its reply. Dropping the future does not cancel the work.
     ///
     /// # Errors
-    /// The handler's fault, or that of the transport: `Timeout`, `Unreachable`, `Overloaded`, `Unavailable`.
+    /// The handler's fault or a transport fault: `Timeout`, `Unreachable`, `Overloaded` or `Unavailable`.
     pub async fn call<M: Message<To = S>>(&self, cx: &Cx, message: M) -> Result<M::Reply, Fault> {
         let reply = self.send(cx, Want::Reply, self.one(), message).await?;
         reply.into_reply::<M>()
     }
 
-    /// Hands `message` to one instance. A nudge: it is accepted, not done, and may be lost in a crash.
+    /// Sends `message` to one instance and returns once it is accepted. It may be lost in a crash.
     ///
     /// # Errors
-    /// That of the transport, if nobody accepted it.
+    /// A transport fault, if the message was not accepted.
     pub async fn cast<M: Message<To = S, Reply = ()>>(&self, cx: &Cx, message: M) -> Result<(), Fault> {
         self.send(cx, Want::Acceptance, self.one(), message).await.map(drop)
     }
 
-    /// Hands `message` to every live instance, to each at most once. Reaching nobody is no failure.
+    /// Sends `message` to every live instance, at most once each. Succeeds if there are no instances.
     ///
     /// # Errors
-    /// That of the transport, if no instance accepted it although some are there.
+    /// A transport fault, if instances exist but none accepted the message.
     pub async fn fanout<M: Message<To = S, Reply = ()>>(&self, cx: &Cx, message: M) -> Result<(), Fault> {
         let parcel = Parcel::new(cx.nested(), Want::Acceptance, message);
         let sent = self.transport.send(Address::All(S::NAME), parcel);
@@ -106,17 +107,17 @@ impl<S: Service> ServiceRef<S> {
         let mut parcel = Parcel::new(nested, want, message);
         let mut maybe_done = false;
         for attempt in 1.. {
-            let spare = if self.retry.can_retry() { parcel.duplicate() } else { None };
+            let copy = if self.retry.can_retry() { parcel.duplicate() } else { None };
             let fault = match deadline::until(cx, self.transport.send(to, parcel)).await {
                 Ok(reply) => return Ok(reply),
-                // That a later attempt was not begun says nothing of the first.
+                // Even if this attempt was not started, an earlier one may have taken effect.
                 Err(fault) if maybe_done && fault.code.is_silence() => fault.and_maybe_done(),
                 Err(fault) => fault,
             };
             maybe_done = fault.maybe_done;
             let pause = self.retry.pause(attempt, &fault, may_repeat, cx.remaining(), rng::random());
-            let (Some(again), Some(pause)) = (spare, pause) else { return Err(fault) };
-            tracing::debug!(service = S::NAME, method = M::NAME, %fault, ?pause, "trying again");
+            let (Some(again), Some(pause)) = (copy, pause) else { return Err(fault) };
+            tracing::debug!(service = S::NAME, method = M::NAME, %fault, ?pause, "retrying call");
             tokio::time::sleep(pause).await;
             parcel = again;
         }
@@ -137,23 +138,23 @@ mod tests {
     use crate::transport::{Endpoint, Inbox, Serving};
 
     #[derive(Debug)]
-    struct Looks;
+    struct Reader;
 
-    impl Service for Looks {
-        const NAME: &'static str = "looks";
+    impl Service for Reader {
+        const NAME: &'static str = "reader";
     }
 
     #[derive(Debug, Clone, Serialize, Deserialize)]
-    struct Look;
+    struct Read;
 
-    impl Message for Look {
-        type To = Looks;
+    impl Message for Read {
+        type To = Reader;
         type Reply = ();
-        const NAME: &'static str = "look";
+        const NAME: &'static str = "read";
         const REPEATABLE: bool = true;
     }
 
-    /// Fails in these ways, the last first.
+    /// A transport that returns these faults in reverse order.
     #[derive(Debug)]
     struct Failing(Mutex<Vec<Fault>>);
 
@@ -164,20 +165,20 @@ mod tests {
         }
 
         fn serve(&self, _: Endpoint, _: Inbox) -> BoxFuture<'_, Result<Serving, Fault>> {
-            async { Err(Fault::unreachable("looks")) }.boxed()
+            async { Err(Fault::unreachable("reader")) }.boxed()
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_may_be_done_stays_so_if_a_later_attempt_reaches_nobody() {
+    async fn maybe_done_survives_unreachable_retry() {
         let lost = Fault::unavailable("connection_lost", "").and_maybe_done();
         let outcome = async |last: Fault| {
             let faults = Mutex::new(vec![last, lost.clone()]);
-            let looks: ServiceRef<Looks> = ServiceRef::new(Arc::new(Failing(faults)));
-            looks.call(&Cx::system(Duration::from_secs(60)), Look).await
+            let reader: ServiceRef<Reader> = ServiceRef::new(Arc::new(Failing(faults)));
+            reader.call(&Cx::system(Duration::from_secs(60)), Read).await
         };
-        let nobody = Fault::unreachable("looks");
-        assert_eq!(outcome(nobody.clone()).await, Err(nobody.and_maybe_done()));
+        let no_instance = Fault::unreachable("reader");
+        assert_eq!(outcome(no_instance.clone()).await, Err(no_instance.and_maybe_done()));
         let answer = Fault::not_found("zone_not_found", "");
         assert_eq!(outcome(answer.clone()).await, Err(answer));
     }

@@ -1,7 +1,6 @@
-//! A mounted instance, as its owner holds it.
+//! The owner's handle for a mounted instance.
 //!
-//! Invariants: dropping it takes the instance off the transport and closes it at once; draining first lets what was
-//! accepted finish.
+//! Invariants: dropping it unmounts and closes the instance immediately. Draining lets accepted messages finish first.
 
 use std::fmt;
 
@@ -11,11 +10,11 @@ use tokio::time::Instant;
 use super::address::Endpoint;
 use super::inbox::{Drained, Inbox};
 
-/// Takes an instance off its transport. What can be done at once is done by the call, the rest by the future.
+/// Unmounts an instance. The call does the synchronous part, and the returned future does the rest.
 pub type Leave = Box<dyn FnOnce() -> BoxFuture<'static, ()> + Send>;
 
 /// A mounted instance.
-#[must_use = "dropping it takes the instance off the transport"]
+#[must_use = "dropping it unmounts the instance"]
 pub struct Serving {
     at: Endpoint,
     inbox: Inbox,
@@ -29,35 +28,35 @@ impl fmt::Debug for Serving {
 }
 
 impl Serving {
-    /// For transports: the instance at `at`, with the way off.
+    /// Creates the handle for the instance at `at`. For use by transport implementations.
     pub fn new(at: Endpoint, inbox: Inbox, leave: Leave) -> Self {
         Self { at, inbox, leave: Some(leave) }
     }
 
-    /// Where it is mounted.
+    /// The instance's endpoint.
     #[must_use]
     pub const fn endpoint(&self) -> Endpoint {
         self.at
     }
 
-    /// The way into it.
+    /// The instance's inbox.
     #[must_use]
     pub const fn inbox(&self) -> &Inbox {
         &self.inbox
     }
 
-    /// For transports made of others: the way off, and nothing else happens.
+    /// Extracts the unmount function without closing the instance, for composite transports.
     pub(super) fn into_leave(mut self) -> Option<Leave> {
         self.leave.take()
     }
 
-    /// Takes it off the transport, lets what was accepted finish until `deadline`, then closes it.
+    /// Unmounts the instance, waits until `deadline` for accepted messages to finish, and then closes it.
     pub async fn drain(mut self, deadline: Instant) -> Drained {
         let inbox = self.inbox.clone();
         if let Some(leave) = self.leave.take() {
-            // A transport that cannot say goodbye in time is left without.
+            // Continue even if the transport cannot unmount gracefully in time.
             if tokio::time::timeout_at(deadline, leave()).await.is_err() {
-                tracing::warn!(service = self.at.service, "leaving the transport took too long");
+                tracing::warn!(service = self.at.service, "timed out unmounting from the transport");
             }
         }
         inbox.drain(deadline).await
@@ -66,9 +65,9 @@ impl Serving {
 
 impl Drop for Serving {
     fn drop(&mut self) {
-        // Whoever took the way off answers for the rest, too.
+        // If `leave` was taken, its new owner is responsible for closing.
         if let Some(leave) = self.leave.take() {
-            // The part that can be done without waiting is done by the call itself.
+            // The call itself does the synchronous part.
             drop(leave());
             self.inbox.close();
         }

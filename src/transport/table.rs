@@ -1,23 +1,24 @@
-//! `rpcs!`: the table that declares a service's messages and reads like an interface definition.
+//! The `rpcs!` macro, which declares a service's messages as a table.
 //!
-//! A row is `"wire_name" Struct => Reply` and options: `repeatable` and `once` (see [`Message::REPEATABLE`](super::Message) and
-//! [`Message::ONCE`](super::Message)),
-//! `key = field` (the lane), `together` ([`Message::TOGETHER`](super::Message)), `key_with = function`, `schema = N`, `older = Type` (a [`super::Older`] for schemas before N).
+//! Each row is `"wire_name" Struct => Reply`, followed by any of these options:
+//! - `repeatable`, `once`, `together`: set the constants of the same name in [`Message`].
+//! - `key = field` or `key_with = function`: the lane key.
+//! - `schema = N`, and `older = Type` for a [`super::Older`] that converts earlier versions.
 //!
-//! A table yields, in the module it stands in: the [`super::Message`] impls; `Handlers`, the bound over a handler of
-//! every row; `routes::<H>()`; and `describe`, which shows every row to a [`Visit`].
+//! The macro generates the [`Message`] impls, a `Handlers` trait that requires a handler for every row,
+//! `routes::<H>()`, and `describe`, which passes every row to a [`Visit`].
 //!
 //! Invariants: a row without a struct, a handler without a row and a mounted row without a handler do not compile.
 
 use super::message::Message;
 
-/// Sees every message of a table, with its type.
+/// A visitor over the message types of a table.
 pub trait Visit {
-    /// One row.
+    /// Called once per row.
     fn message<M: Message>(&mut self);
 }
 
-/// Declares the messages of one service; see the [module](crate::transport::table).
+/// Declares the messages of a service. See the [module documentation](crate::transport::table).
 #[macro_export]
 macro_rules! rpcs {
     (
@@ -33,18 +34,18 @@ macro_rules! rpcs {
             }
         )+
 
-        /// A handler for every row of this table.
+        /// Implemented by types that handle every message of this table.
         pub trait Handlers: Send + Sync + 'static $(+ $crate::transport::Handle<$message>)+ {}
 
         impl<H: Send + Sync + 'static $(+ $crate::transport::Handle<$message>)+> Handlers for H {}
 
-        /// The rows of this table, to be mounted.
+        /// Builds the dispatch table for `H`.
         #[must_use]
         pub fn routes<H: Handlers>() -> $crate::transport::Routes<H> {
             $crate::transport::Routes::new()$(.route::<$message>())+
         }
 
-        /// Shows every row of this table.
+        /// Passes every message type of this table to `visit`.
         pub fn describe<V: $crate::transport::Visit>(visit: &mut V) {
             $(visit.message::<$message>();)+
         }

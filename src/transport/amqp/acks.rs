@@ -1,8 +1,10 @@
-//! What a consumer has done and its broker has not heard of yet: answers on their way, and acknowledgements after them.
+//! Tracks replies that are being written and acknowledges their deliveries in batches.
 //!
-//! Invariants: a delivery is acknowledged once, and after its answer was written to the connection: several at a time where
-//! all before them are acknowledged, each by itself elsewhere. That happens when a part of the prefetch is used up by them,
-//! or a moment later; at the end everything is waited for.
+//! Invariants:
+//! - A delivery is acknowledged once, and only after its reply has been written to the connection.
+//! - A multiple-ack is used only if all earlier deliveries are settled. Other deliveries are acknowledged individually.
+//! - Acks are sent when pending replies use a quarter of the prefetch, or after a short delay. Shutdown awaits them
+//!   all.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::pin::pin;
@@ -16,75 +18,77 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-/// The pause before what was written is looked for, if nobody came by.
-const PAUSE: Duration = Duration::from_millis(2);
-/// After so many pauses without anything to tell it is waited for.
-const QUIET: u32 = 10;
-/// This part of the prefetch may wait to be acknowledged.
-const PART: usize = 4;
+/// Interval between checks for completed writes.
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
+/// Consecutive empty polls before the background task sleeps until notified.
+const IDLE_POLLS: u32 = 10;
+/// Up to `prefetch / PREFETCH_DIVISOR` deliveries may await their ack.
+const PREFETCH_DIVISOR: usize = 4;
 
-/// An answer being written to the connection.
+/// A reply that is being written to the connection.
 pub(super) type Writing = BoxFuture<'static, lapin::Result<PublisherConfirm>>;
 
-/// What is not settled yet on one channel.
+/// The unsettled deliveries of one channel.
 #[derive(Debug)]
-pub(super) struct Settling {
+pub(super) struct AckTracker {
     channel: Channel,
-    /// How many answers may wait.
-    enough: usize,
-    answers: Mutex<Answers>,
-    /// Held while the broker is told, so that no acknowledgement of several follows one of a part of them.
-    told: Mutex<Told>,
+    /// The number of pending replies that triggers a flush.
+    flush_at: usize,
+    replies: Mutex<PendingReplies>,
+    /// Held while sending acks, so that a multiple-ack cannot be reordered with an ack that it covers.
+    settled: Mutex<SettledTags>,
     due: Notify,
     broken: CancellationToken,
 }
 
-struct Answers {
-    /// In the order in which they are written, each with the deliveries to be acknowledged then.
+struct PendingReplies {
+    /// Pending writes in order, each with the delivery tags to acknowledge afterwards.
     waiting: VecDeque<(Writing, Vec<u64>)>,
-    /// Answers need not be waited for by whoever gave them.
-    at_leisure: bool,
-    /// [`Settling::keep`] waits until there is something.
+    /// Writes may be left to the background task instead of being awaited by the handler.
+    deferring: bool,
+    /// [`AckTracker::run`] is asleep and must be notified.
     idle: bool,
 }
 
-impl std::fmt::Debug for Answers {
+impl std::fmt::Debug for PendingReplies {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Answers").field("waiting", &self.waiting.len()).finish_non_exhaustive()
+        f.debug_struct("PendingReplies").field("waiting", &self.waiting.len()).finish_non_exhaustive()
     }
 }
 
-impl Settling {
-    /// For the deliveries of `channel`, of which there are `permits` at a time. Cancels `broken` when something could not
-    /// be told.
+impl AckTracker {
+    /// Creates a tracker for a channel with a prefetch of `permits`. Cancels `broken` if a write or ack fails.
     pub(super) fn new(channel: &Channel, permits: usize, broken: CancellationToken) -> Self {
-        let enough = permits / PART;
+        let flush_at = permits / PREFETCH_DIVISOR;
         Self {
             channel: channel.clone(),
-            enough,
-            answers: Mutex::new(Answers { waiting: VecDeque::new(), at_leisure: enough > 1, idle: true }),
-            told: Mutex::default(),
+            flush_at,
+            replies: Mutex::new(PendingReplies {
+                waiting: VecDeque::new(),
+                deferring: flush_at > 1,
+                idle: true,
+            }),
+            settled: Mutex::default(),
             due: Notify::new(),
             broken,
         }
     }
 
-    /// Acknowledges deliveries.
     pub(super) fn acknowledge(&self, tags: &[u64]) {
-        self.tell(&mut self.told.lock(), tags);
+        self.send_acks(&mut self.settled.lock(), tags);
     }
 
-    /// Counts a delivery that was given back instead of being acknowledged, as the broker knows by now.
-    pub(super) fn given_back(&self, tag: u64) {
-        self.told.lock().also(tag);
+    /// Marks a delivery as settled after it has been nacked and requeued.
+    pub(super) fn mark_requeued(&self, tag: u64) {
+        self.settled.lock().insert_tag(tag);
     }
 
-    /// Begins to write a message with answers, and sees to the acknowledgements that follow it.
+    /// Starts writing a reply, and acknowledges `tags` once it is written.
     pub(super) async fn answer(&self, mut writing: Writing, tags: Vec<u64>) -> lapin::Result<()> {
         let written = (&mut writing).now_or_never();
         let tags = match written {
             Some(written) => written.map(|_| tags)?,
-            None => match self.leave(writing, tags) {
+            None => match self.defer(writing, tags) {
                 Some((writing, tags)) => writing.await.map(|_| tags)?,
                 None => return Ok(()),
             },
@@ -93,46 +97,46 @@ impl Settling {
         Ok(())
     }
 
-    /// Leaves an answer to [`Settling::keep`], unless nobody does that.
-    fn leave(&self, writing: Writing, tags: Vec<u64>) -> Option<(Writing, Vec<u64>)> {
-        let (enough, first) = {
-            let mut answers = self.answers.lock();
-            if !answers.at_leisure {
+    /// Hands a write to [`AckTracker::run`]. Returns it if the caller must await it instead.
+    fn defer(&self, writing: Writing, tags: Vec<u64>) -> Option<(Writing, Vec<u64>)> {
+        let (is_full, first) = {
+            let mut replies = self.replies.lock();
+            if !replies.deferring {
                 return Some((writing, tags));
             }
-            answers.waiting.push_back((writing, tags));
-            (answers.waiting.len() >= self.enough, std::mem::take(&mut answers.idle))
+            replies.waiting.push_back((writing, tags));
+            (replies.waiting.len() >= self.flush_at, std::mem::take(&mut replies.idle))
         };
         if first {
             self.due.notify_one();
         }
-        // Somebody else who tells does it for all.
-        if enough && let Some(mut told) = self.told.try_lock() {
-            self.look(&mut told);
+        // If the lock is taken, skip the flush. The holder or the background task will do it.
+        if is_full && let Some(mut settled) = self.settled.try_lock() {
+            self.flush(&mut settled);
         }
         None
     }
 
-    /// Tells what was written after the last one that came by. Never ends.
-    pub(super) async fn keep(&self) {
+    /// Background task that acknowledges completed writes. Never returns.
+    pub(super) async fn run(&self) {
         loop {
             self.due.notified().await;
-            let mut quiet = 0;
-            while quiet < QUIET {
-                tokio::time::sleep(PAUSE).await;
-                self.look(&mut self.told.lock());
-                let mut answers = self.answers.lock();
-                quiet = if answers.waiting.is_empty() { quiet + 1 } else { 0 };
-                answers.idle = quiet == QUIET;
+            let mut empty_polls = 0;
+            while empty_polls < IDLE_POLLS {
+                tokio::time::sleep(POLL_INTERVAL).await;
+                self.flush(&mut self.settled.lock());
+                let mut replies = self.replies.lock();
+                empty_polls = if replies.waiting.is_empty() { empty_polls + 1 } else { 0 };
+                replies.idle = empty_polls == IDLE_POLLS;
             }
         }
     }
 
-    /// From here on everybody waits for his own answer; waits for those that nobody waits for.
+    /// Stops deferring writes and waits for those already deferred.
     pub(super) async fn finish(&self) {
-        self.answers.lock().at_leisure = false;
+        self.replies.lock().deferring = false;
         loop {
-            let Some((writing, tags)) = self.answers.lock().waiting.pop_front() else { return };
+            let Some((writing, tags)) = self.replies.lock().waiting.pop_front() else { return };
             match writing.await {
                 Ok(_) => self.acknowledge(&tags),
                 Err(_) => return self.broken.cancel(),
@@ -140,11 +144,11 @@ impl Settling {
         }
     }
 
-    /// Acknowledges whatever was written meanwhile.
-    fn look(&self, told: &mut Told) {
+    /// Acknowledges the deliveries whose replies have been written.
+    fn flush(&self, settled: &mut SettledTags) {
         let mut tags = Vec::new();
         {
-            let waiting = &mut self.answers.lock().waiting;
+            let waiting = &mut self.replies.lock().waiting;
             while let Some((writing, written)) = waiting.front_mut() {
                 match writing.now_or_never() {
                     None => break,
@@ -159,46 +163,46 @@ impl Settling {
             }
         }
         if !tags.is_empty() {
-            self.tell(told, &tags);
+            self.send_acks(settled, &tags);
         }
     }
 
-    fn tell(&self, told: &mut Told, tags: &[u64]) {
-        let (several, single) = told.also_all(tags);
+    fn send_acks(&self, settled: &mut SettledTags, tags: &[u64]) {
+        let (several, single) = settled.insert_tags(tags);
         let several = several.map(|tag| (tag, true));
         for (tag, multiple) in several.into_iter().chain(single.into_iter().map(|tag| (tag, false))) {
-            let telling = pin!(self.channel.basic_ack(tag, BasicAckOptions { multiple }));
-            // It is on its way now; what becomes of it shows on the channel.
-            if let Some(Err(_)) = telling.now_or_never() {
+            let ack = pin!(self.channel.basic_ack(tag, BasicAckOptions { multiple }));
+            // The first poll queues the ack. A later failure surfaces on the channel.
+            if let Some(Err(_)) = ack.now_or_never() {
                 self.broken.cancel();
             }
         }
     }
 }
 
-/// Which deliveries of a channel are settled. They are numbered from one.
+/// The settled delivery tags of a channel. Tags start at 1.
 #[derive(Debug, Default)]
-struct Told {
-    /// All up to this one are.
+struct SettledTags {
+    /// All tags up to and including this one are settled.
     up_to: u64,
-    /// So are these.
+    /// Settled tags after the first gap.
     beyond: BTreeSet<u64>,
 }
 
-impl Told {
-    fn also(&mut self, tag: u64) {
+impl SettledTags {
+    fn insert_tag(&mut self, tag: u64) {
         self.beyond.insert(tag);
         while self.beyond.remove(&(self.up_to + 1)) {
             self.up_to += 1;
         }
     }
 
-    /// What to acknowledge for these: one delivery with all before it, and some by themselves.
-    fn also_all(&mut self, tags: &[u64]) -> (Option<u64>, Vec<u64>) {
+    /// Marks `tags` as settled. Returns the tag for a multiple-ack, if any, and the tags to acknowledge individually.
+    fn insert_tags(&mut self, tags: &[u64]) -> (Option<u64>, Vec<u64>) {
         for tag in tags {
-            self.also(*tag);
+            self.insert_tag(*tag);
         }
-        // The broker must know the delivery that is named: it is one of the new ones.
+        // A multiple-ack must name a delivery that is still outstanding, so use one of the new tags.
         let several = tags.iter().copied().filter(|tag| *tag <= self.up_to).max();
         (several, tags.iter().copied().filter(|tag| *tag > self.up_to).collect())
     }
@@ -209,14 +213,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn several_are_acknowledged_together_only_if_nothing_before_them_is_missing() {
-        let mut told = Told::default();
-        assert_eq!(told.also_all(&[1]), (Some(1), vec![]));
-        assert_eq!(told.also_all(&[3, 5]), (None, vec![3, 5]));
-        assert_eq!(told.also_all(&[6, 2]), (Some(2), vec![6]));
-        assert_eq!(told.also_all(&[7, 4, 9]), (Some(7), vec![9]));
-        told.also(8);
-        assert_eq!(told.also_all(&[10, 11, 12]), (Some(12), vec![]));
-        assert!(told.beyond.is_empty());
+    fn multiple_ack_requires_no_earlier_gap() {
+        let mut settled = SettledTags::default();
+        assert_eq!(settled.insert_tags(&[1]), (Some(1), vec![]));
+        assert_eq!(settled.insert_tags(&[3, 5]), (None, vec![3, 5]));
+        assert_eq!(settled.insert_tags(&[6, 2]), (Some(2), vec![6]));
+        assert_eq!(settled.insert_tags(&[7, 4, 9]), (Some(7), vec![9]));
+        settled.insert_tag(8);
+        assert_eq!(settled.insert_tags(&[10, 11, 12]), (Some(12), vec![]));
+        assert!(settled.beyond.is_empty());
     }
 }

@@ -1,13 +1,15 @@
-//! How long a message was on its way, though nobody's clocks are compared.
+//! Estimates how long a message was in transit, without synchronized clocks.
 //!
-//! A sender stamps what it sends with the time of a clock of its own. The difference between that and the time of arrival is
-//! the time on the way and a constant that nobody knows; but the quickest message of late was hardly on its way at all, so
-//! what others took longer than that is their age. A broker that takes nothing, a connection on which nothing moves, and a
-//! queue make messages old; the time that their callers left them is over earlier by as much.
+//! Each sender stamps messages with its own monotonic clock. Arrival time minus stamp is the transit time plus an
+//! unknown offset. The fastest recent message had almost no transit time, so it approximates the offset, and the excess
+//! over it is a message's age. Time lost to a blocked broker, a stalled connection or a queue is then deducted from the
+//! deadline.
 //!
-//! Invariants: a message of a sender that is not known yet has no age; a clock that stood still (a virtual machine that was
-//! suspended) costs no more than [`DOUBT`]: whose messages are all old for longer than that is learnt anew. What is
-//! remembered is bounded.
+//! Invariants:
+//! - The first message from an unknown sender has age zero.
+//! - If all messages from a sender look old for [`RECALIBRATE_AFTER`], as after a VM suspend, its offset is measured
+//!   again.
+//! - The number of tracked senders is bounded.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -18,16 +20,16 @@ use tokio::time::Instant;
 
 use super::topology::name;
 
-/// The quickest message is looked for in this time, and in as much before it.
-const SPAN: Duration = Duration::from_secs(600);
-/// As long as this all messages of a sender may be old. What was held up comes in one go, and young ones follow it.
-const DOUBT: Duration = Duration::from_secs(3);
-/// Up to this an age is no reason for doubt, milliseconds.
-const YOUNG: i64 = 500;
-/// How many senders are remembered.
-const SENDERS: usize = 4096;
+/// The minimum offset is taken over the current and the previous window of this length.
+const WINDOW: Duration = Duration::from_secs(600);
+/// How long all messages from a sender may look old. A real backlog arrives in a burst and is followed by fresh
+/// messages.
+const RECALIBRATE_AFTER: Duration = Duration::from_secs(3);
+/// Messages up to this age count as fresh.
+const FRESH_MS: i64 = 500;
+const MAX_SENDERS: usize = 4096;
 
-/// The clock that one sender stamps with.
+/// A sender's clock.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Stamper {
     sender: u64,
@@ -39,35 +41,35 @@ impl Stamper {
         Self { sender: rand::random(), start: Instant::now() }
     }
 
-    /// The stamp of a message that is written now.
+    /// Returns the stamp for a message written now.
     pub(super) fn stamp(&self) -> ShortString {
         name(format!("{:x}.{}", self.sender, self.start.elapsed().as_millis()))
     }
 }
 
-/// What is known of senders' clocks.
+/// Estimated clock offsets of all senders.
 #[derive(Debug)]
-pub(super) struct Ages {
+pub(super) struct AgeEstimator {
     start: Instant,
-    senders: Mutex<HashMap<u64, Quickest>>,
+    senders: Mutex<HashMap<u64, MinOffset>>,
 }
 
-/// The least differences between arrival and stamp, in milliseconds.
+/// The minimum of arrival time minus stamp in each window, in milliseconds.
 #[derive(Debug)]
-struct Quickest {
+struct MinOffset {
     since: Instant,
-    lately: i64,
-    before: i64,
-    /// Since then all were old.
-    doubt: Option<Instant>,
+    current: i64,
+    previous: i64,
+    /// The time since which all messages have looked old.
+    old_since: Option<Instant>,
 }
 
-impl Ages {
+impl AgeEstimator {
     pub(super) fn new() -> Self {
         Self { start: Instant::now(), senders: Mutex::default() }
     }
 
-    /// The age of a message with this stamp that arrives now.
+    /// Returns the age of a message with this stamp that has just arrived.
     pub(super) fn of(&self, stamp: Option<&str>) -> Duration {
         let read = |stamp: &str| {
             let (sender, sent) = stamp.split_once('.')?;
@@ -76,32 +78,32 @@ impl Ages {
         let Some((sender, sent)) = stamp.and_then(read) else { return Duration::ZERO };
         let now = Instant::now();
         let arrived = i64::try_from(now.duration_since(self.start).as_millis()).unwrap_or(i64::MAX);
-        let took = arrived.saturating_sub(sent);
+        let offset = arrived.saturating_sub(sent);
         let mut senders = self.senders.lock();
-        if senders.len() >= SENDERS && !senders.contains_key(&sender) {
+        if senders.len() >= MAX_SENDERS && !senders.contains_key(&sender) {
             senders.clear();
         }
-        let quickest = senders.entry(sender).or_insert(Quickest::starting(now, took));
-        u64::try_from(quickest.age(now, took)).map_or(Duration::ZERO, Duration::from_millis)
+        let min_offset = senders.entry(sender).or_insert(MinOffset::starting(now, offset));
+        u64::try_from(min_offset.age(now, offset)).map_or(Duration::ZERO, Duration::from_millis)
     }
 }
 
-impl Quickest {
-    const fn starting(since: Instant, took: i64) -> Self {
-        Self { since, lately: took, before: took, doubt: None }
+impl MinOffset {
+    const fn starting(since: Instant, offset: i64) -> Self {
+        Self { since, current: offset, previous: offset, old_since: None }
     }
 
-    fn age(&mut self, now: Instant, took: i64) -> i64 {
-        if now >= self.since + SPAN {
-            let before = if now < self.since + SPAN * 2 { self.lately } else { took };
-            *self = Self { since: now, lately: took, before, doubt: self.doubt };
+    fn age(&mut self, now: Instant, offset: i64) -> i64 {
+        if now >= self.since + WINDOW {
+            let previous = if now < self.since + WINDOW * 2 { self.current } else { offset };
+            *self = Self { since: now, current: offset, previous, old_since: self.old_since };
         }
-        self.lately = self.lately.min(took);
-        let age = took.saturating_sub(self.lately.min(self.before));
-        if age <= YOUNG {
-            self.doubt = None;
-        } else if now >= *self.doubt.get_or_insert(now) + DOUBT {
-            *self = Self::starting(now, took);
+        self.current = self.current.min(offset);
+        let age = offset.saturating_sub(self.current.min(self.previous));
+        if age <= FRESH_MS {
+            self.old_since = None;
+        } else if now >= *self.old_since.get_or_insert(now) + RECALIBRATE_AFTER {
+            *self = Self::starting(now, offset);
             return 0;
         }
         age
@@ -117,14 +119,14 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_was_held_up_is_old_and_what_follows_is_not() {
+    async fn only_delayed_messages_have_age() {
         let sender = Stamper::new();
         later(70_000).await;
-        let ages = Ages::new();
+        let ages = AgeEstimator::new();
         let age = |stamp: &ShortString| ages.of(Some(stamp.as_str())).as_millis();
         let (first, held) = (sender.stamp(), sender.stamp());
         later(30).await;
-        assert_eq!(age(&first), 0, "nobody knows the sender");
+        assert_eq!(age(&first), 0, "the sender is unknown");
         let second = sender.stamp();
         later(10).await;
         assert_eq!(age(&second), 0);
@@ -139,12 +141,12 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_clock_that_stood_still_is_learnt_anew() {
-        let (sender, ages) = (Stamper::new(), Ages::new());
+    async fn suspended_clock_is_recalibrated() {
+        let (sender, ages) = (Stamper::new(), AgeEstimator::new());
         let age = |stamp: &ShortString| ages.of(Some(stamp.as_str())).as_millis();
         assert_eq!(age(&sender.stamp()), 0);
         later(50_000).await;
-        // It is still asleep by that much.
+        // Simulate a sender whose clock was suspended for 40 s.
         let slept = Stamper { start: sender.start + Duration::from_secs(40), ..sender };
         let mut seen = Vec::new();
         for _ in 0..5 {
@@ -155,10 +157,10 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_quickest_of_long_ago_does_not_count() {
-        let (sender, ages) = (Stamper::new(), Ages::new());
+    async fn old_minimum_expires() {
+        let (sender, ages) = (Stamper::new(), AgeEstimator::new());
         assert_eq!(ages.of(Some(sender.stamp().as_str())), Duration::ZERO);
-        for (pause, expected) in [(SPAN, 400), (SPAN, 0), (SPAN * 2, 0)] {
+        for (pause, expected) in [(WINDOW, 400), (WINDOW, 0), (WINDOW * 2, 0)] {
             tokio::time::advance(pause).await;
             let drifted = Stamper { start: sender.start + Duration::from_millis(400), ..sender };
             assert_eq!(ages.of(Some(drifted.stamp().as_str())).as_millis(), expected);

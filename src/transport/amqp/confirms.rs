@@ -1,14 +1,15 @@
-//! Messages on their way to the broker, until it confirms them.
+//! Tracks published messages until the broker confirms them.
 //!
-//! A call is followed at leisure: its answer says all, so its confirm is looked at when the answer is there, and now and
-//! then before, for what the broker gave back or has no room for. A cast waits for its confirm.
+//! A cast waits for its confirm. A call only needs its reply, so its confirm is checked when the reply arrives, and
+//! polled periodically before that to detect returns and nacks.
 //!
-//! Invariants: messages are written one at a time, in the order in which they came: the client library numbers a message
-//! and queues it in two steps, and of two that are written at once each might get the other's confirm. Everything sent on
-//! the channel is here until its confirm was seen. What the broker gives
-//! back is told to the one who sent it, by its number: the client library puts a returned message into whichever confirm
-//! comes first of those that are confirmed at once. That one came no later than the sender's own, so nobody is told
-//! that his message arrived before every other confirm there is was looked at.
+//! Invariants:
+//! - Messages are written one at a time, in order. lapin numbers and enqueues a message in two steps, so concurrent
+//!   writes could swap their confirms.
+//! - Every message on the channel is tracked until its confirm has been seen.
+//! - A returned message is matched to its sender by number, because lapin attaches it to the first confirm of a
+//!   multiple-ack. That confirm resolves no later than the sender's own, so a cast is only reported as accepted after
+//!   all other confirms have been polled.
 
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::future::poll_fn;
@@ -24,44 +25,44 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 use tokio::time::Instant;
 
-use super::replies::Waiting;
+use super::replies::PendingRequests;
 use super::{error, properties};
 use crate::transport::payload::Want;
 
-/// The pause between two looks at the calls.
-const PAUSE: Duration = Duration::from_millis(2);
-/// After so many looks at nothing it is waited for.
-const QUIET: u32 = 10;
+/// Interval between polls of the calls' confirms.
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
+/// Consecutive empty polls before the background task sleeps until notified.
+const IDLE_POLLS: u32 = 10;
 
-/// A message that was sent.
+/// A message awaiting its confirm.
 pub(super) struct Sent {
-    /// Resolves to its confirm. It is written in its first poll.
+    /// Publishes on its first poll and resolves to the confirm.
     pub(super) way: BoxFuture<'static, lapin::Result<Confirmation>>,
     pub(super) want: Want,
     pub(super) mandatory: bool,
     pub(super) _room: OwnedSemaphorePermit,
 }
 
-/// What one channel has sent.
+/// The unconfirmed messages of one channel.
 #[derive(Debug)]
 pub(super) struct Confirms {
-    waiting: Arc<Waiting>,
+    waiting: Arc<PendingRequests>,
     state: Mutex<State>,
-    /// Held by the one who writes, for all.
-    pen: Mutex<()>,
+    /// Held by the task that is draining the outbox on behalf of all senders.
+    write_lock: Mutex<()>,
     due: Notify,
 }
 
 struct State {
-    /// What is to be written.
+    /// Messages not yet written.
     outbox: VecDeque<(u64, Sent)>,
-    /// The numbers of those, and of the one that is being written.
-    begun: BTreeSet<u64>,
+    /// The numbers of the messages in the outbox and of the one being written.
+    unwritten: BTreeSet<u64>,
     calls: HashMap<u64, Sent>,
     casts: HashMap<u64, Sent>,
-    /// Casts that were confirmed, and the last number that was begun then.
+    /// Confirmed casts, each with the highest number in `unwritten` at that time.
     arrived: Vec<(u64, u64)>,
-    /// [`Confirms::keep`] waits until there is something.
+    /// [`Confirms::run`] is asleep and must be notified.
     idle: bool,
 }
 
@@ -71,44 +72,44 @@ impl std::fmt::Debug for State {
     }
 }
 
-/// A message arrived, if nobody gets it back.
+/// A message that was accepted, unless another confirm carries its return.
 struct Arrived(u64);
 
 impl Confirms {
-    pub(super) fn new(waiting: Arc<Waiting>) -> Self {
+    pub(super) fn new(waiting: Arc<PendingRequests>) -> Self {
         let state = State {
             outbox: VecDeque::new(),
-            begun: BTreeSet::new(),
+            unwritten: BTreeSet::new(),
             calls: HashMap::new(),
             casts: HashMap::new(),
             arrived: Vec::new(),
             idle: true,
         };
-        Self { waiting, state: Mutex::new(state), pen: Mutex::new(()), due: Notify::new() }
+        Self { waiting, state: Mutex::new(state), write_lock: Mutex::new(()), due: Notify::new() }
     }
 
-    /// Sends a message.
+    /// Publishes a message.
     pub(super) fn begin(&self, number: u64, sent: Sent) {
         {
             let mut state = self.state.lock();
-            state.begun.insert(number);
+            state.unwritten.insert(number);
             state.outbox.push_back((number, sent));
         }
         let mut notify = false;
-        // Whoever has the pen looks once more when he has put it down.
-        while let Some(pen) = self.pen.try_lock() {
+        // The lock holder checks the outbox again after unlocking, so no message is left behind.
+        while let Some(write_lock) = self.write_lock.try_lock() {
             let mut next = self.state.lock().outbox.pop_front();
             while let Some((number, mut sent)) = next {
-                // Not under the lock: it wakes the thread that sends.
+                // Poll outside the state lock, because this wakes the I/O thread.
                 let confirm = (&mut sent.way).now_or_never();
                 let mut state = self.state.lock();
-                state.begun.remove(&number);
+                state.unwritten.remove(&number);
                 notify |= std::mem::take(&mut state.idle) || sent.want == Want::Acceptance;
                 match confirm {
-                    // Somebody else ran so long that the confirm is there already.
+                    // This thread was preempted for long enough that the confirm has already arrived.
                     Some(confirm) => {
-                        let last = state.begun.last().copied().unwrap_or_default();
-                        let arrived = self.see(number, &sent, confirm);
+                        let last = state.unwritten.last().copied().unwrap_or_default();
+                        let arrived = self.on_confirm(number, &sent, confirm);
                         state.arrived.extend(arrived.map(|Arrived(number)| (number, last)));
                     }
                     None if sent.want == Want::Acceptance => drop(state.casts.insert(number, sent)),
@@ -116,7 +117,7 @@ impl Confirms {
                 }
                 next = state.outbox.pop_front();
             }
-            drop(pen);
+            drop(write_lock);
             if self.state.lock().outbox.is_empty() {
                 break;
             }
@@ -126,25 +127,25 @@ impl Confirms {
         }
     }
 
-    /// The caller has its answer: its confirm is most likely there.
+    /// Checks a call's confirm after its reply has arrived, when it is most likely ready.
     pub(super) fn answered(&self, number: u64) {
         let mut state = self.state.lock();
         if let Some(mut sent) = state.calls.remove(&number) {
             match (&mut sent.way).now_or_never() {
-                Some(confirm) => drop(self.see(number, &sent, confirm)),
+                Some(confirm) => drop(self.on_confirm(number, &sent, confirm)),
                 None => drop(state.calls.insert(number, sent)),
             }
         }
     }
 
-    /// Tells senders what becomes of their messages. Never ends.
-    pub(super) async fn keep(&self) {
+    /// Background task that reports confirms to senders. Never returns.
+    pub(super) async fn run(&self) {
         loop {
             self.due.notified().await;
-            let (mut quiet, mut next) = (0, Instant::now() + PAUSE);
-            while quiet < QUIET {
+            let (mut empty_polls, mut next) = (0, Instant::now() + POLL_INTERVAL);
+            while empty_polls < IDLE_POLLS {
                 let mut casts = pin!(poll_fn(|cx| {
-                    self.look_at_casts(cx);
+                    self.poll_casts(cx);
                     Poll::<()>::Pending
                 }));
                 tokio::select! {
@@ -153,31 +154,31 @@ impl Confirms {
                     () = self.due.notified() => continue,
                     () = &mut casts => {}
                 }
-                next = Instant::now() + PAUSE;
+                next = Instant::now() + POLL_INTERVAL;
                 let mut state = self.state.lock();
-                self.look_at(&mut state.calls, &mut Context::from_waker(Waker::noop()));
-                let nothing = state.calls.is_empty() && state.casts.is_empty() && state.arrived.is_empty();
-                quiet = if nothing { quiet + 1 } else { 0 };
-                state.idle = quiet == QUIET;
+                self.poll_confirms(&mut state.calls, &mut Context::from_waker(Waker::noop()));
+                let is_idle = state.calls.is_empty() && state.casts.is_empty() && state.arrived.is_empty();
+                empty_polls = if is_idle { empty_polls + 1 } else { 0 };
+                state.idle = empty_polls == IDLE_POLLS;
             }
         }
     }
 
-    /// Tells the senders of casts what became of them.
-    fn look_at_casts(&self, cx: &mut Context<'_>) {
+    /// Polls the casts' confirms and reports the results.
+    fn poll_casts(&self, cx: &mut Context<'_>) {
         let mut guard = self.state.lock();
-        let State { calls, casts, begun, arrived, .. } = &mut *guard;
-        let last = begun.last().copied().unwrap_or_default();
-        arrived.extend(self.look_at(casts, cx).into_iter().map(|Arrived(number)| (number, last)));
-        // Whoever got a message back instead of its sender got it before: it is among what was begun by then.
-        let first = begun.first().copied().unwrap_or(u64::MAX);
+        let State { calls, casts, unwritten, arrived, .. } = &mut *guard;
+        let last = unwritten.last().copied().unwrap_or_default();
+        arrived.extend(self.poll_confirms(casts, cx).into_iter().map(|Arrived(number)| (number, last)));
+        // A misattributed return is on a message that was started earlier, so wait until those are written.
+        let first = unwritten.first().copied().unwrap_or(u64::MAX);
         let certain: Vec<u64> =
             arrived.extract_if(.., |(_, last)| *last < first).map(|(number, _)| number).collect();
         if certain.is_empty() {
             return;
         }
-        self.look_at(calls, &mut Context::from_waker(Waker::noop()));
-        let more = self.look_at(casts, cx);
+        self.poll_confirms(calls, &mut Context::from_waker(Waker::noop()));
+        let more = self.poll_confirms(casts, cx);
         arrived.extend(more.into_iter().map(|Arrived(number)| (number, last)));
         if !arrived.is_empty() {
             cx.waker().wake_by_ref();
@@ -187,11 +188,11 @@ impl Confirms {
         }
     }
 
-    fn look_at(&self, sent: &mut HashMap<u64, Sent>, cx: &mut Context<'_>) -> Vec<Arrived> {
+    fn poll_confirms(&self, sent: &mut HashMap<u64, Sent>, cx: &mut Context<'_>) -> Vec<Arrived> {
         let mut arrived = Vec::new();
         sent.retain(|number, sent| match sent.way.poll_unpin(cx) {
             Poll::Ready(confirm) => {
-                arrived.extend(self.see(*number, sent, confirm));
+                arrived.extend(self.on_confirm(*number, sent, confirm));
                 false
             }
             Poll::Pending => true,
@@ -199,9 +200,9 @@ impl Confirms {
         arrived
     }
 
-    /// Tells of everything but arrival.
-    fn see(&self, number: u64, sent: &Sent, confirm: lapin::Result<Confirmation>) -> Option<Arrived> {
-        let (taken, returned) = match confirm {
+    /// Handles a confirm. Reports failures and returns, and leaves acceptance to the caller.
+    fn on_confirm(&self, number: u64, sent: &Sent, confirm: lapin::Result<Confirmation>) -> Option<Arrived> {
+        let (acked, returned) = match confirm {
             Ok(Confirmation::Ack(returned)) => (true, returned),
             Ok(Confirmation::Nack(returned)) => (false, returned),
             Ok(Confirmation::NotRequested) => (true, None),
@@ -215,7 +216,7 @@ impl Confirms {
         {
             self.waiting.returned(sender);
         }
-        if taken || !sent.mandatory {
+        if acked || !sent.mandatory {
             return Some(Arrived(number));
         }
         self.waiting.refused(number);

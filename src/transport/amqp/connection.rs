@@ -1,7 +1,9 @@
-//! One connection to a broker, and the task that always has one or tries for one.
+//! The broker connection and the task that reconnects it.
 //!
-//! Invariants: a connection that fails in any part is given up as a whole, and everybody who waits on it is told at
-//! once; the next one starts from nothing, exchanges and queues included. Brokers are tried in turn with growing pauses.
+//! Invariants:
+//! - If any part of a connection fails, all of it is dropped and its pending requests fail immediately.
+//! - Each new connection declares exchanges and queues again.
+//! - Brokers are tried round-robin with exponential backoff.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,7 +21,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::publisher::Publisher;
-use super::replies::{self, Waiting};
+use super::replies::{self, PendingRequests};
 use super::topology::Topology;
 use super::{liveness, properties, tls};
 use crate::config::{AmqpConfig, BrokerUrl};
@@ -28,23 +30,21 @@ use crate::sync::backoff::Backoff;
 
 /// Delays between attempts, before jitter.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
-/// How long saying goodbye to a broker may take.
-const GOODBYE: Duration = Duration::from_secs(2);
-/// Why there is no connection to a broker that takes one and says nothing.
-const SILENT: &str = "no answer in time";
+/// Timeout for a graceful close.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The error for a broker that accepts the TCP connection but does not respond.
+const TIMEOUT_MESSAGE: &str = "timed out waiting for the broker";
 
-/// Whether there is a connection.
+/// The connection state.
 #[derive(Debug, Clone)]
 pub(super) enum Link {
-    /// The first attempt is under way.
+    /// The first attempt is in progress.
     Starting,
-    /// There is none.
-    Away,
-    /// This one.
+    Down,
     Up(Arc<Session>),
 }
 
-/// One connection that works.
+/// An established connection.
 #[derive(Debug)]
 pub(super) struct Session {
     connection: Connection,
@@ -55,17 +55,17 @@ pub(super) struct Session {
 }
 
 impl Session {
-    /// True while the broker takes no messages for lack of memory or disk.
+    /// True while the broker blocks publishers because of a memory or disk alarm.
     pub(super) fn is_blocked(&self) -> bool {
         self.blocked.load(Ordering::Relaxed)
     }
 
-    /// One more channel.
+    /// Opens a channel.
     pub(super) async fn channel(&self) -> lapin::Result<Channel> {
         self.connection.create_channel().await
     }
 
-    /// One more channel, on which the broker confirms what is published.
+    /// Opens a channel with publisher confirms.
     pub(super) async fn confirming(&self) -> lapin::Result<Channel> {
         let channel = self.channel().await?;
         channel.confirm_select(ConfirmSelectOptions::default()).await?;
@@ -97,7 +97,7 @@ impl Session {
             .basic_consume(properties::REPLY_TO.into(), "".into(), unacknowledged, FieldTable::default())
             .await?;
 
-        let (waiting, ended) = (Arc::new(Waiting::default()), CancellationToken::new());
+        let (waiting, ended) = (Arc::new(PendingRequests::default()), CancellationToken::new());
         let publisher = Publisher::new(channel, config.confirm_window, Arc::clone(&waiting), ended.clone());
         let session = Arc::new(Self {
             connection,
@@ -106,19 +106,19 @@ impl Session {
             publisher: Arc::new(publisher),
             ended: ended.clone(),
         });
-        let (watched, keeping) = (Arc::downgrade(&session), Arc::clone(&session.publisher).keep());
+        let (watched, confirms) = (Arc::downgrade(&session), Arc::clone(&session.publisher).run());
         let watching = liveness::watch(Arc::clone(&session), Arc::clone(&waiting), topology.clone());
         drop(tokio::spawn(async move {
             let listening = events.for_each(|event| {
                 if let Some(session) = watched.upgrade() {
-                    session.notice(event);
+                    session.on_event(event);
                 }
                 futures::future::ready(())
             });
             tokio::select! {
-                () = replies::hand_out(answers, Arc::clone(&waiting)) => {}
+                () = replies::dispatch(answers, Arc::clone(&waiting)) => {}
                 () = listening => {}
-                () = keeping => {}
+                () = confirms => {}
                 () = watching => {}
                 () = ended.cancelled() => {}
             }
@@ -128,17 +128,17 @@ impl Session {
         Ok(session)
     }
 
-    fn notice(&self, event: Event) {
+    fn on_event(&self, event: Event) {
         match event {
             Event::ConnectionBlocked(reason) => {
-                self.condition.wants(format!("the broker takes no messages: {reason}"));
+                self.condition.wants(format!("broker is blocking publishers: {reason}"));
                 self.blocked.store(true, Ordering::Relaxed);
             }
             Event::ConnectionUnblocked => {
                 self.condition.fine();
                 self.blocked.store(false, Ordering::Relaxed);
             }
-            // An error of a channel shows on the channel; one of the connection ends them all.
+            // Channel errors surface on their channel. A connection error ends the session.
             _ if !self.connection.status().connected() => self.ended.cancel(),
             _ => {}
         }
@@ -147,55 +147,55 @@ impl Session {
     async fn close(&self) {
         self.ended.cancel();
         let closing = self.connection.close(200, "goodbye".into());
-        if tokio::time::timeout(GOODBYE, closing).await.is_err() {
-            tracing::debug!("the broker did not answer the goodbye");
+        if tokio::time::timeout(CLOSE_TIMEOUT, closing).await.is_err() {
+            tracing::debug!("timed out closing the broker connection");
         }
     }
 }
 
-/// Fails if a broker says nothing. An attempt to connect goes on in the library for as long as it says nothing, whoever has given it
-/// up, so none is made to one that is known for that.
-async fn speaks(url: &BrokerUrl, patience: Duration) -> Result<(), String> {
+/// Fails if the broker does not respond to the protocol header. lapin keeps a connection attempt to a silent broker
+/// alive even after it is cancelled, so a broker that has timed out is probed first.
+async fn probe(url: &BrokerUrl, limit: Duration) -> Result<(), String> {
     let at = url.uri().authority;
-    let asking = async {
+    let handshake = async {
         let mut socket = TcpStream::connect((at.host.as_str(), at.port)).await?;
         socket.write_all(b"AMQP\x00\x00\x09\x01").await?;
         socket.read_u8().await
     };
-    // Refused or closed is an answer, too: the attempt then says why.
-    tokio::time::timeout(patience, asking).await.map(drop).map_err(|_elapsed| SILENT.to_owned())
+    // A refused or closed connection counts as a response. The real attempt will report the cause.
+    tokio::time::timeout(limit, handshake).await.map(drop).map_err(|_elapsed| TIMEOUT_MESSAGE.to_owned())
 }
 
-/// Keeps a connection until `stop`, and tells whether there is one.
-pub(super) async fn keep(
+/// Maintains a connection until `stop` is cancelled, and publishes its state on `link`.
+pub(super) async fn maintain(
     config: Arc<AmqpConfig>,
     topology: Topology,
     link: watch::Sender<Link>,
     stop: CancellationToken,
     condition: Condition,
 ) {
-    let (mut backoff, mut silent) = (BACKOFF, false);
+    let (mut backoff, mut timed_out) = (BACKOFF, false);
     for url in config.urls.iter().cycle() {
         let opening = async {
-            // Over TLS it is the client who speaks first.
-            if silent && url.uri().scheme == AMQPScheme::AMQP {
-                speaks(url, config.connect_timeout).await?;
+            // The probe is plaintext, so it is skipped for TLS.
+            if timed_out && url.uri().scheme == AMQPScheme::AMQP {
+                probe(url, config.connect_timeout).await?;
             }
             let tls = tls::load(&config).await.map_err(|error| error.to_string())?;
             let opening = Session::open(url, &config, &topology, tls, condition.clone());
             match tokio::time::timeout(config.connect_timeout, opening).await {
                 Ok(opened) => opened.map_err(|error| error.to_string()),
-                Err(_elapsed) => Err(SILENT.to_owned()),
+                Err(_elapsed) => Err(TIMEOUT_MESSAGE.to_owned()),
             }
         };
         let opened = tokio::select! {
             opened = opening => opened,
             () = stop.cancelled() => return,
         };
-        silent = matches!(&opened, Err(error) if error == SILENT);
+        timed_out = matches!(&opened, Err(error) if error == TIMEOUT_MESSAGE);
         match opened {
             Ok(session) => {
-                tracing::info!(broker = url.place(), "connected");
+                tracing::info!(broker = url.place(), "connected to broker");
                 backoff = BACKOFF;
                 link.send_replace(Link::Up(Arc::clone(&session)));
                 condition.fine();
@@ -203,14 +203,14 @@ pub(super) async fn keep(
                     () = session.ended.cancelled() => {}
                     () = stop.cancelled() => {}
                 }
-                link.send_replace(Link::Away);
+                link.send_replace(Link::Down);
                 session.close().await;
                 if !stop.is_cancelled() {
-                    condition.wants(format!("{}: the connection was lost", url.place()));
+                    condition.wants(format!("{}: connection lost", url.place()));
                 }
             }
             Err(error) => {
-                link.send_replace(Link::Away);
+                link.send_replace(Link::Down);
                 condition.wants(format!("{}: {error}", url.place()));
             }
         }

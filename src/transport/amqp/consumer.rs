@@ -1,8 +1,10 @@
-//! One mounted instance: its queues are declared and consumed on whatever connection there is.
+//! Declares and consumes the queues of one service instance, across reconnects.
 //!
-//! Invariants: declared, consumed and bound anew after every loss, be it the connection, the channel or a queue, until it
-//! leaves (`goodbye`); bindings that an operator takes away come back by themselves. A queue is consumed before senders
-//! find it. Parcels are offered in the order they come.
+//! Invariants:
+//! - After losing the connection, the channel or a queue, everything is set up again until the instance shuts down.
+//! - Bindings that an operator deletes are restored periodically.
+//! - A queue has a consumer before it is bound.
+//! - Messages are offered to the inbox in arrival order.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -16,29 +18,29 @@ use lapin::{Channel, Consumer};
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::age::Ages;
+use super::age::AgeEstimator;
 use super::connection::{Link, Session};
-use super::handling::{Handling, Queue};
-use super::shutdown::{Consumers, Goodbye, buffered};
+use super::handling::{DeliveryHandler, Queue};
+use super::shutdown::{Consumers, Shutdown, buffered};
 use super::topology::Topology;
 use crate::transport::address::Endpoint;
 use crate::transport::inbox::Inbox;
 
-/// The pause before queues are declared again.
-const PAUSE: Duration = Duration::from_millis(200);
-/// The pause between two looks at the bindings.
-const UPKEEP: Duration = Duration::from_secs(5);
-/// How long the queue of dead letters is waited for.
-const DEAD_LETTERS: Duration = Duration::from_secs(1);
-/// How long saying goodbye to a broker may take.
-const GOODBYE: Duration = Duration::from_secs(5);
+/// Delay before the queues are declared again.
+const RETRY_DELAY: Duration = Duration::from_millis(200);
+/// Interval at which exchanges and bindings are declared again.
+const REBIND_INTERVAL: Duration = Duration::from_secs(5);
+/// Timeout for declaring the dead-letter queue.
+const DEAD_LETTER_TIMEOUT: Duration = Duration::from_secs(1);
+/// Timeout for a graceful shutdown.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// One mounted instance.
+/// The consumer of one service instance.
 #[derive(Debug)]
 pub(super) struct Mount {
     at: Endpoint,
     inbox: Inbox,
-    ages: Arc<Ages>,
+    ages: Arc<AgeEstimator>,
     topology: Topology,
     leaving: CancellationToken,
     up: watch::Sender<bool>,
@@ -46,12 +48,12 @@ pub(super) struct Mount {
 }
 
 impl Mount {
-    pub(super) fn new(at: Endpoint, inbox: Inbox, ages: Arc<Ages>, topology: Topology) -> Arc<Self> {
+    pub(super) fn new(at: Endpoint, inbox: Inbox, ages: Arc<AgeEstimator>, topology: Topology) -> Arc<Self> {
         let (leaving, left) = (CancellationToken::new(), CancellationToken::new());
         Arc::new(Self { at, inbox, ages, topology, leaving, up: watch::Sender::new(false), left })
     }
 
-    /// Starts consuming. Resolves when parcels can come for the first time.
+    /// Starts consuming. The future resolves when the instance can first receive messages.
     pub(super) fn start(self: Arc<Self>, link: watch::Receiver<Link>) -> BoxFuture<'static, ()> {
         let mut up = self.up.subscribe();
         drop(tokio::spawn(self.run(link)));
@@ -61,12 +63,12 @@ impl Mount {
         .boxed()
     }
 
-    /// Leaves when this is dropped.
-    pub(super) fn unless_served(&self) -> DropGuard {
+    /// Returns a guard that stops the consumer when dropped.
+    pub(super) fn cancel_on_drop(&self) -> DropGuard {
         self.leaving.clone().drop_guard()
     }
 
-    /// Stops consuming. The call itself sees to it that nothing new is begun; the future resolves when it is done.
+    /// Stops consuming. No new message is started after this call. The future resolves when shutdown is complete.
     pub(super) fn leave(&self) -> BoxFuture<'static, ()> {
         self.leaving.cancel();
         self.left.clone().cancelled_owned().boxed()
@@ -80,40 +82,47 @@ impl Mount {
                 () = self.leaving.cancelled() => return,
             };
             let Some(session) = session else { return };
-            if let Err(error) = self.attend(&session).await {
-                tracing::warn!(service = self.at.service, %error, "the queues are lost and set up again");
+            if let Err(error) = self.consume_on(&session).await {
+                tracing::warn!(service = self.at.service, %error, "consumer failed; declaring its queues again");
             }
             self.up.send_replace(false);
             tokio::select! {
-                () = tokio::time::sleep(PAUSE) => {}
+                () = tokio::time::sleep(RETRY_DELAY) => {}
                 () = self.leaving.cancelled() => {}
             }
         }
     }
 
-    /// Consumes on this connection until something fails or the instance leaves.
-    async fn attend(&self, session: &Session) -> lapin::Result<()> {
+    /// Consumes on this connection until an error occurs or the instance shuts down.
+    async fn consume_on(&self, session: &Session) -> lapin::Result<()> {
         let channel = session.channel().await?;
         let prefetch = u16::try_from(self.inbox.permits()).unwrap_or(u16::MAX);
         channel.basic_qos(prefetch, BasicQosOptions::default()).await?;
         self.topology.declare(&channel).await?;
-        self.keep_dead_letters(session).await;
+        self.declare_dead_letters(session).await;
         self.topology.declare_instance(&channel, self.at).await?;
         let mut here = self.consume(&channel, self.topology.here(self.at.service)).await?;
         let mut own = self.consume(&channel, self.topology.own(self.at)).await?;
         let mut shared = self.consume(&channel, self.topology.shared(self.at.service)).await?;
         self.topology.bind_instance(&channel, self.at).await?;
-        let aside = session.confirming().await?;
-        let handling =
-            Handling::new(&channel, &aside, self.at, &self.inbox, &self.ages, &self.topology, &self.leaving);
+        let confirm_channel = session.confirming().await?;
+        let handler = DeliveryHandler::new(
+            &channel,
+            &confirm_channel,
+            self.at,
+            &self.inbox,
+            &self.ages,
+            &self.topology,
+            &self.leaving,
+        );
         self.up.send_replace(true);
         let consuming = async {
-            let mut upkeep = pin!(self.keep_bound(session, &channel));
-            let mut settling = pin!(handling.keep_settling());
-            // Waited for once, not anew with every delivery.
+            let mut rebinding = pin!(self.rebind_periodically(session, &channel));
+            let mut acks = pin!(handler.run_acks());
+            // Create these futures once instead of for every delivery.
             let mut leaves = pin!(self.leaving.cancelled());
             let mut ended = pin!(session.ended.cancelled());
-            let mut broken = pin!(handling.broken());
+            let mut broken = pin!(handler.broken());
             loop {
                 let (queue, next) = tokio::select! {
                     biased;
@@ -122,14 +131,14 @@ impl Mount {
                     () = &mut broken => return Ok(false),
                     next = shared.next() => (Queue::Shared, next),
                     next = own.next() => (Queue::Own, next),
-                    () = &mut settling => return Ok(false),
-                    failed = &mut upkeep => return failed.map(|()| false),
-                    // Nothing is sent there: it was deleted.
+                    () = &mut acks => return Ok(false),
+                    failed = &mut rebinding => return failed.map(|()| false),
+                    // Nothing is published to the presence queue, so it must have been deleted.
                     _ = here.next() => return Ok(false),
                 };
                 match next {
-                    Some(delivery) => handling.take(delivery?, queue),
-                    // The queue was deleted, or the channel closed.
+                    Some(delivery) => handler.take(delivery?, queue),
+                    // The queue was deleted or the channel closed.
                     None => return Ok(false),
                 }
             }
@@ -137,53 +146,59 @@ impl Mount {
         let leaving: lapin::Result<bool> = consuming.await;
         if !matches!(leaving, Ok(true)) {
             let rest = async {
-                // What has come already is done here: nobody else gets it while the channel is open.
+                // Handle buffered deliveries here. The broker does not redeliver them while the channel is open.
                 for (consumer, queue) in [(&mut shared, Queue::Shared), (&mut own, Queue::Own)] {
                     if channel.basic_cancel(consumer.tag(), BasicCancelOptions::default()).await.is_ok() {
-                        buffered(consumer).into_iter().for_each(|delivery| handling.take(delivery, queue));
+                        buffered(consumer).into_iter().for_each(|delivery| handler.take(delivery, queue));
                     }
                 }
-                handling.finish_settling().await;
+                handler.finish_acks().await;
             };
             tokio::select! {
-                _ = tokio::time::timeout(GOODBYE, rest) => {}
+                _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, rest) => {}
                 () = session.ended.cancelled() => {}
             }
             return leaving.map(drop);
         }
         let (at, topology) = (self.at, &self.topology);
-        let goodbye = Goodbye { at, topology, channel: &channel, aside: &aside, handling: &handling };
-        let goodbye = async {
-            handling.finish_settling().await;
-            goodbye.say(Consumers { here, shared, own }).await
+        let graceful = Shutdown {
+            at,
+            topology,
+            channel: &channel,
+            confirm_channel: &confirm_channel,
+            handler: &handler,
         };
-        match tokio::time::timeout(GOODBYE, goodbye).await {
+        let graceful = async {
+            handler.finish_acks().await;
+            graceful.run(Consumers { here, shared, own }).await
+        };
+        match tokio::time::timeout(SHUTDOWN_TIMEOUT, graceful).await {
             Ok(done) => done,
             Err(_elapsed) => Ok(()),
         }
     }
 
-    /// Sets up again what an operator took away without anybody's being told: exchanges and bindings.
-    async fn keep_bound(&self, session: &Session, channel: &Channel) -> lapin::Result<()> {
+    /// Periodically restores exchanges and bindings, whose deletion the broker does not signal.
+    async fn rebind_periodically(&self, session: &Session, channel: &Channel) -> lapin::Result<()> {
         loop {
-            tokio::time::sleep(UPKEEP).await;
+            tokio::time::sleep(REBIND_INTERVAL).await;
             self.topology.declare(channel).await?;
             self.topology.bind_instance(channel, self.at).await?;
-            self.keep_dead_letters(session).await;
+            self.declare_dead_letters(session).await;
         }
     }
 
-    /// Sees to it that dead letters have a place; nothing else is to wait for it.
-    async fn keep_dead_letters(&self, session: &Session) {
+    /// Declares the dead-letter queue, best effort, on a separate channel and with a short timeout.
+    async fn declare_dead_letters(&self, session: &Session) {
         let declaring = async {
             let channel = session.channel().await?;
             self.topology.declare_dead(&channel).await?;
             channel.close(200, "declared".into()).await
         };
-        match tokio::time::timeout(DEAD_LETTERS, declaring).await {
+        match tokio::time::timeout(DEAD_LETTER_TIMEOUT, declaring).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::debug!(%error, "dead letters are not kept at the moment"),
-            Err(_elapsed) => tracing::debug!("dead letters may not be kept at the moment"),
+            Ok(Err(error)) => tracing::debug!(%error, "failed to declare the dead-letter queue"),
+            Err(_elapsed) => tracing::debug!("timed out declaring the dead-letter queue"),
         }
     }
 
@@ -193,11 +208,11 @@ impl Mount {
     }
 }
 
-/// The next connection there is; none if there will be no more.
+/// Waits for a live connection. Returns `None` once the transport is closed.
 async fn next(link: &mut watch::Receiver<Link>) -> Option<Arc<Session>> {
     let works = |link: &Link| matches!(link, Link::Up(session) if !session.ended.is_cancelled());
     match &*link.wait_for(works).await.ok()? {
         Link::Up(session) => Some(Arc::clone(session)),
-        Link::Starting | Link::Away => None,
+        Link::Starting | Link::Down => None,
     }
 }

@@ -1,6 +1,7 @@
-//! What goes wrong between us and a broker, and how callers hear of it.
+//! Broker errors and the faults that report them to callers.
 //!
-//! Invariants: no text holds credentials; a fault says `maybe_done` exactly if the message may have left for the broker.
+//! Invariants: messages never contain credentials. A fault is `maybe_done` if and only if the message may have been
+//! sent.
 
 use std::io;
 
@@ -9,37 +10,37 @@ use crate::transport::fault::Fault;
 /// The transport could not be set up.
 #[derive(Debug, thiserror::Error)]
 pub enum AmqpError {
-    /// A file of the TLS configuration.
+    /// A TLS certificate or key file could not be read.
     #[error("cannot read {path}")]
     File {
-        /// Which.
+        /// The file's path.
         path: String,
-        /// What the system said.
+        /// The I/O error.
         source: io::Error,
     },
 }
 
-/// There is no connection to a broker; nothing was sent.
+/// No broker is connected. Nothing was sent.
 pub(super) fn away() -> Fault {
-    Fault::unavailable(Fault::BROKER_AWAY, "there is no connection to a broker at the moment")
+    Fault::unavailable(Fault::BROKER_AWAY, "not connected to a broker")
 }
 
-/// The broker takes no messages for lack of memory or disk; nothing was sent.
+/// The broker is blocking publishers because of a memory or disk alarm. Nothing was sent.
 pub(super) fn blocked() -> Fault {
-    Fault::unavailable("broker_blocked", "the broker takes no messages at the moment")
+    Fault::unavailable("broker_blocked", "the broker is blocking publishers")
 }
 
-/// The connection broke while the message was on its way or its answer was waited for.
+/// The connection failed while the request was in flight.
 pub(super) fn lost() -> Fault {
     Fault::unavailable("connection_lost", "the connection to the broker was lost").and_maybe_done()
 }
 
-/// An instance went away with a message that it may have begun and that must not run twice.
+/// An instance was lost with a message that it may have started and that must not run twice.
 pub(super) fn interrupted() -> Fault {
-    Fault::unavailable("instance_lost", "the instance went away before it answered").and_maybe_done()
+    Fault::unavailable("instance_lost", "the instance was lost before it replied").and_maybe_done()
 }
 
-/// The last instance of the service is gone; the message may have been with it, or waits for the next one.
-pub(super) fn deserted() -> Fault {
-    Fault::unavailable("instance_lost", "no instance of the service is left").and_maybe_done()
+/// The service has no instances left. The message may have been delivered, or may still be queued.
+pub(super) fn no_instances() -> Fault {
+    Fault::unavailable("instance_lost", "the service has no running instances").and_maybe_done()
 }

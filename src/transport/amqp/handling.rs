@@ -1,9 +1,11 @@
-//! What becomes of one delivery: offered, answered, acknowledged, passed on or buried.
+//! Handles deliveries: dispatch, reply, ack, requeue and dead-lettering.
 //!
-//! Invariants: a message that may be run again (a repeatable one, or one that is done once under its key) is acknowledged
-//! after running, any other when it is offered, and one of those that comes a second time is not run: nobody knows how
-//! far the first time went. What was too long on its way is not begun. Whoever wants an answer gets one. What is put elsewhere is acknowledged here when the broker
-//! has it there.
+//! Invariants:
+//! - A message that is safe to rerun (repeatable, or deduplicated by its key) is acknowledged after it has run.
+//! - Any other message is acknowledged before it runs. If redelivered it is not run, because it may already have been.
+//! - Expired messages are not started.
+//! - Every call gets a reply.
+//! - A republished message is acknowledged only after the broker has confirmed the copy.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,71 +19,71 @@ use lapin::{BasicProperties, Channel, Confirmation};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::acks::{Settling, Writing};
-use super::age::Ages;
+use super::acks::{AckTracker, Writing};
+use super::age::AgeEstimator;
 use super::error;
 use super::properties::{self, ReturnAddress};
-use super::reply_batch::{self, Answer, Gathering};
+use super::reply_batch::{self, Answer, ReplyBatcher};
 use super::topology::{Topology, name};
 use crate::transport::address::Endpoint;
 use crate::transport::fault::{Fault, FaultCode};
 use crate::transport::frame;
-use crate::transport::inbox::{Inbox, Refused, Taken};
+use crate::transport::inbox::{Accepted, Inbox, Refused};
 use crate::transport::payload::{Parcel, Payload};
 
-/// How often a message may bring its consumer down.
-const DELIVERIES: u64 = 5;
-/// The pause before a message that found no room is offered again.
-const PAUSE: Duration = Duration::from_millis(20);
+/// A message is dead-lettered after this many earlier deliveries, since it probably crashes its consumer.
+const MAX_DELIVERIES: u64 = 5;
+/// Delay before a message is offered to a full inbox again.
+const REOFFER_DELAY: Duration = Duration::from_millis(20);
 
-/// Which queue a delivery came by.
+/// The queue that a delivery came from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Queue {
-    /// That of the service.
+    /// The service's shared queue.
     Shared,
-    /// That of the instance.
+    /// The instance's own queue.
     Own,
 }
 
 /// Handles the deliveries of one channel.
 #[derive(Debug)]
-pub(super) struct Handling {
+pub(super) struct DeliveryHandler {
     channel: Arc<Channel>,
-    settling: Settling,
-    gathering: Gathering,
-    /// For what must be confirmed.
-    aside: Channel,
-    /// Held by the one who writes there.
-    pen: tokio::sync::Mutex<()>,
+    ack_tracker: AckTracker,
+    batcher: ReplyBatcher,
+    /// Channel for publishes that need a confirm.
+    confirm_channel: Channel,
+    /// Serializes writes to `confirm_channel`.
+    write_lock: tokio::sync::Mutex<()>,
     at: Endpoint,
-    /// What the instance signs its answers with.
+    /// The instance id, sent with each reply.
     name: ShortString,
     inbox: Inbox,
-    ages: Arc<Ages>,
+    ages: Arc<AgeEstimator>,
     topology: Topology,
     leaving: CancellationToken,
     broken: CancellationToken,
-    /// What is being put elsewhere.
+    /// Short tasks that reject or republish deliveries.
     unsettled: TaskTracker,
 }
 
-impl Handling {
+impl DeliveryHandler {
     pub(super) fn new(
         channel: &Channel,
-        aside: &Channel,
+        confirm_channel: &Channel,
         at: Endpoint,
         inbox: &Inbox,
-        ages: &Arc<Ages>,
+        ages: &Arc<AgeEstimator>,
         topology: &Topology,
         leaving: &CancellationToken,
     ) -> Arc<Self> {
         let broken = CancellationToken::new();
         Arc::new(Self {
             channel: Arc::new(channel.clone()),
-            settling: Settling::new(channel, inbox.permits(), broken.clone()),
-            gathering: Gathering::default(),
-            aside: aside.clone(),
-            pen: tokio::sync::Mutex::default(),
+            ack_tracker: AckTracker::new(channel, inbox.permits(), broken.clone()),
+            batcher: ReplyBatcher::default(),
+            confirm_channel: confirm_channel.clone(),
+            write_lock: tokio::sync::Mutex::default(),
             at,
             name: name(at.instance.to_string()),
             inbox: inbox.clone(),
@@ -93,80 +95,84 @@ impl Handling {
         })
     }
 
-    /// Acknowledges in time what nobody else comes to acknowledge. Never ends.
-    pub(super) async fn keep_settling(&self) {
-        self.settling.keep().await;
+    /// Runs the background task that flushes acks. Never returns.
+    pub(super) async fn run_acks(&self) {
+        self.ack_tracker.run().await;
     }
 
-    /// Waits for answers that are being written. From here on whoever answers waits himself.
-    pub(super) async fn finish_settling(&self) {
-        self.settling.finish().await;
+    /// Waits for pending reply writes. Later replies are awaited by their own tasks.
+    pub(super) async fn finish_acks(&self) {
+        self.ack_tracker.finish().await;
     }
 
-    /// Resolves when something could not be said to the broker: all must be set up again.
+    /// Resolves when a write to the broker has failed and the consumer must be set up again.
     pub(super) async fn broken(&self) {
         self.broken.cancelled().await;
     }
 
-    /// Resolves when nothing is being put elsewhere any more. What runs may still run.
+    /// Waits until all rejections and republishes have finished. Handlers may still be running.
     pub(super) async fn settled(&self) {
         self.unsettled.close();
         self.unsettled.wait().await;
     }
 
-    /// Offers a delivery and sees to the rest of it beside.
+    /// Offers a delivery to the inbox and finishes it in a separate task.
     pub(super) fn take(self: &Arc<Self>, delivery: Delivery, queue: Queue) {
-        let letter = Letter::new(delivery, queue, true);
-        let age = self.ages.of(properties::stamp(&letter.delivery.properties));
-        let parcel = match frame::read_request(&letter.frame) {
+        let received = Received::new(delivery, queue, true);
+        let age = self.ages.of(properties::stamp(&received.delivery.properties));
+        let parcel = match frame::read_request(&received.frame) {
             Ok(parcel) => Parcel { cx: parcel.cx.older_by(age), ..parcel },
-            Err(fault) => return self.beside(|this| async move { this.bury(letter, &fault).await }),
+            Err(fault) => {
+                return self.spawn_tracked(|this| async move { this.dead_letter(received, &fault).await });
+            }
         };
-        let again = self.inbox.may_run_again(&parcel);
-        if letter.delivery.redelivered && !again {
+        let rerunnable = self.inbox.may_run_again(&parcel);
+        if received.delivery.redelivered && !rerunnable {
             let fault = error::interrupted();
-            return self.beside(|this| async move { this.decline(letter, &fault).await });
+            return self.spawn_tracked(|this| async move { this.decline(received, &fault).await });
         }
-        if properties::deliveries(&letter.delivery.properties) >= DELIVERIES {
-            let fault =
-                Fault::internal("delivered_too_often", "it ended its handler every time").and_maybe_done();
-            return self.beside(|this| async move { this.bury(letter, &fault).await });
+        if properties::deliveries(&received.delivery.properties) >= MAX_DELIVERIES {
+            let fault = Fault::internal("delivered_too_often", "the handler failed on every delivery")
+                .and_maybe_done();
+            return self.spawn_tracked(|this| async move { this.dead_letter(received, &fault).await });
         }
         if parcel.cx.is_expired() {
             let late = Fault::expired();
-            let fault = if letter.delivery.redelivered { late.and_maybe_done() } else { late };
-            return self.beside(|this| async move { this.decline(letter, &fault).await });
+            let fault = if received.delivery.redelivered { late.and_maybe_done() } else { late };
+            return self.spawn_tracked(|this| async move { this.decline(received, &fault).await });
         }
         match self.inbox.take(parcel) {
-            Ok(taken) => self.spawn(Arc::clone(self).finish(letter, again, taken)),
+            Ok(taken) => self.spawn(Arc::clone(self).finish(received, rerunnable, taken)),
             Err(refused) => {
                 let Refused { fault, parcel } = *refused;
-                // Whoever had it before may have done it.
-                let known = !letter.delivery.redelivered || !fault.code.is_silence();
+                // The previous consumer may have run it.
+                let known = !received.delivery.redelivered || !fault.code.is_silence();
                 let fault = if known { fault } else { fault.and_maybe_done() };
                 if queue == Queue::Shared && self.leaving.is_cancelled() {
-                    self.beside(|this| async move { this.forward(letter).await });
-                } else if ReturnAddress::of(&letter.delivery.properties).is_some() {
-                    self.beside(|this| async move { this.decline(letter, &fault).await });
+                    self.spawn_tracked(|this| async move { this.forward(received).await });
+                } else if ReturnAddress::of(&received.delivery.properties).is_some() {
+                    self.spawn_tracked(|this| async move { this.decline(received, &fault).await });
                 } else {
-                    self.beside(move |this| async move { this.hold(letter, again, parcel).await });
+                    self.spawn_tracked(move |this| async move {
+                        this.reoffer(received, rerunnable, parcel).await
+                    });
                 }
             }
         }
     }
 
-    /// Lets another instance have a delivery of the shared queue that was not begun.
-    pub(super) async fn pass_on(self: &Arc<Self>, delivery: Delivery) -> lapin::Result<()> {
-        self.forward(Letter::new(delivery, Queue::Shared, false)).await
+    /// Requeues an unstarted delivery from the shared queue for another instance.
+    pub(super) async fn requeue_unstarted(self: &Arc<Self>, delivery: Delivery) -> lapin::Result<()> {
+        self.forward(Received::new(delivery, Queue::Shared, false)).await
     }
 
-    /// Answers a delivery that was not begun.
+    /// Rejects an unstarted delivery with `fault`.
     pub(super) async fn refuse(self: &Arc<Self>, delivery: Delivery, fault: &Fault) -> lapin::Result<()> {
-        self.decline(Letter::new(delivery, Queue::Own, false), fault).await
+        self.decline(Received::new(delivery, Queue::Own, false), fault).await
     }
 
-    /// Does what does not take long: leaving waits for it.
-    fn beside<F>(self: &Arc<Self>, work: impl FnOnce(Arc<Self>) -> F)
+    /// Spawns a short task that shutdown waits for.
+    fn spawn_tracked<F>(self: &Arc<Self>, work: impl FnOnce(Arc<Self>) -> F)
     where
         F: Future<Output = lapin::Result<()>> + Send + 'static,
     {
@@ -182,59 +188,69 @@ impl Handling {
     fn spawn(&self, work: impl Future<Output = lapin::Result<()>> + Send + 'static) {
         let broken = self.broken.clone();
         drop(self.inbox.runtime().spawn(async move {
-            // The broker delivers again what it has no acknowledgement for, once the channel is closed.
+            // The broker redelivers unacknowledged messages once the channel is closed.
             if let Err(error) = work.await {
-                tracing::debug!(%error, "the broker went away under a message");
+                tracing::debug!(%error, "lost the broker while handling a message");
                 broken.cancel();
             }
         }));
     }
 
-    async fn finish(self: Arc<Self>, letter: Letter, again: bool, taken: Taken) -> lapin::Result<()> {
-        let Taken { answer, work, untold: _untold } = taken;
-        if !again {
-            self.acknowledge(&letter).await?;
+    async fn finish(
+        self: Arc<Self>,
+        received: Received,
+        rerunnable: bool,
+        taken: Accepted,
+    ) -> lapin::Result<()> {
+        let Accepted { answer, work, unsent_replies: _in_flight } = taken;
+        if !rerunnable {
+            self.acknowledge(&received).await?;
         }
         if let Some(work) = work {
             work.await;
         }
         let outcome = answer.await.unwrap_or_else(|_| Err(error::interrupted()));
-        match (ReturnAddress::of(&letter.delivery.properties), outcome) {
+        match (ReturnAddress::of(&received.delivery.properties), outcome) {
             (Some(address), outcome) => {
-                let tag = again.then_some(letter.delivery.delivery_tag);
-                return self.answer_together(&address, written(&letter, &outcome), tag).await;
+                let tag = rerunnable.then_some(received.delivery.delivery_tag);
+                return self.reply_batched(&address, encode_reply(&received, &outcome), tag).await;
             }
             (None, Err(fault)) if fault.code == FaultCode::UnknownSchema => {
-                self.publish_dead(&letter, &fault).await?;
+                self.publish_dead(&received, &fault).await?;
             }
-            // Its actor is gone before it began: another instance will do it.
-            (None, Err(fault)) if again && !fault.maybe_done && !self.inbox.is_up() => {
-                return self.give_back(&letter).await;
+            // The actor stopped before starting it, so requeue it for another instance.
+            (None, Err(fault)) if rerunnable && !fault.maybe_done && !self.inbox.is_up() => {
+                return self.nack_and_requeue(&received).await;
             }
             (None, _) => {}
         }
-        if again { self.acknowledge(&letter).await } else { Ok(()) }
+        if rerunnable { self.acknowledge(&received).await } else { Ok(()) }
     }
 
-    /// Nobody waits for it: it is offered again until there is room. Unacknowledged it takes part of the prefetch, so
-    /// that what cannot be held stays in the queue.
-    async fn hold(self: Arc<Self>, letter: Letter, again: bool, parcel: Parcel) -> lapin::Result<()> {
+    /// Offers a cast again until the inbox has room. It stays unacknowledged and uses a prefetch slot, so that further
+    /// messages remain in the broker's queue.
+    async fn reoffer(
+        self: Arc<Self>,
+        received: Received,
+        rerunnable: bool,
+        parcel: Parcel,
+    ) -> lapin::Result<()> {
         let mut parcel = parcel;
         loop {
             tokio::select! {
-                () = tokio::time::sleep(PAUSE) => {}
-                // Only what came for anybody can be had by another.
-                () = self.leaving.cancelled() => return match letter.queue {
-                    Queue::Shared => self.forward(letter).await,
-                    Queue::Own => self.acknowledge(&letter).await,
+                () = tokio::time::sleep(REOFFER_DELAY) => {}
+                // Only messages from the shared queue can go to another instance.
+                () = self.leaving.cancelled() => return match received.queue {
+                    Queue::Shared => self.forward(received).await,
+                    Queue::Own => self.acknowledge(&received).await,
                 },
             }
             if parcel.cx.is_expired() {
-                return self.acknowledge(&letter).await;
+                return self.acknowledge(&received).await;
             }
             match self.inbox.take(parcel) {
                 Ok(taken) => {
-                    self.spawn(Arc::clone(&self).finish(letter, again, taken));
+                    self.spawn(Arc::clone(&self).finish(received, rerunnable, taken));
                     return Ok(());
                 }
                 Err(refused) => parcel = refused.parcel,
@@ -242,45 +258,45 @@ impl Handling {
         }
     }
 
-    async fn decline(self: &Arc<Self>, letter: Letter, fault: &Fault) -> lapin::Result<()> {
-        if let Some(address) = ReturnAddress::of(&letter.delivery.properties) {
-            self.answer(&address, written(&letter, &Err(fault.clone()))).await?;
+    async fn decline(self: &Arc<Self>, received: Received, fault: &Fault) -> lapin::Result<()> {
+        if let Some(address) = ReturnAddress::of(&received.delivery.properties) {
+            self.answer(&address, encode_reply(&received, &Err(fault.clone()))).await?;
         } else {
-            tracing::debug!(%fault, "a message that nobody waits for is dropped");
+            tracing::debug!(%fault, "dropping a rejected cast");
         }
-        self.acknowledge(&letter).await
+        self.acknowledge(&received).await
     }
 
-    /// Puts a delivery of the shared queue back, as one that was not delivered before.
-    async fn forward(self: &Arc<Self>, letter: Letter) -> lapin::Result<()> {
+    /// Republishes a delivery to the shared queue, so that it is not marked as redelivered.
+    async fn forward(self: &Arc<Self>, received: Received) -> lapin::Result<()> {
         let queue = self.topology.shared(self.at.service);
-        let properties = letter.delivery.properties.clone();
-        if self.publish_for_sure(ShortString::default(), queue, &letter.frame, properties).await? {
-            return self.acknowledge(&letter).await;
+        let properties = received.delivery.properties.clone();
+        if self.publish_confirmed(ShortString::default(), queue, &received.frame, properties).await? {
+            return self.acknowledge(&received).await;
         }
-        if ReturnAddress::of(&letter.delivery.properties).is_some() {
-            return self.decline(letter, &Fault::overloaded(self.at.service)).await;
+        if ReturnAddress::of(&received.delivery.properties).is_some() {
+            return self.decline(received, &Fault::overloaded(self.at.service)).await;
         }
-        self.give_back(&letter).await
+        self.nack_and_requeue(&received).await
     }
 
-    /// A message that nobody can handle: kept with the reason, for people to look at.
-    async fn bury(self: &Arc<Self>, letter: Letter, fault: &Fault) -> lapin::Result<()> {
-        self.publish_dead(&letter, fault).await?;
-        self.decline(letter, fault).await
+    /// Dead-letters a message that cannot be handled, with the reason, and rejects it.
+    async fn dead_letter(self: &Arc<Self>, received: Received, fault: &Fault) -> lapin::Result<()> {
+        self.publish_dead(&received, fault).await?;
+        self.decline(received, fault).await
     }
 
-    async fn publish_dead(&self, letter: &Letter, fault: &Fault) -> lapin::Result<()> {
+    async fn publish_dead(&self, received: &Received, fault: &Fault) -> lapin::Result<()> {
         let reason = fault.to_string();
-        let queue = match letter.queue {
+        let queue = match received.queue {
             Queue::Shared => self.topology.shared(self.at.service),
             Queue::Own => self.topology.own(self.at),
         };
-        tracing::warn!(queue = queue.as_str(), reason, "a message became a dead letter");
-        let request = frame::read_request(&letter.frame).ok().map(|parcel| parcel.cx.request);
-        let properties = properties::dead(&letter.delivery.properties, request, queue.as_str(), &reason);
+        tracing::warn!(queue = queue.as_str(), reason, "dead-lettering a message");
+        let request = frame::read_request(&received.frame).ok().map(|parcel| parcel.cx.request);
+        let properties = properties::dead(&received.delivery.properties, request, queue.as_str(), &reason);
         let dead = self.topology.dead();
-        self.publish_for_sure(dead.clone(), dead, &letter.frame, properties).await.map(drop)
+        self.publish_confirmed(dead.clone(), dead, &received.frame, properties).await.map(drop)
     }
 
     fn write(&self, to: &ReturnAddress, frame: Bytes) -> Writing {
@@ -296,16 +312,16 @@ impl Handling {
         .boxed()
     }
 
-    /// Answers, together with others who are ready to answer the same sender; `tag` is acknowledged after that.
-    async fn answer_together(&self, to: &ReturnAddress, frame: Bytes, tag: Option<u64>) -> lapin::Result<()> {
-        let Some(number) = to.gathers().filter(|_| Gathering::suits(&frame)) else {
-            return self.settling.answer(self.write(to, frame), tag.into_iter().collect()).await;
+    /// Sends a reply, batched with other ready replies to the same caller, and then acknowledges `tag`.
+    async fn reply_batched(&self, to: &ReturnAddress, frame: Bytes, tag: Option<u64>) -> lapin::Result<()> {
+        let Some(number) = to.batch_number().filter(|_| ReplyBatcher::can_batch(&frame)) else {
+            return self.ack_tracker.answer(self.write(to, frame), tag.into_iter().collect()).await;
         };
-        if !self.gathering.add(&to.queue, Answer { number, frame, tag }) {
+        if !self.batcher.add(&to.queue, Answer { number, frame, tag }) {
             return Ok(());
         }
         tokio::task::yield_now().await;
-        let answers = self.gathering.take(&to.queue);
+        let answers = self.batcher.take(&to.queue);
         let writing = match answers.as_slice() {
             [answer] => self.write(to, answer.frame.clone()),
             _ => {
@@ -313,33 +329,33 @@ impl Handling {
             }
         };
         let tags = answers.iter().filter_map(|answer| answer.tag).collect();
-        self.settling.answer(writing, tags).await
+        self.ack_tracker.answer(writing, tags).await
     }
 
     async fn answer(&self, to: &ReturnAddress, frame: Bytes) -> lapin::Result<()> {
         self.write(to, frame).await.map(drop)
     }
 
-    async fn acknowledge(&self, letter: &Letter) -> lapin::Result<()> {
-        if letter.counted {
-            self.settling.acknowledge(&[letter.delivery.delivery_tag]);
+    async fn acknowledge(&self, received: &Received) -> lapin::Result<()> {
+        if received.tracked {
+            self.ack_tracker.acknowledge(&[received.delivery.delivery_tag]);
             return Ok(());
         }
-        letter.delivery.acker.ack(BasicAckOptions::default()).await.map(drop)
+        received.delivery.acker.ack(BasicAckOptions::default()).await.map(drop)
     }
 
-    /// As a delivery that may have been begun.
-    async fn give_back(&self, letter: &Letter) -> lapin::Result<()> {
-        let again = BasicNackOptions { requeue: true, ..BasicNackOptions::default() };
-        letter.delivery.acker.nack(again).await?;
-        if letter.counted {
-            self.settling.given_back(letter.delivery.delivery_tag);
+    /// Nacks and requeues a delivery. It comes back marked as redelivered.
+    async fn nack_and_requeue(&self, received: &Received) -> lapin::Result<()> {
+        let options = BasicNackOptions { requeue: true, ..BasicNackOptions::default() };
+        received.delivery.acker.nack(options).await?;
+        if received.tracked {
+            self.ack_tracker.mark_requeued(received.delivery.delivery_tag);
         }
         Ok(())
     }
 
-    /// True once the broker has it, false if its queue is full.
-    async fn publish_for_sure(
+    /// Publishes and waits for the confirm. Returns false if the queue is full.
+    async fn publish_confirmed(
         &self,
         exchange: ShortString,
         key: ShortString,
@@ -348,32 +364,32 @@ impl Handling {
     ) -> lapin::Result<bool> {
         let options = BasicPublishOptions::default();
         let confirm = {
-            // Of two that are written at once each might get the other's confirm.
-            let _pen = self.pen.lock().await;
-            self.aside.basic_publish(exchange, key, options, frame, properties).await?
+            // Concurrent writes could swap their confirms.
+            let _write_lock = self.write_lock.lock().await;
+            self.confirm_channel.basic_publish(exchange, key, options, frame, properties).await?
         };
         Ok(!matches!(confirm.await?, Confirmation::Nack(_)))
     }
 }
 
-fn written(letter: &Letter, outcome: &Result<Payload, Fault>) -> Bytes {
-    let method = letter.delivery.properties.kind().as_ref().map_or("", ShortString::as_str);
+fn encode_reply(received: &Received, outcome: &Result<Payload, Fault>) -> Bytes {
+    let method = received.delivery.properties.kind().as_ref().map_or("", ShortString::as_str);
     frame::write_reply(method, outcome)
 }
 
-/// A delivery, its frame and the queue it came by.
+/// A delivery with its frame and source queue.
 #[derive(Debug)]
-struct Letter {
+struct Received {
     frame: Bytes,
     queue: Queue,
-    /// It came by the channel whose deliveries are counted.
-    counted: bool,
+    /// The delivery came from the channel that [`AckTracker`] tracks.
+    tracked: bool,
     delivery: Box<Delivery>,
 }
 
-impl Letter {
-    fn new(mut delivery: Delivery, queue: Queue, counted: bool) -> Self {
+impl Received {
+    fn new(mut delivery: Delivery, queue: Queue, tracked: bool) -> Self {
         let frame = Bytes::from(std::mem::take(&mut delivery.data));
-        Self { frame, queue, counted, delivery: Box::new(delivery) }
+        Self { frame, queue, tracked, delivery: Box::new(delivery) }
     }
 }

@@ -1,13 +1,17 @@
-//! Calls that wait long: whether anybody is there to answer them, and whether others are answered meanwhile.
+//! Detects stuck calls, and fails or hedges them.
 //!
-//! A call may hang for two reasons that its sender can find out. Every instance of the service is gone: nobody consumes the
-//! queue that shows who is there. Or the instance that has it stands still, while another answers those that came
-//! later: the broker gives the message to somebody else only when it has lost the first one, which may be after the
-//! deadline. A call to one instance hangs if the queue of that instance is gone, and the call with it.
+//! A sender can detect three causes:
+//! - The service has no instances, so its presence queue has no consumers.
+//! - The instance that has the call is stalled while another one answers later calls. The broker only redelivers after
+//!   losing the stalled instance, which may be after the deadline.
+//! - The call was addressed to one instance, whose queue has been deleted.
 //!
-//! Invariants: only calls that wait for [`LONG`] are looked at. They fail, as maybe done, when nobody was there for [`GONE`];
-//! until somebody comes, what is sent to anybody is refused at once. What may be run again, and nothing else, is sent a second time,
-//! once, to an instance that has answered [`LATER`] calls that began later.
+//! Invariants:
+//! - Only calls that have waited for [`SLOW_CALL`] are checked.
+//! - They fail as maybe done once the service has had no instances for [`ABSENCE_GRACE`]. Further sends to any instance
+//!   then fail immediately, until one appears.
+//! - Only a call that is safe to rerun is hedged, at most once, and only after [`LATER_REPLIES`] later calls were
+//!   answered.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
@@ -19,57 +23,55 @@ use tokio::time::Instant;
 
 use super::connection::Session;
 use super::error;
-use super::replies::{State, Waiter, Waiting};
+use super::replies::{PendingRequests, State, Waiter};
 use super::topology::{self, Topology};
 use crate::transport::address::Endpoint;
 use crate::transport::fault::Fault;
 
-/// How long a call waits before it is looked at.
-const LONG: Duration = Duration::from_secs(1);
-/// How long nobody must be there: who only lost his channel is back before.
-const GONE: Duration = Duration::from_secs(1);
-/// The pause between two looks.
-const PAUSE: Duration = Duration::from_millis(250);
-/// How many later calls show that a call hangs.
-const LATER: usize = 3;
-/// How long the broker may take to say who is there.
-const PATIENCE: Duration = Duration::from_secs(2);
-/// After so many looks at nobody it is waited for.
-const QUIET: u32 = 8;
+const SLOW_CALL: Duration = Duration::from_secs(1);
+/// How long a service must have no consumers. An instance that only lost its channel is back sooner.
+const ABSENCE_GRACE: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// The number of replies to later calls that shows a call to be stuck.
+const LATER_REPLIES: usize = 3;
+/// Timeout for querying the broker about a queue.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
+/// Consecutive empty checks before the task sleeps until notified.
+const IDLE_CHECKS: u32 = 8;
 
-/// How services stand, as far as their answers tell.
+/// Observed liveness of services and instances.
 #[derive(Debug, Default)]
-pub(super) struct Standing {
-    served: BTreeMap<&'static str, Served>,
-    /// Nobody was there in the last look, nor since this time.
+pub(super) struct Liveness {
+    served: BTreeMap<&'static str, RecentReplies>,
+    /// Services without consumers at the last check, and since when.
     empty: BTreeMap<&'static str, Instant>,
-    deserted: BTreeSet<&'static str>,
-    /// The queues of these instances were not there in the last look.
+    no_instances: BTreeSet<&'static str>,
+    /// Instances whose queue was missing at the last check.
     missing: HashSet<Endpoint>,
 }
 
-/// Whom calls wait for that wait long.
+/// The services and instances that slow calls are waiting for.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Awaited {
     services: BTreeSet<&'static str>,
     instances: HashSet<Endpoint>,
 }
 
-/// The last answers of a service.
+/// The most recent replies of a service.
 #[derive(Debug)]
-pub(super) struct Served {
+pub(super) struct RecentReplies {
     by: ShortString,
-    /// The latest calls that were answered.
-    latest: [u64; LATER],
+    /// The highest call numbers that were answered.
+    latest: [u64; LATER_REPLIES],
 }
 
-impl Served {
-    /// Who answered the latest of them.
+impl RecentReplies {
+    /// The instance that answered the latest call.
     pub(super) fn by(&self) -> &ShortString {
         &self.by
     }
 
-    /// True if enough calls are answered that began after this one.
+    /// True if enough calls that started after `number` have been answered.
     fn is_past(&self, number: u64) -> bool {
         self.latest.iter().all(|later| *later > number)
     }
@@ -86,123 +88,125 @@ impl Served {
     }
 }
 
-impl Standing {
-    /// True if nobody is there.
-    pub(super) fn is_deserted(&self, service: &str) -> bool {
-        !self.deserted.is_empty() && self.deserted.contains(service)
+impl Liveness {
+    /// True if the service is known to have no instances.
+    pub(super) fn has_no_instances(&self, service: &str) -> bool {
+        !self.no_instances.is_empty() && self.no_instances.contains(service)
     }
 
-    /// An instance answered a call.
+    /// Records a reply from an instance.
     pub(super) fn answered(&mut self, service: &'static str, number: u64, by: &ShortString) {
         match self.served.get_mut(service) {
             Some(served) => served.add(number, by),
             None => {
-                let mut served = Served { by: by.clone(), latest: [0; LATER] };
+                let mut served = RecentReplies { by: by.clone(), latest: [0; LATER_REPLIES] };
                 served.add(number, by);
                 self.served.insert(service, served);
             }
         }
     }
 
-    /// So many are there. True if it is certain that nobody is.
+    /// Records a consumer count. Returns true once it has been zero for [`ABSENCE_GRACE`].
     fn seen(&mut self, service: &'static str, count: u32, now: Instant) -> bool {
         if count > 0 {
             self.empty.remove(service);
-            self.deserted.remove(service);
+            self.no_instances.remove(service);
             return false;
         }
-        let is_gone = now >= *self.empty.entry(service).or_insert(now) + GONE;
+        let is_gone = now >= *self.empty.entry(service).or_insert(now) + ABSENCE_GRACE;
         if is_gone {
-            self.deserted.insert(service);
+            self.no_instances.insert(service);
         }
         is_gone
     }
 }
 
-/// Looks after those who wait long, as long as the connection lasts. Never ends.
-pub(super) async fn watch(session: Arc<Session>, waiting: Arc<Waiting>, topology: Topology) {
-    let mut aside = None;
+/// Monitors slow calls for the lifetime of the connection. Never returns.
+pub(super) async fn watch(session: Arc<Session>, waiting: Arc<PendingRequests>, topology: Topology) {
+    let mut cached_channel = None;
     loop {
         waiting.due.notified().await;
-        let mut quiet = 0;
-        while quiet < QUIET {
-            tokio::time::sleep(PAUSE).await;
-            let Awaited { services, instances } = waiting.with(look);
+        let mut empty_checks = 0;
+        while empty_checks < IDLE_CHECKS {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+            let Awaited { services, instances } = waiting.with(scan);
             for service in services {
-                let Some(count) = count(&session, &mut aside, &topology, service).await else { continue };
-                waiting.with(|state| conclude(state, service, count));
+                let Some(count) = count(&session, &mut cached_channel, &topology, service).await else {
+                    continue;
+                };
+                waiting.with(|state| fail_if_no_instances(state, service, count));
             }
             let mut missing = HashSet::new();
             for at in instances {
-                if is_missing(&session, &mut aside, &topology, at).await {
+                if is_missing(&session, &mut cached_channel, &topology, at).await {
                     missing.insert(at);
                 }
             }
-            waiting.with(|state| conclude_missing(state, missing));
+            waiting.with(|state| fail_if_queue_missing(state, missing));
             waiting.with(|state| {
-                let nobody = state.waiters.is_empty() && state.standing.empty.is_empty();
-                quiet = if nobody { quiet + 1 } else { 0 };
-                state.idle = quiet == QUIET;
+                let is_idle = state.waiters.is_empty() && state.availability.empty.is_empty();
+                empty_checks = if is_idle { empty_checks + 1 } else { 0 };
+                state.idle = empty_checks == IDLE_CHECKS;
             });
         }
     }
 }
 
-/// Asks for second messages. Who is waited for.
-fn look(state: &mut State) -> Awaited {
+/// Requests hedges for stuck calls, and returns the services and instances to check.
+fn scan(state: &mut State) -> Awaited {
     let now = Instant::now();
-    let mut services: BTreeSet<_> = state.standing.empty.keys().copied().collect();
+    let mut services: BTreeSet<_> = state.availability.empty.keys().copied().collect();
     let mut instances = HashSet::new();
-    let mut hanging: BTreeMap<&'static str, Vec<u64>> = BTreeMap::new();
+    let mut stuck: BTreeMap<&'static str, Vec<u64>> = BTreeMap::new();
     for (number, waiter) in &state.waiters {
-        if now < waiter.since + LONG {
+        if now < waiter.since + SLOW_CALL {
             continue;
         }
-        instances.extend(waiter.errand.addressee());
-        if !waiter.errand.is_call_to_any() {
+        instances.extend(waiter.info.addressee());
+        if !waiter.info.is_call_to_any() {
             continue;
         }
-        services.insert(waiter.errand.service);
-        if waiter.errand.again && !waiter.doubled {
-            hanging.entry(waiter.errand.service).or_default().push(*number);
+        services.insert(waiter.info.service);
+        if waiter.info.again && !waiter.hedged {
+            stuck.entry(waiter.info.service).or_default().push(*number);
         }
     }
-    for (service, mut numbers) in hanging {
-        if let Some(served) = state.standing.served.remove(service) {
+    for (service, mut numbers) in stuck {
+        if let Some(served) = state.availability.served.remove(service) {
             numbers.retain(|number| served.is_past(*number));
-            state.send_elsewhere(&numbers, &served);
-            state.standing.served.insert(service, served);
+            state.request_hedges(&numbers, &served);
+            state.availability.served.insert(service, served);
         }
     }
     Awaited { services, instances }
 }
 
-/// Fails calls that nobody is there for.
-fn conclude(state: &mut State, service: &'static str, count: u32) {
+/// Fails the slow calls to a service that has no instances.
+fn fail_if_no_instances(state: &mut State, service: &'static str, count: u32) {
     let now = Instant::now();
-    if !state.standing.seen(service, count, now) {
+    if !state.availability.seen(service, count, now) {
         return;
     }
-    fail(state, &error::deserted(), |waiter| {
-        waiter.errand.is_call_to_any() && waiter.errand.service == service && now >= waiter.since + LONG
+    fail(state, &error::no_instances(), |waiter| {
+        waiter.info.is_call_to_any() && waiter.info.service == service && now >= waiter.since + SLOW_CALL
     });
 }
 
-/// Fails calls to instances whose queues are not there, and were not in the look before.
-fn conclude_missing(state: &mut State, missing: HashSet<Endpoint>) {
+/// Fails the slow calls to instances whose queue was missing in two consecutive checks.
+fn fail_if_queue_missing(state: &mut State, missing: HashSet<Endpoint>) {
     let now = Instant::now();
-    let gone: HashSet<Endpoint> = missing.intersection(&state.standing.missing).copied().collect();
-    state.standing.missing = missing;
+    let gone: HashSet<Endpoint> = missing.intersection(&state.availability.missing).copied().collect();
+    state.availability.missing = missing;
     if !gone.is_empty() {
         fail(state, &error::interrupted(), |waiter| {
-            now >= waiter.since + LONG && waiter.errand.addressee().is_some_and(|at| gone.contains(&at))
+            now >= waiter.since + SLOW_CALL && waiter.info.addressee().is_some_and(|at| gone.contains(&at))
         });
     }
 }
 
-fn fail(state: &mut State, fault: &Fault, in_vain: impl Fn(&Waiter) -> bool) {
+fn fail(state: &mut State, fault: &Fault, is_affected: impl Fn(&Waiter) -> bool) {
     let numbers: Vec<u64> =
-        state.waiters.iter().filter(|(_, waiter)| in_vain(waiter)).map(|(number, _)| *number).collect();
+        state.waiters.iter().filter(|(_, waiter)| is_affected(waiter)).map(|(number, _)| *number).collect();
     for number in numbers {
         if let Some(waiter) = state.take(number) {
             waiter.slot.settle(Err(fault.clone()));
@@ -210,43 +214,43 @@ fn fail(state: &mut State, fault: &Fault, in_vain: impl Fn(&Waiter) -> bool) {
     }
 }
 
-/// How many instances are there; `None` if the broker does not say.
+/// Counts a service's instances. Returns `None` if the query fails or times out.
 async fn count(
     session: &Session,
-    aside: &mut Option<Channel>,
+    cached_channel: &mut Option<Channel>,
     topology: &Topology,
     service: &str,
 ) -> Option<u32> {
     let counting = async {
-        let channel = match aside.take() {
+        let channel = match cached_channel.take() {
             Some(channel) => channel,
             None => session.channel().await?,
         };
-        let count = topology.declare_here(&channel, service).await?;
-        *aside = Some(channel);
+        let count = topology.declare_presence(&channel, service).await?;
+        *cached_channel = Some(channel);
         lapin::Result::Ok(count)
     };
-    tokio::time::timeout(PATIENCE, counting).await.ok()?.ok()
+    tokio::time::timeout(QUERY_TIMEOUT, counting).await.ok()?.ok()
 }
 
-/// True if the broker says that an instance has no queue.
+/// True if the broker reports that the instance's queue does not exist.
 async fn is_missing(
     session: &Session,
-    aside: &mut Option<Channel>,
+    cached_channel: &mut Option<Channel>,
     topology: &Topology,
     at: Endpoint,
 ) -> bool {
-    let looking = async {
-        let channel = match aside.take() {
+    let checking = async {
+        let channel = match cached_channel.take() {
             Some(channel) => channel,
             None => session.channel().await?,
         };
-        // To say no, the broker closes the channel.
-        topology.look_at_own(&channel, at).await?;
-        *aside = Some(channel);
+        // The broker closes the channel if the queue is missing.
+        topology.check_own_queue(&channel, at).await?;
+        *cached_channel = Some(channel);
         lapin::Result::Ok(())
     };
-    match tokio::time::timeout(PATIENCE, looking).await {
+    match tokio::time::timeout(QUERY_TIMEOUT, checking).await {
         Ok(Err(error)) => topology::is_not_found(&error),
         Ok(Ok(())) | Err(_) => false,
     }
@@ -257,71 +261,74 @@ mod tests {
     use super::*;
     use crate::domain::ids::InstanceId;
     use crate::transport::Want;
-    use crate::transport::amqp::replies::Errand;
-    use crate::transport::amqp::slot::News;
+    use crate::transport::amqp::replies::RequestInfo;
+    use crate::transport::amqp::slot::SlotEvent;
 
-    fn errand(again: bool) -> Errand {
-        Errand { service: "probe", want: Want::Reply, anywhere: true, instance: None, again }
+    fn info(again: bool) -> RequestInfo {
+        RequestInfo { service: "probe", want: Want::Reply, anywhere: true, instance: None, again }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn calls_fail_when_nobody_is_there_for_a_while_and_the_next_is_refused_until_somebody_comes() {
-        let waiting = Arc::new(Waiting::default());
-        let old = waiting.register(errand(false)).unwrap();
-        tokio::time::advance(LONG).await;
-        for _ in 0..GONE.as_millis() / PAUSE.as_millis() {
+    async fn calls_fail_while_service_has_no_instances() {
+        let waiting = Arc::new(PendingRequests::default());
+        let old = waiting.register(info(false)).unwrap();
+        tokio::time::advance(SLOW_CALL).await;
+        for _ in 0..ABSENCE_GRACE.as_millis() / CHECK_INTERVAL.as_millis() {
             assert!(futures::FutureExt::now_or_never(old.slot.outcome()).is_none());
-            assert_eq!(waiting.with(look).services, BTreeSet::from(["probe"]));
-            waiting.with(|state| conclude(state, "probe", 0));
-            tokio::time::advance(PAUSE).await;
+            assert_eq!(waiting.with(scan).services, BTreeSet::from(["probe"]));
+            waiting.with(|state| fail_if_no_instances(state, "probe", 0));
+            tokio::time::advance(CHECK_INTERVAL).await;
         }
-        let young = waiting.register(errand(false)).unwrap();
-        waiting.with(|state| conclude(state, "probe", 0));
+        let young = waiting.register(info(false)).unwrap();
+        waiting.with(|state| fail_if_no_instances(state, "probe", 0));
         assert!(old.slot.outcome().await.unwrap_err().maybe_done);
-        assert!(!waiting.register(errand(true)).unwrap_err().maybe_done);
-        waiting.with(|state| conclude(state, "probe", 1));
-        assert!(waiting.register(errand(true)).is_ok());
+        assert!(!waiting.register(info(true)).unwrap_err().maybe_done);
+        waiting.with(|state| fail_if_no_instances(state, "probe", 1));
+        assert!(waiting.register(info(true)).is_ok());
         waiting.settle(young.number, error::lost());
         assert_eq!(young.slot.outcome().await.unwrap_err(), error::lost());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn what_hangs_is_sent_elsewhere_only_if_it_may_run_again_and_others_are_served() {
-        let waiting = Arc::new(Waiting::default());
-        let hangs = waiting.register(errand(true)).unwrap();
-        let once = waiting.register(errand(false)).unwrap();
-        tokio::time::advance(LONG).await;
+    async fn only_rerunnable_stuck_calls_are_hedged() {
+        let waiting = Arc::new(PendingRequests::default());
+        let hangs = waiting.register(info(true)).unwrap();
+        let once = waiting.register(info(false)).unwrap();
+        tokio::time::advance(SLOW_CALL).await;
         for number in 3..6 {
-            waiting.with(look);
+            waiting.with(scan);
             assert!(futures::FutureExt::now_or_never(hangs.slot.next()).is_none());
-            waiting.with(|state| state.standing.answered("probe", number, &"second".into()));
+            waiting.with(|state| state.availability.answered("probe", number, &"second".into()));
         }
-        waiting.with(look);
-        let News::Elsewhere(instance) = hangs.slot.next().await else { panic!("it is told no instance") };
+        waiting.with(scan);
+        let SlotEvent::Hedge(instance) = hangs.slot.next().await else { panic!("expected a hedge request") };
         assert_eq!(instance.as_str(), "second");
         assert!(futures::FutureExt::now_or_never(once.slot.next()).is_none());
-        waiting.with(look);
-        assert!(futures::FutureExt::now_or_never(hangs.slot.next()).is_none(), "once is enough");
+        waiting.with(scan);
+        assert!(futures::FutureExt::now_or_never(hangs.slot.next()).is_none(), "a call is hedged only once");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn calls_to_an_instance_fail_when_its_queue_is_missing_twice() {
-        let waiting = Arc::new(Waiting::default());
+    async fn direct_calls_fail_when_queue_is_missing_twice() {
+        let waiting = Arc::new(PendingRequests::default());
         let [gone, there] = [(); 2].map(|()| Endpoint { service: "probe", instance: InstanceId::random() });
-        let to = |at: Endpoint| Errand { anywhere: false, instance: Some(at.instance), ..errand(false) };
-        let (lost, kept) = (waiting.register(to(gone)).unwrap(), waiting.register(to(there)).unwrap());
-        let nudge = waiting.register(Errand { want: Want::Acceptance, ..to(gone) }).unwrap();
-        assert_eq!(waiting.with(look), Awaited::default());
-        tokio::time::advance(LONG).await;
-        assert_eq!(waiting.with(look).instances, HashSet::from([gone, there]));
+        let to = |at: Endpoint| RequestInfo { anywhere: false, instance: Some(at.instance), ..info(false) };
+        let (lost, unaffected) = (waiting.register(to(gone)).unwrap(), waiting.register(to(there)).unwrap());
+        let cast = waiting.register(RequestInfo { want: Want::Acceptance, ..to(gone) }).unwrap();
+        assert_eq!(waiting.with(scan), Awaited::default());
+        tokio::time::advance(SLOW_CALL).await;
+        assert_eq!(waiting.with(scan).instances, HashSet::from([gone, there]));
         for missing in [gone, there] {
-            waiting.with(|state| conclude_missing(state, HashSet::from([missing])));
+            waiting.with(|state| fail_if_queue_missing(state, HashSet::from([missing])));
         }
-        waiting.with(|state| conclude_missing(state, HashSet::from([gone])));
-        assert!(futures::FutureExt::now_or_never(lost.slot.next()).is_none(), "never twice in a row");
-        waiting.with(|state| conclude_missing(state, HashSet::from([gone])));
+        waiting.with(|state| fail_if_queue_missing(state, HashSet::from([gone])));
+        assert!(
+            futures::FutureExt::now_or_never(lost.slot.next()).is_none(),
+            "not yet missing twice in a row"
+        );
+        waiting.with(|state| fail_if_queue_missing(state, HashSet::from([gone])));
         assert_eq!(lost.slot.outcome().await.unwrap_err(), error::interrupted());
-        for other in [kept, nudge] {
+        for other in [unaffected, cast] {
             assert!(futures::FutureExt::now_or_never(other.slot.next()).is_none());
         }
     }

@@ -1,11 +1,11 @@
-//! The transport over a RabbitMQ broker, so that services may be processes of their own, several of each.
+//! RabbitMQ transport, for services that run as separate, replicated processes.
 //!
-//! Requests travel as frames to queues that the instances of a service share or own (`topology`), answers come back on
-//! direct reply-to. A repeatable message is acknowledged after running, any other before: if a consumer dies, the first
-//! kind runs elsewhere and the second never runs twice. A connection that breaks is replaced without anybody's help;
-//! until then sending fails at once, and what was on its way is reported as maybe done.
+//! Requests are published as frames to a service's shared queue or an instance's own queue (see `topology`). Replies
+//! use direct reply-to. A repeatable message is acknowledged after it runs, so it is redelivered if its consumer dies.
+//! Any other message is acknowledged first, so it never runs twice. The transport reconnects automatically. While it is
+//! disconnected, sends fail immediately and in-flight requests fail as maybe done.
 //!
-//! Invariants: nothing waits without a limit in number and time; credentials are in no log line and no fault.
+//! Invariants: all queues and waits are bounded. Credentials never appear in logs or faults.
 
 mod acks;
 mod age;
@@ -40,31 +40,31 @@ use super::payload::{Parcel, Payload};
 use super::{Inbox, SchemaCeilings, Serving, Transport, frame, schemas};
 use crate::config::AmqpConfig;
 use crate::health::Condition;
-use age::{Ages, Stamper};
+use age::{AgeEstimator, Stamper};
 use connection::{Link, Session};
 use consumer::Mount;
 use publisher::{Request, Route, Unanswered};
-use replies::Errand;
+use replies::RequestInfo;
 use topology::{Topology, name};
 
 pub use error::AmqpError;
 pub use notifier::{Destination, Notifier, Outgoing};
 
-/// How long mounting waits for an actor to start, and then for its queues.
-const START: Duration = Duration::from_secs(30);
+/// How long `serve` waits for the actor to start, and then again for its queues.
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How much is under way on the connection there is.
+/// In-flight counts of the current connection.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Load {
-    /// Senders that wait for an answer or for acceptance.
+    /// Senders waiting for a reply or for acceptance.
     pub waiting: usize,
-    /// Messages that the broker has not confirmed, as far as is known: at most the window.
+    /// Messages whose publisher confirm has not been seen yet. At most the confirm window.
     pub unconfirmed: usize,
-    /// Messages that wait for room in the window.
+    /// Messages waiting for a slot in the confirm window.
     pub queued: usize,
 }
 
-/// The transport over a broker; cheap to clone. The connection ends with the last clone.
+/// The RabbitMQ transport. Cheap to clone. Dropping the last clone closes the connection.
 #[derive(Clone)]
 pub struct Amqp(Arc<Shared>);
 
@@ -72,7 +72,7 @@ struct Shared {
     topology: Topology,
     ceilings: SchemaCeilings,
     stamper: Stamper,
-    ages: Arc<Ages>,
+    ages: Arc<AgeEstimator>,
     link: watch::Receiver<Link>,
     stop: CancellationToken,
     _stop: DropGuard,
@@ -85,18 +85,18 @@ impl fmt::Debug for Amqp {
 }
 
 impl Amqp {
-    /// Starts connecting, inside a tokio runtime. There need be no broker yet.
+    /// Starts connecting in the background, so the broker need not be up yet. Requires a tokio runtime.
     ///
     /// # Errors
-    /// If a file of the TLS configuration cannot be read.
+    /// If a TLS file cannot be read.
     pub async fn start(config: AmqpConfig) -> Result<Self, AmqpError> {
         Self::start_up_to(config, SchemaCeilings::default(), Condition::alone("broker")).await
     }
 
-    /// As [`Amqp::start`]; messages are written in schemas not above `ceilings`, and `condition` tells how things stand.
+    /// Like [`Amqp::start`], but caps message schema versions at `ceilings` and reports broker health on `condition`.
     ///
     /// # Errors
-    /// If a file of the TLS configuration cannot be read.
+    /// If a TLS file cannot be read.
     pub async fn start_up_to(
         config: AmqpConfig,
         ceilings: SchemaCeilings,
@@ -104,11 +104,12 @@ impl Amqp {
     ) -> Result<Self, AmqpError> {
         tls::load(&config).await?;
         let topology = Topology::new(&config);
-        let (tell, link) = watch::channel(Link::Starting);
+        let (link_sender, link) = watch::channel(Link::Starting);
         let stop = CancellationToken::new();
-        let keeping = connection::keep(Arc::new(config), topology.clone(), tell, stop.clone(), condition);
-        drop(tokio::spawn(keeping));
-        let (stamper, ages) = (Stamper::new(), Arc::new(Ages::new()));
+        let maintaining =
+            connection::maintain(Arc::new(config), topology.clone(), link_sender, stop.clone(), condition);
+        drop(tokio::spawn(maintaining));
+        let (stamper, ages) = (Stamper::new(), Arc::new(AgeEstimator::new()));
         Ok(Self(Arc::new(Shared {
             topology,
             ceilings,
@@ -120,31 +121,31 @@ impl Amqp {
         })))
     }
 
-    /// True while there is a connection to a broker that takes messages.
+    /// True while connected to a broker that is not blocking publishers.
     #[must_use]
     pub fn is_connected(&self) -> bool {
         self.session().is_ok()
     }
 
-    /// Resolves once there is a connection.
+    /// Waits for a connection.
     ///
     /// # Errors
-    /// `Unavailable` if there is none within `patience`.
-    pub async fn ready(&self, patience: Duration) -> Result<(), Fault> {
+    /// `Unavailable` if there is none within `timeout`.
+    pub async fn ready(&self, timeout: Duration) -> Result<(), Fault> {
         let mut link = self.0.link.clone();
         let up = link.wait_for(|link| matches!(link, Link::Up(session) if !session.ended.is_cancelled()));
-        match tokio::time::timeout(patience, up).await {
+        match tokio::time::timeout(timeout, up).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(_)) | Err(_) => Err(error::away()),
         }
     }
 
-    /// What waits for the broker or for answers at the moment. All of it is bounded.
+    /// Returns the current in-flight counts, all of which are bounded.
     #[must_use]
     pub fn load(&self) -> Load {
         match &*self.0.link.borrow() {
             Link::Up(session) => session.publisher.load(),
-            Link::Starting | Link::Away => Load::default(),
+            Link::Starting | Link::Down => Load::default(),
         }
     }
 
@@ -153,7 +154,7 @@ impl Amqp {
             Link::Up(session) if session.ended.is_cancelled() => Err(error::away()),
             Link::Up(session) if session.is_blocked() => Err(error::blocked()),
             Link::Up(session) => Ok(Arc::clone(session)),
-            Link::Starting | Link::Away => Err(error::away()),
+            Link::Starting | Link::Down => Err(error::away()),
         }
     }
 
@@ -183,18 +184,18 @@ impl Transport for Amqp {
             let parcel = Parcel { cx: properties::shortened(&parcel.cx), ..parcel };
             let mut ceiling = self.0.ceilings.of(to.service(), parcel.method.as_str());
             let mut frame = frame::write_request(&parcel, ceiling)?;
-            let errand = Errand::of(to, &parcel);
+            let info = RequestInfo::of(to, &parcel);
             loop {
                 let (method, cx) = (parcel.method.as_str(), &parcel.cx);
                 let stamp = self.0.stamper.stamp();
                 let request = Request { route: self.route(to), frame, stamp, method, cx };
-                let sent = match session.publisher.send(errand, request).await {
-                    Err(Unanswered::Hangs(hanging)) => {
-                        let route = self.to_one(to.service(), hanging.instance.as_str());
+                let sent = match session.publisher.send(info, request).await {
+                    Err(Unanswered::Stuck(stuck)) => {
+                        let route = self.to_one(to.service(), stuck.instance.as_str());
                         let frame = frame::write_request(&parcel, ceiling)?;
                         let stamp = self.0.stamper.stamp();
                         let request = Request { route, frame, stamp, method, cx };
-                        session.publisher.send_again(hanging, errand, request).await
+                        session.publisher.send_hedge(stuck, info, request).await
                     }
                     Err(Unanswered::Fault(fault)) => Err(fault),
                     Ok(reply) => Ok(reply),
@@ -214,21 +215,21 @@ impl Transport for Amqp {
 
     fn serve(&self, at: Endpoint, inbox: Inbox) -> BoxFuture<'_, Result<Serving, Fault>> {
         async move {
-            inbox.ready(START).await?;
+            inbox.ready(START_TIMEOUT).await?;
             let mount = Mount::new(at, inbox.clone(), Arc::clone(&self.0.ages), self.0.topology.clone());
-            // Whoever gives this up while it starts leaves nobody behind.
-            let abandoned = mount.unless_served();
+            // Stop the consumer if this future is cancelled during start-up.
+            let abandoned = mount.cancel_on_drop();
             let mounted = Arc::clone(&mount).start(self.0.link.clone());
             let mut link = self.0.link.clone();
-            let nobody = link.wait_for(|link| matches!(link, Link::Away));
+            let disconnected = link.wait_for(|link| matches!(link, Link::Down));
             tokio::select! {
                 biased;
-                up = tokio::time::timeout(START, mounted) => {
+                up = tokio::time::timeout(START_TIMEOUT, mounted) => {
                     if up.is_err() {
-                        tracing::warn!(service = at.service, "the queues take long to set up");
+                        tracing::warn!(service = at.service, "queue setup is slow; continuing in the background");
                     }
                 }
-                _ = nobody => tracing::warn!(service = at.service, "waits for a broker"),
+                _ = disconnected => tracing::warn!(service = at.service, "waiting for a broker connection"),
             }
             let transport = self.clone();
             let leave = move || {
@@ -248,7 +249,7 @@ impl Transport for Amqp {
     fn close(&self) -> BoxFuture<'_, ()> {
         self.0.stop.cancel();
         let mut link = self.0.link.clone();
-        // Whoever keeps the connection is gone then. It takes a bounded time to close one.
+        // The sender is dropped when the connection task exits, which takes bounded time.
         async move { while link.changed().await.is_ok() {} }.boxed()
     }
 }

@@ -1,8 +1,11 @@
-//! Publishing to whoever listens, outside the services' own exchanges: at least once, in order where order matters.
+//! Publishes notifications to an external topic exchange, at least once and in order per lane (ordering key).
 //!
-//! Invariants: a message counts as sent only when the broker confirmed it for every topic and had a queue for it; of one lane the
-//! next message leaves only after the one before is confirmed; exchange, queues and bindings are declared on every new
-//! connection, so that what is sent before the first listener comes is kept. Priorities do not wait for each other.
+//! Invariants:
+//! - A message counts as sent only after the broker has routed and confirmed it for every topic.
+//! - A message is published only after the previous one of its lane is confirmed.
+//! - The exchange, queues and bindings are declared on every connection, so messages are retained until a listener
+//!   starts.
+//! - A failure in one priority does not block the others.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -18,36 +21,34 @@ use uuid::Uuid;
 use super::tls;
 use crate::config::{AmqpConfig, BrokerUrl};
 
-/// How long a broker may take to confirm.
-const PATIENCE: Duration = Duration::from_secs(10);
-/// How long saying goodbye to a broker may take.
-const GOODBYE: Duration = Duration::from_secs(2);
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A message on its way.
+/// A notification to publish.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outgoing {
-    /// Its number to the sender.
+    /// The caller's id for the message, returned once it is confirmed.
     pub id: i64,
-    /// Messages of one lane are sent in order.
+    /// The ordering key. Messages with the same key are sent in order.
     pub lane: Option<Uuid>,
-    /// What follows the topic in the routing key.
+    /// The routing key suffix, as in `topic.priority`.
     pub priority: &'static str,
-    /// The body, JSON.
+    /// The JSON body.
     pub body: String,
 }
 
-/// Where messages go.
+/// Where notifications are published.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Destination {
-    /// A topic exchange.
+    /// The name of a topic exchange.
     pub exchange: String,
-    /// Each gets every message.
+    /// Every message is published to each of these topics.
     pub topics: Vec<String>,
-    /// Exchange and queues outlive the broker.
+    /// Whether the exchange and queues survive a broker restart.
     pub durable: bool,
 }
 
-/// Sends messages; connects when there is something to send.
+/// A notification publisher that connects lazily.
 #[derive(Debug)]
 pub struct Notifier {
     config: AmqpConfig,
@@ -62,39 +63,38 @@ struct Open {
     declared: BTreeSet<&'static str>,
 }
 
-/// Why messages were not sent.
 #[derive(Debug)]
 struct Failure {
     reason: String,
-    /// The broker said so: the connection is good.
-    is_answer: bool,
+    /// The broker itself rejected the message, so the connection is still usable.
+    from_broker: bool,
 }
 
 impl Failure {
-    fn answer(reason: &str) -> Self {
-        Self { reason: reason.to_owned(), is_answer: true }
+    fn rejected(reason: &str) -> Self {
+        Self { reason: reason.to_owned(), from_broker: true }
     }
 }
 
 impl From<String> for Failure {
     fn from(reason: String) -> Self {
-        Self { reason, is_answer: false }
+        Self { reason, from_broker: false }
     }
 }
 
 impl Notifier {
-    /// Sends to the brokers of `config`. There need be none yet.
+    /// Creates a publisher for the brokers in `config`, without connecting.
     #[must_use]
     pub fn new(config: AmqpConfig, to: Destination) -> Self {
         Self { config, to, open: Mutex::default() }
     }
 
-    /// Sends messages; answers those that are confirmed, and why the others are not.
+    /// Publishes messages. Returns the ids of those confirmed, and the first error if any failed.
     pub async fn publish(&self, messages: &[Outgoing]) -> (Vec<i64>, Option<String>) {
         let mut open = self.open.lock().await;
         let (mut sent, mut failure) = (Vec::with_capacity(messages.len()), None);
         let priorities: BTreeSet<&'static str> = messages.iter().map(|message| message.priority).collect();
-        // What happened goes before what failed.
+        // Reverse alphabetical order sends `info` before `error`.
         for priority in priorities.into_iter().rev() {
             let mut link = match open.take().filter(|open| open.connection.status().connected()) {
                 Some(link) => link,
@@ -104,9 +104,9 @@ impl Notifier {
                 },
             };
             let outcome = self.send_all(&mut link, priority, messages, &mut sent).await;
-            // One that is blocked cannot even be closed: it stays until the broker takes messages again.
-            let answers = outcome.as_ref().err().is_none_or(|failure| failure.is_answer);
-            if answers || link.connection.status().blocked() {
+            // A blocked connection cannot be closed, so keep it until the broker unblocks.
+            let is_usable = outcome.as_ref().err().is_none_or(|failure| failure.from_broker);
+            if is_usable || link.connection.status().blocked() {
                 *open = Some(link);
             }
             failure = failure.or(outcome.err().map(|failure| failure.reason));
@@ -122,7 +122,7 @@ impl Notifier {
         sent: &mut Vec<i64>,
     ) -> Result<(), Failure> {
         if link.connection.status().blocked() {
-            return Err(String::from("the broker takes no messages").into());
+            return Err(String::from("broker is blocking publishers").into());
         }
         if !link.declared.contains(priority) {
             self.declare(link, priority).await?;
@@ -130,7 +130,7 @@ impl Notifier {
         }
         for wave in waves(messages.iter().filter(|message| message.priority == priority)) {
             if let Err(failure) = self.send(&link.channel, &wave, sent).await {
-                // A queue that is gone is made anew.
+                // Declare the queue again next time, in case it was deleted.
                 link.declared.remove(priority);
                 return Err(failure);
             }
@@ -138,12 +138,12 @@ impl Notifier {
         Ok(())
     }
 
-    /// Ends the connection, if there is one.
+    /// Closes the connection, if there is one.
     pub async fn close(&self) {
         if let Some(open) = self.open.lock().await.take() {
             let closing = open.connection.close(200, "goodbye".into());
-            if tokio::time::timeout(GOODBYE, closing).await.is_err() {
-                tracing::debug!("the broker did not answer the goodbye");
+            if tokio::time::timeout(CLOSE_TIMEOUT, closing).await.is_err() {
+                tracing::debug!("timed out closing the broker connection");
             }
         }
     }
@@ -154,27 +154,27 @@ impl Notifier {
             let opening = tokio::time::timeout(self.config.connect_timeout, self.connect_to(url));
             match opening.await {
                 Ok(Ok(open)) => {
-                    tracing::info!(broker = url.place(), "connected for notifications");
+                    tracing::info!(broker = url.place(), "notifier connected to broker");
                     return Ok(open);
                 }
                 Ok(Err(failure)) => last = format!("{}: {failure}", url.place()),
-                Err(_elapsed) => last = format!("{}: no answer in time", url.place()),
+                Err(_elapsed) => last = format!("{}: timed out waiting for the broker", url.place()),
             }
         }
         Err(last)
     }
 
     async fn connect_to(&self, url: &BrokerUrl) -> Result<Open, String> {
-        let tls = tls::load(&self.config).await.map_err(told)?;
+        let tls = tls::load(&self.config).await.map_err(error_text)?;
         let mut uri = url.uri();
         let millis = u64::try_from(self.config.connect_timeout.as_millis()).unwrap_or(u64::MAX);
         uri.query.connection_timeout = Some(millis);
         uri.query.heartbeat = Some(u16::try_from(self.config.heartbeat.as_secs()).unwrap_or(u16::MAX));
         let name = format!("ordain notifications {}", std::process::id());
         let options = ConnectionProperties::default().with_connection_name(name.into());
-        let runtime = lapin::runtime::default_runtime().map_err(told)?;
+        let runtime = lapin::runtime::default_runtime().map_err(error_text)?;
         let connection =
-            Connection::connect_uri_with_config(uri, options, tls, runtime).await.map_err(told)?;
+            Connection::connect_uri_with_config(uri, options, tls, runtime).await.map_err(error_text)?;
         let mut channel = open(&connection).await?;
         let (durable, name) = (self.to.durable, short(&self.to.exchange));
         let options = ExchangeDeclareOptions { durable, ..ExchangeDeclareOptions::default() };
@@ -183,14 +183,14 @@ impl Notifier {
             channel.exchange_declare(name.clone(), ExchangeKind::Topic, options, FieldTable::default()).await
         };
         if let Err(refusal) = declare(&channel, false).await {
-            // One that others have made is used as it is.
+            // Use an existing exchange with different settings as it is.
             channel = open(&connection).await?;
-            declare(&channel, true).await.map_err(|_| told(refusal))?;
+            declare(&channel, true).await.map_err(|_| error_text(refusal))?;
         }
         Ok(Open { connection, channel, declared: BTreeSet::new() })
     }
 
-    /// Sends messages that need not wait for each other, and waits until all are confirmed.
+    /// Publishes messages of distinct lanes concurrently and waits for all confirms.
     async fn send(&self, channel: &Channel, wave: &[&Outgoing], sent: &mut Vec<i64>) -> Result<(), Failure> {
         let options = BasicPublishOptions { mandatory: true, ..BasicPublishOptions::default() };
         let publishing = wave.iter().map(|message| async move {
@@ -205,22 +205,26 @@ impl Notifier {
                         properties(),
                     )
                     .await
-                    .map_err(told)?;
-                match confirm.await.map_err(told)? {
+                    .map_err(error_text)?;
+                match confirm.await.map_err(error_text)? {
                     Confirmation::Ack(None) | Confirmation::NotRequested => {}
-                    Confirmation::Ack(Some(_)) => return Err(Failure::answer("a queue is gone")),
-                    Confirmation::Nack(_) => return Err(Failure::answer("the broker refused a message")),
+                    Confirmation::Ack(Some(_)) => {
+                        return Err(Failure::rejected("notification was unroutable: its queue is missing"));
+                    }
+                    Confirmation::Nack(_) => return Err(Failure::rejected("broker rejected a notification")),
                 }
             }
             Ok(message.id)
         });
-        let publishing = publishing.map(|one| tokio::time::timeout(PATIENCE, one));
+        let publishing = publishing.map(|one| tokio::time::timeout(CONFIRM_TIMEOUT, one));
         let mut failure = None;
         for outcome in futures::future::join_all(publishing).await {
             match outcome {
                 Ok(Ok(id)) => sent.push(id),
                 Ok(Err(error)) => failure = Some(error),
-                Err(_elapsed) => failure = Some(String::from("the broker does not confirm").into()),
+                Err(_elapsed) => {
+                    failure = Some(String::from("timed out waiting for a publisher confirm").into())
+                }
             }
         }
         failure.map_or(Ok(()), Err)
@@ -235,25 +239,25 @@ impl Notifier {
                 channel.queue_declare(queue.clone(), options, FieldTable::default()).await
             };
             if let Err(refusal) = declare(&link.channel, false).await {
-                // One that others have made is used as it is: of quorum queues, say.
+                // Use an existing queue with different settings, such as a quorum queue, as it is.
                 link.channel = open(&link.connection).await?;
-                declare(&link.channel, true).await.map_err(|_| told(refusal))?;
+                declare(&link.channel, true).await.map_err(|_| error_text(refusal))?;
             }
             let (exchange, key) = (short(&self.to.exchange), queue.clone());
             let bound = link
                 .channel
                 .queue_bind(queue, exchange, key, QueueBindOptions::default(), FieldTable::default())
                 .await;
-            bound.map_err(told)?;
+            bound.map_err(error_text)?;
         }
         Ok(())
     }
 }
 
-/// A channel on which every message is confirmed.
+/// Opens a channel with publisher confirms.
 async fn open(connection: &Connection) -> Result<Channel, String> {
-    let channel = connection.create_channel().await.map_err(told)?;
-    channel.confirm_select(ConfirmSelectOptions::default()).await.map_err(told)?;
+    let channel = connection.create_channel().await.map_err(error_text)?;
+    channel.confirm_select(ConfirmSelectOptions::default()).await.map_err(error_text)?;
     Ok(channel)
 }
 
@@ -266,7 +270,7 @@ fn properties() -> BasicProperties {
         .with_headers(FieldTable::default())
 }
 
-fn told(error: impl std::fmt::Display) -> String {
+fn error_text(error: impl std::fmt::Display) -> String {
     error.to_string()
 }
 
@@ -274,7 +278,7 @@ fn short(text: &str) -> ShortString {
     super::topology::name(text.to_owned())
 }
 
-/// Messages in groups, each with at most one of every lane, the lanes in order.
+/// Splits messages into successive groups with at most one message per lane, preserving each lane's order.
 fn waves<'a>(messages: impl IntoIterator<Item = &'a Outgoing>) -> Vec<Vec<&'a Outgoing>> {
     let mut waves: Vec<Vec<&Outgoing>> = Vec::new();
     let mut next: HashMap<Option<Uuid>, usize> = HashMap::new();
@@ -294,7 +298,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lane_keeps_its_order_and_lanes_do_not_wait_for_each_other() {
+    fn waves_preserve_order_within_each_lane() {
         let (a, b) = (Some(Uuid::from_u128(1)), Some(Uuid::from_u128(2)));
         let lanes = [a, b, a, None, a, None, b];
         let messages: Vec<Outgoing> = (0..)

@@ -1,43 +1,42 @@
-//! What the properties of a message say: who asked, who wants the answer, until when it is of use.
+//! AMQP properties of requests, replies and dead letters.
 //!
-//! Invariants: the frame says all that a receiver acts on; properties only route it, bound its life in a queue and tell
-//! operators what they see. A request expires a little before its caller stops waiting.
+//! Invariants:
+//! - The frame contains everything that a handler acts on. Properties are for routing, expiry and diagnostics.
+//! - A request expires shortly before its caller's deadline.
 
 use std::time::Duration;
 
 use lapin::BasicProperties;
 use lapin::types::{AMQPValue, FieldTable, ShortString};
 
-use super::reply_batch::SEVERAL;
+use super::reply_batch::BATCH_ID;
 use super::topology::name;
 use crate::domain::ids::RequestId;
 use crate::transport::context::Cx;
 use crate::transport::payload::Want;
 
-/// The queue that stands for «answer me on the channel I sent this by».
+/// RabbitMQ's direct reply-to pseudo-queue.
 pub(super) const REPLY_TO: &str = "amq.rabbitmq.reply-to";
-/// Before the number of a request whose sender reads several answers in one message. It is part of no number, and read as
-/// one all the same.
-const GATHERS: char = '+';
-/// Why a message is a dead letter.
+/// Correlation id prefix that signals support for batched replies. The id still parses as a number with it.
+const BATCH_PREFIX: char = '+';
+/// Header with the reason for dead-lettering.
 pub(super) const REASON: &str = "x-ordain-reason";
-/// Which queue a dead letter was in.
+/// Header with a dead letter's original queue.
 const QUEUE: &str = "x-ordain-queue";
-/// How often quorum queues have delivered a message before.
-const DELIVERIES: &str = "x-delivery-count";
+/// Header in which quorum queues count earlier deliveries.
+const DELIVERY_COUNT: &str = "x-delivery-count";
 
-/// The context as the receiver gets it: it gives up early enough for its answer to arrive in time.
+/// Shortens the deadline for the receiver, so that its reply can still arrive in time.
 pub(super) fn shortened(cx: &Cx) -> Cx {
-    const LONGEST: Duration = Duration::from_millis(100);
+    const MAX_MARGIN: Duration = Duration::from_millis(100);
     let left = cx.remaining();
-    cx.within(left.saturating_sub((left / 5).min(LONGEST)))
+    cx.within(left.saturating_sub((left / 5).min(MAX_MARGIN)))
 }
 
-/// The properties of a request.
 pub(super) fn request(cx: &Cx, method: &str, want: Want, id: u64, stamp: ShortString) -> BasicProperties {
     let properties = expiring(BasicProperties::default(), cx)
         .with_app_id(stamp)
-        .with_correlation_id(name(format!("{GATHERS}{id}")))
+        .with_correlation_id(name(format!("{BATCH_PREFIX}{id}")))
         .with_type(name(method.to_owned()));
     match want {
         Want::Reply => properties.with_reply_to(REPLY_TO.into()),
@@ -45,23 +44,23 @@ pub(super) fn request(cx: &Cx, method: &str, want: Want, id: u64, stamp: ShortSt
     }
 }
 
-/// What waits in a queue as long as its answer is of use.
+/// Sets the message TTL to the time left until the deadline.
 pub(super) fn expiring(properties: BasicProperties, cx: &Cx) -> BasicProperties {
-    let life = cx.remaining().as_millis().clamp(1, u128::from(u32::MAX));
-    properties.with_expiration(name(life.to_string()))
+    let ttl = cx.remaining().as_millis().clamp(1, u128::from(u32::MAX));
+    properties.with_expiration(name(ttl.to_string()))
 }
 
-/// When a request was written, by its sender's clock.
+/// The sender's timestamp on a request.
 pub(super) fn stamp(request: &BasicProperties) -> Option<&str> {
     request.app_id().as_ref().map(ShortString::as_str)
 }
 
-/// The number that a request was sent under.
+/// The request number in the correlation id.
 pub(super) fn number(properties: &BasicProperties) -> Option<u64> {
     properties.correlation_id().as_ref()?.as_str().parse().ok()
 }
 
-/// Where an answer goes.
+/// The destination of a reply.
 #[derive(Debug, Clone)]
 pub(super) struct ReturnAddress {
     pub(super) queue: ShortString,
@@ -69,41 +68,40 @@ pub(super) struct ReturnAddress {
 }
 
 impl ReturnAddress {
-    /// Where the sender of a request wants its answer, if it wants one.
+    /// Returns the reply address of a call, or `None` for a cast.
     pub(super) fn of(request: &BasicProperties) -> Option<Self> {
         let queue = request.reply_to().clone()?;
         let correlation = request.correlation_id().clone().unwrap_or_default();
         Some(Self { queue, correlation })
     }
 
-    /// The properties of the answer of an instance.
+    /// The properties of a reply from instance `by`.
     pub(super) fn properties(&self, by: &ShortString) -> BasicProperties {
         BasicProperties::default().with_correlation_id(self.correlation.clone()).with_app_id(by.clone())
     }
 
-    /// The number of the request, if its sender reads several answers in one message.
-    pub(super) fn gathers(&self) -> Option<u64> {
-        self.correlation.as_str().strip_prefix(GATHERS)?.parse().ok()
+    /// Returns the request number if the caller supports batched replies.
+    pub(super) fn batch_number(&self) -> Option<u64> {
+        self.correlation.as_str().strip_prefix(BATCH_PREFIX)?.parse().ok()
     }
 }
 
-/// The properties of several answers of an instance in one message.
+/// The properties of a reply batch from instance `by`.
 pub(super) fn several(by: &ShortString) -> BasicProperties {
-    BasicProperties::default().with_correlation_id(SEVERAL.into()).with_app_id(by.clone())
+    BasicProperties::default().with_correlation_id(BATCH_ID.into()).with_app_id(by.clone())
 }
 
-/// Whether a message has several answers.
-pub(super) fn has_several(answer: &BasicProperties) -> bool {
-    answer.correlation_id().as_ref().is_some_and(|id| id.as_str() == SEVERAL)
+pub(super) fn is_batch(answer: &BasicProperties) -> bool {
+    answer.correlation_id().as_ref().is_some_and(|id| id.as_str() == BATCH_ID)
 }
 
-/// How often the message was delivered before, as far as the broker counts.
+/// The number of earlier deliveries, or 0 if the queue does not count them.
 pub(super) fn deliveries(properties: &BasicProperties) -> u64 {
-    let count = properties.headers().as_ref().and_then(|headers| headers.inner().get(DELIVERIES));
+    let count = properties.headers().as_ref().and_then(|headers| headers.inner().get(DELIVERY_COUNT));
     count.and_then(AMQPValue::as_long_long_int).and_then(|count| u64::try_from(count).ok()).unwrap_or(0)
 }
 
-/// The properties of a dead letter, of this request if that can be read.
+/// The properties of a dead letter. `request` is the request id, if the frame could be decoded.
 pub(super) fn dead(
     original: &BasicProperties,
     request: Option<RequestId>,
@@ -128,13 +126,13 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn the_receiver_gives_up_before_the_caller() {
+    async fn receiver_deadline_is_earlier_than_callers() {
         let left = |millis| shortened(&Cx::system(Duration::from_millis(millis))).remaining().as_millis();
         assert_eq!((left(100), left(10_000), left(0)), (80, 9_900, 0));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_request_never_lives_for_ever() {
+    async fn request_always_has_expiration() {
         let cx = Cx::system(Duration::ZERO);
         let properties = request(&cx, "echo", Want::Acceptance, 7, "me".into());
         assert_eq!(properties.expiration().as_ref().map(ShortString::as_str), Some("1"));

@@ -1,7 +1,9 @@
-//! Sending requests, with a window of publisher confirms.
+//! Publishes requests within a window of outstanding publisher confirms.
 //!
-//! Invariants: messages leave in the order of their first poll; once one is on its way, its sender's going away changes
-//! nothing; no more than the window are unconfirmed, and a bounded number waits for room in it, not longer than it is of use.
+//! Invariants:
+//! - Messages are published in the order of their first poll. After that poll, cancelling the sender does not stop
+//!   them.
+//! - At most one window of messages is unconfirmed. A bounded number wait for a slot, and expired ones are not sent.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -18,32 +20,31 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_util::sync::CancellationToken;
 
 use super::confirms::{Confirms, Sent};
-use super::replies::{Errand, Place, Waiting};
-use super::slot::News;
+use super::replies::{PendingRequests, Registration, RequestInfo};
+use super::slot::SlotEvent;
 use super::{Load, error, properties};
 use crate::transport::context::Cx;
 use crate::transport::fault::Fault;
 use crate::transport::payload::{Payload, Want};
 
-/// How many may wait for room in the window, in multiples of it.
-const QUEUE: usize = 7;
+/// Capacity of the wait queue, as a multiple of the window size.
+const QUEUE_FACTOR: usize = 7;
 
-/// Where a message goes on the broker.
 #[derive(Debug)]
 pub(super) struct Route {
     pub(super) exchange: ShortString,
     pub(super) key: ShortString,
-    /// Reaching no queue is a failure.
+    /// An unroutable message is an error.
     pub(super) mandatory: bool,
 }
 
-/// Why there is no answer.
+/// Why `send` returned without a reply.
 #[derive(Debug)]
 pub(super) enum Unanswered {
-    /// There will be none.
+    /// The request failed.
     Fault(Fault),
-    /// It is late, while another instance answers others.
-    Hangs(Hanging),
+    /// The call is stuck while another instance is answering, so it should be hedged.
+    Stuck(StuckCall),
 }
 
 impl From<Fault> for Unanswered {
@@ -52,10 +53,10 @@ impl From<Fault> for Unanswered {
     }
 }
 
-/// A message that waits for its answer, and the instance that answers others.
+/// A stuck call and the instance to hedge it to.
 #[derive(Debug)]
-pub(super) struct Hanging {
-    place: Place,
+pub(super) struct StuckCall {
+    registration: Registration,
     pub(super) instance: ShortString,
 }
 
@@ -63,41 +64,40 @@ pub(super) struct Hanging {
 #[derive(Debug)]
 pub(super) struct Publisher {
     channel: Arc<Channel>,
-    /// Of the window.
+    /// The window size.
     size: usize,
     window: Arc<Semaphore>,
-    /// Who waits for room in the window.
+    /// Permits for messages waiting for a window slot.
     queue: Arc<Semaphore>,
-    waiting: Arc<Waiting>,
+    waiting: Arc<PendingRequests>,
     confirms: Arc<Confirms>,
     ended: CancellationToken,
     runtime: Handle,
 }
 
-/// A message to be sent.
 #[derive(Debug)]
 pub(super) struct Request<'a> {
     pub(super) route: Route,
     pub(super) frame: Bytes,
-    /// When the frame was written.
+    /// The time at which the frame was encoded.
     pub(super) stamp: ShortString,
     pub(super) method: &'a str,
     pub(super) cx: &'a Cx,
 }
 
 impl Publisher {
-    /// Inside a tokio runtime.
+    /// Requires a tokio runtime.
     pub(super) fn new(
         channel: Channel,
         window: usize,
-        waiting: Arc<Waiting>,
+        waiting: Arc<PendingRequests>,
         ended: CancellationToken,
     ) -> Self {
         Self {
             channel: Arc::new(channel),
             size: window,
             window: Arc::new(Semaphore::new(window)),
-            queue: Arc::new(Semaphore::new(window.saturating_mul(QUEUE))),
+            queue: Arc::new(Semaphore::new(window.saturating_mul(QUEUE_FACTOR))),
             confirms: Arc::new(Confirms::new(Arc::clone(&waiting))),
             waiting,
             ended,
@@ -105,108 +105,106 @@ impl Publisher {
         }
     }
 
-    /// How much is under way.
     pub(super) fn load(&self) -> Load {
         Load {
             waiting: self.waiting.len(),
             unconfirmed: self.size - self.window.available_permits(),
-            queued: self.size * QUEUE - self.queue.available_permits(),
+            queued: self.size * QUEUE_FACTOR - self.queue.available_permits(),
         }
     }
 
-    /// Follows what is on its way. Never ends.
-    pub(super) async fn keep(self: Arc<Self>) {
-        self.confirms.keep().await;
+    /// Runs the background task that tracks confirms. Never returns.
+    pub(super) async fn run(self: Arc<Self>) {
+        self.confirms.run().await;
     }
 
-    /// Sends a request and waits for what is wanted, or until it hangs.
+    /// Sends a request and waits for its reply or acceptance, or until it is found to be stuck.
     pub(super) async fn send(
         self: &Arc<Self>,
-        errand: Errand,
+        info: RequestInfo,
         request: Request<'_>,
     ) -> Result<Payload, Unanswered> {
-        let place = self.waiting.register(errand)?;
-        let (number, cx) = (place.number, request.cx);
-        let letter = Letter::new(number, errand.want, request);
-        if let Ok(room) = Arc::clone(&self.window).try_acquire_owned() {
-            self.begin(letter, room);
+        let registration = self.waiting.register(info)?;
+        let (number, cx) = (registration.number, request.cx);
+        let message = Outbound::new(number, info.want, request);
+        if let Ok(permit) = Arc::clone(&self.window).try_acquire_owned() {
+            self.begin(message, permit);
         } else {
             let queued = Arc::clone(&self.queue).try_acquire_owned();
-            let queued = queued.map_err(|_| Fault::overloaded(errand.service))?;
+            let queued = queued.map_err(|_| Fault::overloaded(info.service))?;
             let (publisher, cx) = (Arc::clone(self), cx.clone());
-            let carrying = async move {
-                publisher.carry(letter, &cx).await;
+            let queued_publish = async move {
+                publisher.publish_queued(message, &cx).await;
                 drop(queued);
             };
-            let carrying = Carrying { rest: Some(carrying.boxed()), runtime: self.runtime.clone() };
+            let queued_publish =
+                SpawnOnDrop { rest: Some(queued_publish.boxed()), runtime: self.runtime.clone() };
             tokio::select! {
                 biased;
-                outcome = place.slot.outcome() => return outcome.map_err(Unanswered::from),
-                () = carrying => {}
+                outcome = registration.slot.outcome() => return outcome.map_err(Unanswered::from),
+                () = queued_publish => {}
             }
         }
-        match place.slot.next().await {
-            News::Outcome(outcome) => {
+        match registration.slot.next().await {
+            SlotEvent::Outcome(outcome) => {
                 self.confirms.answered(number);
                 Ok(outcome?)
             }
-            News::Elsewhere(instance) => Err(Unanswered::Hangs(Hanging { place, instance })),
+            SlotEvent::Hedge(instance) => Err(Unanswered::Stuck(StuckCall { registration, instance })),
         }
     }
 
-    /// Sends what hangs a second time, if there is room, and waits for whichever answer comes first.
-    pub(super) async fn send_again(
+    /// Sends a second copy of a stuck call if the window has room, and waits for the first reply to either.
+    pub(super) async fn send_hedge(
         &self,
-        hanging: Hanging,
-        errand: Errand,
+        stuck: StuckCall,
+        info: RequestInfo,
         request: Request<'_>,
     ) -> Result<Payload, Fault> {
         tracing::debug!(
-            service = errand.service,
+            service = info.service,
             request.method,
-            "a call hangs and is sent to another instance"
+            "call is stuck; hedging it to another instance"
         );
-        let Hanging { place, .. } = hanging;
-        let spare = self.waiting.register_spare(errand, &place.slot);
-        if let Some(spare) = &spare
-            && let Ok(room) = Arc::clone(&self.window).try_acquire_owned()
+        let StuckCall { registration, .. } = stuck;
+        let hedge = self.waiting.register_hedge(info, &registration.slot);
+        if let Some(hedge) = &hedge
+            && let Ok(permit) = Arc::clone(&self.window).try_acquire_owned()
         {
-            self.begin(Letter::new(spare.number, errand.want, request), room);
+            self.begin(Outbound::new(hedge.number, info.want, request), permit);
         }
-        place.slot.outcome().await
+        registration.slot.outcome().await
     }
 
-    /// Waits for room.
-    async fn carry(&self, letter: Letter, cx: &Cx) {
-        let room = tokio::select! {
+    /// Waits for a window slot and then publishes.
+    async fn publish_queued(&self, message: Outbound, cx: &Cx) {
+        let permit = tokio::select! {
             biased;
-            room = Arc::clone(&self.window).acquire_owned() => room.ok(),
+            permit = Arc::clone(&self.window).acquire_owned() => permit.ok(),
             () = self.ended.cancelled() => None,
         };
-        match room {
-            None => self.waiting.settle(letter.number, error::away()),
-            Some(_) if cx.is_expired() => self.waiting.settle(letter.number, Fault::expired()),
-            Some(room) => {
-                let properties = properties::expiring(letter.properties, cx);
-                self.begin(Letter { properties, ..letter }, room);
+        match permit {
+            None => self.waiting.settle(message.number, error::away()),
+            Some(_) if cx.is_expired() => self.waiting.settle(message.number, Fault::expired()),
+            Some(permit) => {
+                let properties = properties::expiring(message.properties, cx);
+                self.begin(Outbound { properties, ..message }, permit);
             }
         }
     }
 
-    /// Puts a message on its way.
-    fn begin(&self, letter: Letter, room: OwnedSemaphorePermit) {
-        let Letter { number, want, route: Route { exchange, key, mandatory }, frame, properties } = letter;
+    fn begin(&self, message: Outbound, permit: OwnedSemaphorePermit) {
+        let Outbound { number, want, route: Route { exchange, key, mandatory }, frame, properties } = message;
         let channel = Arc::clone(&self.channel);
         let way = async move {
             let options = BasicPublishOptions { mandatory, ..BasicPublishOptions::default() };
             channel.basic_publish(exchange, key, options, &frame, properties).await?.await
         };
-        self.confirms.begin(number, Sent { way: way.boxed(), want, mandatory, _room: room });
+        self.confirms.begin(number, Sent { way: way.boxed(), want, mandatory, _room: permit });
     }
 }
 
-/// A message with its number.
-struct Letter {
+struct Outbound {
     number: u64,
     want: Want,
     route: Route,
@@ -214,20 +212,20 @@ struct Letter {
     properties: BasicProperties,
 }
 
-impl Letter {
+impl Outbound {
     fn new(number: u64, want: Want, request: Request<'_>) -> Self {
         let Request { route, frame, stamp, method, cx } = request;
         Self { number, want, route, frame, properties: properties::request(cx, method, want, number, stamp) }
     }
 }
 
-/// One message's way to the broker: with its sender, or by itself once the sender has gone away.
-struct Carrying {
+/// Drives a queued publish in the sender's task, and spawns it if the sender is dropped.
+struct SpawnOnDrop {
     rest: Option<BoxFuture<'static, ()>>,
     runtime: Handle,
 }
 
-impl Future for Carrying {
+impl Future for SpawnOnDrop {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
@@ -239,7 +237,7 @@ impl Future for Carrying {
     }
 }
 
-impl Drop for Carrying {
+impl Drop for SpawnOnDrop {
     fn drop(&mut self) {
         if let Some(rest) = self.rest.take() {
             drop(self.runtime.spawn(rest));

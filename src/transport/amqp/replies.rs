@@ -1,7 +1,9 @@
-//! Who waits for what: messages sent and not yet answered or, where acceptance is enough, confirmed.
+//! Tracks in-flight requests until they are answered or, for casts, confirmed.
 //!
-//! Invariants: bounded in number; every waiter is told exactly once, at the latest when the connection ends, and nobody
-//! is registered on a connection that has ended.
+//! Invariants:
+//! - The number of pending requests is bounded.
+//! - Each one gets exactly one outcome, at the latest when the connection ends.
+//! - Nothing can be registered after the connection has ended.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::liveness::{Served, Standing};
+use super::liveness::{Liveness, RecentReplies};
 use super::slot::Slot;
 use super::{error, properties, reply_batch};
 use crate::domain::ids::InstanceId;
@@ -23,57 +25,55 @@ use crate::transport::fault::{Fault, FaultCode};
 use crate::transport::frame;
 use crate::transport::payload::{Parcel, Payload, Want};
 
-/// How many may wait at a time.
+/// Maximum pending requests per connection.
 const CAPACITY: usize = 16_384;
-/// How many messages may be sent to another instance as well at a time.
-const SPARES: usize = 64;
+/// Maximum concurrent hedged requests.
+const MAX_HEDGES: usize = 64;
 
-/// The waiters of one connection.
+/// The pending requests of one connection.
 #[derive(Debug)]
-pub(super) struct Waiting {
+pub(super) struct PendingRequests {
     state: Mutex<State>,
-    /// There is somebody to look after.
+    /// Wakes the liveness task.
     pub(super) due: Notify,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) waiters: HashMap<u64, Waiter>,
-    pub(super) standing: Standing,
-    /// Nobody looks after the waiters until [`Waiting::due`].
+    pub(super) availability: Liveness,
+    /// The liveness task is asleep until [`PendingRequests::due`] is notified.
     pub(super) idle: bool,
-    spares: usize,
+    hedges: usize,
     last: u64,
     ended: bool,
 }
 
-/// One who waits.
 #[derive(Debug)]
 pub(super) struct Waiter {
-    pub(super) errand: Errand,
+    pub(super) info: RequestInfo,
     pub(super) since: Instant,
     pub(super) slot: Arc<Slot>,
-    /// Another message does for it.
-    pub(super) doubled: bool,
-    /// It is that other message.
-    spare: bool,
+    /// The call has been hedged, so two copies may be in flight.
+    pub(super) hedged: bool,
+    /// This is the second copy of a hedged call.
+    hedge: bool,
 }
 
-/// What is waited for.
+/// The properties of a request that matter while waiting for it.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Errand {
+pub(super) struct RequestInfo {
     pub(super) service: &'static str,
     pub(super) want: Want,
-    /// Whichever instance has room may do it.
+    /// Any instance may handle it.
     pub(super) anywhere: bool,
-    /// Only this instance may.
+    /// The instance that it is addressed to.
     pub(super) instance: Option<InstanceId>,
-    /// It may be run a second time.
+    /// It is safe to run twice.
     pub(super) again: bool,
 }
 
-impl Errand {
-    /// What is waited for when a parcel is sent.
+impl RequestInfo {
     pub(super) fn of(to: Address, parcel: &Parcel) -> Self {
         let instance = match to {
             Address::One(_, instance) => Some(instance),
@@ -83,106 +83,108 @@ impl Errand {
         Self { service: to.service(), want: parcel.want, anywhere, instance, again: parcel.repeatable }
     }
 
-    /// Somebody waits for whichever instance there is.
     pub(super) fn is_call_to_any(&self) -> bool {
         self.anywhere && self.want == Want::Reply
     }
 
-    /// The one instance that somebody waits for.
+    /// The target of a call that is addressed to one instance.
     pub(super) fn addressee(&self) -> Option<Endpoint> {
         let instance = self.instance.filter(|_| self.want == Want::Reply)?;
         Some(Endpoint { service: self.service, instance })
     }
 }
 
-impl Default for Waiting {
+impl Default for PendingRequests {
     fn default() -> Self {
         Self { state: Mutex::new(State { idle: true, ..State::default() }), due: Notify::new() }
     }
 }
 
-impl Waiting {
-    /// One more waiter.
-    pub(super) fn register(self: &Arc<Self>, errand: Errand) -> Result<Place, Fault> {
+impl PendingRequests {
+    pub(super) fn register(self: &Arc<Self>, info: RequestInfo) -> Result<Registration, Fault> {
         let mut state = self.state.lock();
-        if errand.is_call_to_any() && state.standing.is_deserted(errand.service) {
-            return Err(Fault::unreachable(errand.service));
+        if info.is_call_to_any() && state.availability.has_no_instances(info.service) {
+            return Err(Fault::unreachable(info.service));
         }
-        self.enter(&mut state, errand, Arc::default(), false)
+        self.enter(&mut state, info, Arc::default(), false)
     }
 
-    /// A second message for one that waits. `None` if there are many of them, or its own connection is no more.
-    pub(super) fn register_spare(self: &Arc<Self>, errand: Errand, slot: &Arc<Slot>) -> Option<Place> {
+    /// Registers the second copy of a hedged call. Returns `None` if a limit is reached or the connection has ended.
+    pub(super) fn register_hedge(
+        self: &Arc<Self>,
+        info: RequestInfo,
+        slot: &Arc<Slot>,
+    ) -> Option<Registration> {
         let mut state = self.state.lock();
-        if state.spares >= SPARES {
+        if state.hedges >= MAX_HEDGES {
             return None;
         }
-        let place = self.enter(&mut state, errand, Arc::clone(slot), true).ok()?;
-        state.spares += 1;
-        Some(place)
+        let registration = self.enter(&mut state, info, Arc::clone(slot), true).ok()?;
+        state.hedges += 1;
+        Some(registration)
     }
 
     fn enter(
         self: &Arc<Self>,
         state: &mut State,
-        errand: Errand,
+        info: RequestInfo,
         slot: Arc<Slot>,
-        spare: bool,
-    ) -> Result<Place, Fault> {
+        hedge: bool,
+    ) -> Result<Registration, Fault> {
         if state.ended {
             return Err(error::away());
         }
         if state.waiters.len() >= CAPACITY {
-            return Err(Fault::overloaded(errand.service));
+            return Err(Fault::overloaded(info.service));
         }
         state.last += 1;
         let number = state.last;
-        let waiter = Waiter { errand, since: Instant::now(), slot: Arc::clone(&slot), doubled: spare, spare };
+        let waiter = Waiter { info, since: Instant::now(), slot: Arc::clone(&slot), hedged: hedge, hedge };
         state.waiters.insert(number, waiter);
         if state.idle {
             state.idle = false;
             self.due.notify_one();
         }
-        Ok(Place { waiting: Arc::clone(self), number, slot })
+        Ok(Registration { waiting: Arc::clone(self), number, slot })
     }
 
-    /// Looks after the waiters.
-    pub(super) fn with<T>(&self, look: impl FnOnce(&mut State) -> T) -> T {
-        look(&mut self.state.lock())
+    /// Runs `f` with the state locked.
+    pub(super) fn with<T>(&self, f: impl FnOnce(&mut State) -> T) -> T {
+        f(&mut self.state.lock())
     }
 
-    /// Tells the waiter that nothing will come, if it still waits.
+    /// Fails a request if it is still pending.
     pub(super) fn settle(&self, number: u64, fault: Fault) {
         let waiter = self.state.lock().take(number);
-        if let Some(Waiter { slot, spare: false, .. }) = waiter {
+        if let Some(Waiter { slot, hedge: false, .. }) = waiter {
             slot.settle(Err(fault));
         }
     }
 
-    /// Tells the waiter the answer that came for it from an instance.
+    /// Delivers a reply from instance `by`.
     fn answer(&self, number: u64, by: Option<&ShortString>, outcome: Result<Payload, Fault>) {
         let waiter = {
             let mut state = self.state.lock();
             let Some(waiter) = state.take(number) else { return };
-            if let (Some(instance), true) = (by, waiter.errand.is_call_to_any()) {
-                state.standing.answered(waiter.errand.service, number, instance);
+            if let (Some(instance), true) = (by, waiter.info.is_call_to_any()) {
+                state.availability.answered(waiter.info.service, number, instance);
             }
             waiter
         };
-        if waiter.spare && outcome.as_ref().is_err_and(not_begun) {
+        if waiter.hedge && outcome.as_ref().is_err_and(was_not_started) {
             return;
         }
-        // That one message was not begun says nothing of the other.
-        let outcome = if waiter.doubled { outcome.map_err(Fault::and_maybe_done) } else { outcome };
+        // Even if this copy was not started, the other one may have been.
+        let outcome = if waiter.hedged { outcome.map_err(Fault::and_maybe_done) } else { outcome };
         waiter.slot.settle(outcome);
     }
 
-    /// The broker has the message: enough for some.
+    /// Handles a publisher confirm, which completes a cast.
     pub(super) fn confirmed(&self, number: u64) {
         let waiter = {
             let mut state = self.state.lock();
-            let enough = |waiter: &Waiter| waiter.errand.want == Want::Acceptance;
-            if !state.waiters.get(&number).is_some_and(enough) {
+            let is_cast = |waiter: &Waiter| waiter.info.want == Want::Acceptance;
+            if !state.waiters.get(&number).is_some_and(is_cast) {
                 return;
             }
             state.take(number)
@@ -192,24 +194,24 @@ impl Waiting {
         }
     }
 
-    /// The broker found no queue for the message.
+    /// Fails a request that the broker could not route.
     pub(super) fn returned(&self, number: u64) {
-        self.tell(number, Fault::unreachable);
+        self.fail_with(number, Fault::unreachable);
     }
 
-    /// The queue for the message is full.
+    /// Fails a request whose queue is full.
     pub(super) fn refused(&self, number: u64) {
-        self.tell(number, Fault::overloaded);
+        self.fail_with(number, Fault::overloaded);
     }
 
-    fn tell(&self, number: u64, fault: impl FnOnce(&str) -> Fault) {
+    fn fail_with(&self, number: u64, fault: impl FnOnce(&str) -> Fault) {
         let waiter = self.state.lock().take(number);
-        if let Some(Waiter { errand, slot, spare: false, .. }) = waiter {
-            slot.settle(Err(fault(errand.service)));
+        if let Some(Waiter { info, slot, hedge: false, .. }) = waiter {
+            slot.settle(Err(fault(info.service)));
         }
     }
 
-    /// The connection has ended: whoever waits waits in vain.
+    /// Fails all pending requests because the connection has ended.
     pub(super) fn end(&self) {
         let waiters = {
             let mut state = self.state.lock();
@@ -221,7 +223,6 @@ impl Waiting {
         }
     }
 
-    /// How many wait.
     pub(super) fn len(&self) -> usize {
         self.state.lock().waiters.len()
     }
@@ -230,48 +231,48 @@ impl Waiting {
 impl State {
     pub(super) fn take(&mut self, number: u64) -> Option<Waiter> {
         let waiter = self.waiters.remove(&number)?;
-        if waiter.spare {
-            self.spares = self.spares.saturating_sub(1);
+        if waiter.hedge {
+            self.hedges = self.hedges.saturating_sub(1);
         }
         Some(waiter)
     }
 
-    /// Asks senders of these for a second message, to the instance that serves others.
-    pub(super) fn send_elsewhere(&mut self, numbers: &[u64], served: &Served) {
+    /// Asks the senders of these calls to hedge them to the instance that is answering.
+    pub(super) fn request_hedges(&mut self, numbers: &[u64], served: &RecentReplies) {
         for number in numbers {
             if let Some(waiter) = self.waiters.get_mut(number) {
-                waiter.doubled = true;
-                waiter.slot.elsewhere(served.by().clone());
+                waiter.hedged = true;
+                waiter.slot.request_hedge(served.by().clone());
             }
         }
     }
 }
 
-/// An instance that refused; the first message is with another.
-fn not_begun(fault: &Fault) -> bool {
+/// True if the instance rejected the request without starting it.
+fn was_not_started(fault: &Fault) -> bool {
     !fault.maybe_done
         && matches!(fault.code, FaultCode::Overloaded | FaultCode::Unavailable | FaultCode::Unreachable)
 }
 
-/// The place of one waiter; leaving it means not to wait any more.
+/// A pending request's entry. Dropping it deregisters the request.
 #[derive(Debug)]
-pub(super) struct Place {
-    waiting: Arc<Waiting>,
+pub(super) struct Registration {
+    waiting: Arc<PendingRequests>,
     pub(super) number: u64,
     pub(super) slot: Arc<Slot>,
 }
 
-impl Drop for Place {
+impl Drop for Registration {
     fn drop(&mut self) {
         drop(self.waiting.state.lock().take(self.number));
     }
 }
 
-/// Hands answers to those who wait for them until there come no more.
-pub(super) async fn hand_out(mut answers: Consumer, waiting: Arc<Waiting>) {
+/// Dispatches replies to their callers until the consumer ends.
+pub(super) async fn dispatch(mut answers: Consumer, waiting: Arc<PendingRequests>) {
     while let Some(Ok(answer)) = answers.next().await {
         let (by, body) = (answer.properties.app_id().as_ref(), Bytes::from(answer.data));
-        if properties::has_several(&answer.properties) {
+        if properties::is_batch(&answer.properties) {
             for (number, frame) in reply_batch::read(body) {
                 waiting.answer(number, by, frame::read_reply(&frame));
             }
@@ -285,45 +286,46 @@ pub(super) async fn hand_out(mut answers: Consumer, waiting: Arc<Waiting>) {
 mod tests {
     use super::*;
 
-    fn errand(want: Want) -> Errand {
-        Errand { service: "probe", want, anywhere: true, instance: None, again: true }
+    fn info(want: Want) -> RequestInfo {
+        RequestInfo { service: "probe", want, anywhere: true, instance: None, again: true }
     }
 
     #[tokio::test]
-    async fn the_end_of_a_connection_tells_everybody() {
-        let waiting = Arc::new(Waiting::default());
-        let call = waiting.register(errand(Want::Reply)).unwrap();
-        let cast = waiting.register(errand(Want::Acceptance)).unwrap();
+    async fn connection_end_fails_all_pending_requests() {
+        let waiting = Arc::new(PendingRequests::default());
+        let call = waiting.register(info(Want::Reply)).unwrap();
+        let cast = waiting.register(info(Want::Acceptance)).unwrap();
         waiting.confirmed(call.number);
         waiting.confirmed(cast.number);
         waiting.end();
         assert!(call.slot.outcome().await.unwrap_err().maybe_done);
         assert!(cast.slot.outcome().await.is_ok());
-        assert!(!waiting.register(errand(Want::Reply)).unwrap_err().maybe_done);
+        assert!(!waiting.register(info(Want::Reply)).unwrap_err().maybe_done);
     }
 
     #[tokio::test]
-    async fn who_went_away_leaves_no_place_taken() {
-        let waiting = Arc::new(Waiting::default());
-        drop(waiting.register(errand(Want::Reply)).unwrap());
+    async fn dropped_registration_frees_its_slot() {
+        let waiting = Arc::new(PendingRequests::default());
+        drop(waiting.register(info(Want::Reply)).unwrap());
         assert_eq!(waiting.len(), 0);
-        let places: Vec<_> = (0..CAPACITY).map(|_| waiting.register(errand(Want::Reply)).unwrap()).collect();
-        assert_eq!(waiting.register(errand(Want::Reply)).unwrap_err(), Fault::overloaded("probe"));
-        drop(places);
-        assert!(waiting.register(errand(Want::Reply)).is_ok());
+        let registrations: Vec<_> =
+            (0..CAPACITY).map(|_| waiting.register(info(Want::Reply)).unwrap()).collect();
+        assert_eq!(waiting.register(info(Want::Reply)).unwrap_err(), Fault::overloaded("probe"));
+        drop(registrations);
+        assert!(waiting.register(info(Want::Reply)).is_ok());
     }
 
     #[tokio::test]
-    async fn a_spare_that_is_refused_leaves_the_first_message_waiting() {
-        let waiting = Arc::new(Waiting::default());
-        let first = waiting.register(errand(Want::Reply)).unwrap();
-        let spare = || waiting.register_spare(errand(Want::Reply), &first.slot).unwrap();
-        let (returned, full, served) = (spare(), spare(), spare());
+    async fn rejected_hedge_leaves_original_pending() {
+        let waiting = Arc::new(PendingRequests::default());
+        let first = waiting.register(info(Want::Reply)).unwrap();
+        let hedge = || waiting.register_hedge(info(Want::Reply), &first.slot).unwrap();
+        let (returned, full, served) = (hedge(), hedge(), hedge());
         waiting.returned(returned.number);
         waiting.answer(full.number, None, Err(Fault::overloaded("probe")));
         waiting.answer(served.number, None, Ok(Payload::Accepted));
         waiting.answer(first.number, None, Err(Fault::timeout()));
         assert!(first.slot.outcome().await.is_ok());
-        assert_eq!(waiting.with(|state| state.spares), 0);
+        assert_eq!(waiting.with(|state| state.hedges), 0);
     }
 }

@@ -1,11 +1,12 @@
-//! Answers for the same connection that are ready at the same time travel in one message: a broker's work is for messages,
-//! not for octets.
+//! Batches concurrent replies to the same caller into one message, since broker cost is per message rather than per
+//! byte.
 //!
-//! Whoever has an answer for an address first lets everything else that is ready run, and sends what has come together by then.
+//! The first task with a reply for an address yields once, and then sends everything that was added in the meantime.
 //!
-//! Invariants: an answer is sent by whoever was told so when he added it, and nobody else. Only those get several in one who
-//! say that they read them: by a sign before the number of their request, which older builds give back as it is. Long
-//! answers travel alone.
+//! Invariants:
+//! - Only the task that added the first reply sends a batch.
+//! - Batches go only to callers that opt in with a correlation id prefix, which older builds echo unchanged.
+//! - Large replies are sent individually.
 
 use std::collections::HashMap;
 
@@ -13,34 +14,34 @@ use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use lapin::types::ShortString;
 use parking_lot::Mutex;
 
-/// What stands for the request's number on a message with several answers.
-pub(super) const SEVERAL: &str = "*";
-/// Longer answers travel alone.
-const LONGEST: usize = 16 * 1024;
-/// Number and length, before each.
-const HEAD: usize = 12;
+/// The correlation id of a reply batch.
+pub(super) const BATCH_ID: &str = "*";
+/// Larger replies are not batched.
+const MAX_BATCHED_LEN: usize = 16 * 1024;
+/// Each reply is prefixed with its request number (8 bytes) and length (4 bytes).
+const HEADER_LEN: usize = 12;
 
-/// An answer that is ready.
+/// A reply that is ready to send.
 #[derive(Debug)]
 pub(super) struct Answer {
-    /// That of its request.
+    /// The request number.
     pub(super) number: u64,
     pub(super) frame: Bytes,
-    /// The delivery to be acknowledged once it is written.
+    /// The delivery to acknowledge once the reply is written.
     pub(super) tag: Option<u64>,
 }
 
-/// Answers that wait for others, by the address they go to.
+/// Open batches, by reply queue.
 #[derive(Debug, Default)]
-pub(super) struct Gathering(Mutex<HashMap<ShortString, Vec<Answer>>>);
+pub(super) struct ReplyBatcher(Mutex<HashMap<ShortString, Vec<Answer>>>);
 
-impl Gathering {
-    /// Whether an answer may wait for others.
-    pub(super) fn suits(frame: &Bytes) -> bool {
-        frame.len() <= LONGEST
+impl ReplyBatcher {
+    /// True if the reply is small enough to batch.
+    pub(super) fn can_batch(frame: &Bytes) -> bool {
+        frame.len() <= MAX_BATCHED_LEN
     }
 
-    /// Adds an answer. True if it is the first: whoever added it sends what is there a moment later.
+    /// Adds a reply. Returns true if it opens a new batch, which the caller must then send.
     pub(super) fn add(&self, to: &ShortString, answer: Answer) -> bool {
         let mut waiting = self.0.lock();
         if let Some(answers) = waiting.get_mut(to) {
@@ -51,26 +52,26 @@ impl Gathering {
         true
     }
 
-    /// What is to be sent there.
+    /// Removes and returns the batch for a queue.
     pub(super) fn take(&self, to: &ShortString) -> Vec<Answer> {
         self.0.lock().remove(to).unwrap_or_default()
     }
 }
 
-/// One body for several answers.
+/// Encodes a batch.
 pub(super) fn write(answers: &[Answer]) -> Bytes {
-    let length = answers.iter().map(|answer| HEAD + answer.frame.len()).sum();
+    let length = answers.iter().map(|answer| HEADER_LEN + answer.frame.len()).sum();
     let mut body = BytesMut::with_capacity(length);
     for Answer { number, frame, .. } in answers {
         body.put_u64(*number);
-        // No longer than `LONGEST`.
+        // Bounded by `MAX_BATCHED_LEN`.
         body.put_u32(u32::try_from(frame.len()).unwrap_or_default());
         body.put_slice(frame);
     }
     body.freeze()
 }
 
-/// The answers in a body that [`write`] wrote, each with its number. Ends where something is missing.
+/// Decodes a batch into request numbers and frames. Stops at a truncated entry.
 pub(super) fn read(mut body: Bytes) -> impl Iterator<Item = (u64, Bytes)> {
     std::iter::from_fn(move || {
         let number = body.try_get_u64().ok()?;
@@ -88,18 +89,18 @@ mod tests {
     }
 
     #[test]
-    fn the_first_to_come_sends_for_all_of_an_address() {
-        let (gathering, here, there) = (Gathering::default(), "here".into(), "there".into());
-        assert!(gathering.add(&here, answer(1, "a")));
-        assert!(gathering.add(&there, answer(1, "b")));
-        assert!(!gathering.add(&here, answer(2, "c")));
-        let numbers = |to| gathering.take(to).iter().map(|answer| answer.number).collect::<Vec<_>>();
+    fn first_reply_opens_batch_for_its_address() {
+        let (batcher, here, there) = (ReplyBatcher::default(), "here".into(), "there".into());
+        assert!(batcher.add(&here, answer(1, "a")));
+        assert!(batcher.add(&there, answer(1, "b")));
+        assert!(!batcher.add(&here, answer(2, "c")));
+        let numbers = |to| batcher.take(to).iter().map(|answer| answer.number).collect::<Vec<_>>();
         assert_eq!((numbers(&here), numbers(&there), numbers(&here)), (vec![1, 2], vec![1], vec![]));
-        assert!(gathering.add(&here, answer(3, "d")));
+        assert!(batcher.add(&here, answer(3, "d")));
     }
 
     #[test]
-    fn several_are_read_as_they_were_written_and_a_torn_one_is_none() {
+    fn batch_round_trips_and_drops_truncated_entry() {
         let body = write(&[answer(7, "seven"), answer(u64::MAX, ""), answer(9, "nine")]);
         let read = |body: Bytes| read(body).map(|(number, frame)| (number, frame.len())).collect::<Vec<_>>();
         assert_eq!(read(body.clone()), [(7, 5), (u64::MAX, 0), (9, 4)]);

@@ -1,18 +1,18 @@
-//! Leaving: what is said to the broker, and what becomes of what is still on its way.
+//! Graceful shutdown of a consumer: unbinds its queues and disposes of the remaining messages.
 //!
 //! Invariants:
-//! - The shared queue is bound while somebody is there. Who comes says so (by consuming `PREFIX.SERVICE.here`), consumes
-//!   and binds then; who leaves cancels first and looks then: if nobody is there it unbinds, looks again, and binds again
-//!   for whoever has come meanwhile. So of two that come and leave at a time, the later sees what the earlier did. The
-//!   consumers of the shared queue do not tell: one that is cancelled counts there while it still has work.
-//! - Unbound, it is found by no sender: the broker returns what is sent, which is «unreachable» at once.
-//! - No queue is deleted. The broker drops what it has routed to a queue and not yet put into it when the queue goes, and
-//!   confirms it all the same; in a queue that is left to expire, a straggler is found by the second look here or by
-//!   whoever comes next.
-//! - Who waits for an answer gets one. What nobody waits for stays for whoever comes next.
-//! - What a quorum queue sends to a consumer that is just being cancelled comes back as delivered before, and then must
-//!   not run again. So that there is none, a consumer takes what comes until nothing does, without acknowledging it:
-//!   with its credit used up, nothing can be on its way.
+//! - The shared queue is bound while any instance is present. A starting instance consumes `PREFIX.SERVICE.here` and
+//!   the shared queue, and then binds. A stopping instance cancels its consumers and counts the others. If there are
+//!   none it unbinds, counts again, and rebinds if one has appeared. In a race, the later of the two therefore sees the
+//!   other. The shared queue's own consumer count is unusable, because it includes cancelled consumers that still have
+//!   work.
+//! - While the shared queue is unbound, the broker returns new messages, so senders get `Unreachable` immediately.
+//! - Queues are left to expire and are never deleted. On deletion the broker drops messages that are routed but not yet
+//!   enqueued, and still confirms them. Such stragglers are found by the second pass here or by the next instance.
+//! - Every call gets a reply. Casts stay queued for the next instance.
+//! - A quorum queue marks messages in flight to a cancelled consumer as redelivered, which can prevent them from
+//!   running. The consumer therefore first receives without acknowledging until its credit is used up and nothing is in
+//!   flight.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,64 +23,64 @@ use lapin::options::{BasicCancelOptions, BasicGetOptions, QueueDeclareOptions};
 use lapin::types::FieldTable;
 use lapin::{Channel, Consumer};
 
-use super::handling::Handling;
+use super::handling::DeliveryHandler;
 use super::properties::ReturnAddress;
 use super::topology::Topology;
 use crate::transport::address::Endpoint;
 use crate::transport::fault::Fault;
 
-/// The pause before the second look: what was routed when the bindings went has arrived by then.
-const PAUSE: Duration = Duration::from_millis(100);
-/// A quorum queue that sends nothing for so long has no credit left, or nothing to send.
-const QUIET: Duration = Duration::from_millis(50);
-/// How long quiet is waited for.
-const HOLD: Duration = Duration::from_secs(1);
-/// How many messages are answered between two looks at who is there.
-const PORTION: u32 = 64;
+/// Delay before the second pass, by which time messages routed before the unbind have arrived.
+const SECOND_PASS_DELAY: Duration = Duration::from_millis(100);
+/// A quorum queue that delivers nothing for this long is empty or out of credit.
+const QUIET_PERIOD: Duration = Duration::from_millis(50);
+/// Timeout for waiting until the queue goes quiet.
+const QUIET_TIMEOUT: Duration = Duration::from_secs(1);
+/// Messages to process between checks for other instances.
+const BATCH_SIZE: u32 = 64;
 
 /// The consumers of one instance.
 #[derive(Debug)]
 pub(super) struct Consumers {
-    /// Gets nothing; it shows that the instance is there.
+    /// The presence consumer, which never receives messages.
     pub(super) here: Consumer,
     pub(super) shared: Consumer,
     pub(super) own: Consumer,
 }
 
-/// The leaving of one instance.
-pub(super) struct Goodbye<'a> {
+/// The shutdown of one instance.
+pub(super) struct Shutdown<'a> {
     pub(super) at: Endpoint,
     pub(super) topology: &'a Topology,
-    /// The one that the instance consumes on.
+    /// The channel that the instance consumes on.
     pub(super) channel: &'a Channel,
-    /// Another, whose end harms nobody.
-    pub(super) aside: &'a Channel,
-    pub(super) handling: &'a Arc<Handling>,
+    /// A second channel, which the broker may close without affecting the consumers.
+    pub(super) confirm_channel: &'a Channel,
+    pub(super) handler: &'a Arc<DeliveryHandler>,
 }
 
-impl Goodbye<'_> {
-    /// Says it all.
-    pub(super) async fn say(&self, consumers: Consumers) -> lapin::Result<()> {
+impl Shutdown<'_> {
+    /// Runs the whole shutdown sequence.
+    pub(super) async fn run(&self, consumers: Consumers) -> lapin::Result<()> {
         let Consumers { here, mut shared, mut own } = consumers;
         self.topology.unbind_instance(self.channel, self.at).await?;
         let mut held = Vec::new();
         if self.topology.quorum() {
             let quiet = async {
-                while let Ok(Some(Ok(delivery))) = tokio::time::timeout(QUIET, shared.next()).await {
+                while let Ok(Some(Ok(delivery))) = tokio::time::timeout(QUIET_PERIOD, shared.next()).await {
                     held.push(delivery);
                 }
             };
-            // Nothing is lost if it does not become quiet: what may not run again is then refused as maybe done.
-            let _ = tokio::time::timeout(HOLD, quiet).await;
+            // A timeout loses nothing: messages that must not run twice are then rejected as maybe done.
+            let _ = tokio::time::timeout(QUIET_TIMEOUT, quiet).await;
         }
         for tag in [shared.tag(), here.tag()] {
             self.channel.basic_cancel(tag, BasicCancelOptions::default()).await?;
         }
         held.extend(buffered(&mut shared));
         for delivery in held {
-            self.handling.pass_on(delivery).await?;
+            self.handler.requeue_unstarted(delivery).await?;
         }
-        self.handling.settled().await;
+        self.handler.settled().await;
         let mut quiet = false;
         loop {
             let found = self.empty_own(&mut own).await? | self.empty_shared().await?;
@@ -88,46 +88,47 @@ impl Goodbye<'_> {
                 break;
             }
             quiet = !found;
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(SECOND_PASS_DELAY).await;
         }
         self.channel.basic_cancel(own.tag(), BasicCancelOptions::default()).await.map(drop)
     }
 
-    /// Answers what is in the instance's own queue. True if there was something.
+    /// Rejects the messages in the instance's own queue. Returns true if there were any.
     async fn empty_own(&self, own: &mut Consumer) -> lapin::Result<bool> {
         let away = Fault::unavailable("instance_away", "the instance is being replaced or closed");
         let mut found = false;
         for delivery in buffered(own) {
-            self.handling.refuse(delivery, &away).await?;
+            self.handler.refuse(delivery, &away).await?;
             found = true;
         }
         let queue = self.topology.own(self.at);
         while let Some(message) = self.channel.basic_get(queue.clone(), BasicGetOptions::default()).await? {
-            self.handling.refuse(message.delivery, &away).await?;
+            self.handler.refuse(message.delivery, &away).await?;
             found = true;
         }
         Ok(found)
     }
 
-    /// Answers what is in the shared queue, if nobody is left to take it. True if there was something.
+    /// Rejects the calls in the shared queue if no other instance remains. Returns true if there were any.
     async fn empty_shared(&self) -> lapin::Result<bool> {
-        let nobody = Fault::unreachable(self.at.service);
+        let no_instance = Fault::unreachable(self.at.service);
         let queue = self.topology.shared(self.at.service);
         let mut found = false;
-        while let Some(mut left) = self.alone().await? {
-            let last = left <= PORTION;
-            left = left.min(PORTION);
+        while let Some(mut left) = self.unbind_if_last().await? {
+            let last = left <= BATCH_SIZE;
+            left = left.min(BATCH_SIZE);
             while left > 0 {
-                let Some(message) = self.aside.basic_get(queue.clone(), BasicGetOptions::default()).await?
+                let Some(message) =
+                    self.confirm_channel.basic_get(queue.clone(), BasicGetOptions::default()).await?
                 else {
                     return Ok(found);
                 };
                 if ReturnAddress::of(&message.delivery.properties).is_some() {
-                    self.handling.refuse(message.delivery, &nobody).await?;
+                    self.handler.refuse(message.delivery, &no_instance).await?;
                     found = true;
                 } else {
-                    // To the end of the queue, behind what is not looked at yet.
-                    self.handling.pass_on(message.delivery).await?;
+                    // Move the cast to the back of the queue.
+                    self.handler.requeue_unstarted(message.delivery).await?;
                 }
                 left -= 1;
             }
@@ -138,30 +139,29 @@ impl Goodbye<'_> {
         Ok(found)
     }
 
-    /// How much is in the shared queue, if nobody consumes it; then no sender finds it any more.
-    async fn alone(&self) -> lapin::Result<Option<u32>> {
+    /// If no other instance is present, unbinds the shared queue and returns its length.
+    async fn unbind_if_last(&self) -> lapin::Result<Option<u32>> {
         loop {
-            if self.topology.declare_here(self.aside, self.at.service).await? > 0 {
+            if self.topology.declare_presence(self.confirm_channel, self.at.service).await? > 0 {
                 return Ok(None);
             }
-            self.topology.unbind_shared(self.aside, self.at.service).await?;
-            if self.topology.declare_here(self.aside, self.at.service).await? == 0 {
-                return self.waiting().await.map(Some);
+            self.topology.unbind_shared(self.confirm_channel, self.at.service).await?;
+            if self.topology.declare_presence(self.confirm_channel, self.at.service).await? == 0 {
+                return self.shared_queue_len().await.map(Some);
             }
-            self.topology.bind_shared(self.aside, self.at.service).await?;
+            self.topology.bind_shared(self.confirm_channel, self.at.service).await?;
         }
     }
 
-    /// How much is in the shared queue.
-    async fn waiting(&self) -> lapin::Result<u32> {
+    async fn shared_queue_len(&self) -> lapin::Result<u32> {
         let passive = QueueDeclareOptions { passive: true, ..QueueDeclareOptions::default() };
         let queue = self.topology.shared(self.at.service);
-        let state = self.aside.queue_declare(queue, passive, FieldTable::default()).await?;
+        let state = self.confirm_channel.queue_declare(queue, passive, FieldTable::default()).await?;
         Ok(state.message_count())
     }
 }
 
-/// What had come before the consumer was cancelled.
+/// Takes the deliveries that the consumer has already received.
 pub(super) fn buffered(consumer: &mut Consumer) -> Vec<Delivery> {
     let mut deliveries = Vec::new();
     while let Some(Some(Ok(delivery))) = consumer.next().now_or_never() {

@@ -1,7 +1,6 @@
-//! Where the sender of a message hears what became of it.
+//! Delivers the outcome of a request to its sender.
 //!
-//! Invariants: there is one outcome, the first. Before it the sender may be asked, once, to send the message to another
-//! instance as well.
+//! Invariants: only the first outcome counts. Before it, the sender may get one request to hedge the call.
 
 use std::future::poll_fn;
 use std::task::{Poll, Waker};
@@ -12,45 +11,44 @@ use parking_lot::Mutex;
 use crate::transport::fault::Fault;
 use crate::transport::payload::Payload;
 
-/// What a sender hears.
 #[derive(Debug)]
-pub(super) enum News {
-    /// What became of the message.
+pub(super) enum SlotEvent {
+    /// The final outcome of the request.
     Outcome(Result<Payload, Fault>),
-    /// It hangs where it is; this instance answers others.
-    Elsewhere(ShortString),
+    /// The call is stuck and should be hedged to this instance.
+    Hedge(ShortString),
 }
 
-/// Where one sender hears of his message.
+/// A single-value mailbox for one sender.
 #[derive(Debug, Default)]
 pub(super) struct Slot(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    news: Option<News>,
-    told: bool,
+    event: Option<SlotEvent>,
+    is_settled: bool,
     waker: Option<Waker>,
 }
 
 impl Slot {
-    /// Says what became of the message, unless that was said.
+    /// Sets the outcome, unless one has already been set.
     pub(super) fn settle(&self, outcome: Result<Payload, Fault>) {
-        self.put(News::Outcome(outcome));
+        self.put(SlotEvent::Outcome(outcome));
     }
 
-    /// Asks for the message to be sent to another instance as well.
-    pub(super) fn elsewhere(&self, instance: ShortString) {
-        self.put(News::Elsewhere(instance));
+    /// Asks the sender to hedge the call to `instance`.
+    pub(super) fn request_hedge(&self, instance: ShortString) {
+        self.put(SlotEvent::Hedge(instance));
     }
 
-    fn put(&self, news: News) {
+    fn put(&self, event: SlotEvent) {
         let waker = {
             let mut state = self.0.lock();
-            if state.told {
+            if state.is_settled {
                 return;
             }
-            state.told = matches!(news, News::Outcome(_));
-            state.news = Some(news);
+            state.is_settled = matches!(event, SlotEvent::Outcome(_));
+            state.event = Some(event);
             state.waker.take()
         };
         if let Some(waker) = waker {
@@ -58,12 +56,12 @@ impl Slot {
         }
     }
 
-    /// The next thing there is to hear.
-    pub(super) async fn next(&self) -> News {
+    /// Waits for the next event.
+    pub(super) async fn next(&self) -> SlotEvent {
         poll_fn(|cx| {
             let mut state = self.0.lock();
-            if let Some(news) = state.news.take() {
-                return Poll::Ready(news);
+            if let Some(event) = state.event.take() {
+                return Poll::Ready(event);
             }
             state.waker = Some(cx.waker().clone());
             Poll::Pending
@@ -71,10 +69,10 @@ impl Slot {
         .await
     }
 
-    /// What became of the message.
+    /// The final outcome of the request.
     pub(super) async fn outcome(&self) -> Result<Payload, Fault> {
         loop {
-            if let News::Outcome(outcome) = self.next().await {
+            if let SlotEvent::Outcome(outcome) = self.next().await {
                 return outcome;
             }
         }

@@ -1,6 +1,6 @@
-//! The files of the TLS configuration.
+//! Loads the TLS certificates and key for the broker connection.
 //!
-//! Invariants: read again for each connection, so that renewed certificates come into use.
+//! Invariants: files are read again for each connection, so renewed certificates are picked up.
 
 use std::io;
 use std::path::Path;
@@ -14,7 +14,7 @@ use crate::config::AmqpConfig;
 
 const CERTIFICATE: &str = "certificate";
 
-/// What a connection shows and trusts.
+/// Loads the client identity and the trusted CA certificates.
 pub(super) async fn load(config: &AmqpConfig) -> Result<OwnedTLSConfig, AmqpError> {
     let identity = match (&config.cert_file, &config.key_file) {
         (Some(cert), Some(key)) => {
@@ -33,11 +33,11 @@ pub(super) async fn load(config: &AmqpConfig) -> Result<OwnedTLSConfig, AmqpErro
     Ok(OwnedTLSConfig { identity, cert_chain })
 }
 
-/// Reads a file that holds such a thing as PEM; the library would not tell which file does not.
+/// Reads a file and checks that it contains a PEM `T`, because lapin's error would not name the file.
 async fn read<T: PemObject>(path: &Path, what: &str) -> Result<Vec<u8>, AmqpError> {
     let read = tokio::fs::read(path).await.and_then(|text| match T::from_pem_slice(&text) {
         Ok(_) => Ok(text),
-        Err(_) => Err(io::Error::new(io::ErrorKind::InvalidData, format!("there is no {what} in it"))),
+        Err(_) => Err(io::Error::new(io::ErrorKind::InvalidData, format!("no PEM {what} found"))),
     });
     read.map_err(|source| AmqpError::File { path: path.display().to_string(), source })
 }

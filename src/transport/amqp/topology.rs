@@ -1,17 +1,17 @@
-//! Exchanges and queues: their names, and how they are declared.
+//! Names and declarations of exchanges and queues.
 //!
 //! ```text
-//! some instance   PREFIX.any ─────── SERVICE ──────────> queue PREFIX.SERVICE, shared by the instances
-//! one instance    PREFIX.one ─────── SERVICE.INSTANCE ─> queue PREFIX.SERVICE.INSTANCE, gone with its consumer
-//! every instance  PREFIX.all ─────── SERVICE ──────────> the same queues
-//! nothing                                                queue PREFIX.SERVICE.here, whose consumers are who is there
-//! poison          PREFIX.dead ─────────────────────────> queue PREFIX.dead
+//! any instance    PREFIX.any ─────── SERVICE ──────────> queue PREFIX.SERVICE, shared by all instances
+//! one instance    PREFIX.one ─────── SERVICE.INSTANCE ─> queue PREFIX.SERVICE.INSTANCE, auto-deleted
+//! all instances   PREFIX.all ─────── SERVICE ──────────> the same per-instance queues
+//! presence        (no messages)                          queue PREFIX.SERVICE.here, one consumer per instance
+//! dead letters    PREFIX.dead ─────────────────────────> queue PREFIX.dead
 //! ```
 //!
-//! Invariants: every queue is bounded in length, bytes and, unused, in time; whatever is missing is declared again by
-//! whoever needs it. The shared queue outlives a crash of its last consumer for a while, so that what was not finished
-//! finds the next one. A queue that processes with other settings have declared is used as it is: they may be about to be
-//! replaced, one by one.
+//! Invariants:
+//! - Queues are bounded in length and bytes, and expire when unused. Any process that needs a missing one declares it.
+//! - The shared queue outlives its last consumer for a grace period, so that unfinished work reaches the next one.
+//! - A queue declared with different settings is used as it is, which allows rolling configuration changes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,22 +26,19 @@ use parking_lot::Mutex;
 use crate::config::AmqpConfig;
 use crate::transport::address::Endpoint;
 
-/// The most that waits in one queue, in bytes.
-const QUEUE_BYTES: i64 = 256 * 1024 * 1024;
-/// How many dead letters are kept; the oldest go first.
-const DEAD_LETTERS: i64 = 10_000;
-/// How long a dead letter is kept.
-const DEAD_LETTER_AGE: Duration = Duration::from_secs(7 * 86_400);
+const MAX_QUEUE_BYTES: i64 = 256 * 1024 * 1024;
+/// The oldest dead letters are dropped beyond this number.
+const MAX_DEAD_LETTERS: i64 = 10_000;
+const DEAD_LETTER_TTL: Duration = Duration::from_secs(7 * 86_400);
 
-/// What is set up on a broker.
 #[derive(Debug, Clone)]
 pub(super) struct Topology {
     prefix: String,
     quorum: bool,
     length: u32,
     grace: Duration,
-    /// Queues that have other limits than these.
-    foreign: Arc<Mutex<BTreeSet<ShortString>>>,
+    /// Queues that already exist with different limits, and are declared passively.
+    mismatched: Arc<Mutex<BTreeSet<ShortString>>>,
 }
 
 impl Topology {
@@ -51,7 +48,7 @@ impl Topology {
             quorum: config.quorum_queues,
             length: config.queue_length,
             grace: config.queue_grace,
-            foreign: Arc::default(),
+            mismatched: Arc::default(),
         }
     }
 
@@ -59,47 +56,47 @@ impl Topology {
         self.quorum
     }
 
-    /// The queue that the instances of a service share.
+    /// The queue shared by the instances of a service.
     pub(super) fn shared(&self, service: &str) -> ShortString {
         name(format!("{}.{service}", self.prefix))
     }
 
-    /// The queue whose consumers are the instances that are there.
+    /// The presence queue. Its consumer count is the number of live instances.
     pub(super) fn here(&self, service: &str) -> ShortString {
         name(format!("{}.{service}.here", self.prefix))
     }
 
-    /// The queue of one instance.
+    /// The private queue of one instance.
     pub(super) fn own(&self, at: Endpoint) -> ShortString {
         name(format!("{}.{}", self.prefix, Self::key(at)))
     }
 
-    /// What one instance is addressed by.
+    /// The routing key of one instance.
     pub(super) fn key(at: Endpoint) -> String {
         format!("{}.{}", at.service, at.instance)
     }
 
-    /// The exchange of messages for whoever of a service has room.
+    /// The exchange for messages to any instance of a service.
     pub(super) fn any(&self) -> ShortString {
         name(format!("{}.any", self.prefix))
     }
 
-    /// The exchange of addressed messages.
+    /// The exchange for messages to a specific instance.
     pub(super) fn one(&self) -> ShortString {
         name(format!("{}.one", self.prefix))
     }
 
-    /// The exchange of fanouts.
+    /// The exchange for fanouts.
     pub(super) fn all(&self) -> ShortString {
         name(format!("{}.all", self.prefix))
     }
 
-    /// Exchange and queue of what nobody can read.
+    /// The name of the dead-letter exchange and queue.
     pub(super) fn dead(&self) -> ShortString {
         name(format!("{}.dead", self.prefix))
     }
 
-    /// Declares what everybody needs.
+    /// Declares the exchanges.
     pub(super) async fn declare(&self, channel: &Channel) -> lapin::Result<()> {
         let durable = ExchangeDeclareOptions { durable: true, ..ExchangeDeclareOptions::default() };
         for exchange in [self.any(), self.one(), self.all(), self.dead()] {
@@ -108,25 +105,26 @@ impl Topology {
         Ok(())
     }
 
-    /// Declares the queue of dead letters. It is on one broker alone: while that is away this fails, and closes the channel.
+    /// Declares the dead-letter queue. It lives on one broker node, so this fails and closes the channel if that node
+    /// is down.
     pub(super) async fn declare_dead(&self, channel: &Channel) -> lapin::Result<()> {
         let mut limits = FieldTable::default();
-        limits.insert("x-max-length".into(), AMQPValue::LongLongInt(DEAD_LETTERS));
-        limits.insert("x-max-length-bytes".into(), AMQPValue::LongLongInt(QUEUE_BYTES));
-        limits.insert("x-message-ttl".into(), millis(DEAD_LETTER_AGE));
+        limits.insert("x-max-length".into(), AMQPValue::LongLongInt(MAX_DEAD_LETTERS));
+        limits.insert("x-max-length-bytes".into(), AMQPValue::LongLongInt(MAX_QUEUE_BYTES));
+        limits.insert("x-message-ttl".into(), millis(DEAD_LETTER_TTL));
         let durable = QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() };
         channel.queue_declare(self.dead(), durable, limits).await?;
         self.bind(channel, self.dead(), self.dead(), self.dead()).await
     }
 
-    /// Declares the queue that shows who is there; how many are.
-    pub(super) async fn declare_here(&self, channel: &Channel, service: &str) -> lapin::Result<u32> {
+    /// Declares the presence queue and returns its consumer count.
+    pub(super) async fn declare_presence(&self, channel: &Channel, service: &str) -> lapin::Result<u32> {
         let options = QueueDeclareOptions::default();
         Ok(self.declare_common(channel, self.here(service), options, self.limits()).await?.consumer_count())
     }
 
-    /// Declares a queue that others declare, too. If theirs has other limits, the channel is closed, and next time it is left as
-    /// it is.
+    /// Declares a queue that other processes also declare. If it exists with different limits, the broker closes the
+    /// channel and the next attempt is passive.
     async fn declare_common(
         &self,
         channel: &Channel,
@@ -134,60 +132,58 @@ impl Topology {
         options: QueueDeclareOptions,
         limits: FieldTable,
     ) -> lapin::Result<lapin::Queue> {
-        let passive = self.foreign.lock().contains(&queue);
+        let passive = self.mismatched.lock().contains(&queue);
         let options = QueueDeclareOptions { passive, ..options };
         let declared = channel.queue_declare(queue.clone(), options, limits).await;
         match &declared {
             Err(error) if is(error, AMQPSoftError::PRECONDITIONFAILED) => {
-                tracing::warn!(%queue, "the queue has other limits than those configured here, and keeps them while it is used");
-                self.foreign.lock().insert(queue);
+                tracing::warn!(%queue, "queue exists with different limits; using it as it is");
+                self.mismatched.lock().insert(queue);
             }
             Err(error) if passive && is_not_found(error) => {
-                self.foreign.lock().remove(&queue);
+                self.mismatched.lock().remove(&queue);
             }
             _ => {}
         }
         declared
     }
 
-    /// Declares the queues of one instance.
+    /// Declares the presence, shared and private queues for an instance.
     pub(super) async fn declare_instance(&self, channel: &Channel, at: Endpoint) -> lapin::Result<()> {
-        self.declare_here(channel, at.service).await?;
+        self.declare_presence(channel, at.service).await?;
         let mut limits = self.limits();
         if self.quorum {
             limits.insert("x-queue-type".into(), AMQPValue::LongString("quorum".into()));
         }
         let durable = QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() };
         self.declare_common(channel, self.shared(at.service), durable, limits).await?;
-        let passing = QueueDeclareOptions { auto_delete: true, ..QueueDeclareOptions::default() };
-        channel.queue_declare(self.own(at), passing, self.limits()).await.map(drop)
+        let transient = QueueDeclareOptions { auto_delete: true, ..QueueDeclareOptions::default() };
+        channel.queue_declare(self.own(at), transient, self.limits()).await.map(drop)
     }
 
-    /// Fails if one instance has no queue.
-    pub(super) async fn look_at_own(&self, channel: &Channel, at: Endpoint) -> lapin::Result<()> {
+    /// Fails if the instance's private queue does not exist.
+    pub(super) async fn check_own_queue(&self, channel: &Channel, at: Endpoint) -> lapin::Result<()> {
         let passive = QueueDeclareOptions { passive: true, ..QueueDeclareOptions::default() };
         channel.queue_declare(self.own(at), passive, FieldTable::default()).await.map(drop)
     }
 
-    /// Lets senders find the queues of one instance.
+    /// Binds the shared queue and the instance's private queue.
     pub(super) async fn bind_instance(&self, channel: &Channel, at: Endpoint) -> lapin::Result<()> {
         self.bind_shared(channel, at.service).await?;
         self.bind(channel, self.own(at), self.one(), name(Self::key(at))).await?;
         self.bind(channel, self.own(at), self.all(), name(at.service.to_owned())).await
     }
 
-    /// Lets senders find the queue of a service.
     pub(super) async fn bind_shared(&self, channel: &Channel, service: &str) -> lapin::Result<()> {
         self.bind(channel, self.shared(service), self.any(), name(service.to_owned())).await
     }
 
-    /// Takes the queue of a service off its exchange: nobody finds it any more.
     pub(super) async fn unbind_shared(&self, channel: &Channel, service: &str) -> lapin::Result<()> {
         let key = name(service.to_owned());
         channel.queue_unbind(self.shared(service), self.any(), key, FieldTable::default()).await
     }
 
-    /// Takes an instance off the exchanges: nobody finds its queue any more.
+    /// Unbinds the instance's private queue.
     pub(super) async fn unbind_instance(&self, channel: &Channel, at: Endpoint) -> lapin::Result<()> {
         let (one, all) = (name(Self::key(at)), name(at.service.to_owned()));
         channel.queue_unbind(self.own(at), self.one(), one, FieldTable::default()).await?;
@@ -207,14 +203,13 @@ impl Topology {
     fn limits(&self) -> FieldTable {
         let mut limits = FieldTable::default();
         limits.insert("x-max-length".into(), AMQPValue::LongLongInt(i64::from(self.length)));
-        limits.insert("x-max-length-bytes".into(), AMQPValue::LongLongInt(QUEUE_BYTES));
+        limits.insert("x-max-length-bytes".into(), AMQPValue::LongLongInt(MAX_QUEUE_BYTES));
         limits.insert("x-overflow".into(), AMQPValue::LongString("reject-publish".into()));
         limits.insert("x-expires".into(), millis(self.grace));
         limits
     }
 }
 
-/// True if the broker does not know what it was asked for.
 pub(super) fn is_not_found(error: &lapin::Error) -> bool {
     is(error, AMQPSoftError::NOTFOUND)
 }
@@ -227,7 +222,7 @@ fn millis(duration: Duration) -> AMQPValue {
     AMQPValue::LongLongInt(i64::try_from(duration.as_millis()).unwrap_or(i64::MAX))
 }
 
-/// A name on the broker. Prefixes are at most 64 bytes and services short words, so it always fits.
+/// Converts a name for the broker. It always fits, because prefixes are at most 64 bytes and service names are short.
 pub(super) fn name(text: String) -> ShortString {
     ShortString::try_new(text).unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! What concerns the host alone; the rest of its promises are in the public suite.
+//! Tests specific to the host. The transport conformance suite covers the rest.
 
 use actix_rt::Arbiter;
 
@@ -9,7 +9,7 @@ use crate::transport::{Cx, FaultCode, InProcess, RetryPolicy, Service, Transport
 const LONG: Duration = Duration::from_secs(30);
 
 #[test]
-fn a_handler_that_hangs_is_given_up_and_its_permit_is_free_again() {
+fn hung_handler_is_cancelled_and_frees_its_permit() {
     run_paused(async {
         let transport = InProcess::typed();
         let longest_run = Duration::from_secs(60);
@@ -26,12 +26,12 @@ fn a_handler_that_hangs_is_given_up_and_its_permit_is_free_again() {
 }
 
 #[test]
-fn an_actor_moves_when_its_arbiter_ends() {
+fn actor_restarts_on_another_arbiter() {
     run_threaded(async {
         let transport = InProcess::typed();
         let (first, second) = (Arbiter::new(), Arbiter::new());
-        let place = Place::new(tokio::runtime::Handle::current(), vec![first.handle(), second.handle()]);
-        let inbox = Host::start(ProbeState::new(), routes(), HostConfig::default(), &place);
+        let executor = Place::new(tokio::runtime::Handle::current(), vec![first.handle(), second.handle()]);
+        let inbox = Host::start(ProbeState::new(), routes(), HostConfig::default(), &executor);
         let _serving = transport.serve(Probe::endpoint(), inbox.clone()).await.unwrap();
         first.stop();
         first.join().unwrap();
@@ -43,10 +43,10 @@ fn an_actor_moves_when_its_arbiter_ends() {
 }
 
 #[test]
-fn an_actor_that_keeps_dying_is_replaced_ever_more_slowly() {
+fn repeated_actor_deaths_back_off() {
     run_paused(async {
-        let place = Place::current().unwrap();
-        let inbox = Host::start(ProbeState::new(), routes(), HostConfig::default(), &place);
+        let executor = Place::current().unwrap();
+        let inbox = Host::start(ProbeState::new(), routes(), HostConfig::default(), &executor);
         let mut pauses = Vec::new();
         for _ in 0..12 {
             inbox.ready(LONG).await.unwrap();
@@ -59,7 +59,7 @@ fn an_actor_that_keeps_dying_is_replaced_ever_more_slowly() {
             pauses.push(killed.elapsed().as_millis());
         }
         assert!(pauses.is_sorted() && pauses[0] < 20 && pauses[11] >= 5000, "{pauses:?}");
-        // One that lived for a while starts over.
+        // The backoff resets after the actor has run for a while.
         tokio::time::advance(Duration::from_secs(60)).await;
         inbox.kill();
         let killed = Instant::now();
@@ -73,11 +73,11 @@ fn an_actor_that_keeps_dying_is_replaced_ever_more_slowly() {
 }
 
 #[test]
-fn a_closed_instance_is_not_replaced_and_leaves_nothing_behind() {
+fn closed_instance_is_not_restarted_and_releases_state() {
     run_paused(async {
-        let place = Place::current().unwrap();
+        let executor = Place::current().unwrap();
         let state = ProbeState::new();
-        let inbox = Host::start(Arc::clone(&state), routes(), HostConfig::default(), &place);
+        let inbox = Host::start(Arc::clone(&state), routes(), HostConfig::default(), &executor);
         inbox.ready(LONG).await.unwrap();
         inbox.close();
         inbox.kill();

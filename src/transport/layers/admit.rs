@@ -1,8 +1,8 @@
-//! How much an instance takes on: running handlers, waiting parcels, and for how long they may wait.
+//! Admission control: limits concurrent handlers and how long messages wait for a permit.
 //!
-//! Invariants: no queue without a capacity and a time limit; a parcel that has no chance is answered `Overloaded`
-//! instead of waiting past its use. actix's mailbox alone bounds neither (a handler's future is spawned and the next
-//! message taken), hence the permits.
+//! The actix mailbox bounds neither, because the actor spawns each handler and takes the next message.
+//!
+//! Invariants: every queue has a capacity and a timeout. A message that waits too long fails with `Overloaded`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,39 +13,38 @@ use tokio::time::Instant;
 use crate::transport::context::Cx;
 use crate::transport::fault::Fault;
 
-/// A queue's two limits, which are always set together.
+/// The capacity and timeout of a queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct QueueLimits {
-    /// How many may wait.
+    /// Maximum number of queued messages.
     pub capacity: usize,
-    /// How long one may wait.
+    /// Maximum time that a message may stay queued.
     pub patience: Duration,
 }
 
-/// The right to run one handler.
+/// Permission to run one handler.
 pub(in crate::transport) type Permit = OwnedSemaphorePermit;
 
-/// The door of one instance.
+/// The handler semaphore of one instance.
 #[derive(Debug)]
 pub(in crate::transport) struct Admission {
     permits: Arc<Semaphore>,
-    patience: Duration,
+    max_wait: Duration,
     service: &'static str,
 }
 
 impl Admission {
-    pub(in crate::transport) fn new(service: &'static str, permits: usize, patience: Duration) -> Self {
-        Self { permits: Arc::new(Semaphore::new(permits)), patience, service }
+    pub(in crate::transport) fn new(service: &'static str, permits: usize, max_wait: Duration) -> Self {
+        Self { permits: Arc::new(Semaphore::new(permits)), max_wait, service }
     }
 
-    /// A permit, if one is free.
     pub(in crate::transport) fn try_enter(&self) -> Option<Permit> {
         Arc::clone(&self.permits).try_acquire_owned().ok()
     }
 
-    /// Waits for a permit as long as a parcel accepted at `accepted` may wait.
+    /// Waits for a permit until the queue timeout, counted from `accepted`, or the request's deadline.
     pub(in crate::transport) async fn enter(&self, cx: &Cx, accepted: Instant) -> Result<Permit, Fault> {
-        let limit = accepted + self.patience;
+        let limit = accepted + self.max_wait;
         let permits = Arc::clone(&self.permits);
         match tokio::time::timeout_at(limit.min(cx.deadline), permits.acquire_owned()).await {
             Ok(Ok(permit)) => Ok(permit),

@@ -1,17 +1,16 @@
-//! Deadlines: the caller stops waiting at its own, the host does not begin what is past it.
+//! Deadline enforcement: callers stop waiting at the deadline, and hosts do not start expired work.
 //!
-//! Invariants: a call resolves no later than its deadline; work refused here was certainly not begun.
+//! Invariants: a call resolves no later than its deadline. Work that is rejected here was never started.
 
 use std::future::Future;
 
 use crate::transport::context::Cx;
 use crate::transport::fault::Fault;
 
-/// Waits for `work` until the deadline of `cx`.
+/// Awaits `work` until the deadline of `cx`.
 ///
 /// # Errors
-/// The work's own fault; `Timeout` without beginning it if the deadline has passed, or `Timeout` that may be done if it
-/// passes meanwhile.
+/// The fault from `work`, or `Timeout`. The timeout is marked as maybe done unless the deadline had already passed.
 pub(in crate::transport) async fn until<T>(
     cx: &Cx,
     work: impl Future<Output = Result<T, Fault>>,
@@ -20,10 +19,7 @@ pub(in crate::transport) async fn until<T>(
     tokio::time::timeout_at(cx.deadline, work).await.unwrap_or_else(|_| Err(Fault::timeout()))
 }
 
-/// Refuses work whose deadline has passed.
-///
-/// # Errors
-/// `Timeout`; nothing was done.
+/// Fails with `Timeout` if the deadline has passed.
 pub(in crate::transport) fn begin(cx: &Cx) -> Result<(), Fault> {
     if cx.is_expired() { Err(Fault::expired()) } else { Ok(()) }
 }

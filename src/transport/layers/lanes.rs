@@ -1,7 +1,10 @@
-//! Lanes: parcels of equal keys run one at a time, in order of arrival, or some that can be handled together do so.
+//! Lanes are per-key FIFO queues. Messages with equal keys run one at a time, except that consecutive batchable ones
+//! overlap.
 //!
-//! Invariants: a lane uses one permit, however many wait in it, so a busy zone cannot starve the others; what waits is
-//! bounded per lane and in all, in number and time; a lane exists only while something runs in it.
+//! Invariants:
+//! - A lane uses one permit regardless of its length, so a busy zone cannot starve the others.
+//! - Queued messages are bounded per lane, in total and in waiting time.
+//! - A lane exists only while one of its messages is running.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -15,8 +18,8 @@ use crate::transport::fault::Fault;
 use crate::transport::inbox::Delivery;
 use crate::transport::message::LaneKey;
 
-/// How long the waiting parcels of all lanes together may be, in multiples of one lane's capacity.
-const LANES_FULL: usize = 64;
+/// Total capacity of all lanes, as a multiple of one lane's capacity.
+const TOTAL_CAPACITY_FACTOR: usize = 64;
 
 /// The lanes of one instance.
 #[derive(Debug)]
@@ -32,12 +35,12 @@ struct State {
     waiting: usize,
 }
 
-/// What waits behind that which runs.
+/// The messages queued behind the running one.
 #[derive(Debug, Default)]
 struct Lane {
     waiting: VecDeque<Delivery>,
-    /// Told of each that comes.
-    news: Arc<Notify>,
+    /// Notified when a message is queued.
+    enqueued: Arc<Notify>,
 }
 
 impl Lanes {
@@ -45,26 +48,26 @@ impl Lanes {
         Self { service, limits, state: Mutex::default() }
     }
 
-    /// Gives the delivery back if its lane is free; otherwise it waits in the lane, or is answered `Overloaded`.
+    /// Returns the delivery if its lane is idle. Otherwise queues it, or rejects it with `Overloaded`.
     pub(in crate::transport) fn queue(&self, key: LaneKey, delivery: Delivery) -> Option<Delivery> {
         let mut stale = Vec::new();
         let mut refused = None;
         {
             let mut guard = self.state.lock();
             let State { lanes, waiting } = &mut *guard;
-            let Some(Lane { waiting: lane, news }) = lanes.get_mut(&key) else { return Some(delivery) };
+            let Some(Lane { waiting: lane, enqueued }) = lanes.get_mut(&key) else { return Some(delivery) };
             if lane.len() >= self.limits.capacity {
                 while lane.front().is_some_and(|first| self.is_stale(first)) {
                     stale.extend(lane.pop_front());
                 }
                 *waiting -= stale.len();
             }
-            let room = lane.len() < self.limits.capacity
-                && *waiting < self.limits.capacity.saturating_mul(LANES_FULL);
-            if room {
+            let has_room = lane.len() < self.limits.capacity
+                && *waiting < self.limits.capacity.saturating_mul(TOTAL_CAPACITY_FACTOR);
+            if has_room {
                 lane.push_back(delivery);
                 *waiting += 1;
-                news.notify_one();
+                enqueued.notify_one();
             } else {
                 refused = Some(delivery);
             }
@@ -78,10 +81,10 @@ impl Lanes {
         None
     }
 
-    /// Opens the lane `key`, which must be free, for the work that is about to run in it.
-    pub(in crate::transport) fn open(self: &Arc<Self>, key: LaneKey) -> Turn {
-        let news = Arc::clone(&self.state.lock().lanes.entry(key).or_default().news);
-        Turn { lanes: Arc::clone(self), key, news, over: false }
+    /// Opens the idle lane `key` for a message that is about to run.
+    pub(in crate::transport) fn open(self: &Arc<Self>, key: LaneKey) -> LaneGuard {
+        let enqueued = Arc::clone(&self.state.lock().lanes.entry(key).or_default().enqueued);
+        LaneGuard { lanes: Arc::clone(self), key, enqueued, closed: false }
     }
 
     fn is_stale(&self, delivery: &Delivery) -> bool {
@@ -95,19 +98,19 @@ impl Lanes {
     }
 }
 
-/// The turn of running things in one lane; ending it closes the lane.
+/// Exclusive use of a lane. Dropping it closes the lane.
 #[derive(Debug)]
-pub(in crate::transport) struct Turn {
+pub(in crate::transport) struct LaneGuard {
     lanes: Arc<Lanes>,
     key: LaneKey,
-    news: Arc<Notify>,
-    over: bool,
+    enqueued: Arc<Notify>,
+    closed: bool,
 }
 
-impl Turn {
-    /// The next parcel of the lane. After `None` the lane is closed.
+impl LaneGuard {
+    /// Takes the next message. Closes the lane and returns `None` if there is none.
     pub(in crate::transport) fn next(&mut self) -> Option<Delivery> {
-        while !self.over {
+        while !self.closed {
             let next = {
                 let mut guard = self.lanes.state.lock();
                 let State { lanes, waiting } = &mut *guard;
@@ -116,7 +119,7 @@ impl Turn {
                     *waiting -= 1;
                 } else {
                     lanes.remove(&self.key);
-                    self.over = true;
+                    self.closed = true;
                 }
                 next
             };
@@ -128,22 +131,22 @@ impl Turn {
         None
     }
 
-    /// Resolves when a parcel has come to the lane since this was last asked.
+    /// Resolves when a message has been queued since the last call.
     pub(in crate::transport) async fn more(&self) {
-        self.news.notified().await;
+        self.enqueued.notified().await;
     }
 
-    /// At most `most` parcels of the lane that follow each other, each of which is `wanted`. The lane stays open.
+    /// Takes up to `max` leading messages that satisfy `predicate`. The lane stays open.
     pub(in crate::transport) fn next_while(
         &mut self,
-        most: usize,
-        wanted: impl Fn(&Delivery) -> bool,
+        max: usize,
+        predicate: impl Fn(&Delivery) -> bool,
     ) -> Vec<Delivery> {
         let found: Vec<_> = {
             let mut guard = self.lanes.state.lock();
             let State { lanes, waiting } = &mut *guard;
             let Some(Lane { waiting: lane, .. }) = lanes.get_mut(&self.key) else { return Vec::new() };
-            let count = lane.iter().take(most).take_while(|delivery| wanted(delivery)).count();
+            let count = lane.iter().take(max).take_while(|delivery| predicate(delivery)).count();
             *waiting -= count;
             lane.drain(..count).collect()
         };
@@ -155,10 +158,10 @@ impl Turn {
     }
 }
 
-impl Drop for Turn {
-    /// Only a task that was cut off leaves its turn early; what waits behind it is answered as lost.
+impl Drop for LaneGuard {
+    /// The lane is still open only if its task was cancelled. Queued messages then fail as lost.
     fn drop(&mut self) {
-        if !self.over {
+        if !self.closed {
             let mut guard = self.lanes.state.lock();
             let lost = guard.lanes.remove(&self.key).unwrap_or_default().waiting;
             guard.waiting -= lost.len();

@@ -1,12 +1,11 @@
-//! Counts of what one instance took, refused and finished.
+//! Per-instance message counters.
 //!
-//! Invariants: every offered parcel is counted once as offered and once as finished or faulted.
+//! Invariants: every message is counted once as offered and once as finished.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::transport::fault::{Fault, FaultCode};
 
-/// The counters of one instance.
 #[derive(Debug, Default)]
 pub(in crate::transport) struct Meter {
     offered: AtomicU64,
@@ -18,22 +17,22 @@ pub(in crate::transport) struct Meter {
     replaced: AtomicU64,
 }
 
-/// What the counters show.
+/// A snapshot of an instance's counters.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Reading {
-    /// Parcels that came in.
+    /// Messages received.
     pub offered: u64,
-    /// Parcels that were answered, with a reply or a fault.
+    /// Messages completed, with a reply or a fault.
     pub finished: u64,
-    /// Of those, with a fault.
+    /// Messages completed with a fault.
     pub faulted: u64,
-    /// Of those, refused because there was no room.
+    /// Faults caused by overload.
     pub overloaded: u64,
-    /// Of those, with a time-out: almost always refused because their deadline had passed.
+    /// Timeout faults, almost always because the deadline passed before the handler started.
     pub expired: u64,
     /// Handlers that panicked.
     pub panicked: u64,
-    /// Actors that died and were replaced.
+    /// Actor restarts.
     pub replaced: u64,
 }
 

@@ -1,4 +1,4 @@
-//! What happens to every parcel besides its handler, one concern a file.
+//! Middleware that applies to every message.
 
 pub(super) mod admit;
 pub(super) mod deadline;

@@ -1,11 +1,11 @@
-//! One span per parcel: everything a handler logs is found by its request id.
+//! Creates one tracing span per message, so that a handler's logs carry the request id.
 
 use tracing::Span;
 
 use crate::domain::ids::ProjectId;
 use crate::transport::payload::Parcel;
 
-/// The span that a parcel is handled in; none of those around its sender, wherever it is begun.
+/// The span for a message's handler. It has no parent, even if the handler runs inline in the sender's task.
 pub(in crate::transport) fn span(service: &'static str, parcel: &Parcel) -> Span {
     tracing::info_span!(
         parent: None,

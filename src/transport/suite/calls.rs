@@ -1,5 +1,5 @@
-//! Calls: contract points 1 and 2, and what travels along.
-#![expect(clippy::panic, reason = "a point that does not hold has to say so")]
+//! Conformance tests for calls (guarantees 1 and 2) and context propagation.
+#![expect(clippy::panic, reason = "conformance tests report failure by panicking")]
 
 use std::time::Duration;
 
@@ -12,14 +12,14 @@ use crate::domain::ids::{InstanceId, ProjectId};
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::transport::{Cx, Fault, FaultCode, HostConfig, OnceKey, RetryPolicy, codec};
 
-/// A call resolves to what the handler answered.
+/// A call resolves to the handler's reply.
 pub async fn a_call_resolves_to_its_reply(bench: Bench) {
     let _mounted = bench.mount(HostConfig::default()).await;
     let reply = bench.probe().call(&patient(), Echo("döner.example.".into())).await;
     assert_eq!(reply.as_deref(), Ok("döner.example."));
 }
 
-/// A handler's fault arrives whole.
+/// A handler's fault reaches the caller unchanged.
 pub async fn a_fault_arrives_as_it_was_raised(bench: Bench) {
     let _mounted = bench.mount(HostConfig::default()).await;
     let violation = Violation {
@@ -38,7 +38,7 @@ pub async fn a_fault_arrives_as_it_was_raised(bench: Bench) {
     }
 }
 
-/// Request id, caller, trace and idempotency key arrive, and time is never gained.
+/// Request id, caller, trace and idempotency key propagate, and the deadline is never extended.
 pub async fn the_context_travels_along(bench: Bench) {
     let _mounted = bench.mount(HostConfig::default()).await;
     let caller = Identity {
@@ -54,10 +54,10 @@ pub async fn the_context_travels_along(bench: Bench) {
     assert!(shown.remaining <= 200_000_000 && shown.remaining > 20_000_000, "{}", shown.remaining);
 }
 
-/// Nobody waits past the deadline, and the fault says that the work may be done.
+/// A call times out at its deadline, with a fault marked as maybe done.
 pub async fn a_call_resolves_by_its_deadline(bench: Bench) {
     let mounted = bench.mount(HostConfig::default()).await;
-    // On a slow machine the first ones may expire on their way.
+    // On a slow machine, the first attempts may expire in transit.
     let mut budget = Duration::from_millis(200);
     while mounted.state.begun_now().is_empty() {
         let cx = Cx::system(budget);
@@ -66,19 +66,19 @@ pub async fn a_call_resolves_by_its_deadline(bench: Bench) {
         assert!(Instant::now() >= cx.deadline);
         budget *= 2;
     }
-    // The answer that comes after it disturbs nobody.
+    // The late reply does not affect the next call.
     mounted.state.open(1);
     mounted.state.noted(1).await;
     assert_eq!(bench.probe().call(&patient(), Echo("next".into())).await.as_deref(), Ok("next"));
 }
 
-/// What has expired before it begins is refused, and certainly not done.
+/// An expired request is rejected without being started.
 pub async fn expired_work_is_refused_undone(bench: Bench) {
     let mounted = bench.mount(HostConfig { permits: 1, ..HostConfig::default() }).await;
     let dead = Cx::system(Duration::ZERO);
     assert_eq!(bench.probe().call(&dead, PassGate(9)).await, Err(Fault::expired()));
 
-    // One that expires while it waits behind another is never begun.
+    // A request that expires in the queue is never started.
     let probe = bench.probe();
     let first = tokio::task::spawn_local(async move { probe.call(&patient(), PassGate(1)).await });
     mounted.state.begun(1).await;
@@ -86,7 +86,7 @@ pub async fn expired_work_is_refused_undone(bench: Bench) {
     assert!(bench.probe().call(&Cx::system(budget), PassGate(2)).await.is_err());
     let probe = bench.probe();
     let third = tokio::task::spawn_local(async move { probe.call(&patient(), PassGate(3)).await });
-    // What came before the third has come as well or never will, and its time runs from then on.
+    // Once the third has arrived, the second has also arrived or never will. Its budget runs from its arrival.
     let offered = || mounted.inbox.reading().offered;
     until(|| offered() >= 3 || (offered() == 2 && third.is_finished())).await;
     tokio::time::sleep(budget).await;
@@ -96,7 +96,7 @@ pub async fn expired_work_is_refused_undone(bench: Bench) {
     assert_eq!(mounted.state.begun(2).await, [1, 3]);
 }
 
-/// The caller's going away does not stop the work.
+/// Cancelling the caller does not cancel the handler.
 pub async fn dropping_the_call_does_not_cancel_the_work(bench: Bench) {
     let mounted = bench.mount(HostConfig::default()).await;
     let probe = bench.probe();
@@ -109,7 +109,7 @@ pub async fn dropping_the_call_does_not_cancel_the_work(bench: Bench) {
     assert_eq!(mounted.state.noted(1).await, [7]);
 }
 
-/// With nobody there the answer comes at once, not by time-out.
+/// A call to a service without instances fails immediately instead of timing out.
 pub async fn without_an_instance_it_fails_at_once(bench: Bench) {
     let fault = bench.probe().call(&patient(), Echo(String::new())).await;
     assert_eq!(fault, Err(Fault::unreachable("probe")));
@@ -118,7 +118,7 @@ pub async fn without_an_instance_it_fails_at_once(bench: Bench) {
     assert_eq!(fault.map_err(|fault| fault.code), Err(FaultCode::Unreachable));
 }
 
-/// Several instances share the work.
+/// Calls are distributed evenly across instances.
 pub async fn calls_go_round_the_instances(bench: Bench) {
     let one = bench.mount(HostConfig::default()).await;
     let two = bench.mount(HostConfig::default()).await;
@@ -132,7 +132,7 @@ pub async fn calls_go_round_the_instances(bench: Bench) {
     assert_eq!((one.state.noted_now().len(), two.state.noted_now().len()), (3, 3));
 }
 
-/// An addressed call reaches the instance it names and no other.
+/// An addressed call reaches only the named instance.
 pub async fn an_addressed_call_reaches_that_instance(bench: Bench) {
     let one = bench.mount(HostConfig::default()).await;
     let two = bench.mount(HostConfig::default()).await;
@@ -144,25 +144,25 @@ pub async fn an_addressed_call_reaches_that_instance(bench: Bench) {
     assert_eq!((one.state.noted_now().len(), two.state.noted_now().len()), (0, 3));
 }
 
-/// A message that the receiver does not know is answered.
+/// An unknown method results in a fault.
 pub async fn an_unknown_message_is_answered(bench: Bench) {
     let _mounted = bench.mount(HostConfig::default()).await;
     let fault = bench.probe().call(&patient(), Unknown).await;
     assert_eq!(fault, Err(Fault::unknown_method("probe", "unknown")));
 }
 
-/// A message in a schema that the receiver does not know is answered, and does not disturb the next one.
+/// An unknown schema version results in a fault and does not affect the next call.
 pub async fn an_unknown_schema_is_answered(bench: Bench) {
     let _mounted = bench.mount(HostConfig::default()).await;
     let fault = bench.probe().call(&patient(), EchoFromTheFuture { number: 1 }).await;
-    let fault = fault.err().unwrap_or_else(|| panic!("it cannot have been understood"));
+    let fault = fault.err().unwrap_or_else(|| panic!("expected an unknown schema fault"));
     assert!(!fault.maybe_done, "{fault}");
-    // Bytes of another schema are recognized as such, a typed value as not the one that is declared.
+    // An encoded payload fails as an unknown schema, and a typed one as a type mismatch.
     assert!(matches!(fault.code, FaultCode::UnknownSchema | FaultCode::Internal), "{fault:?}");
     assert_eq!(bench.probe().call(&patient(), Echo("next".into())).await.as_deref(), Ok("next"));
 }
 
-/// A message too long for any wire either arrives (no wire) or is refused by its sender, never half sent.
+/// An oversized message is either delivered in process or rejected before anything is sent.
 pub async fn an_unencodable_size_is_answered(bench: Bench) {
     let _mounted = bench.mount(HostConfig::default()).await;
     let long = "x".repeat(codec::MAX_BODY + 1);
@@ -172,7 +172,7 @@ pub async fn an_unencodable_size_is_answered(bench: Bench) {
     }
 }
 
-/// A reference works on whatever thread it is used.
+/// A service reference can be used from any thread.
 pub async fn services_may_call_from_any_thread(bench: Bench) {
     let _mounted = bench.mount(HostConfig::default()).await;
     let calls = (0..32).map(|number| {

@@ -1,10 +1,10 @@
-//! Casts and fanouts: contract points 3 and 4.
+//! Conformance tests for casts and fanouts (guarantees 3 and 4).
 
 use super::probe::{Echo, InLane, Nudge, PassGate};
 use super::{Bench, patient};
 use crate::transport::{Fault, HostConfig};
 
-/// A cast returns while its handler still waits, and the handler goes on.
+/// A cast returns before its handler finishes, and the handler continues.
 pub async fn a_cast_is_accepted_not_done(bench: Bench) {
     let mounted = bench.mount(HostConfig::default()).await;
     let message = InLane { lane: "a".into(), number: 5 };
@@ -15,12 +15,12 @@ pub async fn a_cast_is_accepted_not_done(bench: Bench) {
     assert_eq!(mounted.state.noted(1).await, [5]);
 }
 
-/// With nobody there a cast is not accepted.
+/// A cast to a service without instances fails immediately.
 pub async fn a_cast_to_nobody_fails_at_once(bench: Bench) {
     assert_eq!(bench.probe().cast(&patient(), Nudge(1)).await, Err(Fault::unreachable("probe")));
 }
 
-/// Each live instance gets a fanout once, one that has left does not.
+/// A fanout reaches each live instance once, and no unmounted one.
 pub async fn a_fanout_reaches_each_instance_once(bench: Bench) {
     let one = bench.mount(HostConfig::default()).await;
     let two = bench.mount(HostConfig::default()).await;
@@ -29,7 +29,7 @@ pub async fn a_fanout_reaches_each_instance_once(bench: Bench) {
     assert_eq!(bench.probe().fanout(&patient(), Nudge(8)).await, Ok(()));
     one.state.noted(1).await;
     two.state.noted(1).await;
-    // A call to each, behind the fanout, shows that nothing comes twice.
+    // A following call to each instance shows that there was no duplicate.
     for mounted in [&one, &two] {
         mounted.state.open(1);
         let instance = bench.probe().at(mounted.serving.endpoint().instance);
@@ -40,7 +40,7 @@ pub async fn a_fanout_reaches_each_instance_once(bench: Bench) {
     assert!(bench.probe().call(&patient(), Echo("still there".into())).await.is_ok());
 }
 
-/// There being nobody to reach, everybody was reached.
+/// A fanout to a service without instances succeeds.
 pub async fn a_fanout_to_nobody_is_no_failure(bench: Bench) {
     assert_eq!(bench.probe().fanout(&patient(), Nudge(1)).await, Ok(()));
 }

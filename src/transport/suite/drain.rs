@@ -1,5 +1,5 @@
-//! Taking an instance away: gracefully, late, or at once.
-#![expect(clippy::panic, reason = "a point that does not hold has to say so")]
+//! Conformance tests for draining and closing an instance.
+#![expect(clippy::panic, reason = "conformance tests report failure by panicking")]
 
 use std::time::Duration;
 
@@ -10,15 +10,15 @@ use super::probe::{InLane, PassGate};
 use super::{Bench, patient, until};
 use crate::transport::{Drained, Fault, FaultCode, HostConfig, RetryPolicy};
 
-fn soon() -> Instant {
+fn short_deadline() -> Instant {
     Instant::now() + Duration::from_millis(300)
 }
 
-fn late() -> Instant {
+fn long_deadline() -> Instant {
     Instant::now() + Duration::from_secs(100)
 }
 
-/// What runs, what waits for a permit and what waits in a lane is all finished.
+/// A drain finishes messages that are running, waiting for a permit or queued in a lane.
 pub async fn a_drain_finishes_what_was_accepted(bench: Bench) {
     let mounted = bench.mount(HostConfig { permits: 1, ..HostConfig::default() }).await;
     for number in 0..3 {
@@ -28,14 +28,14 @@ pub async fn a_drain_finishes_what_was_accepted(bench: Bench) {
     let probe = bench.probe();
     let call = spawn_local(async move { probe.call(&patient(), PassGate(3)).await });
     until(|| mounted.inbox.reading().offered >= 4).await;
-    let drain = spawn_local(mounted.serving.drain(late()));
+    let drain = spawn_local(mounted.serving.drain(long_deadline()));
     mounted.state.open(4);
     assert_eq!(drain.await.ok(), Some(Drained::Complete));
     assert_eq!(call.await.ok(), Some(Ok(3)));
     assert_eq!(mounted.state.noted_now(), [0, 1, 2, 3]);
 }
 
-/// From the start of a drain the instance gets nothing, another takes it all.
+/// A draining instance gets no new messages. Another instance handles them.
 pub async fn a_drain_takes_nothing_new(bench: Bench) {
     let leaving = bench.mount(HostConfig::default()).await;
     let staying = bench.mount(HostConfig::default()).await;
@@ -43,7 +43,7 @@ pub async fn a_drain_takes_nothing_new(bench: Bench) {
     let held = addressed.clone();
     let call = spawn_local(async move { held.call(&patient(), PassGate(1)).await });
     leaving.state.begun(1).await;
-    let drain = spawn_local(leaving.serving.drain(late()));
+    let drain = spawn_local(leaving.serving.drain(long_deadline()));
     until(|| !leaving.inbox.is_up()).await;
     staying.state.open(4);
     for number in 10..14 {
@@ -57,7 +57,7 @@ pub async fn a_drain_takes_nothing_new(bench: Bench) {
     assert_eq!(leaving.state.noted_now(), [1]);
 }
 
-/// A drain does not wait for ever; what had not begun is answered as not done.
+/// A drain ends at its deadline, and unstarted messages fail as not done.
 pub async fn a_drain_ends_at_its_deadline(bench: Bench) {
     let mounted = bench.mount(HostConfig { permits: 1, ..HostConfig::default() }).await;
     let send = |number| {
@@ -68,16 +68,16 @@ pub async fn a_drain_ends_at_its_deadline(bench: Bench) {
     mounted.state.begun(1).await;
     let waiting = send(2);
     until(|| mounted.inbox.reading().offered >= 2).await;
-    assert_eq!(mounted.serving.drain(soon()).await, Drained::CutOff { left: 2 });
+    assert_eq!(mounted.serving.drain(short_deadline()).await, Drained::CutOff { left: 2 });
     let outcome = waiting.await.unwrap_or_else(|error| panic!("{error}"));
-    let fault = outcome.err().unwrap_or_else(|| panic!("it had not begun"));
+    let fault = outcome.err().unwrap_or_else(|| panic!("expected the queued call to fail"));
     assert_eq!((fault.code, fault.maybe_done), (FaultCode::Unavailable, false));
-    // What runs is not torn down.
+    // A running handler is not cancelled.
     mounted.state.open(1);
     assert_eq!(running.await.ok(), Some(Ok(1)));
 }
 
-/// An instance whose mount is dropped is gone at once.
+/// Dropping the `Serving` handle closes the instance immediately.
 pub async fn dropping_the_mount_closes_at_once(bench: Bench) {
     let mounted = bench.mount(HostConfig::default()).await;
     drop(mounted.serving);

@@ -1,5 +1,5 @@
-//! Bounds: contract points 5, 6 and 7, panics and dead actors.
-#![expect(clippy::panic, reason = "a point that does not hold has to say so")]
+//! Conformance tests for ordering, overload and retries (guarantees 5 to 7), panics and actor restarts.
+#![expect(clippy::panic, reason = "conformance tests report failure by panicking")]
 
 use std::time::Duration;
 
@@ -13,13 +13,13 @@ use crate::transport::{Cx, Fault, FaultCode, HostConfig, QueueLimits, RetryPolic
 
 const LONG: Duration = Duration::from_secs(60);
 
-fn narrow(permits: usize, capacity: usize, patience: Duration) -> HostConfig {
+fn limited(permits: usize, capacity: usize, patience: Duration) -> HostConfig {
     HostConfig { permits, queue: QueueLimits { capacity, patience }, ..HostConfig::default() }
 }
 
-/// What exceeds permits and queue is refused at once, and nothing else is.
+/// Exactly the messages that exceed the permits and the queue are rejected, immediately.
 pub async fn overload_is_answered_at_once(bench: Bench) {
-    let mounted = bench.mount(narrow(2, 4, LONG)).await;
+    let mounted = bench.mount(limited(2, 4, LONG)).await;
     let before = Instant::now();
     let send = |number| {
         let probe = bench.probe();
@@ -27,13 +27,13 @@ pub async fn overload_is_answered_at_once(bench: Bench) {
     };
     let running = [send(0), send(1)];
     mounted.state.begun(2).await;
-    // Four wait in the mailbox, and one may be held by the paused actor: the others are answered behind a shut gate.
+    // The mailbox holds four and the paused actor may hold one more. The rest fail while the gate is still closed.
     let mut pending: Vec<_> = (2..40).map(send).collect();
     let mut refused = 0;
     while refused < 38 - 5 {
         let (outcome, _, rest) = futures::future::select_all(pending).await;
         pending = rest;
-        let Ok((Err(fault), after)) = outcome else { panic!("the gate is shut, yet {outcome:?}") };
+        let Ok((Err(fault), after)) = outcome else { panic!("expected an overload fault, got {outcome:?}") };
         assert_eq!((fault.code, fault.maybe_done), (FaultCode::Overloaded, false));
         assert!(after < LONG);
         refused += 1;
@@ -41,16 +41,16 @@ pub async fn overload_is_answered_at_once(bench: Bench) {
     mounted.state.open(40);
     let done =
         join_all(pending).await.into_iter().filter(|outcome| matches!(outcome, Ok((Ok(_), _)))).count();
-    assert!(done == 4 || done == 5, "{done} found room");
+    assert!(done == 4 || done == 5, "{done} were queued");
     for call in running {
         assert!(matches!(call.await, Ok((Ok(_), _))));
     }
     assert_eq!(bench.probe().call(&patient(), PassGate(99)).await, Ok(99));
 }
 
-/// A parcel that finds no permit in time is refused long before its deadline.
+/// A message that exceeds the queue timeout is rejected well before its deadline.
 pub async fn a_parcel_waits_no_longer_than_patience(bench: Bench) {
-    let mounted = bench.mount(narrow(1, 8, Duration::from_millis(200))).await;
+    let mounted = bench.mount(limited(1, 8, Duration::from_millis(200))).await;
     let probe = bench.probe();
     let first = spawn_local(async move { probe.call(&patient(), PassGate(1)).await });
     mounted.state.begun(1).await;
@@ -62,14 +62,14 @@ pub async fn a_parcel_waits_no_longer_than_patience(bench: Bench) {
     for outcome in waiting.await {
         assert_eq!(outcome, Err(Fault::overloaded("probe")));
     }
-    assert!(cx.remaining() > Duration::from_secs(10), "patience was far shorter than the deadline");
+    assert!(cx.remaining() > Duration::from_secs(10), "the queue timeout fires well before the deadline");
     mounted.state.open(1);
     assert_eq!(first.await.ok(), Some(Ok(1)));
 }
 
-/// No more handlers run at a time than there are permits.
+/// Concurrent handlers never exceed the number of permits.
 pub async fn work_in_progress_is_bounded(bench: Bench) {
-    let mounted = bench.mount(narrow(3, 64, LONG)).await;
+    let mounted = bench.mount(limited(3, 64, LONG)).await;
     let calls: Vec<_> = (0..20)
         .map(|number| {
             let probe = bench.probe();
@@ -87,7 +87,7 @@ pub async fn work_in_progress_is_bounded(bench: Bench) {
     }
 }
 
-/// Messages of one key are handled in order, one at a time.
+/// Messages with the same key are handled in order, one at a time.
 pub async fn equal_keys_run_in_order_one_at_a_time(bench: Bench) {
     let mounted = bench.mount(HostConfig::default()).await;
     let order: Vec<u64> = (0..30).collect();
@@ -100,22 +100,22 @@ pub async fn equal_keys_run_in_order_one_at_a_time(bench: Bench) {
     assert_eq!(mounted.state.collisions(), 0);
 }
 
-/// Those of a lane that can be handled together begin beside each other, and in all take one permit; nobody is overtaken.
+/// Consecutive batchable messages of a lane run concurrently under one permit, and never overtake other messages.
 pub async fn those_of_a_lane_are_handled_together_if_they_can_be(bench: Bench) {
-    let mounted = bench.mount(narrow(2, 64, LONG)).await;
+    let mounted = bench.mount(limited(2, 64, LONG)).await;
     let meet = |number| Meet { lane: "same".into(), number };
     let alone = |lane: &str, number| InLane { lane: lane.into(), number };
     let send = bench.probe();
     assert_eq!(send.cast(&patient(), meet(0)).await, Ok(()));
     mounted.state.begun(1).await;
-    // The first of them runs already.
+    // These join the batch that is already running.
     for number in 1..=4 {
         assert_eq!(send.cast(&patient(), meet(number)).await, Ok(()));
     }
     assert_eq!(mounted.state.begun(5).await, [0, 1, 2, 3, 4]);
     assert_eq!(send.cast(&patient(), alone("same", 5)).await, Ok(()));
     assert_eq!(send.cast(&patient(), meet(6)).await, Ok(()));
-    // Takes the other permit, and shows that what was sent before it is in its lane.
+    // This takes the other permit, and shows that the earlier messages have reached their lane.
     assert_eq!(send.cast(&patient(), alone("other", 100)).await, Ok(()));
     assert_eq!(mounted.state.begun(6).await, [0, 1, 2, 3, 4, 100]);
     mounted.state.open(6);
@@ -125,9 +125,9 @@ pub async fn those_of_a_lane_are_handled_together_if_they_can_be(bench: Bench) {
     mounted.state.open(1);
 }
 
-/// A lane that is held up holds up no other, even with fewer permits than waiting messages.
+/// A blocked lane does not block others, even with more queued messages than permits.
 pub async fn other_lanes_are_not_held_up(bench: Bench) {
-    let mounted = bench.mount(narrow(2, 64, LONG)).await;
+    let mounted = bench.mount(limited(2, 64, LONG)).await;
     for number in 0..20 {
         let message = InLane { lane: "busy".into(), number };
         assert_eq!(bench.probe().cast(&patient(), message).await, Ok(()));
@@ -147,7 +147,7 @@ pub async fn other_lanes_are_not_held_up(bench: Bench) {
     assert_eq!(mounted.state.collisions(), 0);
 }
 
-/// A lane takes its capacity and no more; what expires in it makes room.
+/// A full lane rejects new messages. Expired ones free their slots.
 pub async fn a_full_lane_refuses(bench: Bench) {
     let lane = QueueLimits { capacity: 2, patience: LONG };
     let mounted = bench.mount(HostConfig { lane, ..HostConfig::default() }).await;
@@ -165,9 +165,9 @@ pub async fn a_full_lane_refuses(bench: Bench) {
         seen += usize::from(matches!(waiting.await, Ok(Err(fault)) if fault.code == FaultCode::Timeout));
     }
     assert_eq!(seen, 2);
-    // Their time runs from when they came here.
+    // Their budget runs from their arrival at the host.
     tokio::time::sleep(budget).await;
-    // Both places are free again, and there is no third.
+    // Both slots are free again, so only the third message is rejected.
     let three = [send(3, patient()), send(4, patient()), send(5, patient())];
     let [three, four, five] = three;
     assert_eq!(five.await.ok(), Some(Err(Fault::overloaded("probe"))));
@@ -178,12 +178,12 @@ pub async fn a_full_lane_refuses(bench: Bench) {
     assert_eq!(mounted.state.noted_now(), [0, 3, 4]);
 }
 
-/// A panicking handler is a fault to its caller and nothing to anybody else.
+/// A handler panic results in a fault for its caller and affects nothing else.
 pub async fn a_panic_is_an_internal_fault(bench: Bench) {
-    let mounted = bench.mount(narrow(1, 4, LONG)).await;
+    let mounted = bench.mount(limited(1, 4, LONG)).await;
     for _ in 0..3 {
         let outcome = bench.probe().call(&patient(), Panic).await;
-        let fault = outcome.err().unwrap_or_else(|| panic!("it cannot have answered"));
+        let fault = outcome.err().unwrap_or_else(|| panic!("expected a fault from the panicking handler"));
         assert_eq!((fault.code, fault.maybe_done), (FaultCode::Internal, true));
         assert_eq!(bench.probe().call(&patient(), Echo("alive".into())).await.as_deref(), Ok("alive"));
     }
@@ -191,9 +191,9 @@ pub async fn a_panic_is_an_internal_fault(bench: Bench) {
     assert_eq!((reading.panicked, reading.replaced), (3, 0));
 }
 
-/// A dead actor is replaced; what waited in its mailbox is answered as not done, what ran goes on.
+/// A dead actor is restarted. Messages in its mailbox fail as not done, and running handlers continue.
 pub async fn a_killed_actor_is_replaced(bench: Bench) {
-    let mounted = bench.mount(narrow(1, 8, LONG)).await;
+    let mounted = bench.mount(limited(1, 8, LONG)).await;
     let send = |number| {
         let probe = bench.probe().retrying(RetryPolicy::NEVER);
         spawn_local(async move { probe.call(&patient(), PassGate(number)).await })
@@ -205,7 +205,7 @@ pub async fn a_killed_actor_is_replaced(bench: Bench) {
     mounted.inbox.kill();
     for lost in [held, waiting] {
         let outcome = lost.await.unwrap_or_else(|error| panic!("{error}"));
-        let fault = outcome.err().unwrap_or_else(|| panic!("its actor was killed"));
+        let fault = outcome.err().unwrap_or_else(|| panic!("expected a fault from the killed actor"));
         assert_eq!((fault.code, fault.maybe_done), (FaultCode::Unavailable, false));
     }
     assert_eq!(mounted.inbox.ready(LONG).await, Ok(()));
@@ -214,12 +214,12 @@ pub async fn a_killed_actor_is_replaced(bench: Bench) {
     assert_eq!(running.await.ok(), Some(Ok(1)));
     assert_eq!(bench.probe().call(&patient(), PassGate(4)).await, Ok(4));
 
-    // Callers with the usual persistence do not notice.
+    // The default retry policy hides a restart.
     mounted.inbox.kill();
     assert_eq!(bench.probe().call(&patient(), Echo("again".into())).await.as_deref(), Ok("again"));
 }
 
-/// A failure that may have done the work is retried only if doing it twice does no harm.
+/// A maybe-done failure is retried only for a repeatable message.
 pub async fn what_may_be_done_is_retried_only_if_repeatable(bench: Bench) {
     let mounted = bench.mount(HostConfig::default()).await;
     assert_eq!(bench.probe().call(&patient(), Flaky(2)).await, Ok(3));

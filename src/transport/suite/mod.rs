@@ -1,12 +1,12 @@
-//! What every transport must do: the contract of [`crate::transport`], point by point.
+//! Conformance suite that checks a transport against the guarantees of [`crate::transport`].
 //!
 //! ```ignore
 //! ordain::transport_suite!(in_process, ordain::transport::suite::Rig::paused(|| async { Arc::new(InProcess::typed()) as _ }));
 //! ```
-//! makes a module `in_process` with one test per point.
+//! This generates a module `in_process` with all the tests.
 //!
-//! Invariants: every point holds on a paused clock and in real time; it waits on conditions and its deadlines are either
-//! far away or short enough to be waited for.
+//! Invariants: every test passes on a paused clock and in real time. Tests wait on conditions, and their deadlines are
+//! either far away or short enough to wait out.
 
 pub mod calls;
 pub mod casts;
@@ -24,7 +24,7 @@ use probe::{Probe, ProbeState};
 
 use super::{Cx, Host, HostConfig, Inbox, Place, Service, ServiceRef, Serving, Transport};
 
-/// How to make one transport, and the clock its points run on.
+/// A transport factory and the clock to test it on.
 pub struct Rig {
     connect: Box<dyn Fn() -> BoxFuture<'static, Arc<dyn Transport>>>,
     paused: bool,
@@ -37,7 +37,7 @@ impl std::fmt::Debug for Rig {
 }
 
 impl Rig {
-    /// Runs on one thread and a paused clock: for transports without sockets.
+    /// Runs tests on one thread with a paused clock, for transports without sockets.
     pub fn paused<F>(connect: impl Fn() -> F + 'static) -> Self
     where
         F: Future<Output = Arc<dyn Transport>> + Send + 'static,
@@ -45,7 +45,7 @@ impl Rig {
         Self { connect: Box::new(move || connect().boxed()), paused: true }
     }
 
-    /// Runs on a multi-thread runtime in real time.
+    /// Runs tests on a multi-thread runtime in real time.
     pub fn threaded<F>(connect: impl Fn() -> F + 'static) -> Self
     where
         F: Future<Output = Arc<dyn Transport>> + Send + 'static,
@@ -53,17 +53,17 @@ impl Rig {
         Self { connect: Box::new(move || connect().boxed()), paused: false }
     }
 
-    /// Runs one point on a transport of its own.
+    /// Runs one test on a fresh transport.
     pub fn run<F: Future<Output = ()> + 'static>(&self, point: impl FnOnce(Bench) -> F + 'static) {
-        /// Longer than any point takes, shorter than anybody waits.
-        const LIMIT: Duration = Duration::from_secs(3600);
-        const LIMIT_IN_REAL_TIME: Duration = Duration::from_secs(600);
+        /// Fails a hung test.
+        const PAUSED_TIMEOUT: Duration = Duration::from_secs(3600);
+        const REAL_TIMEOUT: Duration = Duration::from_secs(600);
         let connected = (self.connect)();
-        let limit = if self.paused { LIMIT } else { LIMIT_IN_REAL_TIME };
+        let limit = if self.paused { PAUSED_TIMEOUT } else { REAL_TIMEOUT };
         let work: LocalBoxFuture<'static, ()> = async move {
             let bench = Bench { transport: connected.await };
             let finished = tokio::time::timeout(limit, point(bench)).await;
-            assert!(finished.is_ok(), "the point did not finish");
+            assert!(finished.is_ok(), "the test timed out");
         }
         .boxed_local();
         if self.paused { super::run_paused(work) } else { super::run_threaded(work) }
@@ -82,50 +82,50 @@ impl std::fmt::Debug for Bench {
     }
 }
 
-/// A mounted probe.
+/// A mounted probe instance.
 #[derive(Debug)]
 pub struct Mounted {
-    /// What the test looks at.
+    /// The state that tests inspect.
     pub state: Arc<ProbeState>,
-    /// The way into it.
+    /// The instance's inbox.
     pub inbox: Inbox,
-    /// Its mount.
+    /// The handle that keeps it mounted.
     pub serving: Serving,
 }
 
-#[expect(clippy::expect_used, reason = "a point that cannot mount its probe has failed")]
+#[expect(clippy::expect_used, reason = "a test cannot continue without its probe")]
 impl Bench {
-    /// A caller's reference to the probe.
+    /// Returns a client for the probe service.
     #[must_use]
     pub fn probe(&self) -> ServiceRef<Probe> {
         ServiceRef::new(Arc::clone(&self.transport))
     }
 
-    /// Mounts one more instance of the probe.
+    /// Mounts a new probe instance.
     pub async fn mount(&self, config: HostConfig) -> Mounted {
         let state = ProbeState::new();
-        let place = Place::current().expect("the suite runs in an actix system");
-        let inbox = Host::start(Arc::clone(&state), probe::routes(), config, &place);
+        let executor = Place::current().expect("the suite runs in an actix system");
+        let inbox = Host::start(Arc::clone(&state), probe::routes(), config, &executor);
         let serving =
             self.transport.serve(Probe::endpoint(), inbox.clone()).await.expect("the probe can be mounted");
         Mounted { state, inbox, serving }
     }
 }
 
-/// A context with time enough for anything.
+/// Returns a context with a generous deadline of two minutes.
 #[must_use]
 pub fn patient() -> Cx {
     Cx::system(Duration::from_secs(120))
 }
 
-/// Resolves once `condition` holds. Looks every millisecond, which lets a paused clock go on.
+/// Waits until `condition` holds. Sleeps 1 ms between checks, which lets a paused clock advance.
 pub async fn until(condition: impl Fn() -> bool) {
     while !condition() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
 }
 
-/// Makes a module `$name` with one test per point of the contract, run on the transport of `$rig`.
+/// Generates a module `$name` that runs each conformance test on a transport from `$rig`.
 #[macro_export]
 macro_rules! transport_suite {
     ($name:ident, $rig:expr) => {

@@ -1,6 +1,6 @@
-//! The service that the suite talks to: it shows what reached it and does as it is told.
+//! The test service of the conformance suite, which records the messages it receives.
 //!
-//! Invariants: handlers wait only for gates that the test opens, so no test depends on timing.
+//! Invariants: handlers only block on a gate that the test opens, so no test depends on timing.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::domain::auth::identity::Identity;
 use crate::domain::ids::RequestId;
 use crate::transport::{Cx, Fault, Handle, Message, Older, OnceKey, Service, codec};
 
-/// The tag of the probe.
+/// The marker type of the probe service.
 #[derive(Debug, Clone, Copy)]
 pub struct Probe;
 
@@ -37,22 +37,22 @@ crate::rpcs! { Probe;
     "renamed"   Renamed  => Renaming, schema = 2, older = RenamedV1;
 }
 
-/// Comes back as it is.
+/// Returns its text.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Echo(pub String);
 
-/// Shows the context that reached the handler.
+/// Returns the context that the handler received.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Show;
 
-/// The context as the handler saw it.
+/// The context that a handler received.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shown {
     /// The request id.
     pub request: RequestId,
     /// The caller.
     pub caller: Identity,
-    /// Microseconds left.
+    /// Microseconds until the deadline.
     pub remaining: u64,
     /// The trace id.
     pub trace: u128,
@@ -60,67 +60,67 @@ pub struct Shown {
     pub once: Option<OnceKey>,
 }
 
-/// Answers this fault.
+/// Fails with this fault.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Refuse(pub Fault);
 
-/// Panics.
+/// Makes the handler panic.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Panic;
 
-/// Counts itself as begun, waits until the gate lets one more through, and answers its number.
+/// Records that it has started, waits at the gate, and then records and returns its number.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct PassGate(pub u64);
 
-/// As [`PassGate`], in a lane; notes its number when it is through.
+/// Like [`PassGate`], in a lane and without a reply.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct InLane {
-    /// The lane.
+    /// The lane key.
     pub lane: String,
-    /// The number.
+    /// The number to record.
     pub number: u64,
 }
 
-/// As [`InLane`], together with others of the lane; notes nothing.
+/// Like [`InLane`], but batchable. Only its start is recorded.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Meet {
-    /// The lane.
+    /// The lane key.
     pub lane: String,
-    /// The number.
+    /// The number to record.
     pub number: u64,
 }
 
-/// Only notes its number.
+/// Records its number without waiting.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Nudge(pub u64);
 
-/// Repeatable; is `Unavailable`, maybe done, this many times before it answers how often it was tried.
+/// A repeatable message that fails this many times as `Unavailable` and maybe done, and then returns the attempt count.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Flaky(pub u32);
 
-/// As [`Flaky`], but must not be repeated.
+/// Like [`Flaky`], but not repeatable.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Fragile(pub u32);
 
-/// A message in its second schema.
+/// A message at schema version 2.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Renamed {
-    /// Was there from the start.
+    /// Present in both versions.
     pub name: String,
-    /// New in schema 2.
+    /// Added in version 2.
     pub ttl: Option<u32>,
 }
 
-/// Its reply: what the handler got.
+/// The reply to [`Renamed`], which echoes its fields.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Renaming {
     /// The name.
     pub name: String,
-    /// New in schema 2.
+    /// Added in version 2.
     pub ttl: Option<u32>,
 }
 
-/// Message and reply as they were in schema 1: the name alone.
+/// Schema version 1 of the message and its reply, with only the name.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct RenamedV1 {
     name: String,
@@ -154,7 +154,7 @@ impl Older<Renamed> for RenamedV1 {
     }
 }
 
-/// Not in the table: the probe does not know it.
+/// A message that the probe has no route for.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Unknown;
 
@@ -164,10 +164,10 @@ impl Message for Unknown {
     const NAME: &'static str = "unknown";
 }
 
-/// A sender from the future: the same wire name in a schema that the probe does not know.
+/// [`Echo`] in a schema version that the probe does not support.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct EchoFromTheFuture {
-    /// Not text any more.
+    /// Replaces the text of version 1.
     pub number: u64,
 }
 
@@ -178,7 +178,7 @@ impl Message for EchoFromTheFuture {
     const SCHEMA: u16 = 9;
 }
 
-/// The state of one instance, which tests look at.
+/// The observable state of one probe instance.
 #[derive(Debug)]
 pub struct ProbeState {
     begun: watch::Sender<Vec<u64>>,
@@ -190,7 +190,7 @@ pub struct ProbeState {
 }
 
 impl ProbeState {
-    /// A probe whose gate is shut.
+    /// Creates a probe with a closed gate.
     #[must_use]
     pub fn new() -> Arc<Self> {
         Arc::new(Self {
@@ -203,55 +203,55 @@ impl ProbeState {
         })
     }
 
-    /// Lets `count` more through the gate.
+    /// Lets `count` more handlers through the gate.
     pub fn open(&self, count: usize) {
         self.gate.add_permits(count);
     }
 
-    /// Resolves when `count` handlers have reached the gate.
+    /// Waits until `count` handlers have reached the gate, and returns their numbers.
     pub async fn begun(&self, count: usize) -> Vec<u64> {
         reached(&self.begun, count).await
     }
 
-    /// Resolves when `count` numbers have been noted.
+    /// Waits until `count` handlers have finished, and returns their numbers.
     pub async fn noted(&self, count: usize) -> Vec<u64> {
         reached(&self.noted, count).await
     }
 
-    /// Which handlers have reached the gate so far.
+    /// The numbers of the handlers that have reached the gate so far.
     #[must_use]
     pub fn begun_now(&self) -> Vec<u64> {
         self.begun.borrow().clone()
     }
 
-    /// What has been noted so far.
+    /// The numbers of the handlers that have finished so far.
     #[must_use]
     pub fn noted_now(&self) -> Vec<u64> {
         self.noted.borrow().clone()
     }
 
-    /// How often two handlers were in one lane at a time.
+    /// How often two handlers overlapped in one lane.
     #[must_use]
     pub fn collisions(&self) -> usize {
         self.collisions.load(Ordering::SeqCst)
     }
 
-    /// How often a flaky or fragile message was tried.
+    /// The number of [`Flaky`] and [`Fragile`] attempts.
     #[must_use]
     pub fn tries(&self) -> usize {
         self.tries.load(Ordering::SeqCst)
     }
 
     async fn pass(&self, number: u64) -> Result<(), Fault> {
-        // It stands in line before anybody is told, so that the gate lets go in the order in which they came.
+        // Join the semaphore's queue before recording the start, so that handlers pass the gate in that order.
         let mut permit = pin!(self.gate.acquire());
-        let at_once = futures::poll!(&mut permit);
+        let first_poll = futures::poll!(&mut permit);
         self.begun.send_modify(|begun| begun.push(number));
-        let permit = match at_once {
+        let permit = match first_poll {
             Poll::Ready(permit) => permit,
             Poll::Pending => permit.await,
         };
-        let permit = permit.map_err(|_| Fault::internal("gate", "the gate is gone"))?;
+        let permit = permit.map_err(|_| Fault::internal("gate", "the gate was closed"))?;
         permit.forget();
         Ok(())
     }
@@ -298,9 +298,9 @@ impl Handle<Refuse> for ProbeState {
 }
 
 impl Handle<Panic> for ProbeState {
-    #[expect(clippy::panic, reason = "that is what it is for")]
+    #[expect(clippy::panic, reason = "this handler exists to panic")]
     async fn handle(&self, _: &Cx, _: Panic) -> Result<(), Fault> {
-        panic!("as it was told");
+        panic!("intentional panic");
     }
 }
 
