@@ -1,0 +1,57 @@
+#!/usr/bin/env bash
+# The previous release (0.1.0), for compatibility checks.
+#
+#   previous.sh                  print the path of its binary: $ORDAIN_TEST_PREVIOUS, or one built once under target/
+#   previous.sh folder           print the folder under target/ that caches what is built from it
+#   previous.sh cargo COMMAND…   run a cargo command on its source
+#
+# The release shares this checkout's target folder, so dependencies are compiled only once.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+commit=0a3331d
+target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+folder=$target/previous-$commit
+
+extract() {
+    [ ! -d "$folder/source" ] || return 0
+    if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
+        echo "Commit $commit (release 0.1.0) is not in this checkout. In a shallow clone, run 'git fetch --unshallow'." >&2
+        exit 1
+    fi
+    rm -rf "$folder/source.partial"
+    mkdir -p "$folder/source.partial"
+    git archive "$commit" | tar -x -C "$folder/source.partial"
+    # Rename the binary, or building it would replace target/debug/ordain.
+    sed -i -e '/^default-run = /d' -e '/^\[\[bin\]\]$/{n;s/"ordain"/"ordain-previous"/}' "$folder/source.partial/Cargo.toml"
+    mv "$folder/source.partial" "$folder/source"
+}
+
+release_cargo() {
+    extract
+    # Cargo names artifacts by package, version, workspace-relative path and profile. The first three are equal in
+    # both trees, so without a distinct profile each tree would take the other's artifacts as fresh.
+    cargo "$@" --locked --manifest-path "$folder/source/Cargo.toml" --target-dir "$target" \
+        --config profile.dev.package.ordain.codegen-units=61 \
+        --config profile.dev.package.coordinator.codegen-units=61 \
+        --config profile.dev.package.ordain.incremental=false \
+        --config profile.dev.package.coordinator.incremental=false
+}
+
+case ${1:-binary} in
+    folder) echo "$folder" ;;
+    cargo) release_cargo "${@:2}" ;;
+    binary)
+        if [ -n "${ORDAIN_TEST_PREVIOUS:-}" ]; then
+            [ -x "$ORDAIN_TEST_PREVIOUS" ] || { echo "ORDAIN_TEST_PREVIOUS is not an executable: $ORDAIN_TEST_PREVIOUS" >&2; exit 1; }
+            echo "$ORDAIN_TEST_PREVIOUS"
+            exit
+        fi
+        if [ ! -x "$folder/ordain" ]; then
+            release_cargo build --bin ordain-previous >&2
+            ln -f "$target/debug/ordain-previous" "$folder/ordain"
+        fi
+        echo "$folder/ordain"
+        ;;
+    *) echo "usage: $0 [folder | cargo COMMAND…]" >&2; exit 2 ;;
+esac
