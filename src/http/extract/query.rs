@@ -5,6 +5,7 @@
 
 use std::collections::HashSet;
 use std::fmt;
+use std::hash::Hash;
 
 use percent_encoding::percent_decode_str;
 
@@ -42,8 +43,7 @@ impl Query {
 
     /// A name that occurs more than once.
     pub(crate) fn repeated(&self) -> Option<&str> {
-        let mut seen = HashSet::with_capacity(self.pairs.len());
-        self.names().find(|name| !seen.insert(*name))
+        first_repeated(self.names())
     }
 
     /// Takes out all pairs of these names; answers the first value.
@@ -67,6 +67,12 @@ impl Query {
     pub(crate) fn encoded<'a>(&'a self, marker: Option<&'a dyn fmt::Display>) -> Encoded<'a> {
         Encoded { query: self, marker }
     }
+}
+
+/// The first item that equals an earlier one, found in linear time.
+fn first_repeated<T: Copy + Eq + Hash>(mut items: impl Iterator<Item = T>) -> Option<T> {
+    let mut seen = HashSet::with_capacity(items.size_hint().0);
+    items.find(|item| !seen.insert(*item))
 }
 
 /// A query as part of a URL.
@@ -114,6 +120,9 @@ fn decode(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::hash::Hasher;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
     use super::*;
 
     #[test]
@@ -163,10 +172,29 @@ mod tests {
 
     #[test]
     fn a_query_of_very_many_names_is_looked_through_quickly() {
+        static COMPARISONS: AtomicUsize = AtomicUsize::new(0);
+
+        #[derive(Clone, Copy, Eq)]
+        struct Counted<'a>(&'a str);
+
+        impl PartialEq for Counted<'_> {
+            fn eq(&self, other: &Self) -> bool {
+                COMPARISONS.fetch_add(1, Ordering::Relaxed);
+                self.0 == other.0
+            }
+        }
+
+        impl Hash for Counted<'_> {
+            fn hash<H: Hasher>(&self, state: &mut H) {
+                self.0.hash(state);
+            }
+        }
+
         let text: Vec<String> = (0..100_000).map(|n| format!("{n:06}")).collect();
         let query = Query::parse(&text.join("&"));
-        let begun = tokio::time::Instant::now();
         assert_eq!(query.repeated(), None);
-        assert!(begun.elapsed() < std::time::Duration::from_secs(5), "it took {:?}", begun.elapsed());
+        assert!(first_repeated(query.names().map(Counted)).is_none());
+        let comparisons = COMPARISONS.load(Ordering::Relaxed);
+        assert!(comparisons < text.len(), "{comparisons} comparisons");
     }
 }
