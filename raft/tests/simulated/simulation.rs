@@ -51,7 +51,7 @@ fn nothing_goes_wrong() {
     );
 }
 
-/// Schedules that showed defects.
+/// Extra seeds that once showed defects. A code change alters what a seed runs, so `regressions.rs` tests each defect directly.
 #[test]
 fn what_once_went_wrong_does_not_any_more() {
     // A node that had shown others a vote that it had not cast itself took itself for the leader.

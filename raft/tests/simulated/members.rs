@@ -1,12 +1,10 @@
 //! Members that move, and changes of voters that are cut short or would go too far.
 
-mod support;
-
+use crate::support::{operate, others, token, until, voters};
 use coordinator::{
     cluster::{OperateError, Operated, Operation},
     testing::Machines,
 };
-use support::{operate, others, token, until, voters};
 
 #[tokio::test(start_paused = true)]
 async fn a_member_that_has_moved_is_found_again() {

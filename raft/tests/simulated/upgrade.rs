@@ -1,10 +1,9 @@
 //! A cluster whose nodes are replaced one by one by those of the next build, and by others that do not fit.
 #![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
 
-mod support;
-
 use std::{sync::Arc, time::Duration};
 
+use crate::support::{acquire, eager, until};
 use coordinator::{
     Coordinator as _, Member, MemberId, Token,
     cluster::{
@@ -15,7 +14,6 @@ use coordinator::{
     machine::State,
     testing::{LIMIT, Machines},
 };
-use support::{acquire, eager, until};
 use tokio::time::{sleep, timeout};
 
 /// Longer than it takes to see that all read more.

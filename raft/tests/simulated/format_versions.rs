@@ -7,7 +7,7 @@
 //! reading the number before.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
-#[path = "../../tests/wire_shapes/explore.rs"]
+#[path = "../../../tests/in_process/wire_shapes/explore.rs"]
 mod explore;
 
 use std::{
@@ -81,7 +81,7 @@ impl Types {
 fn types() -> Lines {
     let mut lines = Lines::new();
     // What an error of the engine's storage holds has no end; that answers come in their order is seen by their bytes
-    // (`tests/shapes.rs`).
+    // (`formats.rs`).
     let answers = Types::default()
         .with::<AppendEntriesResponse<NodeId>>()
         .with::<VoteResponse<NodeId>>()

@@ -6,7 +6,10 @@ use std::{
     io::Read as _,
     path::Path,
     process::{Child, Command, Stdio},
-    sync::{Arc, atomic::AtomicBool, atomic::Ordering::SeqCst},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst},
+    },
     time::Duration,
 };
 
@@ -29,16 +32,16 @@ const LOCKS: [LockName; 2] = [LockName::literal("one"), LockName::literal("other
 const GROUP: Group = Group::sharded(GroupName::literal("group"), 16);
 /// How often a node is killed.
 const KILLS: usize = 6;
+/// Locks that must be granted before each kill and each restart.
+const GRANTS_PER_STEP: usize = 20;
 
 async fn network(name: &str) -> Network {
     let secret = Secret::new(b"the secret of these tests");
     Network::new("test".into(), name.into(), Security { secret, tls: None }).await.unwrap()
 }
 
-/// The node, when this program was started as one. It ends with whoever started it.
-#[test]
-fn a_node() {
-    let Ok(address) = std::env::var("COORDINATOR_NODE") else { return };
+/// Runs a node until the parent process ends.
+fn run_node(address: String) {
     let folder = std::env::var("COORDINATOR_FOLDER").unwrap();
     std::thread::spawn(|| {
         let _ended = std::io::stdin().read(&mut [0]);
@@ -63,9 +66,12 @@ struct Process {
     child: Child,
 }
 
+/// Starts a node by running the test again in a child process.
 fn spawn(peer: &Peer, folder: &Path) -> Child {
+    let test = std::any::type_name_of_val(&what_clients_see_has_an_order_while_nodes_are_killed);
+    let (_crate, test) = test.split_once("::").unwrap();
     Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "a_node", "--nocapture"])
+        .args(["--exact", test, "--nocapture"])
         .env("COORDINATOR_NODE", &peer.address)
         .env("COORDINATOR_FOLDER", folder)
         .stdin(Stdio::piped())
@@ -117,14 +123,14 @@ async fn found(processes: &[Process]) {
     made.await.unwrap();
 }
 
-/// Takes locks, holds them for a while and gives them back, until told to stop. Says how often.
+/// Takes locks, holds them for a while and gives them back, until told to stop. Counts the grants in `taken`.
 async fn use_locks(
     client: Arc<Client>,
     history: Arc<Recorder>,
     stop: Arc<AtomicBool>,
+    taken: Arc<AtomicUsize>,
     number: usize,
-) -> usize {
-    let mut taken = 0;
+) {
     for turn in number.. {
         if stop.load(SeqCst) {
             break;
@@ -136,7 +142,7 @@ async fn use_locks(
             Ok(lease) => {
                 let token = lease.token();
                 history.end(begun, Step::Take { lock: lock.clone(), token: Some(token) });
-                taken += 1;
+                taken.fetch_add(1, SeqCst);
                 sleep(Duration::from_millis(5 + turn as u64 % 20)).await;
                 let (taken_at, given_back) = (begun, Step::GiveBack { lock, token });
                 let begun = history.begin(given_back.clone());
@@ -152,7 +158,6 @@ async fn use_locks(
             Err(_) => sleep(Duration::from_millis(10)).await,
         }
     }
-    taken
 }
 
 /// Looks at locks and the group.
@@ -196,41 +201,70 @@ async fn join(client: Arc<Client>, history: Arc<Recorder>, stop: Arc<AtomicBool>
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_clients_see_has_an_order_while_nodes_are_killed() {
+/// Waits until the clients have been granted `GRANTS_PER_STEP` more locks.
+async fn await_grants(taken: &AtomicUsize) {
+    let target = taken.load(SeqCst) + GRANTS_PER_STEP;
+    let granted = async {
+        while taken.load(SeqCst) < target {
+            sleep(Duration::from_millis(5)).await;
+        }
+    };
+    timeout(LIMIT, granted).await.unwrap();
+}
+
+/// Waits until a restarted node knows the leader.
+async fn await_rejoin(peer: &Peer) {
+    let network = network("operator").await;
+    let rejoined = async {
+        loop {
+            let call = Call { cluster: None, from: None, to: None, request: Request::Identify };
+            match network.call(peer, call, LIMIT).await {
+                Ok(Response::Identity(identity)) if identity.leader.is_some() => return,
+                _ => sleep(Duration::from_millis(20)).await,
+            }
+        }
+    };
+    timeout(LIMIT, rejoined).await.unwrap();
+}
+
+#[test]
+fn what_clients_see_has_an_order_while_nodes_are_killed() {
+    match std::env::var("COORDINATOR_NODE") {
+        Ok(address) => run_node(address),
+        Err(_) => tokio::runtime::Runtime::new().unwrap().block_on(kill_nodes_under_load()),
+    }
+}
+
+async fn kill_nodes_under_load() {
     let mut processes: Vec<_> = (0..3).map(Process::start).collect();
     found(&processes).await;
     let peers: Vec<_> = processes.iter().map(|process| process.peer.clone()).collect();
     let (history, stop) = (Arc::new(Recorder::default()), Arc::new(AtomicBool::default()));
-    let (mut lockers, mut others) = (Vec::new(), Vec::new());
+    let (mut clients, taken) = (Vec::new(), Arc::new(AtomicUsize::new(0)));
     for number in 0..4 {
         let link = Arc::new(network(&format!("client-{number}")).await);
         let client = Arc::new(Client::new(Remote::start(link, peers.clone())));
         let (client, history, stop) = (|| client.clone(), || history.clone(), || stop.clone());
-        lockers.push(tokio::spawn(use_locks(client(), history(), stop(), number)));
+        clients.push(tokio::spawn(use_locks(client(), history(), stop(), taken.clone(), number)));
         match number {
-            0 | 1 => others.push(tokio::spawn(look(client(), history(), stop()))),
-            _ => others.push(tokio::spawn(join(client(), history(), stop()))),
+            0 | 1 => clients.push(tokio::spawn(look(client(), history(), stop()))),
+            _ => clients.push(tokio::spawn(join(client(), history(), stop()))),
         }
     }
     for kill in 0..KILLS {
-        sleep(Duration::from_millis(700)).await;
+        await_grants(&taken).await;
         let process = &mut processes[kill % 3];
         process.kill();
-        sleep(Duration::from_millis(300)).await;
+        await_grants(&taken).await;
         process.child = spawn(&process.peer, process.folder.path());
+        await_rejoin(&process.peer).await;
     }
-    sleep(Duration::from_secs(1)).await;
+    await_grants(&taken).await;
     stop.store(true, SeqCst);
-    let mut taken = 0;
-    for locker in lockers {
-        taken += timeout(LIMIT, locker).await.unwrap().unwrap();
+    for client in clients {
+        timeout(LIMIT, client).await.unwrap().unwrap();
     }
-    for other in others {
-        timeout(LIMIT, other).await.unwrap().unwrap();
-    }
-    let calls = history.calls();
+    let (taken, calls) = (taken.load(SeqCst), history.calls());
     println!("{taken} times a lock was taken, {} calls", calls.len());
-    assert!(taken > KILLS, "{taken}");
     linear::check(&calls).unwrap();
 }

@@ -1,15 +1,13 @@
 //! What becomes of a cluster when nodes come, go, fail and return.
 
-mod support;
-
 use std::time::Duration;
 
+use crate::support::{LOCK, acquire, eager, operate, others, token, until, voters};
 use coordinator::{
     CoordError, Coordinator as _, LockName, Lost, Terms, Token,
     cluster::{Call, OperateError, Operated, Operation, Request, Response, Serve as _, Timing},
     testing::{LIMIT, Machines},
 };
-use support::{LOCK, acquire, eager, operate, others, token, until, voters};
 use tokio::time::{Instant, sleep, timeout};
 
 #[tokio::test(start_paused = true)]

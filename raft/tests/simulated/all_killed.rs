@@ -4,10 +4,9 @@
 //! that does not wait for anything: what is counted is what the nodes wait for).
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-mod support;
-
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use crate::support::take;
 use coordinator::{
     Client, CoordError, Coordinator as _, CounterError, Group, GroupName, LockName, Member, MemberId, Solo,
     Terms, Token,
@@ -16,7 +15,6 @@ use coordinator::{
     testing::{LIMIT, Machines},
 };
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng};
-use support::take;
 use tokio::time::{Instant, sleep, timeout};
 
 const HELD: LockName = LockName::literal("held");

@@ -1,0 +1,4 @@
+//! Coordinator tests with real sockets, disks and processes.
+
+mod cluster;
+mod processes;
