@@ -50,7 +50,7 @@ pub(crate) async fn built_in(table: &mut Table) {
 
 /// `ordain serve` with a pool of two BIND 9 servers.
 pub(crate) async fn two_binds(table: &mut Table) {
-    let Some(binds) = Bind::start_many(2) else { return };
+    let binds = Bind::start_many(2);
     let folder = tempfile::tempdir().unwrap();
     let server = serve(folder.path(), &binds);
     let places: Vec<HostPort> =

@@ -25,7 +25,7 @@ const TRANSFERS: usize = 5;
 
 /// Questions over UDP and zone transfers by one client.
 pub(crate) async fn measure(table: &mut Table) {
-    let Some(binds) = Bind::start_many(1) else { return };
+    let binds = Bind::start_many(1);
     let folder = tempfile::tempdir().unwrap();
     let mut server = changes::serve(folder.path(), &binds);
     server.kill();

@@ -18,10 +18,8 @@ pub(crate) async fn measure(table: &mut Table) {
     for records in [30_000, 1_000_000] {
         let folder = tempfile::tempdir().unwrap();
         one(table, &Server::serve_natively(folder.path(), SETTINGS), "SQLite", records).await;
-        if let Some(postgres) = &postgres {
-            let (folder, url) = (tempfile::tempdir().unwrap(), postgres.database().await);
-            one(table, &Server::on_database_with(folder.path(), &url, SETTINGS), "PostgreSQL", records).await;
-        }
+        let (folder, url) = (tempfile::tempdir().unwrap(), postgres.database().await);
+        one(table, &Server::on_database_with(folder.path(), &url, SETTINGS), "PostgreSQL", records).await;
     }
 }
 

@@ -25,7 +25,7 @@ fn whole() -> usize {
 
 /// From POST until BIND answers with it, which must have taken each change as IXFR.
 pub(crate) async fn one_change(table: &mut Table) {
-    let Some(binds) = Bind::start_many(1) else { return };
+    let binds = Bind::start_many(1);
     let folder = tempfile::tempdir().unwrap();
     let server = serve(folder.path(), &binds);
     let place = HostPort::new("127.0.0.1", binds[0].dns().port());

@@ -20,7 +20,7 @@ pub(crate) async fn measure(table: &mut Table) {
     for (what, (own, other)) in ROWS.iter().zip(own.iter().zip(&other)) {
         table.beside(vec![format!("SQLite: {what}"), own.to_string(), other.to_string()]);
     }
-    let Some(postgres) = seasoned().await else { return };
+    let postgres = seasoned().await;
     let folder = tempfile::tempdir().unwrap();
     let ours = Server::on_database_with(folder.path(), &postgres.database().await, UNLIMITED);
     let own = Api::Ours.measure(ours.api()).await;

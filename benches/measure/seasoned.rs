@@ -10,13 +10,13 @@ const SPARE: usize = 24;
 
 /// A server as one that has run for a while: a new one makes the files of its log when it needs them, and nobody can commit
 /// meanwhile, for some 40 ms each time.
-pub(crate) async fn seasoned() -> Option<Postgres> {
-    let postgres = Postgres::start(&DURABLE)?;
+pub(crate) async fn seasoned() -> Postgres {
+    let postgres = Postgres::start(&DURABLE);
     let client = postgres.client("postgres").await;
     for _ in 0..SPARE {
         client.batch_execute("SELECT pg_logical_emit_message(true, '', '')").await.unwrap();
         client.batch_execute("SELECT pg_switch_wal()").await.unwrap();
     }
     client.batch_execute("CHECKPOINT").await.unwrap();
-    Some(postgres)
+    postgres
 }

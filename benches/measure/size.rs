@@ -27,7 +27,7 @@ const ROUND: Duration = Duration::from_secs(1);
 
 /// On PostgreSQL: so many zones of the caller's own project. Of each row the round with the median change is shown.
 pub(crate) async fn measure(table: &mut Table) {
-    let Some(postgres) = seasoned().await else { return };
+    let postgres = seasoned().await;
     let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let url = postgres.database().await;
     let mut server = Server::on_database_with(folders[0].path(), &url, &format!("{TOLD}{UNLIMITED}"));

@@ -1,11 +1,9 @@
 //! What the API's integration tests have in common: a world that is held, callers of its API, and every wire to run on.
 //!
 //! A test is a function of the wire; `on_every_wire!` makes of it one test for each: typed in process, in process through the
-//! codec, and over a real RabbitMQ, which all tests of a program share. Without a broker (`ORDAIN_TEST_RABBITMQ=0`) the last
-//! are left out.
+//! codec, and over a real RabbitMQ, which all tests share.
 
 use std::collections::BTreeMap;
-use std::sync::OnceLock;
 use std::time::Duration;
 
 use actix_web::http::Method;
@@ -35,17 +33,15 @@ macro_rules! on_every_wire {
             $(#[test] fn $test() { super::$test(&ordain::testing::Wire::Codec) })+
         }
         mod amqp {
-            $(#[test] fn $test() { crate::support::broker().iter().for_each(super::$test) })+
+            $(#[test] fn $test() { super::$test(&crate::support::broker()) })+
         }
     };
 }
 pub(crate) use on_every_wire;
 
-/// The broker of all tests of a program. It ends with the program, which its keeper notices.
-pub(crate) fn broker() -> Option<Wire> {
-    static BROKER: OnceLock<Option<Rabbit>> = OnceLock::new();
-    let broker = BROKER.get_or_init(Rabbit::start).as_ref()?;
-    Some(broker.url().parse().unwrap())
+/// The shared broker. Each `World` uses its own exchange prefix on it.
+pub(crate) fn broker() -> Wire {
+    Rabbit::shared().url().parse().unwrap()
 }
 
 /// A world whose changes wait until the test says what became of them.

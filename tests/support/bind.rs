@@ -1,7 +1,7 @@
 //! Real BIND 9 servers, private to one test: own folder, own free ports on 127.0.0.1, own control key.
 //!
 //! Invariants: a started server is stopped by its pid when the value is dropped; it serves once `start` returns; every
-//! wait is bounded. Tests use real servers unless `ORDAIN_TEST_BIND=0`; where `named` is missing they fail.
+//! wait is bounded. A test fails if `named` is missing.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -30,28 +30,23 @@ pub(crate) struct Bind {
 }
 
 impl Bind {
-    /// Starts one server. `None` if `ORDAIN_TEST_BIND=0` says to go without: the test returns then.
-    pub(crate) fn start() -> Option<Self> {
-        if std::env::var_os("ORDAIN_TEST_BIND").is_some_and(|value| value == "0") {
-            return None;
-        }
+    /// Starts one server.
+    pub(crate) fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let mut failure = String::new();
         // Somebody may take a free port before named does.
         for _ in 0..START_TRIES {
             let (dns, rndc) = (free_port(), free_port());
             match run(folder.path(), dns, rndc) {
-                Ok(named) => return Some(Self { folder, dns, rndc, named: Some(named) }),
+                Ok(named) => return Self { folder, dns, rndc, named: Some(named) },
                 Err(log) => failure = log,
             }
         }
-        panic!(
-            "named does not start (run scripts/test once to install it, or set ORDAIN_TEST_BIND=0):\n{failure}"
-        );
+        panic!("named does not start (run scripts/test once to install it):\n{failure}");
     }
 
     /// Starts so many servers.
-    pub(crate) fn start_many(count: usize) -> Option<Vec<Self>> {
+    pub(crate) fn start_many(count: usize) -> Vec<Self> {
         (0..count).map(|_| Self::start()).collect()
     }
 

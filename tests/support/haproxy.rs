@@ -1,7 +1,7 @@
 //! A private HAProxy in front of some servers, on loopback.
 //!
-//! Invariants: it is stopped by its pid when the value is dropped; every wait is bounded. Tests use it unless
-//! `ORDAIN_TEST_HAPROXY=0`; where it is missing they fail.
+//! Invariants: it is stopped by its pid when the value is dropped; every wait is bounded. A test fails if HAProxy
+//! is missing.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -25,12 +25,8 @@ pub(crate) struct Haproxy {
 }
 
 impl Haproxy {
-    /// Starts one in front of these servers, asking each whether it is to be sent anything. `None` if
-    /// `ORDAIN_TEST_HAPROXY=0` says to go without: the test returns then.
-    pub(crate) fn start(folder: &Path, servers: &[(&str, SocketAddr)]) -> Option<Self> {
-        if std::env::var_os("ORDAIN_TEST_HAPROXY").is_some_and(|value| value == "0") {
-            return None;
-        }
+    /// Starts one in front of these servers, asking each whether it is to be sent anything.
+    pub(crate) fn start(folder: &Path, servers: &[(&str, SocketAddr)]) -> Self {
         let (at, stats) = (free_port(), free_port());
         let mut config = format!(
             "defaults\n  mode http\n  timeout connect 20s\n  timeout client 60s\n  timeout server 60s\n  \
@@ -54,9 +50,9 @@ impl Haproxy {
             .stderr(Stdio::null())
             .spawn();
         let Ok(process) = process else {
-            panic!("haproxy is missing (run scripts/test once to install it, or set ORDAIN_TEST_HAPROXY=0)");
+            panic!("haproxy is missing (run scripts/test once to install it)");
         };
-        Some(Self { at, stats, process })
+        Self { at, stats, process }
     }
 
     /// Where it listens.

@@ -1,7 +1,7 @@
 //! A private Keystone: real, from PyPI, with its own database, keys and port on 127.0.0.1.
 //!
 //! Invariants: a started Keystone answers once `start` returns; it is stopped by its pid when the value is dropped; every
-//! wait is bounded. Tests use a real one unless `ORDAIN_TEST_KEYSTONE=0`; where it cannot be had they fail.
+//! wait is bounded. A test fails if Keystone cannot be installed.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -49,17 +49,14 @@ impl Answer {
 }
 
 impl Keystone {
-    /// Starts one whose tokens last so many seconds. `None` if `ORDAIN_TEST_KEYSTONE=0` says to go without.
-    pub(crate) fn start(folder: &Path, lifetime: u32) -> Option<Self> {
-        if std::env::var_os("ORDAIN_TEST_KEYSTONE").is_some_and(|value| value == "0") {
-            return None;
-        }
+    /// Starts one whose tokens last so many seconds.
+    pub(crate) fn start(folder: &Path, lifetime: u32) -> Self {
         let folder = folder.join("keystone");
         let mut keystone = Self { folder, at: free_port(), lifetime, process: None };
         let prepared = keystone.script("prepare").output().unwrap();
         assert!(prepared.status.success(), "{}", String::from_utf8_lossy(&prepared.stderr));
         keystone.start_again();
-        Some(keystone)
+        keystone
     }
 
     /// Starts it again, with the data it had.
@@ -70,7 +67,7 @@ impl Keystone {
                 return;
             }
             let ended = self.process.as_mut().unwrap().try_wait().unwrap();
-            assert!(ended.is_none(), "keystone ended; ORDAIN_TEST_KEYSTONE=0 goes without:\n{}", self.log());
+            assert!(ended.is_none(), "keystone ended:\n{}", self.log());
             thread::sleep(PAUSE);
         }
         panic!("keystone does not start:\n{}", self.log());

@@ -1,12 +1,11 @@
-//! A real PostgreSQL, private to one test program: own folder, own free port on 127.0.0.1, empty databases on demand.
+//! A real PostgreSQL server on 127.0.0.1 that creates empty databases on demand.
 //!
-//! Invariants: the server ends with the program that started it, however that ends, since it listens to a pipe of it;
-//! every wait is bounded. Tests use a real server unless `ORDAIN_TEST_POSTGRES=0`; where it is missing they fail.
+//! Invariants: a server started here ends with the test process, because its control script reads a pipe from it. Every wait
+//! is bounded. A test fails if PostgreSQL is missing.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdin, Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, OnceLock, mpsc};
 use std::thread;
 use std::time::Duration;
@@ -16,41 +15,46 @@ use super::ports::free_port;
 const LIMIT: Duration = Duration::from_secs(90);
 const START_TRIES: usize = 3;
 
-/// A private database server.
+/// A database server.
 #[derive(Debug)]
 pub(crate) struct Postgres {
     port: u16,
     folder: PathBuf,
-    control: Mutex<(Option<ChildStdin>, mpsc::Receiver<String>)>,
-    script: Child,
-    databases: AtomicU32,
+    /// `None` for the server that `scripts/test` started.
+    script: Option<Mutex<Script>>,
+}
+
+/// A running `scripts/lib/postgres.sh`.
+#[derive(Debug)]
+struct Script {
+    process: Child,
+    answers: mpsc::Receiver<String>,
 }
 
 impl Postgres {
-    /// The server that the tests of this program share; it does not wait for the disk. `None` if
-    /// `ORDAIN_TEST_POSTGRES=0` says to go without: the test returns then.
-    pub(crate) fn shared() -> Option<&'static Self> {
-        static SHARED: OnceLock<Option<Postgres>> = OnceLock::new();
-        SHARED.get_or_init(|| Self::start(&["fsync=off"])).as_ref()
+    /// The server that tests share: the one `scripts/test` started, or else one per test process.
+    /// Queries of server-wide views such as `pg_locks` must filter by database.
+    pub(crate) fn shared() -> &'static Self {
+        static SHARED: OnceLock<Postgres> = OnceLock::new();
+        SHARED.get_or_init(|| match std::env::var("ORDAIN_TEST_SHARED_POSTGRES") {
+            Ok(server) => {
+                let (port, folder) = server.split_once(' ').unwrap();
+                Self { port: port.parse().unwrap(), folder: folder.into(), script: None }
+            }
+            Err(_) => Self::start(&include_str!("shared_postgres.conf").lines().collect::<Vec<_>>()),
+        })
     }
 
-    /// Starts a server with these settings, for a test that stops it.
-    pub(crate) fn start(settings: &[&str]) -> Option<Self> {
-        if std::env::var_os("ORDAIN_TEST_POSTGRES").is_some_and(|value| value == "0") {
-            return None;
-        }
+    /// Starts a private server with these settings, for a test that stops or pauses it.
+    pub(crate) fn start(settings: &[&str]) -> Self {
         // Somebody may take a free port before the server does.
         let started = (0..START_TRIES).find_map(|_| run(free_port().port(), settings));
-        assert!(
-            started.is_some(),
-            "postgres does not start (run scripts/test once to install it, or set ORDAIN_TEST_POSTGRES=0)"
-        );
-        started
+        started.unwrap_or_else(|| panic!("postgres does not start (run scripts/test once to install it)"))
     }
 
     /// The URL of a new, empty database.
     pub(crate) async fn database(&self) -> String {
-        let name = format!("t{}", self.databases.fetch_add(1, Ordering::Relaxed));
+        let name = format!("t{}", uuid::Uuid::new_v4().simple());
         let admin = self.client("postgres").await;
         admin.batch_execute(&format!("CREATE DATABASE {name}")).await.unwrap();
         self.url(&name)
@@ -101,17 +105,17 @@ impl Postgres {
     }
 
     fn command(&self, command: &str) {
-        let mut control = self.control.lock().unwrap();
-        writeln!(control.0.as_mut().unwrap(), "{command}").unwrap();
-        assert_eq!(control.1.recv_timeout(LIMIT).as_deref(), Ok("done"), "postgres does not {command}");
+        let Some(script) = &self.script else { panic!("cannot {command} the shared server") };
+        let mut script = script.lock().unwrap();
+        writeln!(script.process.stdin.as_mut().unwrap(), "{command}").unwrap();
+        assert_eq!(script.answers.recv_timeout(LIMIT).as_deref(), Ok("done"), "postgres does not {command}");
     }
 }
 
-impl Drop for Postgres {
+impl Drop for Script {
     fn drop(&mut self) {
-        // The script's input ends: it ends the server and removes the folder.
-        drop(self.control.get_mut().unwrap().0.take());
-        let _ = self.script.wait();
+        // `wait` closes the script's input, which makes it stop the server and remove the folder.
+        let _ = self.process.wait();
     }
 }
 
@@ -127,19 +131,7 @@ fn run(port: u16, settings: &[&str]) -> Option<Postgres> {
     let (tell, told) = mpsc::channel();
     let lines = BufReader::new(script.stdout.take().unwrap());
     thread::spawn(move || lines.lines().map_while(Result::ok).try_for_each(|line| tell.send(line)));
-    let control = script.stdin.take().unwrap();
-    match told.recv_timeout(LIMIT).ok().as_deref().and_then(|line| line.strip_prefix("ready ")) {
-        Some(folder) => Some(Postgres {
-            port,
-            folder: PathBuf::from(folder),
-            control: Mutex::new((Some(control), told)),
-            script,
-            databases: AtomicU32::new(0),
-        }),
-        None => {
-            drop(control);
-            let _ = script.wait();
-            None
-        }
-    }
+    let script = Script { process: script, answers: told };
+    let folder = script.answers.recv_timeout(LIMIT).ok()?.strip_prefix("ready ")?.into();
+    Some(Postgres { port, folder, script: Some(Mutex::new(script)) })
 }

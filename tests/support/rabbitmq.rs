@@ -1,14 +1,13 @@
-//! Real RabbitMQ brokers, private to one test program: own folder, own node name, own free ports on 127.0.0.1.
+//! Real RabbitMQ brokers on 127.0.0.1: one that tests share, and private ones for tests that kill, pause or block a broker.
 //!
-//! Invariants: a started broker takes connections once `start` returns; it ends with the value or, at the latest, with
-//! the test program, whose end its keeper notices; every wait is bounded. Tests use real brokers unless
-//! `ORDAIN_TEST_RABBITMQ=0`; where the broker is missing they fail.
+//! Invariants: a broker accepts connections once `start` or `shared` returns. A broker started here ends when it is dropped
+//! or, at the latest, with the test process. Every wait is bounded. A test fails if RabbitMQ is missing.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::{Mutex, mpsc};
+use std::sync::{Mutex, OnceLock, mpsc};
 use std::thread;
 use std::time::Duration;
 
@@ -18,51 +17,80 @@ const START_LIMIT: u32 = 6000;
 const PAUSE: Duration = Duration::from_millis(50);
 const ORDER_LIMIT: Duration = Duration::from_secs(180);
 
-/// A private broker.
+/// A broker.
 #[derive(Debug)]
 pub(crate) struct Rabbit {
-    folder: tempfile::TempDir,
+    folder: PathBuf,
+    /// The node name and the three ports, as `scripts/lib/rabbitmq.sh` takes them.
     arguments: Vec<String>,
     amqp: SocketAddr,
-    keeper: Child,
-    answers: Mutex<mpsc::Receiver<String>>,
+    /// `None` for the broker that `scripts/test` started.
+    script: Option<Mutex<Script>>,
+}
+
+/// A running `scripts/lib/rabbitmq.sh`.
+#[derive(Debug)]
+struct Script {
+    process: Child,
+    answers: mpsc::Receiver<String>,
+    _folder: tempfile::TempDir,
+}
+
+/// A name for exchanges, queues or topics that no other test uses.
+pub(crate) fn unique_prefix() -> String {
+    format!("test-{}", uuid::Uuid::new_v4().simple())
 }
 
 impl Rabbit {
-    /// Starts one broker. `None` if `ORDAIN_TEST_RABBITMQ=0` says to go without: the test returns then.
-    pub(crate) fn start() -> Option<Self> {
+    /// The broker that tests share: the one `scripts/test` started, or else one per test process.
+    /// Each test must use a [`unique_prefix`] on it.
+    pub(crate) fn shared() -> &'static Self {
+        static SHARED: OnceLock<Rabbit> = OnceLock::new();
+        SHARED.get_or_init(|| {
+            let Ok(broker) = std::env::var("ORDAIN_TEST_SHARED_RABBITMQ") else { return Self::start() };
+            let mut arguments: Vec<String> = broker.splitn(5, ' ').map(str::to_owned).collect();
+            let folder = arguments.pop().unwrap().into();
+            let amqp = SocketAddr::from(([127, 0, 0, 1], arguments[1].parse().unwrap()));
+            let rabbit = Self { folder, arguments, amqp, script: None };
+            rabbit.await_ready();
+            rabbit
+        })
+    }
+
+    /// Starts a private broker, which takes about 7 s of CPU time.
+    pub(crate) fn start() -> Self {
         Self::start_in(|_| ())
     }
 
     /// Starts one broker after its folder was prepared.
-    pub(crate) fn start_in(prepare: impl FnOnce(&Path)) -> Option<Self> {
-        if std::env::var_os("ORDAIN_TEST_RABBITMQ").is_some_and(|value| value == "0") {
-            return None;
-        }
+    pub(crate) fn start_in(prepare: impl FnOnce(&Path)) -> Self {
         let folder = tempfile::tempdir().unwrap();
         prepare(folder.path());
         let (amqp, distribution, mapper) = (free_port(), free_port(), free_port());
         let name = format!("test-{}", amqp.port());
         let ports = [amqp, distribution, mapper].map(|address| address.port().to_string());
-        let mut arguments = vec![folder.path().display().to_string(), name];
+        let mut arguments = vec![name];
         arguments.extend(ports);
-        let mut keeper = Command::new(script())
+        let mut process = Command::new(script())
+            .arg(folder.path())
             .args(&arguments)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::inherit())
             .spawn()
             .unwrap();
-        let lines = BufReader::new(keeper.stdout.take().unwrap());
+        let lines = BufReader::new(process.stdout.take().unwrap());
         let (tell, answers) = mpsc::channel();
         thread::spawn(move || {
             for line in lines.lines().map_while(Result::ok) {
                 let _ = tell.send(line);
             }
         });
-        let mut rabbit = Self { folder, arguments, amqp, keeper, answers: Mutex::new(answers) };
+        let path = folder.path().to_owned();
+        let script = Some(Mutex::new(Script { process, answers, _folder: folder }));
+        let rabbit = Self { folder: path, arguments, amqp, script };
         rabbit.await_ready();
-        Some(rabbit)
+        rabbit
     }
 
     /// Where it speaks AMQP, with the name and password that a new broker knows.
@@ -77,7 +105,7 @@ impl Rabbit {
 
     /// Its folder.
     pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
+        &self.folder
     }
 
     /// Kills it as a crash would.
@@ -108,29 +136,30 @@ impl Rabbit {
 
     /// Runs a command of `rabbitmqctl`; what it says.
     pub(crate) fn control(&self, command: &[&str]) -> String {
-        let output = Command::new(script()).args(&self.arguments).args(command).output().unwrap();
+        let output =
+            Command::new(script()).arg(&self.folder).args(&self.arguments).args(command).output().unwrap();
         assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8(output.stdout).unwrap()
     }
 
     fn order(&mut self, order: &str) {
-        let orders = self.keeper.stdin.as_mut().unwrap();
-        writeln!(orders, "{order}").unwrap();
-        let answer = self.answers.lock().unwrap().recv_timeout(ORDER_LIMIT);
+        let Some(script) = &self.script else { panic!("cannot {order} the shared broker") };
+        let mut script = script.lock().unwrap();
+        writeln!(script.process.stdin.as_mut().unwrap(), "{order}").unwrap();
+        let answer = script.answers.recv_timeout(ORDER_LIMIT);
         assert_eq!(answer.as_deref(), Ok(order), "{}", self.log());
     }
 
     /// Waits until it greets a client.
-    fn await_ready(&mut self) {
+    fn await_ready(&self) {
         for _ in 0..START_LIMIT {
             if greets(self.amqp) {
                 return;
             }
-            if let Ok(Some(status)) = self.keeper.try_wait() {
-                panic!(
-                    "the broker's keeper ended ({status}); ORDAIN_TEST_RABBITMQ=0 goes without:\n{}",
-                    self.log()
-                );
+            if let Some(script) = &self.script
+                && let Ok(Some(status)) = script.lock().unwrap().process.try_wait()
+            {
+                panic!("rabbitmq.sh ended ({status}):\n{}", self.log());
             }
             thread::sleep(PAUSE);
         }
@@ -142,11 +171,10 @@ impl Rabbit {
     }
 }
 
-impl Drop for Rabbit {
+impl Drop for Script {
     fn drop(&mut self) {
-        // The end of its orders is the keeper's end.
-        drop(self.keeper.stdin.take());
-        let _ = self.keeper.wait();
+        // `wait` closes the script's input, which makes it stop the broker.
+        let _ = self.process.wait();
     }
 }
 

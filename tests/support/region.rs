@@ -27,15 +27,13 @@ use serde_json::json;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use super::netns::{Namespaces, SmallDisk, Way, at};
 use super::part::{Part, Surroundings, ask, program};
 use super::ports::free_port;
 use super::postgres::Postgres;
 use super::proxy::Wire;
-use super::rabbitmq::Rabbit;
-use super::rooms::{Rooms, SmallDisk, Way, at};
+use super::rabbitmq::{Rabbit, unique_prefix};
 
-/// Its statements can be read in full.
-const SERVER: [&str; 3] = ["fsync=off", "max_connections=200", "track_activity_query_size=16384"];
 /// Producers.
 pub(crate) const PRODUCERS: usize = 3;
 const SHARDS: usize = 4096;
@@ -49,12 +47,10 @@ const DISK: usize = 32;
 pub(crate) struct Region {
     pub(crate) parts: Vec<Part>,
     base: Part,
-    pub(crate) rooms: Option<Rooms>,
-    pub(crate) disks: Vec<Option<SmallDisk>>,
+    pub(crate) namespaces: Option<Namespaces>,
+    pub(crate) disks: Vec<SmallDisk>,
     /// From the namespaces to what is outside of them.
     _wires: Vec<Wire>,
-    rabbit: Rabbit,
-    postgres: Postgres,
     pub(crate) database: tokio_postgres::Client,
     name: String,
     network: Network,
@@ -66,6 +62,14 @@ pub(crate) struct Region {
     zones: usize,
     rounds: usize,
     report: Vec<(String, Duration)>,
+}
+
+/// What each producer gets for itself. All but `None` need root.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Isolation {
+    None,
+    NetworkNamespace,
+    SmallDisk,
 }
 
 /// A change of every zone, under way.
@@ -84,16 +88,18 @@ pub(crate) struct Settled {
 }
 
 impl Region {
-    /// A region of so many zones, all of them published. `None` if the test is to go without its servers.
-    pub(crate) async fn start(zones: usize, ttl: &str) -> Option<Self> {
-        let (postgres, rabbit) = (Postgres::start(&SERVER)?, Rabbit::start()?);
+    /// A region of so many zones, all of them published.
+    pub(crate) async fn start(zones: usize, ttl: &str, isolation: Isolation) -> Self {
+        let (postgres, rabbit, prefix) = (Postgres::shared(), Rabbit::shared(), unique_prefix());
         let mut folder = tempfile::tempdir().unwrap();
         if std::env::var_os("ORDAIN_PRODUCERS_KEEP").is_some() {
             folder.disable_cleanup(true);
             println!("logs are in {}", folder.path().display());
         }
-        let rooms = Rooms::make(PRODUCERS);
-        let host = rooms.as_ref().map_or(Ipv4Addr::LOCALHOST.into(), |rooms| rooms.host(Way::Services));
+        let namespaces = (isolation == Isolation::NetworkNamespace).then(|| Namespaces::make(PRODUCERS));
+        let host = namespaces
+            .as_ref()
+            .map_or(Ipv4Addr::LOCALHOST.into(), |namespaces| namespaces.host(Way::Services));
         let url = postgres.database().await;
         let name = url.split('/').next_back().unwrap().split('?').next().unwrap().to_owned();
         let wires = [SocketAddr::from((Ipv4Addr::LOCALHOST, postgres.port())), rabbit.address()];
@@ -102,11 +108,12 @@ impl Region {
         let broker = format!("amqp://guest:guest@{}/%2f", wires[1].address());
         let common = format!(
             "transport.kind = \"amqp\"\ntransport.amqp.urls = [\"{broker}\"]\nheartbeat.interval = \"1s\"\n\
+             transport.amqp.exchange_prefix = \"{prefix}\"\n\
              database.lock_timeout = \"60s\"\ndatabase.statement_timeout = \"60s\"\n\
              database.idle_in_transaction_timeout = \"30s\"\n"
         );
-        let own = |n: usize| match &rooms {
-            Some(rooms) => at(rooms.address(n, Way::Cluster)),
+        let own = |n: usize| match &namespaces {
+            Some(namespaces) => at(namespaces.address(n, Way::Cluster)),
             None => free_port(),
         };
         let listen: Vec<SocketAddr> = (0..PRODUCERS).map(own).collect();
@@ -136,17 +143,19 @@ impl Region {
         let (mut parts, mut disks) = (Vec::new(), Vec::new());
         for (n, listen) in listen.iter().enumerate() {
             let state = folder.path().join(format!("p{n}.coordinator"));
-            disks.push(SmallDisk::under(&state, DISK));
+            if isolation == Isolation::SmallDisk {
+                disks.push(SmallDisk::under(&state, DISK));
+            }
             let settings = format!(
                 "{common}{cluster}node.host = \"p{n}\"\ndatabase.url = \"{database}&application_name=p{n}\"\n\
                  transport.local = true\ncentral.quotas.zones = -1\nproducer.recovery.interval = \"500ms\"\n\
                  coordinator.state_path = \"{}\"\ncoordinator.raft.listen = \"{listen}\"\n",
                 state.display()
             );
-            let surroundings = match &rooms {
-                Some(rooms) => Surroundings {
-                    enter: rooms.enter(n),
-                    health: Some(at(rooms.address(n, Way::Services))),
+            let surroundings = match &namespaces {
+                Some(namespaces) => Surroundings {
+                    enter: namespaces.enter(n),
+                    health: Some(at(namespaces.address(n, Way::Services))),
                     ..Surroundings::default()
                 },
                 None => Surroundings::default(),
@@ -157,11 +166,9 @@ impl Region {
         let mut region = Self {
             parts,
             base,
-            rooms,
+            namespaces,
             disks,
             _wires: wires,
-            rabbit,
-            postgres,
             database: client,
             name,
             network,
@@ -175,7 +182,7 @@ impl Region {
             report: Vec::new(),
         };
         region.fill().await;
-        Some(region)
+        region
     }
 
     /// Makes the pool and the zones.
@@ -279,7 +286,7 @@ impl Region {
 
     /// Another connection to the database.
     pub(crate) async fn client(&self) -> tokio_postgres::Client {
-        self.postgres.client(&self.name).await
+        Postgres::shared().client(&self.name).await
     }
 
     pub(crate) async fn until(&self, what: &str, mut is: impl AsyncFnMut(&Self) -> bool) -> Duration {
@@ -376,7 +383,6 @@ impl Region {
         }
         self.base.terminate();
         assert!(self.base.until_ended().success(), "{}", self.base.log());
-        self.rabbit.stop();
         if let Some(path) = std::env::var_os("ORDAIN_PRODUCERS_REPORT") {
             write_report(Path::new(&path), &self.report);
         }

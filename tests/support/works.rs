@@ -3,10 +3,10 @@
 //! Invariants: every wait is bounded; every configuration has exchanges and queues of its own.
 
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use lapin::{Channel, Connection, ConnectionProperties};
 use ordain::config::{AmqpConfig, BrokerUrl, Config};
 use ordain::transport::{
@@ -17,11 +17,11 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 
-use super::rabbitmq::Rabbit;
+use super::rabbitmq::{Rabbit, unique_prefix};
 
 pub(crate) const LIMIT: Duration = Duration::from_secs(180);
-/// Far shorter than a deadline.
-pub(crate) const AT_ONCE: Duration = Duration::from_secs(40);
+/// A heartbeat interval longer than any test, so that a missed heartbeat cannot be what ends a call.
+pub(crate) const NO_HEARTBEAT: Duration = Duration::from_secs(600);
 
 /// A service whose work takes until the test says so.
 #[derive(Debug, Clone, Copy)]
@@ -176,17 +176,29 @@ pub(crate) fn run(test: impl Future<Output = ()>) {
     run_threaded(async { timeout(LIMIT * 2, test).await.unwrap() });
 }
 
-/// The broker of the tests that leave it alone.
-pub(crate) fn broker() -> Option<&'static Rabbit> {
-    static BROKER: OnceLock<Option<Rabbit>> = OnceLock::new();
-    BROKER.get_or_init(Rabbit::start).as_ref()
+/// The output of a future that must complete on its first poll, without waiting for the broker or a timer.
+#[track_caller]
+pub(crate) fn immediately<F: Future>(future: F) -> F::Output {
+    let Some(output) = tokio::task::unconstrained(future).now_or_never() else { panic!("the call waits") };
+    output
+}
+
+/// The output of a call that must end by its own timer within `budget`.
+///
+/// Timers of one runtime fire in deadline order however busy the machine is, so the call must be ready once a slightly
+/// later timer has fired.
+pub(crate) async fn by_deadline<F: Future>(budget: Duration, call: F) -> F::Output {
+    let mut call = std::pin::pin!(call);
+    match timeout(budget + Duration::from_millis(100), &mut call).await {
+        Ok(output) => output,
+        Err(_) => immediately(call),
+    }
 }
 
 /// A configuration with exchanges and queues that nobody else has.
 pub(crate) fn config(urls: &[&str]) -> AmqpConfig {
-    static TURN: AtomicUsize = AtomicUsize::new(0);
     let urls = urls.iter().map(|url| BrokerUrl::parse(url).unwrap()).collect();
-    let exchange_prefix = format!("fault-{}", TURN.fetch_add(1, Ordering::Relaxed));
+    let exchange_prefix = unique_prefix();
     AmqpConfig { urls, exchange_prefix, ..Config::default().transport.amqp }
 }
 

@@ -1,7 +1,7 @@
 //! The page that a run is written into.
 //!
 //! Invariant: only the part between its heading and the next one is replaced; other commands write below it. (Its test runs with
-//! `tests/floors`, as examples have none of their own.)
+//! `tests/repo/layers`, as examples have none of their own.)
 
 const HEADING: &str = "## The run\n";
 

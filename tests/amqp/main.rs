@@ -1,0 +1,13 @@
+//! Tests that need RabbitMQ.
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
+
+mod deployment;
+mod faults;
+mod instance_churn;
+mod message_versions;
+mod mixed_transport;
+mod notifications;
+mod stalls;
+#[path = "../support/mod.rs"]
+mod support;
+mod transport_suite;

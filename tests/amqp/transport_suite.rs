@@ -1,0 +1,46 @@
+//! The transport contract over a real broker: the same points as in process, in real time.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::support::rabbitmq::{Rabbit, unique_prefix};
+use ordain::config::{AmqpConfig, BrokerUrl, Config};
+use ordain::transport::suite::Rig;
+use ordain::transport::{Amqp, Mixed, Transport};
+
+/// A configuration with exchanges and queues that nobody else has.
+fn config() -> AmqpConfig {
+    let urls = vec![BrokerUrl::parse(&Rabbit::shared().url()).unwrap()];
+    AmqpConfig { urls, exchange_prefix: unique_prefix(), ..Config::default().transport.amqp }
+}
+
+/// The way to run a point on a broker.
+#[derive(Default)]
+struct OnBroker {
+    quorum: bool,
+    /// Services of one process talk in process.
+    local: bool,
+}
+
+impl OnBroker {
+    fn run<F: Future<Output = ()> + 'static>(
+        &self,
+        point: impl FnOnce(ordain::transport::suite::Bench) -> F + 'static,
+    ) {
+        let config = AmqpConfig { quorum_queues: self.quorum, ..config() };
+        let local = self.local;
+        let rig = Rig::threaded(move || {
+            let config = config.clone();
+            async move {
+                let amqp = Amqp::start(config).await.unwrap();
+                amqp.ready(Duration::from_secs(120)).await.unwrap();
+                if local { Arc::new(Mixed::over(amqp)) as Arc<dyn Transport> } else { Arc::new(amqp) }
+            }
+        });
+        rig.run(point);
+    }
+}
+
+ordain::transport_suite!(amqp, OnBroker::default());
+ordain::transport_suite!(amqp_quorum_queues, OnBroker { quorum: true, ..OnBroker::default() });
+ordain::transport_suite!(mixed, OnBroker { local: true, ..OnBroker::default() });

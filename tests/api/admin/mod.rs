@@ -1,0 +1,8 @@
+//! Resources that administrators manage.
+
+mod extensions;
+mod pools;
+mod quotas;
+mod scheduling;
+mod services;
+mod tsigkeys;

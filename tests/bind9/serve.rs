@@ -1,0 +1,196 @@
+//! `ordain serve` with a pool of two real BIND 9 servers: changes reach both soon, losing one follows the threshold, and
+//! what was missed is made up for without help.
+
+use std::path::Path;
+use std::time::Duration;
+
+use crate::support::bind::{Bind, pool_of};
+use crate::support::dns::answer;
+use crate::support::ports::free_port;
+use crate::support::server::{LIMIT, Server};
+use hickory_proto::op::ResponseCode;
+use hickory_proto::rr::RecordType;
+use ordain::domain::dns::host_port::HostPort;
+use serde_json::json;
+use tokio::time::Instant;
+
+const ZONES: usize = 50;
+
+fn at(bind: &Bind) -> HostPort {
+    HostPort::new("127.0.0.1", bind.dns().port())
+}
+
+/// The pool file of these servers, fed from mdns at the port.
+fn pool(binds: &[Bind], mdns: u16) -> String {
+    pool_of(binds, &[mdns])
+}
+
+/// A server with that pool.
+fn serve(folder: &Path, binds: &[Bind], settings: &str) -> Server {
+    let settings = format!("[central.quotas]\nzones = -1\n{settings}");
+    Server::serve(folder, &settings, |mdns| pool(binds, mdns))
+}
+
+fn create(server: &Server, name: &str) -> String {
+    let zone = json!({"name": name, "email": "admin@example.org"});
+    let zone = server.expect(202, "POST", "/v2/zones", Some(&zone));
+    format!("/v2/zones/{}", zone["id"].as_str().unwrap())
+}
+
+fn create_address(server: &Server, zone: &str, name: &str, address: &str) -> String {
+    let recordset = json!({"name": name, "type": "A", "records": [address]});
+    let recordset = server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&recordset));
+    format!("{zone}/recordsets/{}", recordset["id"].as_str().unwrap())
+}
+
+#[tokio::test]
+async fn every_change_reaches_both_servers() {
+    let binds = Bind::start_many(2);
+    let folder = tempfile::tempdir().unwrap();
+    let server = serve(folder.path(), &binds, "");
+    let zone = create(&server, "example.org.");
+    let recordset = create_address(&server, &zone, "www.example.org.", "192.0.2.1");
+    let expect = async |wanted: Result<Vec<String>, ResponseCode>| {
+        for bind in &binds {
+            assert_eq!(
+                answer(&at(bind), "www.example.org.", RecordType::A, false).await,
+                wanted,
+                "{}",
+                bind.log()
+            );
+        }
+    };
+    server.until_status(&zone, "ACTIVE");
+    expect(Ok(vec![String::from("192.0.2.1")])).await;
+
+    server.expect(202, "PUT", &recordset, Some(&json!({"records": ["192.0.2.2"]})));
+    server.until_status(&zone, "ACTIVE");
+    expect(Ok(vec![String::from("192.0.2.2")])).await;
+
+    server.expect(202, "PATCH", &zone, Some(&json!({"ttl": 7200})));
+    server.until_status(&zone, "ACTIVE");
+
+    server.expect(202, "DELETE", &recordset, None);
+    server.until_status(&zone, "ACTIVE");
+    expect(Err(ResponseCode::NXDomain)).await;
+
+    server.expect(202, "DELETE", &zone, None);
+    server.until(&zone, |status, _| status == 404);
+    expect(Err(ResponseCode::Refused)).await;
+}
+
+/// Measures real time, so nextest runs no other test beside it.
+mod latency {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_zone_is_active_within_a_quarter_of_a_second() {
+        let binds = Bind::start_many(2);
+        let folder = tempfile::tempdir().unwrap();
+        let server = serve(folder.path(), &binds, "");
+        let mut times = Vec::new();
+        for number in 0..ZONES {
+            let posted = Instant::now();
+            let zone = create(&server, &format!("zone{number}.example."));
+            server.until_status(&zone, "ACTIVE");
+            times.push(posted.elapsed());
+        }
+        times.sort();
+        let median = times[times.len() / 2];
+        println!("POST to ACTIVE: median {median:?}, worst {:?}", times[times.len() - 1]);
+        assert!(median < Duration::from_millis(250), "median {median:?}");
+    }
+}
+
+#[tokio::test]
+async fn one_change_of_a_large_zone_goes_as_ixfr() {
+    let binds = Bind::start_many(1);
+    let folder = tempfile::tempdir().unwrap();
+    let settings = "[central.quotas]\nzone_recordsets = -1\nzone_records = -1\n";
+    let server = Server::serve(folder.path(), settings, |mdns| pool(&binds, mdns));
+    let hosts: String = (0..5000).map(|n| format!("host{n} A 10.0.{}.{}\n", n / 256, n % 256)).collect();
+    let file = format!("$ORIGIN large.example.\n$TTL 300\n@ SOA ns.a. host.a. 1 2 3 4 5\n{hosts}");
+    let imports = "/v2/zones/tasks/imports";
+    let import = server.expect(202, "POST", imports, Some(&json!({"zonefile": file})));
+    let import = server.until_status(&format!("{imports}/{}", import["id"].as_str().unwrap()), "COMPLETE");
+    let zone = format!("/v2/zones/{}", import["zone_id"].as_str().unwrap());
+    server.until_status(&zone, "ACTIVE");
+
+    binds[0].control(&["trace", "3"]).unwrap();
+    for number in 1..=3 {
+        let name = format!("new{number}.large.example.");
+        create_address(&server, &zone, &name, "192.0.2.1");
+        server.until_status(&zone, "ACTIVE");
+        binds[0].until_logged("got incremental response", number).await;
+        let log = binds[0].log();
+        assert_eq!(log.matches("got incremental response").count(), number, "{log}");
+        assert!(!log.contains("got nonincremental response"), "{log}");
+        let wanted = Ok(vec![String::from("192.0.2.1")]);
+        assert_eq!(answer(&at(&binds[0]), &name, RecordType::A, false).await, wanted);
+    }
+}
+
+#[tokio::test]
+async fn a_lost_server_makes_an_error_and_its_return_mends_it() {
+    let mut binds = Bind::start_many(2);
+    let folder = tempfile::tempdir().unwrap();
+    let server = serve(
+        folder.path(),
+        &binds,
+        "[worker]\npropagation_timeout = \"2s\"\n[producer.recovery]\ninterval = \"1s\"\n",
+    );
+    let zone = create(&server, "lost.example.");
+    server.until_status(&zone, "ACTIVE");
+
+    binds[1].stop();
+    create_address(&server, &zone, "www.lost.example.", "192.0.2.1");
+    let missed = create(&server, "missed.example.");
+    server.until_status(&zone, "ERROR");
+    server.until_status(&missed, "ERROR");
+    let wanted = Ok(vec![String::from("192.0.2.1")]);
+    assert_eq!(answer(&at(&binds[0]), "www.lost.example.", RecordType::A, false).await, wanted);
+
+    binds[1].start_again();
+    server.until_status(&zone, "ACTIVE");
+    server.until_status(&missed, "ACTIVE");
+    assert_eq!(answer(&at(&binds[1]), "www.lost.example.", RecordType::A, false).await, wanted);
+    assert!(answer(&at(&binds[1]), "missed.example.", RecordType::SOA, false).await.is_ok());
+}
+
+#[tokio::test]
+async fn half_of_the_servers_are_enough_if_the_threshold_says_so() {
+    let mut binds = Bind::start_many(2);
+    let folder = tempfile::tempdir().unwrap();
+    let server = serve(folder.path(), &binds, "[worker]\nthreshold_percentage = 50\n");
+    binds[1].stop();
+    let zone = create(&server, "half.example.");
+    server.until_status(&zone, "ACTIVE");
+
+    // ACTIVE or not: whoever was away is brought up to date.
+    binds[1].start_again();
+    let back = Instant::now();
+    while answer(&at(&binds[1]), "half.example.", RecordType::SOA, false).await.is_err() {
+        assert!(back.elapsed() < LIMIT, "{}\n{}", server.log(), binds[1].log());
+    }
+}
+
+/// A master that takes what it is sent and never answers, as one does that was stopped.
+#[tokio::test]
+async fn a_master_that_stands_still_is_left_for_another() {
+    let binds = Bind::start_many(1);
+    let at = free_port();
+    let _silent = (std::net::UdpSocket::bind(at).unwrap(), std::net::TcpListener::bind(at).unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let settings = "[central.quotas]\nzones = -1\n";
+    let server = Server::serve(folder.path(), settings, |mdns| pool_of(&binds, &[at.port(), mdns]));
+    // Each zone has the masters in an order of its own: among so many some begin with the silent one.
+    let zones: Vec<String> = (0..16).map(|n| create(&server, &format!("zone{n}.example."))).collect();
+    for zone in &zones {
+        server.until_status(zone, "ACTIVE");
+    }
+    assert!(server.log().contains("asks another master"), "no zone left the silent master by itself");
+    for (n, zone) in zones.iter().enumerate() {
+        let address = create_address(&server, zone, &format!("www.zone{n}.example."), "192.0.2.1");
+        server.until_status(&address, "ACTIVE");
+    }
+}

@@ -1,0 +1,13 @@
+//! Tests of deployments with several `ordain` processes. All need PostgreSQL, and all but `producers` and `slow::upgrade` need
+//! RabbitMQ. `convergence` also needs BIND 9, and `haproxy` needs HAProxy.
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
+
+mod convergence;
+mod hangs;
+mod haproxy;
+mod large_files;
+mod producers;
+mod slow;
+mod split;
+#[path = "../support/mod.rs"]
+mod support;

@@ -1,0 +1,16 @@
+//! Tests that run Ordain inside the test process and need no server. Most use a paused clock.
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
+
+mod chaos;
+mod http_listener;
+mod lifecycle;
+mod policy_matrix;
+mod pools;
+mod secondary;
+mod services;
+mod store_sqlite;
+#[path = "../support/mod.rs"]
+mod support;
+mod transport_suite;
+mod wire_frames;
+mod wire_shapes;

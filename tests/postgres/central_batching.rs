@@ -1,0 +1,272 @@
+//! Requests of central that come at the same time and share a look or a transaction.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use crate::support::central::{LIMIT, member, new_set, new_zone, refused_as, rig, stored};
+use crate::support::postgres::Postgres;
+use futures::future::BoxFuture;
+use ordain::actors::central::api::recordsets::{DeleteRecordset, GetRecordset, UpdateRecordset};
+use ordain::actors::central::api::status::ReportZone;
+use ordain::actors::central::api::zones::{DeleteZone, GetZone};
+use ordain::config::Config;
+use ordain::domain::ids::{NameserverId, ProjectId, ZoneId};
+use ordain::domain::pool::threshold::Answer;
+use ordain::domain::time::Timestamp;
+use ordain::domain::zone::Zone;
+use ordain::domain::zone::generation::Generation;
+use ordain::domain::zone::recordset::RecordsetChanges;
+use ordain::domain::zone::status::{Action, Outcome, Status};
+use ordain::store::driver::{Driver, SqliteDriver, Tx};
+use ordain::store::repo::ownership::shares;
+use ordain::store::{Connections, Mode, Store, StoreError};
+use ordain::transport::{Cx, InProcess, OnceKey, run_paused, run_threaded};
+
+/// An engine that counts the transactions of one kind, and is said to be far away.
+#[derive(Debug)]
+struct Counting(SqliteDriver, Arc<AtomicUsize>, Mode);
+
+impl Driver for Counting {
+    fn begin(&self, mode: Mode) -> BoxFuture<'_, Result<Box<dyn Tx>, StoreError>> {
+        self.1.fetch_add(usize::from(mode == self.2), Ordering::SeqCst);
+        self.0.begin(mode)
+    }
+
+    fn migrate(&self, token: Option<u64>) -> BoxFuture<'_, Result<(), StoreError>> {
+        self.0.migrate(token)
+    }
+
+    fn is_remote(&self) -> bool {
+        true
+    }
+
+    fn schema_version(&self) -> BoxFuture<'_, Result<Option<u32>, StoreError>> {
+        self.0.schema_version()
+    }
+}
+
+/// A worker says that a zone has arrived as it was created.
+fn arrived(zone: ZoneId) -> ReportZone {
+    let (generation, outcome) = (Generation::FIRST, Outcome::Propagated);
+    ReportZone { zone_id: zone, generation, outcome, answers: vec![(NameserverId::random(), Answer::NoZone)] }
+}
+
+#[test]
+fn changes_that_come_at_once_share_a_transaction_and_each_has_its_own_outcome() {
+    run_paused(async {
+        let driver = SqliteDriver::in_memory(Connections::default()).await.unwrap();
+        let begun = Arc::new(AtomicUsize::new(0));
+        let store = Store::new(Counting(driver, Arc::clone(&begun), Mode::Write));
+        let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
+        let (cx, central) = (&member("p1"), &rig.central);
+        let zone = &central.call(cx, new_zone("example.org.")).await.unwrap();
+        let old = central.call(cx, new_set(zone, "old", 1)).await.unwrap();
+        let generation = stored(&rig.store, zone.id).await.unwrap().progress.generation.number();
+        let before = begun.load(Ordering::SeqCst);
+
+        let changes =
+            RecordsetChanges { records: Some(vec!["192.0.2.9".to_owned()]), ..RecordsetChanges::default() };
+        let update = UpdateRecordset { zone_id: zone.id, id: old.id, changes };
+        let (once, stranger) = (&cx.clone().with_once(OnceKey::random()), &member("p2"));
+        let creates = (0..8).map(|n| central.call(cx, new_set(zone, &format!("w{n}"), 2)));
+        let (created, again, twice, updated, theirs, deleted) = tokio::join!(
+            futures::future::join_all(creates),
+            central.call(cx, new_set(zone, "w0", 1)),
+            futures::future::join_all([0, 1].map(|_| central.call(once, new_set(zone, "once", 2)))),
+            central.call(cx, update),
+            central.call(stranger, new_set(zone, "theirs", 1)),
+            central.call(cx, DeleteRecordset { zone_id: zone.id, id: old.id }),
+        );
+        assert!(created.iter().all(Result::is_ok), "{created:?}");
+        assert_eq!(again.unwrap_err().kind, "duplicate_recordset");
+        assert_eq!(twice[0].as_ref().unwrap().id, twice[1].as_ref().unwrap().id);
+        assert_eq!((updated.unwrap().version, deleted.unwrap().version), (2, 3));
+        assert_eq!(theirs.unwrap_err().kind, "zone_not_found");
+
+        let after = stored(&rig.store, zone.id).await.unwrap();
+        assert_eq!((after.recordset_count, after.record_count), (2 + 9, 2 * 9));
+        assert_eq!(after.progress.generation.number(), generation + 9 + 2, "each change is one");
+        // Three are refused and looked at once more, each by itself; the first came alone.
+        let transactions = begun.load(Ordering::SeqCst) - before;
+        assert!((2..=6).contains(&transactions), "{transactions}");
+    });
+}
+
+#[test]
+fn who_asks_for_zones_at_the_same_time_shares_a_look_and_sees_what_he_may() {
+    run_paused(async {
+        let driver = SqliteDriver::in_memory(Connections::default()).await.unwrap();
+        let begun = Arc::new(AtomicUsize::new(0));
+        let store = Store::new(Counting(driver, Arc::clone(&begun), Mode::Read));
+        let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
+        let (own, other) = (&member("p1"), &member("p2"));
+        let mut zones = Vec::new();
+        for n in 0..5 {
+            zones.push(rig.central.call(own, new_zone(&format!("z{n}.example."))).await.unwrap());
+        }
+        let (shared, [p1, p2], id) =
+            (zones[1].id, &["p1", "p2"].map(ProjectId::new), ZoneId::random().uuid());
+        let share = rig
+            .store
+            .transact(|tx| Box::pin(shares::insert(tx, id, shared, p1, p2, Timestamp::from_micros(1))));
+        share.await.unwrap();
+        let before = begun.load(Ordering::SeqCst);
+        let ids = zones.iter().map(|zone| zone.id).cycle().take(20);
+        let (seen, unknown, foreign, lent) = tokio::join!(
+            futures::future::join_all(ids.map(|id| rig.central.call(own, GetZone { id }))),
+            rig.central.call(own, GetZone { id: ZoneId::random() }),
+            rig.central.call(other, GetZone { id: zones[0].id }),
+            rig.central.call(other, GetZone { id: shared }),
+        );
+        assert!(lent.unwrap().shared);
+        for (seen, zone) in seen.iter().zip(zones.iter().cycle()) {
+            assert_eq!(seen.as_ref().unwrap().name, zone.name);
+        }
+        assert_eq!(unknown.unwrap_err().kind, "zone_not_found");
+        assert_eq!(foreign.unwrap_err().kind, "zone_not_found");
+        // Whom a zone is shared with is looked up by itself.
+        let looks = begun.load(Ordering::SeqCst) - before;
+        assert!((2..=4).contains(&looks), "{looks}");
+    });
+}
+
+#[test]
+fn recordsets_that_are_asked_for_at_the_same_time_share_a_look() {
+    run_paused(async {
+        let driver = SqliteDriver::in_memory(Connections::default()).await.unwrap();
+        let begun = Arc::new(AtomicUsize::new(0));
+        let store = Store::new(Counting(driver, Arc::clone(&begun), Mode::Read));
+        let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
+        let (own, other, central) = (&member("p1"), &member("p2"), &rig.central);
+        let (mut sets, mut zones) = (Vec::new(), Vec::new());
+        for n in 0..4 {
+            let zone = central.call(own, new_zone(&format!("z{n}.example."))).await.unwrap();
+            sets.push(central.call(own, new_set(&zone, "www", 1)).await.unwrap());
+            zones.push(zone);
+        }
+        let before = begun.load(Ordering::SeqCst);
+        let ask = |cx, zone: ZoneId, id| central.call(cx, GetRecordset { zone_id: Some(zone), id });
+        let (seen, zone, elsewhere, unknown, foreign) = tokio::join!(
+            futures::future::join_all(sets.iter().cycle().take(16).map(|set| ask(own, set.zone_id, set.id))),
+            central.call(own, GetZone { id: zones[3].id }),
+            ask(own, zones[0].id, sets[1].id),
+            ask(own, ZoneId::random(), sets[1].id),
+            ask(other, zones[0].id, sets[0].id),
+        );
+        for (seen, set) in seen.into_iter().zip(sets.iter().cycle()) {
+            assert_eq!(seen.unwrap().id, set.id);
+        }
+        assert_eq!(zone.unwrap().id, zones[3].id);
+        assert_eq!(elsewhere.unwrap_err().kind, "recordset_not_found");
+        assert_eq!(unknown.unwrap_err().kind, "zone_not_found");
+        assert_eq!(foreign.unwrap_err().kind, "zone_not_found");
+        let looks = begun.load(Ordering::SeqCst) - before;
+        assert!((1..=3).contains(&looks), "{looks}");
+    });
+}
+
+#[test]
+fn reports_that_come_at_once_share_a_transaction() {
+    run_paused(async {
+        let driver = SqliteDriver::in_memory(Connections::default()).await.unwrap();
+        let begun = Arc::new(AtomicUsize::new(0));
+        let store = Store::new(Counting(driver, Arc::clone(&begun), Mode::Write));
+        let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
+        let (cx, worker) = (&member("p1"), &Cx::system(LIMIT));
+        let mut zones = Vec::new();
+        for n in 0..9 {
+            zones.push(rig.central.call(cx, new_zone(&format!("z{n}.example."))).await.unwrap());
+        }
+        rig.central.call(cx, DeleteZone { id: zones[8].id }).await.unwrap();
+        let before = begun.load(Ordering::SeqCst);
+        // One is said twice, one of a zone that is not there, and the last of one that is to go.
+        let said = zones.iter().map(|zone| zone.id).chain([zones[3].id, ZoneId::random()]);
+        let said = futures::future::join_all(said.map(|id| rig.central.call(worker, arrived(id)))).await;
+        assert!(said.iter().all(Result::is_ok), "{said:?}");
+        let transactions = begun.load(Ordering::SeqCst) - before;
+        assert!((4..=5).contains(&transactions), "{transactions}");
+        for zone in &zones[..8] {
+            assert_eq!(stored(&rig.store, zone.id).await.unwrap().progress.status, Status::Active);
+        }
+        let going = stored(&rig.store, zones[8].id).await.unwrap().progress;
+        assert_eq!((going.action, going.status), (Action::Delete, Status::Pending));
+    });
+}
+
+#[test]
+fn zones_that_come_at_once_share_a_transaction_and_are_decided_as_if_one_came_after_the_other() {
+    run_paused(async {
+        let driver = SqliteDriver::in_memory(Connections::default()).await.unwrap();
+        let begun = Arc::new(AtomicUsize::new(0));
+        let store = Store::new(Counting(driver, Arc::clone(&begun), Mode::Write));
+        let mut config = Config::default().central;
+        config.quotas.zones = 10;
+        let rig = rig(store, Arc::new(InProcess::through_codec()), config).await;
+        let (cx, central) = (&member("p1"), &rig.central);
+        let (once, stranger) = (&cx.clone().with_once(OnceKey::random()), &member("p2"));
+        central.call(cx, new_zone("p1.example.")).await.unwrap();
+        let before = begun.load(Ordering::SeqCst);
+
+        let apart = (0..6).map(|n| central.call(cx, new_zone(&format!("z{n}.example."))));
+        let (apart, below, again, twice, theirs, bad) = tokio::join!(
+            futures::future::join_all(apart),
+            central.call(cx, new_zone("a.z0.example.")),
+            central.call(cx, new_zone("Z1.example.")),
+            futures::future::join_all([0, 1].map(|_| central.call(once, new_zone("once.example.")))),
+            central.call(stranger, new_zone("b.p1.example.")),
+            central.call(cx, new_zone("example.")),
+        );
+        let apart: Vec<Zone> = apart.into_iter().map(Result::unwrap).collect();
+        assert_eq!(below.unwrap().parent_id, Some(apart[0].id));
+        assert_eq!(again.unwrap_err().kind, "duplicate_zone");
+        assert_eq!(twice[0].as_ref().unwrap(), twice[1].as_ref().unwrap());
+        assert_eq!(theirs.unwrap_err().kind, "illegal_child");
+        assert_eq!(bad.unwrap_err().kind, "invalid_zone_name");
+        // The first came alone; four of its project are looked at by themselves afterwards; one is another project's.
+        let transactions = begun.load(Ordering::SeqCst) - before;
+        assert!((3..=7).contains(&transactions), "{transactions}");
+
+        let last = (0..4).map(|n| central.call(cx, new_zone(&format!("last{n}.example."))));
+        let last = futures::future::join_all(last).await.into_iter().map(|made| made.map(drop));
+        assert_eq!(refused_as("over_quota", &last.collect::<Vec<_>>()), 3);
+    });
+}
+
+#[test]
+fn a_zone_that_somebody_holds_keeps_no_other_waiting() {
+    let postgres = Postgres::shared();
+    run_threaded(async {
+        let url = postgres.database().await;
+        let store = Store::open(&url).await.unwrap();
+        let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
+        let (cx, central) = (&member("p1"), &rig.central);
+        let held = &central.call(cx, new_zone("held.example.")).await.unwrap();
+        let free = &central.call(cx, new_zone("free.example.")).await.unwrap();
+        let holder = postgres.client(url.split(['/', '?']).nth(3).unwrap()).await;
+        let hold = format!("BEGIN; SELECT 1 FROM zones WHERE id = '{}' FOR UPDATE", held.id);
+        holder.batch_execute(&hold).await.unwrap();
+
+        let waiting = (0..4).map(|n| central.call(cx, new_set(held, &format!("w{n}"), 1)));
+        let worker = &Cx::system(LIMIT);
+        let reported = central.call(worker, arrived(held.id));
+        let mut waiting = std::pin::pin!(futures::future::join(futures::future::join_all(waiting), reported));
+        let others = async {
+            for round in 0..4 {
+                let sets = (0..4).map(|n| central.call(cx, new_set(free, &format!("w{n}.{round}"), 1)));
+                let made = futures::future::join_all(sets).await;
+                assert!(made.iter().all(Result::is_ok), "{made:?}");
+            }
+            central.call(worker, arrived(free.id)).await.unwrap();
+        };
+        tokio::select! {
+            biased;
+            early = &mut waiting => panic!("the zone was held: {early:?}"),
+            () = others => {}
+        }
+        holder.batch_execute("COMMIT").await.unwrap();
+        let (made, reported) = waiting.await;
+        assert!(made.iter().all(Result::is_ok) && reported.is_ok(), "{made:?} {reported:?}");
+        let after = stored(&rig.store, held.id).await.unwrap();
+        assert_eq!((after.recordset_count, after.progress.propagated), (2 + 4, Generation::FIRST));
+    });
+}

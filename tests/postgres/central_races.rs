@@ -1,0 +1,210 @@
+//! Requests of central that meet: the same one twice because its answer was lost, and different ones at the same time.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use crate::support::central::{LIMIT, Rig, member, name, new_set, new_zone, refused_as, rig, stored};
+use crate::support::postgres::Postgres;
+use ordain::actors::central::api::recordsets::{DeleteRecordset, UpdateRecordset};
+use ordain::actors::central::api::zones::{DeleteZone, UpdateZone};
+use ordain::config::{CentralConfig, Config};
+use ordain::domain::ids::ProjectId;
+use ordain::domain::tenancy::quota::{QuotaRules, Quotas};
+use ordain::domain::zone::recordset::RecordsetChanges;
+use ordain::domain::zone::{Zone, ZoneChanges};
+use ordain::store::repo::zones::{self, Wish};
+use ordain::store::{Mode, Store, StoreError};
+use ordain::transport::{
+    Chaos, ChaosPlan, InProcess, OnceKey, RetryPolicy, Transport, run_paused, run_threaded,
+};
+
+async fn on_postgres(postgres: &Postgres, config: CentralConfig) -> Rig {
+    let store = Store::open(&postgres.database().await).await.unwrap();
+    rig(store, Arc::new(InProcess::through_codec()), config).await
+}
+
+#[test]
+fn what_is_asked_for_again_because_its_answer_was_lost_is_done_once() {
+    run_paused(async {
+        let inner: Arc<dyn Transport> = Arc::new(InProcess::through_codec());
+        let chaos = Chaos::over(inner, 7, ChaosPlan { break_off: 0.5, ..ChaosPlan::CALM });
+        let mut config = Config::default().central;
+        config.quotas.zones = 1000;
+        let store = Store::open("sqlite::memory:").await.unwrap();
+        let rig = rig(store, Arc::clone(&chaos) as Arc<dyn Transport>, config).await;
+        let central = rig.central.retrying(RetryPolicy::PATIENT);
+        let cx = member("p1");
+        for n in 0..20 {
+            let zone = central.call(&cx, new_zone(&format!("z{n}.example."))).await.unwrap();
+            assert_eq!(
+                stored(&rig.store, zone.id).await.as_ref(),
+                Some(&zone),
+                "the first outcome, as it was"
+            );
+            let set = central.call(&cx, new_set(&zone, "www", 2)).await.unwrap();
+            let changes = RecordsetChanges {
+                records: Some(vec!["192.0.2.9".to_owned()]),
+                ..RecordsetChanges::default()
+            };
+            let update = UpdateRecordset { zone_id: zone.id, id: set.id, changes };
+            let updated = central.call(&cx, update).await.unwrap();
+            assert_eq!((set.version, updated.version), (1, 2));
+            central.call(&cx, DeleteRecordset { zone_id: zone.id, id: set.id }).await.unwrap();
+            let changes = ZoneChanges { ttl: None, ..ZoneChanges::default() };
+            let changed = central.call(&cx, UpdateZone { id: zone.id, changes }).await.unwrap();
+            assert_eq!(changed.progress.generation.number(), 5, "each change was one");
+            let deleting = central.call(&cx, DeleteZone { id: zone.id }).await.unwrap();
+            assert_eq!(stored(&rig.store, zone.id).await, Some(deleting));
+        }
+        assert!(chaos.counts().broken > 50, "{:?}", chaos.counts());
+    });
+}
+
+#[test]
+fn one_key_has_one_outcome_and_another_key_another() {
+    run_paused(async {
+        let store = Store::open("sqlite::memory:").await.unwrap();
+        let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
+        let cx = member("p1").with_once(OnceKey::random());
+        let first = rig.central.call(&cx, new_zone("example.org.")).await.unwrap();
+        assert_eq!(rig.central.call(&cx, new_zone("example.org.")).await, Ok(first.clone()));
+        let other = rig.central.call(&member("p1"), new_zone("example.org.")).await.unwrap_err();
+        assert_eq!(other.kind, "duplicate_zone");
+        let set = rig.central.call(&cx, new_set(&first, "www", 1)).await.unwrap();
+        assert_eq!(set.zone_id, first.id, "a key stands for one request of each kind");
+    });
+}
+
+#[test]
+fn creates_at_the_same_time_never_exceed_a_quota() {
+    let postgres = Postgres::shared();
+    run_threaded(async {
+        let mut config = Config::default().central;
+        config.quotas.zones = 5;
+        config.quotas.zone_recordsets = 6;
+        config.quotas.zone_records = 7;
+        let rig = on_postgres(postgres, config).await;
+        let cx = member("p1");
+        let zones = (0..20).map(|n| {
+            let (central, cx) = (&rig.central, &cx);
+            async move { central.call(cx, new_zone(&format!("z{n}.example."))).await.map(drop) }
+        });
+        let outcomes = futures::future::join_all(zones).await;
+        assert_eq!(refused_as("over_quota", &outcomes), 15);
+
+        for (records, most) in [(0, 4), (2, 3)] {
+            let cx = &member(&format!("q{records}"));
+            let zone = &rig.central.call(cx, new_zone(&format!("q{records}.example."))).await.unwrap();
+            let sets = (0..16).map(|n| {
+                let central = &rig.central;
+                async move { central.call(cx, new_set(zone, &format!("w{n}"), records)).await.map(drop) }
+            });
+            let outcomes = futures::future::join_all(sets).await;
+            assert_eq!(refused_as("over_quota", &outcomes), 16 - most, "{records}");
+        }
+    });
+}
+
+#[test]
+fn zones_above_and_below_each_other_have_one_owner_though_they_come_at_once() {
+    let postgres = Postgres::shared();
+    run_threaded(async {
+        let mut config = Config::default().central;
+        config.quotas.zones = 1000;
+        let rig = on_postgres(postgres, config).await;
+        for round in 0..20 {
+            let creates =
+                ["", "a.", "b.a.", "c.b.a.", "z.", "y.z."].into_iter().enumerate().map(|(n, below)| {
+                    let central = &rig.central;
+                    async move {
+                        let zone = new_zone(&format!("{below}r{round}.example."));
+                        central.call(&member(&format!("p{n}")), zone).await
+                    }
+                });
+            let made = futures::future::join_all(creates).await;
+            let made: Vec<Zone> = made.into_iter().filter_map(Result::ok).collect();
+            assert!(!made.is_empty());
+            for (one, other) in made.iter().flat_map(|one| made.iter().map(move |other| (one, other))) {
+                assert!(!one.name.is_below(&other.name), "{} is below {}", one.name, other.name);
+            }
+        }
+    });
+}
+
+#[test]
+fn a_zone_is_never_deleted_while_one_is_created_below_it() {
+    let postgres = Postgres::shared();
+    run_threaded(async {
+        let mut config = Config::default().central;
+        config.quotas.zones = 1000;
+        let rig = on_postgres(postgres, config).await;
+        let mut outcomes = BTreeSet::new();
+        for round in 0..20 {
+            let cx = member("p1");
+            let parent = rig.central.call(&cx, new_zone(&format!("r{round}.example."))).await.unwrap();
+            let (child, deleted) = tokio::join!(
+                rig.central.call(&cx, new_zone(&format!("a.r{round}.example."))),
+                rig.central.call(&cx, DeleteZone { id: parent.id }),
+            );
+            let child = child.unwrap();
+            match deleted {
+                Ok(_) => assert_eq!(
+                    child.parent_id,
+                    Some(parent.id),
+                    "the name of a zone that goes is still taken"
+                ),
+                Err(fault) => assert_eq!(fault.kind, "zone_has_sub_zone"),
+            }
+            let counted: Result<u64, StoreError> = rig
+                .store
+                .read(|tx| Box::pin(async move { zones::children_count(tx, parent.id).await }))
+                .await;
+            outcomes.insert(counted.unwrap());
+        }
+        assert_eq!(outcomes, BTreeSet::from([1]));
+    });
+}
+
+#[test]
+fn only_those_wait_whose_decisions_touch() {
+    let postgres = Postgres::shared();
+    run_threaded(async {
+        let store = Store::open(&postgres.database().await).await.unwrap();
+        store.migrate().await.unwrap();
+        let look = async |project: &str, zone: &str, rules: QuotaRules| {
+            let mut tx = store.begin(Mode::Write).await.unwrap();
+            let (project, name) = (&ProjectId::new(project), &name(zone));
+            let wish = Wish { project, names: &[name], pool: None, rules };
+            zones::plots(&mut *tx, wish, true).await.unwrap();
+            tx
+        };
+        let counted = QuotaRules { defaults: Quotas::default(), per_project: true };
+        let hold = async |project: &str, zone: &str| look(project, zone, counted).await;
+        let first = hold("a", "x.example.org.").await;
+        for (project, zone) in [("b", "y.example.org."), ("c", "example.com."), ("d", "x.example.net.")] {
+            let goes_on = tokio::time::timeout(LIMIT, hold(project, zone)).await;
+            goes_on.unwrap_or_else(|_| panic!("{project} waits for {zone}")).rollback().await;
+        }
+        let unlimited = look("a", "other.test.", QuotaRules::UNLIMITED);
+        tokio::time::timeout(LIMIT, unlimited).await.expect("nobody counts").rollback().await;
+        let waiting =
+            [("a", "other.test."), ("b", "x.example.org."), ("c", "example.org."), ("d", "w.x.example.org.")]
+                .map(|(project, zone)| Box::pin(hold(project, zone)));
+        let mut waiting = futures::future::join_all(waiting);
+        let watcher = postgres.client("postgres").await;
+        let sql = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted \
+                   AND database = (SELECT oid FROM pg_database WHERE datname = current_database())";
+        let all_wait = async {
+            loop {
+                assert!(futures::poll!(&mut waiting).is_pending(), "nobody gets on");
+                let row = watcher.query_one(sql, &[]).await.unwrap();
+                if row.get::<_, i64>(0) == 4 {
+                    return;
+                }
+            }
+        };
+        tokio::time::timeout(LIMIT, all_wait).await.unwrap();
+        first.rollback().await;
+        drop(waiting);
+    });
+}

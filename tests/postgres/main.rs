@@ -1,0 +1,10 @@
+//! Tests that need PostgreSQL.
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
+
+mod central_batching;
+mod central_races;
+mod serve;
+mod singletons;
+mod store;
+#[path = "../support/mod.rs"]
+mod support;

@@ -1,0 +1,459 @@
+//! The store's contract on a real PostgreSQL, and what only PostgreSQL promises.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use crate::support::postgres::Postgres;
+use ordain::domain::ids::ZoneId;
+use ordain::domain::time::Timestamp;
+use ordain::domain::zone::Zone;
+use ordain::store::repo::zones;
+use ordain::store::suite::fixtures::zone;
+use ordain::store::suite::{Bench, Rig};
+use ordain::store::{Connections, Mode, Store, StoreError};
+
+async fn open(url: &str) -> Store {
+    Store::open(url).await.unwrap()
+}
+
+/// A database of its own on the shared server.
+async fn bench() -> Bench {
+    let postgres = Postgres::shared();
+    let url = postgres.database().await;
+    let again = url.clone();
+    Bench::new(open(&url).await).lasting(
+        move || {
+            let url = again.clone();
+            async move { open(&url).await }
+        },
+        (),
+    )
+}
+
+ordain::store_suite!(postgres, Rig::new(bench));
+
+fn at(micros: i64) -> Timestamp {
+    Timestamp::from_micros(micros)
+}
+
+async fn migrated(url: &str, connections: Connections) -> Store {
+    let store = Store::open_with(url, connections).await.unwrap();
+    store.migrate().await.unwrap();
+    store
+}
+
+async fn create(store: &Store, zone: &Zone) -> Result<(), StoreError> {
+    store.transact(|tx| Box::pin(zones::insert(tx, zone, at(1)))).await
+}
+
+async fn exists(store: &Store, zone: &Zone) -> Result<bool, StoreError> {
+    store.read(|tx| Box::pin(async { Ok(zones::get_any(tx, zone.id).await?.is_some()) })).await
+}
+
+async fn run(store: &Store, sql: &'static str) -> Result<u64, StoreError> {
+    store.transact(|tx| tx.execute(sql.into(), Vec::new())).await
+}
+
+/// Looks until it is so.
+async fn until<F: Future<Output = bool>>(what: &str, mut holds: impl FnMut() -> F) {
+    let looking = async {
+        while !holds().await {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    assert!(tokio::time::timeout(Duration::from_secs(60), looking).await.is_ok(), "{what}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn several_programs_may_migrate_at_once() {
+    let postgres = Postgres::shared();
+    let url = postgres.database().await;
+    let stores = futures::future::join_all((0..4).map(|_| open(&url))).await;
+    assert_eq!(stores[0].schema_version().await, Ok(None));
+    let migrated = futures::future::join_all(stores.iter().map(Store::migrate)).await;
+    assert_eq!(migrated, vec![Ok(()); 4]);
+    assert_eq!(stores[3].schema_version().await, Ok(Some(Store::latest_version())));
+}
+
+#[tokio::test]
+async fn a_database_that_is_not_utf8_is_refused() {
+    let postgres = Postgres::shared();
+    let admin = postgres.client("postgres").await;
+    let sql = "CREATE DATABASE latin ENCODING 'LATIN1' LOCALE_PROVIDER libc LOCALE 'C' TEMPLATE template0";
+    admin.batch_execute(sql).await.unwrap();
+    let refused = open(&postgres.url("latin")).await.migrate().await;
+    assert!(
+        matches!(&refused, Err(StoreError::Migration { reason }) if reason.contains("LATIN1")),
+        "{refused:?}"
+    );
+}
+
+#[tokio::test]
+async fn looks_by_keys_keep_their_connection_and_their_plan() {
+    let postgres = Postgres::shared();
+    let store = migrated(&postgres.database().await, Connections::default()).await;
+    let by_keys = async || {
+        let mut tx = store.begin(Mode::Read).await.unwrap();
+        tx.expect_one();
+        tx.expect_few();
+        tx
+    };
+    for _ in 0..10 {
+        zones::get_all(&mut *by_keys().await, &[ZoneId::random(), ZoneId::random()]).await.unwrap();
+    }
+    let sql =
+        "SELECT generic_plans, custom_plans FROM pg_prepared_statements WHERE statement LIKE 'SELECT z.id%'";
+    let mut plans = by_keys().await.query(sql.into(), Vec::new()).await.unwrap().remove(0);
+    assert_eq!((plans.int("generic_plans"), plans.int("custom_plans")), (Ok(10), Ok(0)));
+}
+
+#[tokio::test]
+async fn statements_and_locks_are_waited_for_so_long_and_no_longer() {
+    let postgres = Postgres::shared();
+    let short = Duration::from_millis(200);
+    let bounds = Connections { statement: short * 2, lock: short, pool: 2, ..Connections::default() };
+    let store = migrated(&postgres.database().await, bounds).await;
+    let one = zone("example.org.");
+    create(&store, &one).await.unwrap();
+
+    let slow = run(&store, "SELECT pg_sleep(60)::text").await;
+    assert!(matches!(&slow, Err(StoreError::Unavailable { reason }) if reason.contains("57014")), "{slow:?}");
+
+    let mut holder = store.begin(Mode::Write).await.unwrap();
+    zones::lock(&mut *holder, one.id).await.unwrap();
+    let locked: Result<_, StoreError> = store.transact(|tx| Box::pin(zones::lock(tx, one.id))).await;
+    assert!(
+        matches!(&locked, Err(StoreError::Unavailable { reason }) if reason.contains("55P03")),
+        "{locked:?}"
+    );
+    drop(holder);
+    let free: Result<_, StoreError> = store.transact(|tx| Box::pin(zones::lock(tx, one.id))).await;
+    assert!(free.unwrap().is_some());
+}
+
+#[tokio::test]
+async fn a_transaction_that_stands_still_is_ended_by_the_database() {
+    let postgres = Postgres::shared();
+    let bounds =
+        Connections { idle_in_transaction: Duration::from_millis(100), pool: 1, ..Connections::default() };
+    let url = postgres.database().await;
+    let store = migrated(&url, bounds).await;
+    let watch = postgres.client("postgres").await;
+    let name = url.rsplit('/').next().unwrap().split('?').next().unwrap();
+    let one = zone("example.org.");
+    let mut tx = store.begin(Mode::Write).await.unwrap();
+    zones::insert(&mut *tx, &one, at(1)).await.unwrap();
+    let idle = "SELECT count(*) FROM pg_stat_activity WHERE datname = $1 AND state = 'idle in transaction'";
+    until("it goes on", || async { watch.query_one(idle, &[&name]).await.unwrap().get::<_, i64>(0) == 0 })
+        .await;
+    let refused = zones::get_any(&mut *tx, one.id).await;
+    assert!(matches!(refused, Err(StoreError::Unavailable { .. })), "{refused:?}");
+    drop(tx);
+    assert_eq!(exists(&store, &one).await, Ok(false));
+}
+
+#[tokio::test]
+async fn a_full_pool_is_told_in_time_and_a_dropped_transaction_gives_its_place_back() {
+    let postgres = Postgres::shared();
+    let bounds = Connections { pool: 1, patience: Duration::from_millis(100), ..Connections::default() };
+    let store = migrated(&postgres.database().await, bounds).await;
+    let one = zone("example.org.");
+    let mut tx = store.begin(Mode::Write).await.unwrap();
+    zones::insert(&mut *tx, &one, at(1)).await.unwrap();
+    assert!(matches!(exists(&store, &one).await, Err(StoreError::Unavailable { .. })));
+    drop(tx);
+    // The very connection: whatever the last transaction did is undone, and it is outside of any.
+    assert_eq!(exists(&store, &one).await, Ok(false));
+    create(&store, &one).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_deadlock_runs_again() {
+    let postgres = Postgres::shared();
+    let store = migrated(&postgres.database().await, Connections::default()).await;
+    let (one, other) = (&zone("example.org."), &zone("example.net."));
+    create(&store, one).await.unwrap();
+    create(&store, other).await.unwrap();
+    let (meeting, runs) = (tokio::sync::Barrier::new(2), AtomicU32::new(0));
+    let both = async |first: ZoneId, second: ZoneId| -> Result<(), StoreError> {
+        let met = AtomicU32::new(0);
+        store
+            .transact(|tx| {
+                Box::pin(async {
+                    runs.fetch_add(1, Ordering::SeqCst);
+                    zones::lock(tx, first).await?;
+                    if met.fetch_add(1, Ordering::SeqCst) == 0 {
+                        meeting.wait().await;
+                    }
+                    zones::lock(tx, second).await.map(drop)
+                })
+            })
+            .await
+    };
+    let done = tokio::join!(both(one.id, other.id), both(other.id, one.id));
+    assert_eq!(done, (Ok(()), Ok(())));
+    // Whoever runs again may be back before the other one took its locks, and meet it once more.
+    assert!(runs.load(Ordering::SeqCst) > 2);
+}
+
+/// Zones are written side by side; so a change may come to be seen after a later one, for whoever looks back.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn changes_of_the_feed_do_not_wait_for_each_other() {
+    let postgres = Postgres::shared();
+    let store = migrated(&postgres.database().await, Connections::default()).await;
+    let (slow, quick) = (&zone("slow.example."), &zone("quick.example."));
+    let feed = async || {
+        let steps = store.read(|tx| Box::pin(zones::published_after(tx, 0, slow.id, 10))).await.unwrap();
+        steps.into_iter().map(|step| (step.id, step.position)).collect::<Vec<_>>()
+    };
+    let written: Result<(), StoreError> = store
+        .transact(|tx| {
+            Box::pin(async {
+                zones::insert(tx, slow, at(1000)).await?;
+                store.transact(|tx| Box::pin(zones::insert(tx, quick, at(2000)))).await?;
+                assert_eq!(feed().await, [(quick.id, 2000)]);
+                Ok(())
+            })
+        })
+        .await;
+    written.unwrap();
+    assert_eq!(feed().await, [(slow.id, 1000), (quick.id, 2000)]);
+}
+
+/// Readers see all of a transaction or nothing of it.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_table_that_grows_fast_is_analysed_before_autovacuum_comes_by() {
+    let postgres = Postgres::shared();
+    let url = postgres.database().await;
+    let store = migrated(&url, Connections::default()).await;
+    let watcher = postgres.client(url.split(['/', '?']).nth(3).unwrap()).await;
+    let mut made = 0;
+    until("somebody analyses the zones, and it is not autovacuum", || {
+        made += 1;
+        let new = zone(&format!("z{made}.example."));
+        let (store, watcher) = (&store, &watcher);
+        async move {
+            create(store, &new).await.unwrap();
+            let sql = "SELECT analyze_count > 0 FROM pg_stat_user_tables WHERE relname = 'zones'";
+            watcher.query_one(sql, &[]).await.unwrap().get(0)
+        }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_reader_never_sees_half_of_a_write() {
+    let postgres = Postgres::shared();
+    let store = migrated(&postgres.database().await, Connections::default()).await;
+    let (one, other) = (zone("example.org."), zone("example.net."));
+    create(&store, &one).await.unwrap();
+    create(&store, &other).await.unwrap();
+    let ids = [one.id, other.id];
+    let writing = tokio::spawn({
+        let store = store.clone();
+        async move {
+            for count in 1..=100 {
+                let both: Result<(), StoreError> = store
+                    .transact(|tx| {
+                        Box::pin(async move {
+                            for id in ids {
+                                let mut zone = zones::lock(tx, id).await?.unwrap();
+                                zone.record_count = count;
+                                zones::update(tx, &mut zone, at(2)).await?;
+                            }
+                            Ok(())
+                        })
+                    })
+                    .await;
+                both.unwrap();
+            }
+        }
+    });
+    let mut last = 0;
+    while last < 100 {
+        let counts: Result<Vec<u64>, StoreError> = store
+            .read(|tx| {
+                Box::pin(async move {
+                    let mut counts = Vec::new();
+                    for id in ids {
+                        counts.push(zones::get_any(tx, id).await?.unwrap().record_count);
+                    }
+                    Ok(counts)
+                })
+            })
+            .await;
+        let counts = counts.unwrap();
+        assert_eq!(counts[0], counts[1]);
+        assert!(counts[0] >= last);
+        last = counts[0];
+    }
+    writing.await.unwrap();
+}
+
+/// What was acknowledged before, during and after is there; whoever comes back later needs nothing but the store.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restart_under_load_heals_and_loses_nothing() {
+    let postgres = Postgres::start(&["fsync=on"]);
+    let store = migrated(&postgres.database().await, Connections::default()).await;
+    let stop = Arc::new(AtomicBool::new(false));
+    // Zones written, and attempts refused, by all writers together.
+    let counts = Arc::new((AtomicUsize::new(0), AtomicUsize::new(0)));
+    let more = async |count: &AtomicUsize, what: &str| {
+        let seen = count.load(Ordering::SeqCst);
+        until(what, || async { count.load(Ordering::SeqCst) >= seen + 20 }).await;
+    };
+    let writers: Vec<_> = (0..4)
+        .map(|writer| {
+            let (store, stop, counts) = (store.clone(), Arc::clone(&stop), Arc::clone(&counts));
+            tokio::spawn(async move {
+                let mut done = Vec::new();
+                for number in 0.. {
+                    if stop.load(Ordering::SeqCst) {
+                        break;
+                    }
+                    let zone = zone(&format!("z{number}.w{writer}.example."));
+                    match create(&store, &zone).await {
+                        Ok(()) => {
+                            counts.0.fetch_add(1, Ordering::SeqCst);
+                            done.push(zone);
+                        }
+                        Err(StoreError::Unavailable { .. } | StoreError::Unsettled { .. }) => {
+                            counts.1.fetch_add(1, Ordering::SeqCst);
+                            tokio::time::sleep(Duration::from_millis(5)).await;
+                        }
+                        Err(other) => panic!("{other}"),
+                    }
+                }
+                done
+            })
+        })
+        .collect();
+    let postgres = Arc::new(postgres);
+    for end in [Postgres::stop, Postgres::kill] {
+        let probe = zone("probe.example.");
+        until("it does not serve", || async { exists(&store, &probe).await.is_ok() }).await;
+        more(&counts.0, "nothing is written before").await;
+        let server = Arc::clone(&postgres);
+        tokio::task::spawn_blocking(move || end(&server)).await.unwrap();
+        more(&counts.1, "nobody notices").await;
+        let server = Arc::clone(&postgres);
+        tokio::task::spawn_blocking(move || server.start_again()).await.unwrap();
+        until("it does not heal", || async { exists(&store, &probe).await.is_ok() }).await;
+    }
+    more(&counts.0, "nothing is written after").await;
+    stop.store(true, Ordering::SeqCst);
+    for done in futures::future::try_join_all(writers).await.unwrap() {
+        assert!(!done.is_empty());
+        for zone in &done {
+            assert_eq!(exists(&store, zone).await, Ok(true), "{} is lost", zone.name);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_server_that_is_not_there_is_unavailable_until_it_is() {
+    let postgres = Postgres::start(&["fsync=off"]);
+    let url = postgres.database().await;
+    postgres.stop();
+    let store = open(&url).await;
+    let refused = store.migrate().await;
+    assert!(matches!(refused, Err(StoreError::Unavailable { .. })), "{refused:?}");
+    assert!(matches!(store.schema_version().await, Err(StoreError::Unavailable { .. })));
+    postgres.start_again();
+    store.migrate().await.unwrap();
+}
+
+#[tokio::test]
+async fn encryption_and_trust_are_as_the_url_says() {
+    let postgres = Postgres::shared();
+    let encrypted = async |host: &str, parameters: &str| -> Result<bool, StoreError> {
+        let url = format!("postgresql://ordain@{host}:{}/postgres?{parameters}", postgres.port());
+        let sql = "SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()";
+        let store = Store::open(&url).await?;
+        let mut rows = store.read(|tx| tx.query(sql.into(), Vec::new())).await?;
+        rows.remove(0).bool("ssl")
+    };
+    let authority = format!("sslrootcert={}", postgres.authority().display());
+    assert_eq!(encrypted("127.0.0.1", "sslmode=disable").await, Ok(false));
+    assert_eq!(encrypted("127.0.0.1", "").await, Ok(true));
+    assert_eq!(encrypted("127.0.0.1", "sslmode=require").await, Ok(true));
+    assert_eq!(encrypted("localhost", &format!("sslmode=verify-full&{authority}")).await, Ok(true));
+    let misnamed = encrypted("127.0.0.1", &format!("sslmode=verify-full&{authority}")).await;
+    assert!(matches!(misnamed, Err(StoreError::Unavailable { .. })), "{misnamed:?}");
+    let absent = encrypted("localhost", "sslmode=verify-full&sslrootcert=/nonexistent/ca.pem").await;
+    assert!(matches!(absent, Err(StoreError::Unavailable { .. })), "{absent:?}");
+}
+
+#[tokio::test]
+async fn a_wrong_password_is_told_without_repeating_it() {
+    let postgres = Postgres::shared();
+    let url = |password: &str| {
+        format!("postgresql://locked:{password}@127.0.0.1:{}/postgres?sslmode=disable", postgres.port())
+    };
+    assert_eq!(open(&url("se%3Acret")).await.schema_version().await, Ok(None));
+    let refused = open(&url("wr0ng")).await.schema_version().await.unwrap_err();
+    assert!(matches!(&refused, StoreError::Unavailable { reason } if reason.contains("28P01")), "{refused}");
+    assert!(!format!("{refused:?}").contains("wr0ng"));
+}
+
+/// As one who asks for a thing by its id.
+async fn glance(store: &Store, zone: &Zone) -> Result<bool, StoreError> {
+    let look = store.read(|tx| {
+        Box::pin(async {
+            tx.expect_one();
+            tx.expect_few();
+            zones::get_any(tx, zone.id).await
+        })
+    });
+    Ok(look.await?.is_some_and(|found| found.id == zone.id))
+}
+
+#[tokio::test]
+async fn who_reads_a_few_rows_shares_connections_which_outlive_a_restart() {
+    let postgres = Postgres::start(&["fsync=off"]);
+    let url = postgres.database().await;
+    let store = migrated(&url, Connections { pool: 8, ..Connections::default() }).await;
+    let zones: Vec<Zone> = (0..50).map(|n| zone(&format!("z{n}.example."))).collect();
+    for one in &zones {
+        create(&store, one).await.unwrap();
+    }
+    let client = postgres.client(url.rsplit('/').next().unwrap().split('?').next().unwrap()).await;
+    let others =
+        "SELECT pid FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()";
+    let connections = async || -> BTreeSet<i32> {
+        client.query(others, &[]).await.unwrap().iter().map(|row| row.get(0)).collect()
+    };
+    let before = connections().await;
+    let all = || futures::future::join_all(zones.iter().map(|zone| glance(&store, zone)));
+    assert!(
+        all().await.into_iter().all(|found| found == Ok(true)),
+        "each gets the answer to his own question"
+    );
+    assert_eq!(connections().await.difference(&before).count(), 1);
+
+    postgres.stop();
+    let gone = all().await;
+    let is_told = |found: &Result<bool, StoreError>| matches!(found, Err(StoreError::Unavailable { .. }));
+    assert!(gone.iter().all(is_told), "{gone:?}");
+    postgres.start_again();
+    until("reads go on", async || glance(&store, &zones[0]).await == Ok(true)).await;
+    assert_eq!(all().await, vec![Ok(true); zones.len()]);
+}
+
+#[tokio::test]
+async fn a_writer_that_goes_by_keys_changes_how_its_own_statements_are_planned_and_no_others() {
+    let postgres = Postgres::shared();
+    let store = migrated(&postgres.database().await, Connections { pool: 1, ..Connections::default() }).await;
+    for (by_keys, planning) in [(true, "force_generic_plan off"), (false, "auto on")] {
+        let sql = "SELECT current_setting('plan_cache_mode') || ' ' || current_setting('enable_seqscan') AS planning";
+        let rows = store.transact(|tx| {
+            if by_keys {
+                tx.expect_few();
+            }
+            tx.query(sql.into(), Vec::new())
+        });
+        assert_eq!(rows.await.unwrap()[0].text("planning").unwrap(), planning);
+    }
+}

@@ -1,0 +1,6 @@
+//! Checks of the repository itself: import layers, file sizes, dependencies, and the tests that the docs name.
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
+
+mod dependencies;
+mod layers;
+mod validation_table;

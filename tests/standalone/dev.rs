@@ -1,0 +1,177 @@
+//! `ordain dev` as a process: an HTTP call becomes a DNS answer, soon, and survives a crash.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use crate::support::dns::answer;
+use crate::support::server::Server;
+use hickory_proto::op::ResponseCode;
+use hickory_proto::rr::RecordType;
+use serde_json::json;
+use tokio::time::Instant;
+
+const ZONES: usize = 50;
+
+fn new_zone(name: &str) -> serde_json::Value {
+    json!({"name": name, "email": "admin@example.org"})
+}
+
+/// Creates a zone; its path.
+fn create(server: &Server, name: &str) -> String {
+    let zone = server.expect(202, "POST", "/v2/zones", Some(&new_zone(name)));
+    format!("/v2/zones/{}", zone["id"].as_str().unwrap())
+}
+
+#[tokio::test]
+async fn what_is_posted_is_answered_over_udp_and_tcp() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = Server::dev(folder.path());
+    let zone = create(&server, "example.org.");
+    let records =
+        json!({"name": "www.example.org.", "type": "A", "records": ["192.0.2.1", "192.0.2.2"], "ttl": 60});
+    let recordset = server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&records));
+    server.until_status(&zone, "ACTIVE");
+    let recordset = format!("{zone}/recordsets/{}", recordset["id"].as_str().unwrap());
+    server.until_status(&recordset, "ACTIVE");
+    for tcp in [false, true] {
+        let found = answer(&server.dns(), "www.example.org.", RecordType::A, tcp).await;
+        assert_eq!(found, Ok(vec![String::from("192.0.2.1"), String::from("192.0.2.2")]));
+        assert_eq!(
+            answer(&server.dns(), "absent.example.org.", RecordType::A, tcp).await,
+            Err(ResponseCode::NXDomain)
+        );
+        assert_eq!(
+            answer(&server.dns(), "example.net.", RecordType::A, tcp).await,
+            Err(ResponseCode::Refused)
+        );
+    }
+
+    server.expect(202, "DELETE", &zone, None);
+    server.until(&zone, |status, _| status == 404);
+    assert_eq!(
+        answer(&server.dns(), "www.example.org.", RecordType::A, false).await,
+        Err(ResponseCode::Refused)
+    );
+}
+
+/// Measures real time, so nextest runs no other test beside it.
+mod latency {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_answer_comes_within_a_tenth_of_a_second() {
+        let folder = tempfile::tempdir().unwrap();
+        let server = Server::dev(folder.path());
+        let mut times = Vec::new();
+        for number in 0..ZONES {
+            let name = format!("zone{number}.example.");
+            let posted = Instant::now();
+            create(&server, &name);
+            while answer(&server.dns(), &name, RecordType::SOA, false).await.is_err() {
+                assert!(
+                    posted.elapsed() < crate::support::server::LIMIT,
+                    "{name} is never answered\n{}",
+                    server.log()
+                );
+            }
+            times.push(posted.elapsed());
+        }
+        times.sort();
+        let median = times[times.len() / 2];
+        println!("POST to answer: median {median:?}, worst {:?}", times[times.len() - 1]);
+        assert!(median < Duration::from_millis(100), "median {median:?}");
+    }
+}
+
+#[tokio::test]
+async fn what_was_acknowledged_survives_a_crash() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut server = Server::dev(folder.path());
+    let zone = create(&server, "kept.example.");
+    let paths: Vec<String> = (0..20)
+        .map(|number| {
+            let name = format!("host{number}.kept.example.");
+            let records = json!({"name": name, "type": "A", "records": [format!("192.0.2.{number}")]});
+            server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&records));
+            name
+        })
+        .collect();
+    // At once: the last changes are not published yet.
+    server.kill();
+    server.start_again();
+    for (number, name) in paths.iter().enumerate() {
+        let started = Instant::now();
+        let wanted = Ok(vec![format!("192.0.2.{number}")]);
+        while answer(&server.dns(), name, RecordType::A, false).await != wanted {
+            assert!(started.elapsed() < crate::support::server::LIMIT, "{name} is lost\n{}", server.log());
+        }
+    }
+    server.until_status(&zone, "ACTIVE");
+}
+
+/// A server whose disk fails once there is a file with that name and `-reader` or `-writer` after it.
+fn on_failing_disk(folder: &Path) -> (Server, PathBuf) {
+    let (library, disk) = (folder.join("failing_disk.so"), folder.join("fails"));
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/failing_disk.c");
+    let made = Command::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(source).status();
+    assert!(made.unwrap().success());
+    let mut server = Server::dev(folder);
+    server.kill();
+    server.set("LD_PRELOAD", library.to_string_lossy().into_owned());
+    server.set("FAILING_DISK", disk.to_string_lossy().into_owned());
+    server.start_again();
+    (server, disk)
+}
+
+/// Nothing that is written counts as done any more, until the program is started again; what did before is there then.
+fn expect_refusals(server: &mut Server, kept: &str) {
+    let is_refused = |server: &Server, method: &str, path: &str, body: Option<&serde_json::Value>| {
+        let (status, answer) = server.request(method, path, body);
+        assert_eq!(status, 503, "{method} {path}: {answer}\n{}", server.log());
+    };
+    for number in 0..3 {
+        is_refused(server, "POST", "/v2/zones", Some(&new_zone(&format!("lost{number}.example."))));
+        is_refused(server, "PATCH", kept, Some(&json!({"ttl": 600 + number})));
+    }
+    is_refused(server, "DELETE", kept, None);
+    let asked = Instant::now();
+    while server.request("GET", "/healthcheck", None).0 != 503 {
+        assert!(asked.elapsed() < crate::support::server::LIMIT, "its health is fine\n{}", server.log());
+    }
+    server.kill();
+    server.start_again();
+    create(server, "later.example.");
+}
+
+#[test]
+fn after_a_failure_of_the_disk_nothing_is_acknowledged() {
+    let folder = tempfile::tempdir().unwrap();
+    let (mut server, disk) = on_failing_disk(folder.path());
+    let kept = create(&server, "kept.example.");
+    server.until_status(&kept, "ACTIVE");
+    let order = disk.with_file_name("fails-reader");
+    std::fs::write(&order, "").unwrap();
+    let (status, answer) = server.request("POST", "/v2/zones", Some(&new_zone("lost.example.")));
+    assert_eq!((status, order.exists()), (503, false), "{answer}");
+    expect_refusals(&mut server, &kept);
+}
+
+#[test]
+fn a_failure_that_only_sqlite_is_told_of_counts_too() {
+    let folder = tempfile::tempdir().unwrap();
+    let (mut server, disk) = on_failing_disk(folder.path());
+    let kept = create(&server, "kept.example.");
+    let order = disk.with_file_name("fails-writer");
+    std::fs::write(&order, "").unwrap();
+    // It syncs its log before it brings that into the database file. No quota ends changes of the zone itself.
+    for number in 0.. {
+        assert!(number < 2000, "the log is never brought there");
+        let (status, answer) = server.request("PATCH", &kept, Some(&json!({"ttl": 1000 + number})));
+        if !order.exists() {
+            break;
+        }
+        assert_eq!(status, 202, "{answer}");
+    }
+    expect_refusals(&mut server, &kept);
+}

@@ -1,0 +1,213 @@
+//! Rules that ask a server of the operator's (`http:` checks), with the real program.
+
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::path::Path;
+use std::process::Command;
+use std::sync::{Arc, Mutex};
+use std::thread;
+
+use crate::support::keystone::send;
+use crate::support::server::Server;
+use serde_json::{Value, json};
+
+/// A policy server: says yes to whatever has `/yes` in its path, no to `/no`, and fails otherwise. It ends with the test program.
+struct Judge {
+    at: SocketAddr,
+    /// Path, kind and body of each question.
+    asked: Arc<Mutex<Vec<[String; 3]>>>,
+}
+
+impl Judge {
+    fn start() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let judge = Self { at: listener.local_addr().unwrap(), asked: Arc::default() };
+        let asked = Arc::clone(&judge.asked);
+        thread::spawn(move || {
+            for stream in listener.incoming().flatten() {
+                let asked = Arc::clone(&asked);
+                thread::spawn(move || while answer(&stream, &asked).is_some() {});
+            }
+        });
+        judge
+    }
+
+    fn asked(&self) -> Vec<[String; 3]> {
+        std::mem::take(&mut self.asked.lock().unwrap())
+    }
+}
+
+fn answer(mut stream: &TcpStream, asked: &Mutex<Vec<[String; 3]>>) -> Option<()> {
+    let mut reader = BufReader::new(stream);
+    let mut line = String::new();
+    reader.read_line(&mut line).ok()?;
+    let path = line.split(' ').nth(1)?.to_owned();
+    let (mut length, mut kind) = (0, String::new());
+    loop {
+        line.clear();
+        reader.read_line(&mut line).ok()?;
+        let Some((name, value)) = line.trim().split_once(": ") else { break };
+        match name.to_ascii_lowercase().as_str() {
+            "content-length" => length = value.parse().ok()?,
+            "content-type" => value.clone_into(&mut kind),
+            _ => {}
+        }
+    }
+    let mut body = vec![0; length];
+    reader.read_exact(&mut body).ok()?;
+    let (status, says) = match (path.contains("/yes"), path.contains("/no")) {
+        (true, _) => ("200 OK", "\"True\""),
+        (_, true) => ("200 OK", "False"),
+        _ => ("500 Broken", "True"),
+    };
+    asked.lock().unwrap().push([path, kind, String::from_utf8(body).ok()?]);
+    write!(stream, "HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n{says}", says.len()).ok()
+}
+
+fn serve(folder: &Path, rules: &str, settings: &str) -> Server {
+    let policy = folder.join("policy.yaml");
+    std::fs::write(&policy, rules).unwrap();
+    Server::serve_natively(folder, &format!("policy.file = \"{}\"\n{settings}", policy.display()))
+}
+
+fn create(server: &Server, name: &str, project: &str, more: &[(&str, &str)]) -> (u16, Value) {
+    let new = json!({"name": name, "email": "a@example.org", "ttl": 300});
+    let headers = [&[("X-Roles", "member,reader"), ("X-Auth-Project-ID", project)], more].concat();
+    let answer = send(server.api(), "POST", "/v2/zones", &headers, Some(&new));
+    (answer.status, answer.json())
+}
+
+#[test]
+fn a_server_decides() {
+    let folder = tempfile::tempdir().unwrap();
+    let judge = Judge::start();
+    let at = judge.at;
+    let rules = format!(
+        "create_zone: 'http://{at}/%(project_id)s'\n\
+         update_zone: 'role:member and not http://{at}/no/%(zone_name)s and http://{at}/yes'\n\
+         delete_zone: 'role:member or http://{at}/broken'\n\
+         all_tenants: 'http://{at}/yes'\n"
+    );
+    let server = serve(folder.path(), &rules, "");
+
+    let (status, zone) = create(&server, "a.example.", "yes-1", &[]);
+    assert_eq!((status, &zone["project_id"]), (202, &json!("yes-1")), "{zone}");
+    let asked = judge.asked();
+    let [path, kind, body] = &asked[0];
+    assert_eq!(
+        (asked.len(), path.as_str(), kind.as_str()),
+        (1, "/yes-1", "application/x-www-form-urlencoded")
+    );
+    let fields: Vec<_> = body.split('&').map(|field| field.split_once('=').unwrap().0).collect();
+    assert_eq!(fields, ["rule", "target", "credentials"]);
+    assert!(body.starts_with("rule=%22create_zone%22&") && body.contains("%22member%22"), "{body}");
+
+    let (status, refusal) = create(&server, "b.example.", "no-2", &[]);
+    assert_eq!((status, &refusal["type"]), (403, &json!("forbidden")), "{refusal}");
+    // A server that fails says nothing, so nobody is let in, nor told that he may not.
+    let (status, trouble) = create(&server, "c.example.", "other", &[]);
+    assert_eq!((status, &trouble["type"]), (503, &json!("policy_unavailable")), "{trouble}");
+
+    // In a transaction, with two questions, of which one is answered with no.
+    judge.asked();
+    let path = format!("/v2/zones/{}", zone["id"].as_str().unwrap());
+    let member = [("X-Roles", "member,reader"), ("X-Auth-Project-ID", "yes-1")];
+    let patched = send(server.api(), "PATCH", &path, &member, Some(&json!({"ttl": 600})));
+    assert_eq!((patched.status, &patched.json()["ttl"]), (202, &json!(600)), "{}", patched.body);
+    let paths: Vec<_> = judge.asked().into_iter().map(|[path, ..]| path).collect();
+    assert_eq!(paths, ["/no/a.example.", "/yes"]);
+    // What is sure without it is not asked.
+    assert_eq!(send(server.api(), "DELETE", &path, &member, None).status, 202);
+    assert!(judge.asked().is_empty());
+    // The API asks, too.
+    let all = [&member[..], &[("X-Auth-All-Projects", "true")]].concat();
+    assert_eq!(send(server.api(), "GET", "/v2/zones", &all, None).status, 200);
+    assert_eq!(judge.asked().len(), 1);
+
+    let config = folder.path().join("ordain.toml").display().to_string();
+    let check = |project: &str| {
+        let arguments = ["policy", "check", "create_zone", "--project", project, "--config", &config];
+        let output = Command::new(env!("CARGO_BIN_EXE_ordain")).args(arguments).output().unwrap();
+        (output.status.code(), String::from_utf8(output.stdout).unwrap())
+    };
+    assert_eq!(check("yes"), (Some(0), String::from("allowed\n")));
+    assert_eq!(check("no"), (Some(1), String::from("forbidden\n")));
+    assert_eq!(check("other"), (Some(1), String::new()));
+}
+
+#[test]
+fn questions_may_be_json() {
+    let folder = tempfile::tempdir().unwrap();
+    let judge = Judge::start();
+    let rules = format!("create_zone: 'http://{}/yes'\n", judge.at);
+    let server = serve(folder.path(), &rules, "policy.remote_content_type = \"application/json\"\n");
+    assert_eq!(create(&server, "a.example.", "p1", &[]).0, 202);
+    let [_, kind, body] = &judge.asked()[0];
+    let body: Value = serde_json::from_str(body).unwrap();
+    assert_eq!((kind.as_str(), &body["rule"]), ("application/json", &json!("create_zone")));
+    assert_eq!(
+        (&body["target"]["project_id"], &body["credentials"]["project_id"]),
+        (&json!("p1"), &json!("p1"))
+    );
+    assert_eq!(body["credentials"]["roles"], json!(["member", "reader"]));
+}
+
+#[test]
+fn each_change_of_a_changeset_is_asked_about() {
+    let folder = tempfile::tempdir().unwrap();
+    let judge = Judge::start();
+    let rules = format!(
+        "create_recordset: 'http://{0}/yes'\nupdate_recordset: 'http://{0}/yes/%(recordset_id)s'\n\
+         delete_recordset: 'http://{0}/no/%(recordset_id)s'\n",
+        judge.at
+    );
+    let server = serve(folder.path(), &rules, "");
+    let (_, zone) = create(&server, "a.example.", "p1", &[]);
+    let path = format!("/v2/zones/{}/changesets", zone["id"].as_str().unwrap());
+    let apply = |op: &str, what: &Value| {
+        let change = |host: usize| {
+            let mut change = what.clone();
+            change["op"] = json!(op);
+            change["name"] = json!(format!("h{host}.a.example."));
+            change["type"] = json!("A");
+            change
+        };
+        let changes: Vec<_> = (1..=20).map(change).collect();
+        let member = [("X-Roles", "member,reader"), ("X-Auth-Project-ID", "p1")];
+        send(server.api(), "POST", &path, &member, Some(&json!({ "changes": changes })))
+    };
+    let made = apply("create", &json!({"records": ["192.0.2.1"]}));
+    assert_eq!(made.status, 202, "{}", made.body);
+    judge.asked();
+    let changed = apply("replace", &json!({"records": ["192.0.2.2"]}));
+    assert_eq!((changed.status, judge.asked().len()), (202, 20), "{}", changed.body);
+    let refused = apply("delete", &json!({}));
+    assert_eq!((refused.status, judge.asked().len()), (403, 20), "{}", refused.body);
+}
+
+#[test]
+fn a_rule_is_told_the_same_of_a_recordset_whoever_reads_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let judge = Judge::start();
+    let fields = "%(project_id)s/%(zone_id)s/%(zone_name)s/%(zone_type)s/%(recordset_name)s/%(zone_shared)s";
+    let server = serve(folder.path(), &format!("get_recordset: 'http://{}/yes/{fields}'\n", judge.at), "");
+    let (_, zone) = create(&server, "a.example.", "owner", &[]);
+    let id = zone["id"].as_str().unwrap();
+    let ask = |project: &str, method: &str, path: &str, body: Option<&Value>| {
+        let member = [("X-Roles", "member,reader"), ("X-Auth-Project-ID", project)];
+        send(server.api(), method, &format!("/v2/zones/{id}/{path}"), &member, body)
+    };
+    assert_eq!(ask("owner", "POST", "shares", Some(&json!({"target_project_id": "guest"}))).status, 201);
+    let new = json!({"name": "www.a.example.", "type": "A", "records": ["192.0.2.1"]});
+    let set = ask("guest", "POST", "recordsets", Some(&new)).json();
+    let path = format!("recordsets/{}", set["id"].as_str().unwrap());
+    for (project, shared) in [("owner", "False"), ("guest", "True")] {
+        assert_eq!(ask(project, "GET", &path, None).status, 200);
+        assert_eq!(
+            judge.asked()[0][0],
+            format!("/yes/owner/{id}/a.example./PRIMARY/www.a.example./{shared}")
+        );
+    }
+    assert_eq!(ask("stranger", "GET", &path, None).json()["type"], "zone_not_found");
+    assert!(judge.asked().is_empty());
+}
