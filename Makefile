@@ -1,12 +1,12 @@
-# verify only looks, fix edits. Everything that needs name servers or an OpenStack client: scripts/test.
+# verify runs the gate, full adds the slow suites, fix edits the source.
 
-.PHONY: verify fix
+.PHONY: verify full fix
 
 verify:
-	cargo fmt --all --check
-	cargo clippy --workspace --all-targets --locked -- -D warnings
-	cargo test --workspace --locked
-	RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --locked
+	scripts/test
+
+full:
+	scripts/test --full
 
 fix:
 	cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged

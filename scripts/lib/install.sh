@@ -20,6 +20,8 @@ tests() {
     need ip iproute2
     need faketime faketime
     need mount mount
+    need pgrep procps
+    need git git
     # Debian keeps the servers of PostgreSQL off the PATH.
     compgen -G "/usr/lib/postgresql/*/bin/initdb" >/dev/null || missing+=(postgresql)
     # The module that makes virtual environments is a package of its own, and half of it is there without that package.
@@ -40,6 +42,7 @@ for program in "$@"; do
                 compgen -G "/usr/lib/*/pdns/libg${backend}backend.so" >/dev/null || missing+=("pdns-backend-$backend")
             done
             ;;
+        shellcheck) need shellcheck shellcheck ;;
         etcd) need etcd etcd-server ;;
         zookeeper)
             need java default-jre-headless
