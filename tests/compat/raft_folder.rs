@@ -1,0 +1,95 @@
+//! The release's Raft folder (a snapshot plus log entries, left by SIGKILL) and its cluster backup can be read.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use coordinator::cluster::{
+    Call, Folder, Link, LinkError, Node, Operated, Operation, Peer, Response, Status, Timing,
+};
+use coordinator::{Coordinator as _, LockName, Terms, Token};
+use serde_json::{Value, json};
+
+use crate::fixture::{self, LIMIT, differences, eventually};
+
+/// The fixture's node is the only member, and the address it has stored is not ours to contact.
+#[derive(Debug)]
+struct NoNetwork;
+
+#[async_trait]
+impl Link for NoNetwork {
+    async fn call(&self, peer: &Peer, _: Call, _: Duration) -> Result<Response, LinkError> {
+        Err(LinkError::Gone { peer: peer.clone() })
+    }
+}
+
+/// `cluster status` of the release, just before it was killed.
+pub(crate) fn recorded() -> Value {
+    fixture::json_lines("raft.jsonl").remove(0)
+}
+
+/// Opens a copy of the fixture's folder, and waits until the node leads and has applied its log.
+pub(crate) async fn open(folder: &Path) -> (Arc<Node>, Status) {
+    let me: Peer = serde_json::from_value(recorded()["peer"].take()).unwrap();
+    let disk = Arc::new(Folder::open(folder.join("coordinator")).unwrap());
+    let node = Node::open(disk, me, Arc::new(NoNetwork), Timing::default()).await.unwrap();
+    eventually(async || {
+        let status = node.status();
+        let ready = status.leader.is_some() && status.applied == status.last_log;
+        if ready { Ok(()) } else { Err(format!("{status:?}")) }
+    })
+    .await;
+    let status = node.status();
+    (node, status)
+}
+
+async fn next_token(node: &Arc<Node>, lock: &'static str) -> Token {
+    let lease = node.coordinator().acquire(&LockName::literal(lock), Terms::waiting(LIMIT)).await;
+    lease.unwrap().token()
+}
+
+/// No token that the release issued is greater.
+fn token_ceiling() -> Token {
+    let recorded = recorded();
+    let incarnation = serde_json::from_value(recorded["incarnation"].clone()).unwrap();
+    Token::new(incarnation, serde_json::from_value(recorded["index"].clone()).unwrap())
+}
+
+#[tokio::test]
+async fn raft_folder_opens_with_its_members_sessions_and_shards() {
+    let (folder, recorded) = (fixture::unpack("raft.tar.gz"), recorded());
+    let snapshot = recorded["snapshot"].as_u64().unwrap();
+    assert!(snapshot < recorded["last_log"].as_u64().unwrap(), "the fixture has entries after its snapshot");
+
+    let (node, status) = open(folder.path()).await;
+    let current = json!(status);
+    for field in ["node", "cluster", "snapshot", "incarnation", "sessions", "locks", "groups"] {
+        assert_eq!(differences(field, &recorded[field], &current[field]), [""; 0]);
+    }
+    assert_eq!(status.members.len(), 1);
+    for field in ["node", "peer", "voter"] {
+        assert_eq!(current["members"][0][field], recorded["members"][0][field]);
+    }
+    for field in ["term", "last_log", "index"] {
+        assert!(current[field].as_u64().unwrap() >= recorded[field].as_u64().unwrap(), "{field}: {current}");
+    }
+    assert!(next_token(&node, "after").await > token_ceiling());
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn cluster_backup_can_be_restored() {
+    let folder = fixture::unpack("raft.tar.gz");
+    let backup = std::fs::read(folder.path().join("backup")).unwrap();
+    let disk = Arc::new(Folder::open(folder.path().join("empty")).unwrap());
+    let me = Peer { name: "new".to_owned(), address: "new.invalid:9005".to_owned() };
+    let node = Node::open(disk, me, Arc::new(NoNetwork), Timing::default()).await.unwrap();
+    node.operate(Operation::Init { peers: Vec::new() }).await.unwrap();
+    assert!(next_token(&node, "before").await < token_ceiling());
+
+    let restored = node.operate(Operation::Restore { backup, floor: None }).await;
+    assert!(matches!(restored, Ok(Operated::Restored(_))), "{restored:?}");
+    assert!(next_token(&node, "after").await > token_ceiling());
+    node.stop().await;
+}
