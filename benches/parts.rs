@@ -1,7 +1,7 @@
-//! What calls between services cost: `cargo bench --profile ci --bench parts`. What is named after `--` is run alone.
+//! Cost of calls between services: `cargo bench --profile ci --bench parts`. Names after `--` select benchmarks.
 //!
-//! Each figure is for so many callers at a time, all on the shared runtime, as services are. The same ping-pong over a bare channel
-//! and to a bare actix actor is the least that can be expected; the wire codec is what a broker adds in this process.
+//! Callers run concurrently on the shared runtime, as services do. A round trip over a bare channel and one to a bare
+//! actix actor are the baselines. The wire codec variant shows the in-process overhead of using a broker.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,17 +17,17 @@ use ordain::transport::{
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 
-/// Callers at a time.
+/// Numbers of concurrent callers.
 const CALLERS: [usize; 3] = [1, 16, 256];
-/// Calls of a sample, by all callers together.
+/// Total calls per sample, across all callers.
 const CALLS: usize = 8192;
-const ROOM: usize = 1024;
+const QUEUE_CAPACITY: usize = 1024;
 
 fn main() {
     divan::main();
 }
 
-/// Gives back what it is given.
+/// A service that echoes its requests.
 #[derive(Debug, Clone, Copy)]
 pub struct Echoing;
 
@@ -39,7 +39,7 @@ ordain::rpcs! { Echoing;
     "echo" Echo => Echo, repeatable;
 }
 
-/// About as much as a recordset.
+/// A message about the size of a recordset.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Echo {
     name: String,
@@ -64,7 +64,7 @@ impl Handle<Echo> for State {
     }
 }
 
-/// The same as nothing but an actor.
+/// The echo service as a plain actix actor.
 #[derive(Debug)]
 struct Bare;
 
@@ -72,7 +72,7 @@ impl Actor for Bare {
     type Context = Context<Self>;
 
     fn started(&mut self, ctx: &mut Self::Context) {
-        ctx.set_mailbox_capacity(ROOM);
+        ctx.set_mailbox_capacity(QUEUE_CAPACITY);
     }
 }
 
@@ -91,13 +91,13 @@ impl Handler<Asked> for Bare {
 fn system() -> SystemRunner {
     actix_rt::System::with_tokio_rt(|| {
         tokio::runtime::Runtime::new().unwrap_or_else(|error| {
-            eprintln!("no runtime: {error}");
+            eprintln!("failed to start the runtime: {error}");
             std::process::exit(1)
         })
     })
 }
 
-/// Lets so many tasks call over and over until there were [`CALLS`].
+/// Splits [`CALLS`] calls among `callers` concurrent tasks.
 fn measure<F, P>(bencher: Bencher<'_, '_>, system: &SystemRunner, callers: usize, ping: P)
 where
     F: Future<Output = ()> + Send,
@@ -123,10 +123,10 @@ where
 #[divan::bench(args = CALLERS, sample_size = 1)]
 fn bare_channel(bencher: Bencher<'_, '_>, callers: usize) {
     let system = system();
-    let (to, mut inbox) = mpsc::channel::<(Echo, oneshot::Sender<Echo>)>(ROOM);
+    let (to, mut inbox) = mpsc::channel::<(Echo, oneshot::Sender<Echo>)>(QUEUE_CAPACITY);
     let serving = async move {
         while let Some((message, reply)) = inbox.recv().await {
-            // A caller that went away wants no answer.
+            // The caller may have dropped its receiver.
             drop(reply.send(message));
         }
     };
@@ -164,7 +164,7 @@ fn call_through_codec(bencher: Bencher<'_, '_>, callers: usize) {
 fn transport(bencher: Bencher<'_, '_>, callers: usize, transport: &InProcess) {
     let system = system();
     let serving = system.block_on(async {
-        let queue = QueueLimits { capacity: ROOM, patience: Duration::from_secs(2) };
+        let queue = QueueLimits { capacity: QUEUE_CAPACITY, patience: Duration::from_secs(2) };
         let config = HostConfig { queue, ..HostConfig::default() };
         let place = Place::current().map_err(|error| Fault::internal("no_system", error.to_string()))?;
         let inbox = Host::start(Arc::new(State), routes(), config, &place);

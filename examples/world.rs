@@ -1,17 +1,19 @@
-//! A whole DNS service inside a test: copy this into your own repository and go on from here.
+//! Runs a complete DNS service inside a test. Copy this file into your repository as a starting point.
 //!
 //! `cargo run --example world` runs it as a program, `cargo test --example world` as tests. In your `Cargo.toml`:
-//! `[dev-dependencies] ordain = { version = "…", features = ["testing"] }`. With the URL of a RabbitMQ the first test runs over
-//! that: `cargo run --example world -- amqp://guest:guest@127.0.0.1:5672/%2f`.
+//! `[dev-dependencies] ordain = { version = "…", features = ["testing"] }`.
+//!
+//! To run the first test over RabbitMQ, pass its URL: `cargo run --example world --
+//! amqp://guest:guest@127.0.0.1:5672/%2f`.
 
-#![allow(clippy::indexing_slicing, reason = "JSON answers null where nothing is")]
+#![allow(clippy::indexing_slicing, reason = "indexing JSON returns null for missing keys")]
 
 use std::time::Duration;
 
 use ordain::testing::{Failure, Manner, Spec, Wire, World, run};
 use serde_json::json;
 
-/// Your code under test: something that keeps a name pointing at an address, by the REST API.
+/// Your code under test. This example creates or updates an A record through the REST API.
 async fn publish_address(world: &World, zone: &str, name: &str, address: &str) -> Result<(), Failure> {
     let (_, found) = world
         .api()
@@ -23,8 +25,8 @@ async fn publish_address(world: &World, zone: &str, name: &str, address: &str) -
     }
 }
 
-/// The address moves; both name servers show where to.
-async fn the_name_follows_the_address(wire: &Wire) -> Result<(), Failure> {
+/// An address update propagates to both name servers.
+async fn address_update_propagates(wire: &Wire) -> Result<(), Failure> {
     let world = World::start(Spec::all_in_one().nameservers(2).over(wire)).await?;
     let zone = world.api().create_zone("example.org.").await?;
     publish_address(&world, &zone.id, "www.example.org.", "192.0.2.1").await?;
@@ -33,13 +35,13 @@ async fn the_name_follows_the_address(wire: &Wire) -> Result<(), Failure> {
     assert_eq!(
         world.resolve("www.example.org.", hickory_proto::rr::RecordType::A).await?,
         ["192.0.2.2"],
-        "our own name server, where the others transfer from"
+        "the built-in name server, which the others transfer from, has the new address"
     );
     Ok(())
 }
 
-/// One name server is away for half an hour: users see ERROR meanwhile, and nobody has to do anything afterwards.
-async fn an_outage_is_seen_and_mends_itself() -> Result<(), Failure> {
+/// One name server is down for 30 minutes. The zone goes to ERROR, then recovers without intervention.
+async fn zone_recovers_after_outage() -> Result<(), Failure> {
     let world = World::start(Spec::all_in_one().nameservers(2)).await?;
     let zone = world.api().create_zone("example.org.").await?;
     world.zone_becomes(&zone.id, "ACTIVE").await?;
@@ -58,9 +60,9 @@ fn main() -> Result<(), Failure> {
         Some(broker) => broker.parse()?,
         None => Wire::default(),
     };
-    wire.run(the_name_follows_the_address(&wire))?;
-    // Half an hour has to pass in this one, so it needs the paused clock.
-    run(an_outage_is_seen_and_mends_itself());
+    wire.run(address_update_propagates(&wire))?;
+    // This scenario advances time by 30 minutes, so it needs the paused clock.
+    run(zone_recovers_after_outage());
     println!("an outage of half an hour, in no time at all");
     Ok(())
 }
@@ -70,14 +72,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn follows() {
+    fn propagates() {
         for wire in [Wire::Typed, Wire::Codec] {
-            wire.run(the_name_follows_the_address(&wire)).unwrap();
+            wire.run(address_update_propagates(&wire)).unwrap();
         }
     }
 
     #[test]
-    fn mends() {
-        run(an_outage_is_seen_and_mends_itself());
+    fn recovers() {
+        run(zone_recovers_after_outage());
     }
 }

@@ -1,4 +1,4 @@
-//! The same requests in the words of two APIs: ours and that of PowerDNS.
+//! Equivalent workloads for Ordain's API and the PowerDNS API.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -12,13 +12,13 @@ use crate::support::server::LIMIT;
 
 const SPAN: Duration = Duration::from_secs(3);
 const CLIENTS: usize = 16;
-/// Recordsets of the zone of which pages are read, the SOA and NS sets not counted.
+/// Recordsets in the zone used for pagination, excluding SOA and NS.
 const MANY: usize = 10_000;
 const PAGE: usize = 100;
-/// So many changes go into a request to PowerDNS.
-const SOME: usize = 1000;
+/// Recordsets per PATCH request when filling a PowerDNS zone.
+const PATCH_BATCH_SIZE: usize = 1000;
 
-/// What [`Api::measure`] measures, with [`CLIENTS`] at a time.
+/// The workloads of [`Api::measure`], each run with [`CLIENTS`] concurrent clients.
 pub(crate) const ROWS: [&str; 7] = [
     "creations of recordsets in one zone",
     "creations of recordsets in 16 zones",
@@ -29,40 +29,39 @@ pub(crate) const ROWS: [&str; 7] = [
     "GETs of a page of 100 of 10 000 recordsets (PowerDNS: of the zone)",
 ];
 
-/// So many of them, the first ones, write.
-const WRITING: usize = 3;
+/// Number of write workloads, which come first in [`ROWS`].
+const WRITE_ROWS: usize = 3;
 
-/// Whose requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Api {
     Ours,
     PowerDns,
 }
 
-/// A zone that was made.
 #[derive(Debug, Clone)]
 struct Zone {
     path: String,
     name: String,
 }
 
-/// A server that is measured.
+/// A server under test.
 #[derive(Debug)]
 struct Side {
     server: SocketAddr,
-    /// One for each client.
+    /// One zone per client.
     zones: Vec<Zone>,
-    /// What each of the rows that read asks for.
+    /// Request paths for each read workload.
     readings: Vec<Vec<String>>,
 }
 
 impl Api {
-    /// Does what each of [`ROWS`] says for a while; every answer is checked.
+    /// Runs each workload in [`ROWS`] for [`SPAN`] and checks every response.
     pub(crate) async fn measure(self, server: SocketAddr) -> Vec<Load> {
         self.by_turns(&[server], 1, SPAN).await.concat().concat()
     }
 
-    /// The same for each row in so many rounds, in which one server follows the other; by row, round and server.
+    /// Runs each workload in `rounds` rounds that alternate between the servers. Results are indexed by row, round and
+    /// server.
     pub(crate) async fn by_turns(
         self,
         servers: &[SocketAddr],
@@ -79,7 +78,7 @@ impl Api {
         }
         let mut rows = Vec::new();
         for row in 0..ROWS.len() {
-            for side in sides.iter_mut().filter(|_| row == WRITING) {
+            for side in sides.iter_mut().filter(|_| row == WRITE_ROWS) {
                 let mut client = self.client(side.server).await;
                 let filled = self.filled(&mut client, "filled.example.".to_owned()).await;
                 side.readings = self.readings(&mut client, &side.zones[1], &filled).await;
@@ -95,7 +94,7 @@ impl Api {
         rows
     }
 
-    /// One round of one of [`ROWS`].
+    /// Runs one round of one workload.
     async fn load(self, side: &Side, row: usize, round: usize, span: Duration) -> Load {
         let clients = futures::future::join_all((0..CLIENTS).map(|_| self.client(side.server))).await;
         let load = repeat_with(clients, span, |mut client, number, turn| async move {
@@ -109,7 +108,7 @@ impl Api {
                     self.create_zone(&mut client, format!("new{round}-{number}-{turn}.many.example.")).await;
                 }
                 _ => {
-                    let paths = &side.readings[row - WRITING];
+                    let paths = &side.readings[row - WRITE_ROWS];
                     client.expect(200, "GET", &paths[(number + turn) % paths.len()], "").await;
                 }
             }
@@ -142,12 +141,12 @@ impl Api {
         }
     }
 
-    /// A zone with [`MANY`] recordsets.
+    /// Creates a zone with [`MANY`] recordsets.
     async fn filled(self, client: &mut Client, name: String) -> Zone {
         let hosts: Vec<_> = (0..MANY).map(|number| format!("host-{number}.{name}")).collect();
         if self == Self::PowerDns {
             let zone = self.create_zone(client, name).await;
-            for hosts in hosts.chunks(SOME) {
+            for hosts in hosts.chunks(PATCH_BATCH_SIZE) {
                 patch(client, &zone, hosts.iter().cloned()).await;
             }
             return zone;
@@ -158,7 +157,7 @@ impl Api {
         Zone { path: format!("/v2/zones/{id}"), name }
     }
 
-    /// What the rows that read ask for, by turns.
+    /// The paths that each read workload cycles through.
     async fn readings(self, client: &mut Client, zone: &Zone, filled: &Zone) -> Vec<Vec<String>> {
         let path = &zone.path;
         if self == Self::PowerDns {
@@ -189,7 +188,7 @@ impl Api {
         vec![vec![path.clone()], sets, vec![format!("{path}/recordsets?limit=20")], pages]
     }
 
-    /// Waits until no zone is under way, so that nothing goes on during the next row.
+    /// Waits for propagation to finish, so that it does not affect the next workload.
     async fn settle(self, client: &mut Client) {
         if self == Self::Ours {
             settled(client).await;
@@ -197,7 +196,7 @@ impl Api {
     }
 }
 
-/// Waits until no zone is under way; how long that took.
+/// Waits until no zone is PENDING and returns the time taken.
 pub(crate) async fn settled(client: &mut Client) -> Duration {
     let begun = Instant::now();
     loop {
@@ -223,7 +222,7 @@ async fn patch(client: &mut Client, zone: &Zone, names: impl Iterator<Item = Str
     insist(client, 204, "PATCH", &zone.path, &body).await;
 }
 
-/// Sends a request to PowerDNS until it is done: it answers 500 while another one has the database.
+/// Retries a PowerDNS request on status 500, which it returns while another request has the database locked.
 async fn insist(client: &mut Client, wanted: u16, method: &str, path: &str, body: &str) {
     let begun = Instant::now();
     loop {

@@ -1,4 +1,4 @@
-//! How long a change takes from its POST to the name servers.
+//! Propagation latency from an API request to the name servers.
 
 use std::path::Path;
 use std::time::Duration;
@@ -15,11 +15,11 @@ use crate::support::server::{LIMIT, Server};
 use crate::table::Table;
 
 const ZONES: usize = 50;
-/// Between two looks, so that looking takes little of the machine.
+/// Poll interval, long enough to keep the CPU cost of polling low.
 const PAUSE: Duration = Duration::from_millis(1);
 pub(crate) const UNLIMITED: &str = "[central.quotas]\nzones = -1\nzone_recordsets = -1\nzone_records = -1\n";
 
-/// `ordain dev`: the name server is our own.
+/// Measures `ordain dev`, which uses the built-in name server.
 pub(crate) async fn built_in(table: &mut Table) {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::dev(folder.path());
@@ -92,7 +92,7 @@ pub(crate) async fn two_binds(table: &mut Table) {
     table.times("two BIND 9: DELETE of a zone until it is gone", gone);
 }
 
-/// A server with a pool of these.
+/// Starts a server whose pool consists of `binds`.
 pub(crate) fn serve(folder: &Path, binds: &[Bind]) -> Server {
     Server::serve(folder, UNLIMITED, |mdns| pool_of(binds, &[mdns]))
 }
@@ -121,8 +121,8 @@ pub(crate) async fn until_active(client: &mut Client, zone: &str, since: Instant
     }
 }
 
-/// A pause; fails if there were too many.
+/// Sleeps for one poll interval. Panics once `LIMIT` has passed.
 async fn in_time(since: Instant) {
-    assert!(since.elapsed() < LIMIT, "it takes too long");
+    assert!(since.elapsed() < LIMIT, "timed out waiting for propagation");
     sleep(PAUSE).await;
 }

@@ -1,4 +1,4 @@
-//! How fast the name server answers and transfers, beside BIND 9 with the same zone.
+//! Query and zone transfer throughput of the name server, compared with BIND 9 serving the same zone.
 
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
@@ -16,14 +16,14 @@ use crate::{changes, seed};
 
 const ORIGIN: &str = "large.example.";
 const RECORDS: usize = 100_000;
-/// Records of a transfer: SOA twice, NS, the addresses.
+/// Records per transfer: two SOA, one NS and the A records.
 const TRANSFERRED: usize = RECORDS + 3;
 const SPAN: Duration = Duration::from_secs(5);
-/// Questions on their way at once, as a busy resolver has them.
+/// Queries in flight, as from a busy resolver.
 const WINDOW: usize = 64;
 const TRANSFERS: usize = 5;
 
-/// Questions over UDP and zone transfers by one client.
+/// Measures UDP queries and zone transfers from one client.
 pub(crate) async fn measure(table: &mut Table) {
     let binds = Bind::start_many(1);
     let folder = tempfile::tempdir().unwrap();
@@ -63,7 +63,7 @@ fn question(name: &str, kind: RecordType) -> Vec<u8> {
     message.to_vec().unwrap()
 }
 
-/// Asks the same over and over for a while, with a window of questions under way; the answers that came.
+/// Repeats one query for [`SPAN`] with [`WINDOW`] in flight. Returns the response count and the elapsed time.
 fn questions(to: SocketAddr, question: &[u8]) -> (usize, Duration) {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     socket.connect(to).unwrap();
@@ -76,11 +76,11 @@ fn questions(to: SocketAddr, question: &[u8]) -> (usize, Duration) {
     while begun.elapsed() < SPAN {
         match socket.recv(&mut answer) {
             Ok(length) => {
-                assert!(length > question.len(), "an answer without content");
+                assert!(length > question.len(), "empty response");
                 count += 1;
                 socket.send(question).unwrap();
             }
-            // All were lost: begin anew.
+            // All queries in flight were lost: refill the window.
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => open(),
             Err(error) => panic!("{error}"),
         }

@@ -1,4 +1,4 @@
-//! Zones as files: made up, imported, exported.
+//! Helpers to generate, import and export zone files.
 
 use serde_json::Value;
 use tokio::time::{Duration, Instant, sleep};
@@ -13,13 +13,13 @@ pub(crate) fn head(name: &str) -> String {
     )
 }
 
-/// A zone file with so many addresses.
+/// A zone file with `addresses` A records.
 pub(crate) fn file(name: &str, addresses: usize) -> String {
     let address = |n: usize| format!("host-{n} IN A 10.{}.{}.{}\n", n >> 16 & 255, n >> 8 & 255, n & 255);
     std::iter::once(head(name)).chain((0..addresses).map(address)).collect()
 }
 
-/// Makes a zone of a file; its id.
+/// Imports a zone file and returns the zone id.
 pub(crate) async fn import(client: &mut Client, file: &str) -> String {
     let (status, task) = client.send_as("text/dns", "POST", "/v2/zones/tasks/imports", file).await;
     assert_eq!(status, 202, "{}", String::from_utf8_lossy(&task));
@@ -27,13 +27,13 @@ pub(crate) async fn import(client: &mut Client, file: &str) -> String {
     done["zone_id"].as_str().unwrap().to_owned()
 }
 
-/// Waits for an import or export that was accepted; its path, and how it ended.
+/// Waits for an accepted import or export to complete. Returns the task's path and final state.
 pub(crate) async fn complete(client: &mut Client, kind: &str, accepted: &[u8]) -> (String, Value) {
     let begun = Instant::now();
     let mut task: Value = serde_json::from_slice(accepted).unwrap();
     let path = format!("/v2/zones/tasks/{kind}/{}", task["id"].as_str().unwrap());
     while task["status"] == "PENDING" {
-        assert!(begun.elapsed() < 5 * LIMIT, "it does not end: {task}");
+        assert!(begun.elapsed() < 5 * LIMIT, "task timed out: {task}");
         sleep(Duration::from_millis(5)).await;
         task = serde_json::from_slice(&client.expect(200, "GET", &path, "").await).unwrap();
     }

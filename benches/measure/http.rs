@@ -1,4 +1,4 @@
-//! A client that keeps its connection, so that what is measured is the server.
+//! A minimal keep-alive HTTP client, so that client overhead stays out of the measurements.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -11,11 +11,11 @@ use tokio::time::{Instant, timeout};
 use crate::steal::Ticks;
 use crate::support::server::LIMIT;
 
-/// One connection; it is opened again if the server closes it after an answer.
+/// One connection, reopened if the server closes it after a response.
 #[derive(Debug)]
 pub(crate) struct Client {
     api: SocketAddr,
-    /// Lines of the head that every request has.
+    /// Extra header lines for every request.
     headers: &'static str,
     connection: Option<TcpStream>,
     received: Vec<u8>,
@@ -26,18 +26,18 @@ impl Client {
         Self::with_headers(api, "").await
     }
 
-    /// The same with more lines in the head of each request, each with its end.
+    /// Connects with extra header lines, each terminated by CRLF.
     pub(crate) async fn with_headers(api: SocketAddr, headers: &'static str) -> Self {
         let connection = Some(open(api).await);
         Self { api, headers, connection, received: Vec::new() }
     }
 
-    /// Sends one request; status and body of the answer.
+    /// Sends a JSON request and returns the response status and body.
     pub(crate) async fn send(&mut self, method: &str, path: &str, body: &str) -> (u16, Vec<u8>) {
         self.send_as("application/json", method, path, body).await
     }
 
-    /// The same with a body of another type.
+    /// Sends a request with content type `kind`.
     pub(crate) async fn send_as(
         &mut self,
         kind: &str,
@@ -62,14 +62,14 @@ impl Client {
         (status, answer)
     }
 
-    /// Sends a request that must be answered with the status.
+    /// Sends a request and asserts the response status.
     pub(crate) async fn expect(&mut self, status: u16, method: &str, path: &str, body: &str) -> Vec<u8> {
         let (got, answer) = self.send(method, path, body).await;
         assert_eq!(got, status, "{method} {path}: {}", String::from_utf8_lossy(&answer));
         answer
     }
 
-    /// Creates a zone; its path.
+    /// Creates a zone and returns its path.
     pub(crate) async fn create_zone(&mut self, name: &str) -> String {
         let body = format!(r#"{{"name": "{name}", "email": "admin@example.org"}}"#);
         let answer = self.expect(202, "POST", "/v2/zones", &body).await;
@@ -77,13 +77,13 @@ impl Client {
         format!("/v2/zones/{}", zone["id"].as_str().unwrap())
     }
 
-    /// Creates an address record.
+    /// Creates an A recordset.
     pub(crate) async fn create_address(&mut self, zone: &str, name: &str) {
         let body = format!(r#"{{"name": "{name}", "type": "A", "records": ["192.0.2.1"]}}"#);
         self.expect(202, "POST", &format!("{zone}/recordsets"), &body).await;
     }
 
-    /// Whether the connection ends with it, status and body.
+    /// Reads a response. Returns whether the server closes the connection, the status and the body.
     async fn answer(&mut self, connection: &mut TcpStream) -> (bool, u16, Vec<u8>) {
         let end = loop {
             if let Some(end) = self.received.windows(4).position(|window| window == b"\r\n\r\n") {
@@ -112,18 +112,18 @@ async fn open(api: SocketAddr) -> TcpStream {
     connection
 }
 
-/// What was done over and over.
+/// Result of a load run.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Load {
-    /// How long each took, least first.
+    /// Latencies in ascending order.
     pub(crate) times: Vec<Duration>,
-    /// From the first to the last.
+    /// Duration of the whole run.
     pub(crate) took: Duration,
-    /// The share of processor time that the host gave to others meanwhile, in percent.
+    /// CPU steal time during the run, in percent.
     pub(crate) stolen: u64,
 }
 
-/// Lets `clients` do something over and over for `span`.
+/// Runs `work` in a loop on `clients` concurrent connections for `span`.
 pub(crate) async fn repeat<F>(
     api: SocketAddr,
     clients: usize,
@@ -137,7 +137,7 @@ where
     repeat_with(futures::future::join_all(clients).await, span, work).await
 }
 
-/// The same with these clients.
+/// Like [`repeat`], with existing clients.
 pub(crate) async fn repeat_with<F>(
     clients: Vec<Client>,
     span: Duration,

@@ -1,4 +1,4 @@
-//! How long a zone file takes until its import is COMPLETE, and how much memory.
+//! Duration and peak memory of zone imports.
 
 use tokio::time::Instant;
 
@@ -9,10 +9,10 @@ use crate::seasoned::seasoned;
 use crate::support::server::Server;
 use crate::table::Table;
 
-/// Room for the largest file, besides what `UNLIMITED` lifts.
+/// The quotas of `UNLIMITED`, plus an import size limit that fits the largest file.
 const SETTINGS: &str = "api.max_import_size = 100000000\n[central.quotas]\nzones = -1\nzone_recordsets = -1\nzone_records = -1\n";
 
-/// Files of two sizes, each into an empty database of each kind.
+/// Imports files of two sizes into empty SQLite and PostgreSQL databases.
 pub(crate) async fn measure(table: &mut Table) {
     let postgres = seasoned().await;
     for records in [30_000, 1_000_000] {

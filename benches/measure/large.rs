@@ -1,4 +1,4 @@
-//! What large zones take: a change of one until BIND 9 has it, and the whole of one read as a file.
+//! Large zones: propagation of one change to BIND 9, and export of the whole zone.
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -18,12 +18,12 @@ const ORIGIN: &str = "large.example.";
 const CHANGED: usize = 100_000;
 const CHANGES: usize = 50;
 
-/// Records of the file: a million, or `ORDAIN_BENCH_RECORDS`.
+/// Records in the exported zone: `ORDAIN_BENCH_RECORDS`, or one million by default.
 fn whole() -> usize {
     std::env::var("ORDAIN_BENCH_RECORDS").map_or(1_000_000, |records| records.parse().unwrap())
 }
 
-/// From POST until BIND answers with it, which must have taken each change as IXFR.
+/// Measures the time from a POST until BIND serves the record, and checks that every change used IXFR.
 pub(crate) async fn one_change(table: &mut Table) {
     let binds = Bind::start_many(1);
     let folder = tempfile::tempdir().unwrap();
@@ -40,19 +40,19 @@ pub(crate) async fn one_change(table: &mut Table) {
         client.create_address(&zone, &name).await;
         until_answered(&place, &name, RecordType::A, posted).await;
         times.push(posted.elapsed());
-        // So that each is a change of a quiet zone.
+        // Start each change from an idle zone.
         until_active(&mut client, &zone, posted).await;
     }
     let log = binds[0].log();
-    assert!(log.matches("got incremental response").count() >= CHANGES, "not every change went as IXFR");
-    assert!(!log.contains("got nonincremental response"), "a change went as AXFR");
+    assert!(log.matches("got incremental response").count() >= CHANGES, "not every change used IXFR");
+    assert!(!log.contains("got nonincremental response"), "a change used AXFR");
     table.times(
         &format!("BIND 9: POST of a recordset in a zone of {CHANGED} until it is answered, by IXFR"),
         times,
     );
 }
 
-/// The file of a zone, and how much more memory the process takes while it is read.
+/// Measures the duration of a zone export and the increase in peak memory.
 pub(crate) async fn whole_file(table: &mut Table) {
     let folder = tempfile::tempdir().unwrap();
     let settings = format!("mdns.answer_queries = false\n{UNLIMITED}api_export_size = -1\n");
@@ -60,7 +60,7 @@ pub(crate) async fn whole_file(table: &mut Table) {
     let (mut client, records) = (Client::connect(server.api()).await, whole());
     let zone = import(&mut client, &file(ORIGIN, records)).await;
 
-    // What the import has left to be used again would hide what is taken now.
+    // Restart, because memory retained by the allocator after the import would hide the export's usage.
     server.kill();
     server.start_again();
     let pid = server.pid().unwrap();
@@ -76,7 +76,7 @@ pub(crate) async fn whole_file(table: &mut Table) {
     table.row("… most memory that the process takes more meanwhile", more_memory(pid, before));
 }
 
-/// Address records in a file, of which nothing is kept.
+/// Counts the A records in an export without buffering it.
 fn addresses(api: SocketAddr, path: &str) -> usize {
     let mut connection = TcpStream::connect(api).unwrap();
     connection.set_read_timeout(Some(LIMIT)).unwrap();
@@ -85,16 +85,16 @@ fn addresses(api: SocketAddr, path: &str) -> usize {
     loop {
         let mut line = Vec::new();
         if lines.read_until(b'\n', &mut line).unwrap() == 0 {
-            assert_eq!(last, b"\r\n", "the file is cut short");
+            assert_eq!(last, b"\r\n", "the export is truncated");
             return count;
         }
-        // A line that a chunk ends in comes in two pieces, of which one has this.
+        // A chunk boundary splits a line in two, but at most one part matches.
         count += usize::from(line.windows(6).any(|part| part == b" IN A "));
         last = line;
     }
 }
 
-/// Resident memory in KiB; its peak is counted anew from here.
+/// Resets the peak RSS counter and returns the current RSS in KiB.
 fn watch_memory(pid: u32) -> u64 {
     std::fs::write(format!("/proc/{pid}/clear_refs"), "5").unwrap();
     memory(pid, "VmRSS:")

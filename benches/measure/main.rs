@@ -1,17 +1,19 @@
-//! Measures a whole deployment and prints the figures as a Markdown table.
+//! Benchmarks a whole deployment and prints the results as a Markdown table.
 //!
-//! `cargo bench --profile ci --bench measure` runs everything; parts can be named after `--`: `changes`, `bind`,
-//! `writes`, `dns`, `large`, `files`, `start`, `import`, `peers`, `size`.
+//! `cargo bench --profile ci --bench measure` runs everything. To select parts, name them after `--`: `changes`,
+//! `bind`, `writes`, `dns`, `large`, `files`, `start`, `import`, `peers`, `size`. `bind`, `dns` and `large` need BIND 9
+//! (`scripts/lib/install.sh`).
 //!
-//! Invariants: the program runs as a process of its own, with its data in a temporary folder and durable commits, on
-//! free ports of 127.0.0.1; what is started is stopped by its pid; every part is bounded in time; a wrong answer ends
-//! the run, so no figure stands for work that was not done. `bind`, `dns` and `large` need BIND 9 (`scripts/lib/install.sh`).
+//! Invariants:
+//! - The server is a separate process on free ports of 127.0.0.1, with durable commits to a temporary directory.
+//! - Every part has a time limit, and child processes are stopped by pid.
+//! - A wrong response aborts the run, so results count only completed work.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::panic,
     clippy::indexing_slicing,
-    reason = "a measurement fails loudly"
+    reason = "a benchmark fails by panicking"
 )]
 
 mod api;

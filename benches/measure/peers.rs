@@ -1,4 +1,4 @@
-//! How many requests a second we serve, beside PowerDNS on a database of the same kind in the same run.
+//! API throughput compared with PowerDNS, on the same kind of database in the same run.
 
 use crate::api::{Api, ROWS};
 use crate::changes::UNLIMITED;
@@ -7,7 +7,7 @@ use crate::seasoned::seasoned;
 use crate::support::server::Server;
 use crate::table::Table;
 
-/// Ours and theirs by turns, on SQLite and on PostgreSQL.
+/// Measures Ordain and then PowerDNS, on SQLite and on PostgreSQL.
 pub(crate) async fn measure(table: &mut Table) {
     table.compare(&["16 at a time, a second, median / 99th percentile", "ours", "PowerDNS"]);
     let folder = tempfile::tempdir().unwrap();

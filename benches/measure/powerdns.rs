@@ -1,6 +1,6 @@
-//! A real PowerDNS, private to the measurement: own folder, own free ports on 127.0.0.1, on SQLite or PostgreSQL.
+//! A private PowerDNS instance on SQLite or PostgreSQL, with its own directory and free ports on 127.0.0.1.
 //!
-//! Invariants: it commits as durably as we do; it is stopped by its pid when the value is dropped; every wait is bounded.
+//! Invariants: its commits are as durable as Ordain's, it is killed on drop, and every wait has a timeout.
 
 use std::net::{SocketAddr, TcpStream};
 use std::process::{Child, Command, Stdio};
@@ -13,10 +13,9 @@ use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::server::LIMIT;
 
-/// Where Debian's packages keep the tables.
+/// Where Debian's packages install the SQL schemas.
 const SCHEMAS: &str = "/usr/share";
 
-/// A running server.
 #[derive(Debug)]
 pub(crate) struct PowerDns {
     api: SocketAddr,
@@ -25,7 +24,7 @@ pub(crate) struct PowerDns {
 }
 
 impl PowerDns {
-    /// One on SQLite with a log that is written ahead, as ours.
+    /// Starts PowerDNS on SQLite in WAL mode, which Ordain also uses.
     pub(crate) fn on_sqlite() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("pdns.db");
@@ -38,7 +37,7 @@ impl PowerDns {
         Self::start(folder, &settings)
     }
 
-    /// One on an empty database of this server.
+    /// Starts PowerDNS on a new, empty database of `postgres`.
     pub(crate) async fn on_postgres(postgres: &Postgres) -> Self {
         let url = postgres.database().await;
         let database = url.rsplit('/').next().unwrap().split('?').next().unwrap();
@@ -80,7 +79,7 @@ impl PowerDns {
         server
     }
 
-    /// Where its API listens.
+    /// Listen address of the API.
     pub(crate) fn api(&self) -> SocketAddr {
         self.api
     }

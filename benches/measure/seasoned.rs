@@ -1,19 +1,19 @@
-//! The PostgreSQL that is measured with, the same for whoever uses it.
+//! The PostgreSQL setup shared by all benchmarks.
 
 use crate::support::postgres::Postgres;
 
-/// Commits are on the disk before they are answered.
+/// Commits are flushed to disk before they are acknowledged.
 const DURABLE: [&str; 5] =
     ["fsync=on", "synchronous_commit=on", "shared_buffers=1GB", "max_wal_size=8GB", "min_wal_size=1GB"];
-/// Files of its log that it has to spare.
-const SPARE: usize = 24;
+/// Number of WAL segments to preallocate.
+const SPARE_WAL_SEGMENTS: usize = 24;
 
-/// A server as one that has run for a while: a new one makes the files of its log when it needs them, and nobody can commit
-/// meanwhile, for some 40 ms each time.
+/// Starts a server with preallocated WAL segments, like one that has run for a while. A new server creates segments on
+/// demand, which blocks commits for about 40 ms each time.
 pub(crate) async fn seasoned() -> Postgres {
     let postgres = Postgres::start(&DURABLE);
     let client = postgres.client("postgres").await;
-    for _ in 0..SPARE {
+    for _ in 0..SPARE_WAL_SEGMENTS {
         client.batch_execute("SELECT pg_logical_emit_message(true, '', '')").await.unwrap();
         client.batch_execute("SELECT pg_switch_wal()").await.unwrap();
     }

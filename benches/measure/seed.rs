@@ -1,4 +1,4 @@
-//! Fills a database as the API would have, only faster.
+//! Writes zones directly to the database, which is faster than using the API.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -18,8 +18,8 @@ use ordain::store::{Store, StoreError};
 
 const BATCH: usize = 5000;
 
-/// Inserts a zone with so many address records, besides SOA and NS, into the database of a server that does not run.
-/// An `active` one is not propagated any more.
+/// Inserts a zone with SOA, NS and `addresses` A records into a stopped server's database. An `active` zone is marked
+/// as already propagated.
 pub(crate) async fn zone(store: &Store, origin: &str, addresses: usize, active: bool) {
     let zone = &new_zone(origin, addresses, active);
     let now = zone.created_at;
@@ -48,7 +48,7 @@ pub(crate) async fn zone(store: &Store, origin: &str, addresses: usize, active: 
         .unwrap();
 }
 
-/// The database in a server's folder.
+/// Opens the SQLite database in a server's directory.
 pub(crate) async fn database(folder: &Path) -> Store {
     Store::open(&format!("sqlite:{}/ordain.db", folder.display())).await.unwrap()
 }

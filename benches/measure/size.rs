@@ -1,4 +1,4 @@
-//! What many zones do to the figures: the same requests by turns to an almost empty database and to one that is full.
+//! Effect of database size on throughput: the same workloads alternate between a nearly empty database and a full one.
 
 use std::time::Duration;
 
@@ -14,23 +14,24 @@ use crate::support::server::Server;
 use crate::table::Table;
 
 const ZONES: u32 = 100_000;
-/// Of each zone, SOA and NS among them.
+/// Recordsets per zone, including SOA and NS.
 const RECORDSETS: u32 = 20;
-const TOLD: &str = "log.level = \"info,ordain::actors::reconcile=debug\"\n";
-/// How long the name server may take to read all of them.
+const LOG_SETTINGS: &str = "log.level = \"info,ordain::actors::reconcile=debug\"\n";
+/// Time limit for the name server to load all zones.
 const START: Duration = Duration::from_secs(300);
-/// How long the idle server's passes are watched.
+/// How long to observe the idle server's reconcile passes.
 const IDLE: Duration = Duration::from_secs(20);
-/// How often each row is measured on both, and for how long: briefly, since the speed of a machine changes within seconds.
+/// Rounds per workload. They are short because machine speed varies within seconds.
 const ROUNDS: usize = 15;
 const ROUND: Duration = Duration::from_secs(1);
 
-/// On PostgreSQL: so many zones of the caller's own project. Of each row the round with the median change is shown.
+/// Measures PostgreSQL with [`ZONES`] zones in the caller's project. Each row shows the round with the median
+/// difference.
 pub(crate) async fn measure(table: &mut Table) {
     let postgres = seasoned().await;
     let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let url = postgres.database().await;
-    let mut server = Server::on_database_with(folders[0].path(), &url, &format!("{TOLD}{UNLIMITED}"));
+    let mut server = Server::on_database_with(folders[0].path(), &url, &format!("{LOG_SETTINGS}{UNLIMITED}"));
     let mut client = Client::connect(server.api()).await;
     let sample = client.create_zone("sample.example.").await;
     for number in 2..RECORDSETS {
@@ -40,7 +41,7 @@ pub(crate) async fn measure(table: &mut Table) {
     server.kill();
     let begun = Instant::now();
     fill(&postgres, url.rsplit('/').next().unwrap().split('?').next().unwrap()).await;
-    eprintln!("{ZONES} zones are written in {:?}", begun.elapsed());
+    eprintln!("{ZONES} zones written in {:?}", begun.elapsed());
     let begun = Instant::now();
     server.start_within(START);
     let started = begun.elapsed();
@@ -68,7 +69,7 @@ pub(crate) async fn measure(table: &mut Table) {
     table.times("… a pass of an idle producer or any other", ticks);
 }
 
-/// Copies the sample over and over, as if each were made by the API, one a second until now.
+/// Copies the sample zone [`ZONES`] times, with timestamps one second apart.
 async fn fill(postgres: &Postgres, database: &str) {
     let sql = format!(
         "SET session_replication_role = replica; SET synchronous_commit = off;
@@ -96,7 +97,7 @@ async fn fill(postgres: &Postgres, database: &str) {
     client.batch_execute("CHECKPOINT").await.unwrap();
 }
 
-/// How long each pass took that a log tells of, and its line.
+/// Duration and log line of each reconcile pass in `log`.
 fn passes(log: &str) -> Vec<(Duration, String)> {
     let micros = |line: &str| -> Option<u64> {
         let (_, rest) = line.split_once("\"took_us\":")?;

@@ -1,4 +1,4 @@
-//! How long a start takes with many zones, and what they take of memory.
+//! Startup time and memory use with many zones.
 
 use hickory_proto::rr::RecordType;
 use tokio::time::Instant;
@@ -8,10 +8,10 @@ use crate::support::dns::answer;
 use crate::support::server::Server;
 use crate::table::{Table, millis};
 
-/// Address records of each zone.
+/// A records per zone.
 const ADDRESSES: usize = 8;
 
-/// Starts on databases of several sizes. The process is killed before, so it also recovers the database's log.
+/// Measures startup for several database sizes. The process is killed first, so the time includes WAL recovery.
 pub(crate) async fn measure(table: &mut Table) {
     for zones in [0, 1000, 10_000] {
         let folder = tempfile::tempdir().unwrap();
@@ -38,7 +38,7 @@ pub(crate) async fn measure(table: &mut Table) {
     }
 }
 
-/// A figure of a process's memory as the system calls it.
+/// Formats a memory field of `/proc/PID/status`, such as `VmRSS`.
 pub(crate) fn memory(pid: u32, figure: &str) -> String {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix(figure)).unwrap();

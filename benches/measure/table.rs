@@ -1,27 +1,26 @@
-//! The figures.
+//! Collects and prints benchmark results.
 
 use std::fmt;
 use std::time::Duration;
 
 use crate::http::Load;
 
-/// What was measured so far.
 #[derive(Debug, Default)]
 pub(crate) struct Table {
     rows: Vec<[String; 2]>,
-    /// What was done by several, each a column.
+    /// Comparison tables: header and rows, with one column per system.
     beside: Vec<(Vec<String>, Vec<Vec<String>>)>,
 }
 
 impl Table {
-    /// Takes up a figure; it is shown on standard error at once.
+    /// Adds a result and prints it to stderr immediately.
     pub(crate) fn row(&mut self, what: impl Into<String>, figure: impl Into<String>) {
         let row = [what.into(), figure.into()];
         eprintln!("{}: {}", row[0], row[1]);
         self.rows.push(row);
     }
 
-    /// Median and worst but one in a hundred of many times.
+    /// Adds the median and 99th percentile of `times`.
     pub(crate) fn times(&mut self, what: &str, mut times: Vec<Duration>) {
         times.sort();
         let at = |share: usize| times[(times.len() * share / 100).min(times.len() - 1)];
@@ -29,28 +28,28 @@ impl Table {
         self.row(format!("{what}: median / 99th percentile of {}", times.len()), figure);
     }
 
-    /// So many of something in a time, as a rate.
+    /// Adds a rate per second.
     pub(crate) fn rate(&mut self, what: &str, count: usize, took: Duration) {
         self.row(what, format!("{:.0}/s", count as f64 / took.as_secs_f64()));
     }
 
-    /// The same with the median and the worst but one in a hundred of its times.
+    /// Adds a load's throughput with its median and 99th percentile latency.
     pub(crate) fn load(&mut self, what: &str, load: &Load) {
         self.row(what, load.to_string());
     }
 
-    /// Begins a table in which several are compared.
+    /// Starts a comparison table with these column headings.
     pub(crate) fn compare(&mut self, what: &[&str]) {
         self.beside.push((what.iter().map(|&name| name.to_owned()).collect(), Vec::new()));
     }
 
-    /// Takes up a row of it; it is shown on standard error at once.
+    /// Adds a row to the current comparison table and prints it to stderr immediately.
     pub(crate) fn beside(&mut self, cells: Vec<String>) {
         eprintln!("{}", cells.join(" | "));
         self.beside.last_mut().unwrap().1.push(cells);
     }
 
-    /// Prints all of it, with the machine it was measured on.
+    /// Prints all tables with the date, core count and load average.
     pub(crate) fn print(&self) {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let load = std::fs::read_to_string("/proc/loadavg").unwrap_or_default();
@@ -73,7 +72,7 @@ impl Table {
 }
 
 impl Load {
-    /// How often a second.
+    /// Operations per second.
     pub(crate) fn rate(&self) -> f64 {
         self.times.len() as f64 / self.took.as_secs_f64()
     }
@@ -90,7 +89,7 @@ impl fmt::Display for Load {
     }
 }
 
-/// A time in milliseconds.
+/// Formats a duration in milliseconds.
 pub(crate) fn millis(time: Duration) -> String {
     format!("{:.1} ms", time.as_secs_f64() * 1e3)
 }

@@ -1,4 +1,4 @@
-//! How many requests the API serves a second.
+//! API throughput.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ const SPAN: Duration = Duration::from_secs(5);
 const SHORT: Duration = Duration::from_secs(3);
 const CLIENTS: [usize; 3] = [1, 16, 64];
 
-/// Requests by several clients at a time; every answer is checked. Propagation to our own name server goes on meanwhile.
+/// Sends concurrent requests and checks every response, while changes propagate to the built-in name server.
 pub(crate) async fn measure(table: &mut Table) {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::serve(folder.path(), UNLIMITED, |mdns| {

@@ -1,4 +1,4 @@
-//! What nodes of the coordinator send each other: frames, envelopes, requests and answers.
+//! Fuzzes the coordinator's wire format: frames, envelopes, requests and responses.
 #![no_main]
 
 use bytes::Bytes;
@@ -9,7 +9,7 @@ fuzz_target!(|octets: &[u8]| {
     for secret in [None, Some(b"secret".as_slice())] {
         let payloads = fuzzing::payloads(octets, secret);
         let written = fuzzing::frames(&payloads, secret);
-        assert!(octets.starts_with(&written), "frames are read as they were written");
+        assert!(octets.starts_with(&written), "frames must round-trip");
         assert!(payloads.into_iter().all(fuzzing::is_stable));
     }
     let payload = Bytes::copy_from_slice(octets);

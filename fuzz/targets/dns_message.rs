@@ -1,4 +1,4 @@
-//! Requests of any kind to the name server: an answer is short enough, has the question and its id, and is well formed.
+//! Fuzzes the name server with arbitrary requests. A response must fit the size limit, echo the id and be well formed.
 #![no_main]
 
 use std::net::{Ipv4Addr, SocketAddr};
@@ -54,22 +54,22 @@ fuzz_target!(|message: &[u8]| {
             Outcome::Answered => {
                 let most = if carrier == Carrier::Udp { 1232 } else { 65535 };
                 assert!((12..=most).contains(&answer.len()), "{} octets", answer.len());
-                assert_eq!(answer[..2], message[..2], "another id");
-                assert!(answer[2] & 0x80 != 0, "no answer");
+                assert_eq!(answer[..2], message[..2], "id mismatch");
+                assert!(answer[2] & 0x80 != 0, "QR bit not set");
                 walk(&answer);
             }
         }
     }
 });
 
-/// Goes through all records of an answer, to its very end.
+/// Walks all records of a response and checks that they end exactly at the end of the message.
 fn walk(answer: &[u8]) {
     let word = |at: usize| usize::from(u16::from_be_bytes([answer[at], answer[at + 1]]));
     let name = |mut at: usize| loop {
         match answer[at] {
             0 => break at + 1,
             0xc0.. => {
-                assert!(word(at) & 0x3fff < at, "a pointer ahead");
+                assert!(word(at) & 0x3fff < at, "forward compression pointer");
                 break at + 2;
             }
             length => at += 1 + usize::from(length),
@@ -83,5 +83,5 @@ fn walk(answer: &[u8]) {
         at = name(at) + 10;
         at += word(at - 2);
     }
-    assert_eq!(at, answer.len(), "more or less than it says");
+    assert_eq!(at, answer.len(), "length does not match the record counts");
 }

@@ -1,4 +1,4 @@
-//! Names: what is read from text or from the wire is written as the same name both ways.
+//! Fuzzes name parsing. A parsed name must round-trip through both text and wire format.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -7,7 +7,7 @@ use ordain::domain::dns::hostname;
 use ordain::domain::dns::name::Name;
 
 fn check(name: &Name) {
-    let again = Name::parse(name.as_str()).expect("a name prints as one");
+    let again = Name::parse(name.as_str()).expect("a printed name parses");
     assert_eq!(again.as_str(), name.as_str());
     let mut wire = Vec::new();
     name.write_wire(&mut wire);
@@ -35,6 +35,6 @@ fuzz_target!(|octets: &[u8]| {
     }
     let _ = (hostname::check_email(text), hostname::check_tld(text), hostname::is_fqdn(text));
     if let Ok(at) = HostPort::parse_master(text) {
-        assert_eq!(HostPort::parse_master(&at.to_string()).expect("a place prints as one"), at);
+        assert_eq!(HostPort::parse_master(&at.to_string()).expect("a printed address parses"), at);
     }
 });

@@ -1,4 +1,4 @@
-//! Record data: API text, rows, zone files and the wire say the same. The first two octets are the type.
+//! Fuzzes record data. API text, stored, generic and wire forms must agree. The first two input octets are the type.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -25,7 +25,7 @@ fuzz_target!(|input: &[u8]| {
     let Ok(text) = std::str::from_utf8(octets) else { return };
     if let Ok(data) = RData::parse(kind, text) {
         let printed = data.to_string();
-        let again = RData::parse(kind, &printed).expect("what the API took, it takes as it prints it");
+        let again = RData::parse(kind, &printed).expect("printed record data parses");
         assert_eq!((again.to_string(), again.to_wire()), (printed, data.to_wire()));
         check(kind, &data);
     }

@@ -1,4 +1,4 @@
-//! Replies on BIND's control channel, as they come and under a signature that fits; key files.
+//! Fuzzes rndc reply parsing, on raw input and with a valid signature added, and key file parsing.
 #![no_main]
 
 use std::sync::LazyLock;

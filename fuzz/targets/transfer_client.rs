@@ -1,4 +1,4 @@
-//! What a master may send: any octets end the transfer; what is taken for a zone is one.
+//! Fuzzes the zone transfer client. Any input must terminate, and an accepted transfer must be a valid zone.
 #![no_main]
 
 use std::time::Duration;
@@ -12,7 +12,7 @@ fuzz_target!(|octets: &[u8]| {
     let zone = Name::parse("example.org.").expect("a name");
     let (wait, total) = (Duration::from_secs(5), Duration::from_secs(5));
     let limits = TransferLimits { wait, total, octets: 1 << 16, records: 200 };
-    // Frames may be given with lengths, or as one message without.
+    // Try the input both as length-prefixed frames and as a single bare message.
     let length = u16::try_from(octets.len()).unwrap_or(u16::MAX).to_be_bytes();
     for octets in [octets.to_vec(), [&length, octets].concat()] {
         let id = u16::from_be_bytes([*octets.get(2).unwrap_or(&0), *octets.get(3).unwrap_or(&0)]);

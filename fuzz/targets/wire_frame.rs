@@ -1,4 +1,4 @@
-//! Frames between services: requests and answers, and every message that a frame may carry.
+//! Fuzzes frames between services: requests, replies and every message type they can carry.
 #![no_main]
 
 use std::time::Duration;
@@ -8,7 +8,7 @@ use libfuzzer_sys::fuzz_target;
 use ordain::actors::{api, central, mdns, producer, worker};
 use ordain::transport::{Cx, Message, Parcel, Payload, Visit, Want, frame};
 
-/// Reads a body as a message of every kind, and as its reply.
+/// Decodes a body as each message type and as its reply.
 struct Bodies<'a> {
     method: &'a str,
     body: &'a Payload,
@@ -23,9 +23,9 @@ impl Visit for Bodies<'_> {
         if let Ok((message, _)) = body.into_message::<M>() {
             let parcel = Parcel::new(Cx::system(Duration::from_secs(1)), Want::Reply, message);
             let Ok(body) = parcel.body.encode(u16::MAX) else { return };
-            let (again, _) = Payload::Wire(body.clone()).into_message::<M>().expect("what is written is read");
+            let (again, _) = Payload::Wire(body.clone()).into_message::<M>().expect("encoded data decodes");
             let again = Parcel::new(parcel.cx, Want::Reply, again).body.encode(u16::MAX).ok();
-            // A message may hold a map or a set; the order of those is not given.
+            // Compare only lengths, because maps and sets have no fixed order.
             assert_eq!(again.map(|again| again.body.len()), Some(body.body.len()));
         }
         if let Some(body) = self.body.duplicate() {
@@ -47,7 +47,7 @@ fuzz_target!(|octets: &[u8]| {
     if let Ok(parcel) = frame::read_request(&octets) {
         describe(&mut Bodies { method: parcel.method.as_str(), body: &parcel.body });
         if let Ok(written) = frame::write_request(&parcel, u16::MAX) {
-            let again = frame::read_request(&written).expect("what is written is read");
+            let again = frame::read_request(&written).expect("encoded data decodes");
             assert_eq!((again.method.as_str(), again.lane), (parcel.method.as_str(), parcel.lane));
             assert_eq!(again.body.encode(u16::MAX).ok(), parcel.body.encode(u16::MAX).ok());
         }

@@ -1,4 +1,4 @@
-//! Zone files: what is read and written is read as the same.
+//! Fuzzes zone file parsing. A parsed file must round-trip through the writer.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -8,9 +8,9 @@ use ordain::domain::dns::zonefile::{ZoneFile, parse, write_header, write_record}
 
 fn written(file: &ZoneFile) -> String {
     let mut text = String::new();
-    write_header(&mut text, &file.origin, file.default_ttl.unwrap_or(Ttl::ZERO)).expect("a string takes all");
+    write_header(&mut text, &file.origin, file.default_ttl.unwrap_or(Ttl::ZERO)).expect("infallible write");
     for record in &file.records {
-        write_record(&mut text, &record.name, record.ttl, &record.data).expect("a string takes all");
+        write_record(&mut text, &record.name, record.ttl, &record.data).expect("infallible write");
     }
     text
 }

@@ -1,14 +1,14 @@
-//! Plays simulated schedules of a cluster and says which of them go wrong.
+//! Runs simulated cluster schedules and reports those that violate an invariant.
 //!
 //! ```text
 //! cargo run --profile ci -p coordinator --example simulate -- --seeds 0..100000
 //! cargo run --profile ci -p coordinator --example simulate -- --seed 17 --trace
 //! ```
 //!
-//! Seeds are played by as many threads as there are processors (`--threads`). `--mutant NAME` puts a defect in and stops at the first
-//! schedule that shows it; `--twice` plays each schedule twice and compares. Ends with 1 if anything went wrong.
+//! `--threads` defaults to the number of CPUs. `--mutant NAME` injects a defect and stops at the first schedule that
+//! exposes it. `--twice` runs each schedule twice to check determinism. Exits with 1 if any schedule failed.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a tool may fail by panicking")]
-#![expect(clippy::disallowed_methods, reason = "it is measured how long simulations really take")]
+#![expect(clippy::disallowed_methods, reason = "measures wall-clock time")]
 
 use std::{
     ops::Range,
@@ -23,10 +23,9 @@ use std::{
 
 use coordinator::testing::simulation::{Mutant, Report, simulate};
 
-/// Schedules that went wrong of which everything is printed.
-const PRINTED: usize = 5;
-/// How often progress is told.
-const NEWS: Duration = Duration::from_secs(60);
+/// Maximum number of failed schedules printed in full.
+const MAX_PRINTED_FAILURES: usize = 5;
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(60);
 
 struct Options {
     seeds: Range<u64>,
@@ -57,7 +56,7 @@ impl Options {
                 "--mutant" => options.mutant = Some(value().parse().unwrap()),
                 "--trace" => options.trace = true,
                 "--twice" => options.twice = true,
-                other => panic!("what is {other}?"),
+                other => panic!("unknown argument {other}"),
             }
         }
         options
@@ -99,22 +98,27 @@ fn main() -> ExitCode {
         let mut told = Instant::now();
         while next.load(SeqCst) < options.seeds.end && !stop.load(SeqCst) {
             thread::sleep(Duration::from_millis(50));
-            if told.elapsed() > NEWS {
+            if told.elapsed() > PROGRESS_INTERVAL {
                 told = Instant::now();
                 let sums = sums.lock().unwrap();
-                println!("{} schedules in {:?}, {} wrong", sums.schedules, begun.elapsed(), sums.wrong.len());
+                println!(
+                    "{} schedules in {:?}, {} failed",
+                    sums.schedules,
+                    begun.elapsed(),
+                    sums.wrong.len()
+                );
             }
         }
     });
     let mut sums = sums.into_inner().unwrap();
     let time = begun.elapsed();
     sums.wrong.sort_by_key(|report| report.seed);
-    for report in sums.wrong.iter().take(PRINTED) {
+    for report in sums.wrong.iter().take(MAX_PRINTED_FAILURES) {
         tell(&options, report);
     }
     let each = |sum: u64| sum / sums.schedules.max(1);
     println!(
-        "{} schedules in {:.1} s, {:.1} a second; each {} operations, {} faults, {} messages, {:.1} simulated seconds; {} went wrong",
+        "{} schedules in {:.1} s, {:.1} a second; each {} operations, {} faults, {} messages, {:.1} simulated seconds; {} failed",
         sums.schedules,
         time.as_secs_f64(),
         sums.schedules as f64 / time.as_secs_f64(),

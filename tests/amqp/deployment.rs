@@ -1,4 +1,4 @@
-//! A deployment over a broker: the API in one place, everything else in another, and the broker comes and goes.
+//! A deployment with the API separated from the other services by a broker, including a broker restart.
 
 use std::path::Path;
 use std::process::Command;
@@ -35,7 +35,7 @@ async fn send(api: &LocalApi, method: Method, path: &str, body: Option<Value>) -
     (reply.status.as_u16(), serde_json::from_slice(&reply.body).unwrap_or(Value::Null))
 }
 
-/// Creates a zone as soon as that is possible, and waits until it is ACTIVE. Answers before are refusals in time.
+/// Creates a zone, retrying on 503, and waits until it is ACTIVE.
 async fn zone(api: &LocalApi, name: &str) {
     let body = json!({"name": name, "email": "admin@example.org"});
     let created = async {
@@ -62,7 +62,7 @@ async fn zone(api: &LocalApi, name: &str) {
 }
 
 #[test]
-fn the_api_stands_apart_and_the_broker_may_go_and_come() {
+fn separate_api_survives_broker_restart() {
     let mut broker = Rabbit::start();
     let folder = tempfile::tempdir().unwrap();
     run_threaded(async {
@@ -90,7 +90,7 @@ fn the_api_stands_apart_and_the_broker_may_go_and_come() {
     });
 }
 
-/// Runs `ordain service …` off the runtime's threads; what it says.
+/// Runs `ordain service …` on a blocking thread and returns its stdout.
 async fn service(arguments: &[&str], file: &Path) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ordain"));
     command.arg("service").args(arguments).arg("--config").arg(file);
@@ -101,7 +101,7 @@ async fn service(arguments: &[&str], file: &Path) -> String {
 }
 
 #[test]
-fn an_operator_takes_one_of_two_apis_out_of_service_and_back() {
+fn withdraw_and_readmit_affect_one_api_instance() {
     let broker = Rabbit::shared();
     let folder = tempfile::tempdir().unwrap();
     run_threaded(async {

@@ -1,4 +1,4 @@
-//! What goes wrong around the transport over a broker: crashes on both sides, operators, overload and poison.
+//! AMQP transport failures: broker and consumer crashes, operator actions, overload and poison messages.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ use ordain::transport::{Cx, Drained, Fault};
 use tokio::time::{Instant, timeout};
 
 #[test]
-fn a_killed_broker_fails_calls_at_once_and_nobody_is_touched() {
+fn broker_crash_fails_calls_fast_and_services_recover() {
     let mut broker = Rabbit::start();
     run(async move {
         let node = Node::start(&AmqpConfig { heartbeat: NO_HEARTBEAT, ..config(&[&broker.url()]) }).await;
@@ -47,7 +47,7 @@ fn a_killed_broker_fails_calls_at_once_and_nobody_is_touched() {
         assert_eq!(begun.iter().filter(|number| **number == 2).count(), 1);
         assert!(begun.contains(&5));
 
-        // Stopped in good order and started without its data, it is the same.
+        // The transport also recovers after a clean stop and a restart without the broker's data.
         broker.stop();
         std::fs::remove_dir_all(broker.folder().join("data")).unwrap();
         broker.start_again();
@@ -56,7 +56,7 @@ fn a_killed_broker_fails_calls_at_once_and_nobody_is_touched() {
 }
 
 #[test]
-fn a_broker_that_stands_still_is_noticed() {
+fn heartbeat_detects_stalled_broker() {
     let mut broker = Rabbit::start();
     run(async move {
         let heartbeat = Duration::from_secs(1);
@@ -74,13 +74,13 @@ fn a_broker_that_stands_still_is_noticed() {
 }
 
 #[test]
-fn without_room_the_broker_is_blocked_and_callers_know_at_once() {
+fn broker_memory_alarm_fails_calls_fast() {
     let broker = Rabbit::start();
     run(async move {
         let node = Node::start(&config(&[&broker.url()])).await;
         let (state, _serving) = node.mount(4).await;
         broker.control(&["set_vm_memory_high_watermark", "absolute", "1"]);
-        // The broker says so to whoever sends.
+        // The broker only reports the block to connections that publish.
         let told = async {
             loop {
                 let fault = node.works.call(&Cx::system(Duration::from_secs(5)), Twice(1)).await.err();
@@ -100,7 +100,7 @@ fn without_room_the_broker_is_blocked_and_callers_know_at_once() {
 }
 
 #[test]
-fn services_may_start_before_their_broker_and_take_any_that_is_there() {
+fn services_start_before_broker_and_use_any_reachable_url() {
     let broker = Rabbit::shared();
     run(async move {
         let wire = Wire::to(broker.address());
@@ -117,7 +117,7 @@ fn services_may_start_before_their_broker_and_take_any_that_is_there() {
 }
 
 #[test]
-fn what_may_run_twice_runs_elsewhere_when_its_consumer_is_lost() {
+fn repeatable_messages_fail_over_when_consumer_is_lost() {
     let broker = Rabbit::shared();
     run(async move {
         let wire = Wire::to(broker.address());
@@ -136,7 +136,7 @@ fn what_may_run_twice_runs_elsewhere_when_its_consumer_is_lost() {
         begun.sort_unstable();
         assert_eq!(begun, [1, 3]);
 
-        // The other one went on where it was begun, and only there; its answer went down with the wire.
+        // The non-repeatable call ran only on the first instance, and its reply was lost with the connection.
         calls.1.abort();
         first.open(3);
         wire.mend();
@@ -149,13 +149,13 @@ fn what_may_run_twice_runs_elsewhere_when_its_consumer_is_lost() {
 }
 
 #[test]
-fn what_was_delivered_to_somebody_else_before_is_not_run_unless_it_may_run_twice() {
+fn redelivered_message_runs_only_if_repeatable() {
     let broker = Rabbit::shared();
     run(async move {
         let config = config(&[&broker.url()]);
         let node = Node::start(&config).await;
         let (state, serving) = node.mount(4).await;
-        // A thief poses as an instance, takes what comes and dies.
+        // A fake instance consumes the messages and disconnects without acknowledging them.
         let (thief, stolen) = channel(broker).await;
         let consume = |queue: String| {
             let (options, none) = (BasicConsumeOptions::default(), FieldTable::default());
@@ -183,7 +183,7 @@ fn what_was_delivered_to_somebody_else_before_is_not_run_unless_it_may_run_twice
 }
 
 #[test]
-fn queues_and_exchanges_that_an_operator_deletes_come_back() {
+fn deleted_queues_and_exchanges_are_redeclared() {
     let broker = Rabbit::shared();
     run(async move {
         let config = config(&[&broker.url()]);
@@ -196,7 +196,7 @@ fn queues_and_exchanges_that_an_operator_deletes_come_back() {
             operator.queue_delete(queue.into(), QueueDeleteOptions::default()).await.unwrap();
             node.works_again(&state).await;
         }
-        // Sending to an exchange that is gone ends a channel, and with it the connection.
+        // Publishing to a deleted exchange closes the channel, and with it the connection.
         let gone = format!("{prefix}.one");
         operator.exchange_delete(gone.into(), ExchangeDeleteOptions::default()).await.unwrap();
         let one = node.works.at(instance);
@@ -212,7 +212,7 @@ fn queues_and_exchanges_that_an_operator_deletes_come_back() {
 }
 
 #[test]
-fn queues_of_processes_with_other_settings_are_used_as_they_are() {
+fn existing_queues_with_different_settings_are_reused() {
     let broker = Rabbit::shared();
     run(async move {
         let config = config(&[&broker.url()]);
@@ -229,12 +229,12 @@ fn queues_of_processes_with_other_settings_are_used_as_they_are() {
 }
 
 #[test]
-fn nothing_waits_for_the_queue_of_dead_letters() {
+fn dead_letter_queue_failure_does_not_block_calls() {
     let broker = Rabbit::shared();
     run(async move {
         let config = config(&[&broker.url()]);
         let (_connection, operator) = channel(broker).await;
-        // Cannot be declared as it is to be, as if its home were away.
+        // Conflicting arguments make the transport's declaration fail, as if the queue's broker node were down.
         let dead = format!("{}.dead", config.exchange_prefix);
         let queue =
             operator.queue_declare(dead.into(), QueueDeclareOptions::default(), FieldTable::default());
@@ -247,7 +247,7 @@ fn nothing_waits_for_the_queue_of_dead_letters() {
 }
 
 #[test]
-fn a_full_queue_is_an_overload_and_nobody_is_unreachable() {
+fn full_queue_is_overloaded_and_missing_service_is_unreachable() {
     let broker = Rabbit::shared();
     run(async move {
         let node = Node::start(&AmqpConfig { queue_length: 3, ..config(&[&broker.url()]) }).await;
@@ -273,7 +273,7 @@ fn a_full_queue_is_an_overload_and_nobody_is_unreachable() {
 }
 
 #[test]
-fn what_expires_in_a_queue_is_never_run() {
+fn expired_message_is_never_run() {
     let broker = Rabbit::shared();
     run(async move {
         let config = config(&[&broker.url()]);
@@ -297,7 +297,7 @@ fn what_expires_in_a_queue_is_never_run() {
 }
 
 #[test]
-fn poison_is_kept_with_its_reason() {
+fn poison_message_is_dead_lettered_with_reason() {
     let broker = Rabbit::shared();
     run(async move {
         let config = config(&[&broker.url()]);
@@ -330,7 +330,7 @@ fn poison_is_kept_with_its_reason() {
 }
 
 #[test]
-fn over_tls_both_sides_show_certificates() {
+fn mutual_tls_verifies_both_certificates() {
     let port = free_port();
     let broker = Rabbit::start_in(|folder| certificates(&folder.join("tls"), port));
     run(async move {

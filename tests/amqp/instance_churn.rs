@@ -1,6 +1,6 @@
-//! Instances come and go over a broker: no call is lost on the way, and who finds nobody is told so at once.
+//! Instances join and leave over a broker: no call is lost, and calls fail fast when there is no instance.
 //!
-//! `ORDAIN_TEST_ROUNDS=300 cargo test --test amqp instance_churn` looks longer for rare interleavings.
+//! `ORDAIN_TEST_ROUNDS=300 cargo test --test amqp instance_churn` runs more rounds to find rare interleavings.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -22,7 +22,7 @@ fn rounds() -> u64 {
     std::env::var("ORDAIN_TEST_ROUNDS").ok().and_then(|rounds| rounds.parse().ok()).unwrap_or(10)
 }
 
-/// A transport of its own, on exchanges and queues that several may share.
+/// Starts a transport. Transports with the same `prefix` share exchanges and queues.
 async fn node(prefix: &str, quorum_queues: bool) -> Arc<Amqp> {
     let urls = vec![BrokerUrl::parse(&Rabbit::shared().url()).unwrap()];
     let exchange_prefix = prefix.to_owned();
@@ -46,7 +46,7 @@ async fn drain(serving: Serving) {
     assert_eq!(serving.drain(Instant::now() + LIMIT).await, Drained::Complete);
 }
 
-fn nobody_answers_after_the_last_has_left(quorum: bool) {
+fn assert_unreachable_without_instances(quorum: bool) {
     run_threaded(async move {
         let prefix = unique_prefix();
         let (here, there) = (node(&prefix, quorum).await, node(&prefix, quorum).await);
@@ -60,18 +60,18 @@ fn nobody_answers_after_the_last_has_left(quorum: bool) {
 }
 
 #[test]
-fn nobody_answers_after_the_last_has_left_a_classic_queue() {
-    nobody_answers_after_the_last_has_left(false);
+fn unreachable_after_last_instance_leaves_classic_queue() {
+    assert_unreachable_without_instances(false);
 }
 
 #[test]
-fn nobody_answers_after_the_last_has_left_a_quorum_queue() {
-    nobody_answers_after_the_last_has_left(true);
+fn unreachable_after_last_instance_leaves_quorum_queue() {
+    assert_unreachable_without_instances(true);
 }
 
-/// Callers on one node, instances that come and go on two others, at times none: whoever calls hears of it soon, of each
-/// call once, and what must not run twice does not.
-fn calls_go_on_while_instances_come_and_go(quorum: bool) {
+/// Calls from one node while instances join and leave on two others, at times leaving none. Every call gets one prompt
+/// result, and no call runs twice.
+fn assert_calls_survive_churn(quorum: bool) {
     run_threaded(async move {
         let prefix = unique_prefix();
         let nodes = [node(&prefix, quorum).await, node(&prefix, quorum).await];
@@ -112,7 +112,7 @@ fn calls_go_on_while_instances_come_and_go(quorum: bool) {
                 state.open(10_000_000);
                 (state, serving)
             };
-            // One after the other, the other way round, or both at once.
+            // Leave then join, join then leave, or both concurrently.
             let (state, mounted) = match (round % 3, leaving) {
                 (0, Some(leaving)) => {
                     leaving.await;
@@ -126,7 +126,7 @@ fn calls_go_on_while_instances_come_and_go(quorum: bool) {
                 (_, Some(leaving)) => tokio::join!(leaving, coming).1,
                 (_, None) => coming.await,
             };
-            // It must be found however the steps were mixed.
+            // The new instance must receive calls whatever the interleaving.
             state.noted(1).await;
             states.push(state);
             serving = Some(mounted);
@@ -138,25 +138,25 @@ fn calls_go_on_while_instances_come_and_go(quorum: bool) {
         }
         drain(serving.unwrap()).await;
         let mut run: Vec<_> = states.iter().flat_map(|state| state.noted_now()).collect();
-        assert!(run.len() as u64 > before, "the callers called");
+        assert!(run.len() as u64 > before, "no call ran");
         run.sort_unstable();
         answered.sort_unstable();
-        assert_eq!(run, answered, "what was run was answered, each once");
+        assert_eq!(run, answered, "every call that ran must be answered exactly once");
     });
 }
 
 #[test]
-fn calls_go_on_while_instances_come_and_go_on_classic_queues() {
-    calls_go_on_while_instances_come_and_go(false);
+fn calls_survive_churn_on_classic_queues() {
+    assert_calls_survive_churn(false);
 }
 
 #[test]
-fn calls_go_on_while_instances_come_and_go_on_quorum_queues() {
-    calls_go_on_while_instances_come_and_go(true);
+fn calls_survive_churn_on_quorum_queues() {
+    assert_calls_survive_churn(true);
 }
 
-/// Accepted, and then the last one goes: the next one does it, in the order it came.
-fn what_nobody_waits_for_waits_for_the_next(quorum: bool) {
+/// Casts that are still queued when the last instance leaves are handled by the next instance.
+fn assert_casts_wait_for_next_instance(quorum: bool) {
     run_threaded(async move {
         let on = node(&unique_prefix(), quorum).await;
         let permits = HostConfig { permits: 1, ..HostConfig::default() };
@@ -169,7 +169,7 @@ fn what_nobody_waits_for_waits_for_the_next(quorum: bool) {
         for number in 0..20 {
             assert_eq!(probe(&on).cast(&patient(), Nudge(number)).await, Ok(()));
         }
-        // One more than may be held here, so the rest is in the queue.
+        // There are more casts than the instance can prefetch, so the rest stay in the broker's queue.
         let leaving = tokio::spawn(drain(serving));
         let gone = async {
             while probe(&on).call(&patient(), PassGate(7)).await != Err(Fault::unreachable("probe")) {}
@@ -188,27 +188,27 @@ fn what_nobody_waits_for_waits_for_the_next(quorum: bool) {
 }
 
 #[test]
-fn what_nobody_waits_for_waits_for_the_next_in_a_classic_queue() {
-    what_nobody_waits_for_waits_for_the_next(false);
+fn casts_wait_for_next_instance_in_classic_queue() {
+    assert_casts_wait_for_next_instance(false);
 }
 
 #[test]
-fn what_nobody_waits_for_waits_for_the_next_in_a_quorum_queue() {
-    what_nobody_waits_for_waits_for_the_next(true);
+fn casts_wait_for_next_instance_in_quorum_queue() {
+    assert_casts_wait_for_next_instance(true);
 }
 
 #[test]
-fn nothing_is_open_any_more_once_it_is_closed() {
+fn closed_transport_stays_disconnected() {
     run_threaded(async {
         let on = node(&unique_prefix(), false).await;
         timeout(LIMIT, on.close()).await.unwrap();
         assert!(!on.is_connected());
-        assert!(on.ready(LIMIT).await.is_err(), "and stays so");
+        assert!(on.ready(LIMIT).await.is_err(), "a closed transport must not reconnect");
     });
 }
 
 #[test]
-fn queues_that_services_share_are_of_the_configured_kind() {
+fn shared_queues_have_configured_type() {
     run_threaded(async {
         for (quorum, kind) in [(true, "quorum"), (false, "classic")] {
             let prefix = unique_prefix();

@@ -1,7 +1,7 @@
-//! A fleet in the midst of an upgrade: two builds with one changed message speak to each other, both ways, through the
-//! wire codec and over a real broker.
+//! Rolling upgrade: two builds with different message schemas interoperate in both directions, through the wire codec
+//! and over a real broker.
 //!
-//! The builds are two modules: one service, the same names on the wire, `rename` and `mark` in schema 1 and 2.
+//! Each build is a module. Both define the same service and wire names, with `rename` and `mark` in schema 1 or 2.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,10 +22,10 @@ use tokio::time::timeout;
 
 const LIMIT: Duration = Duration::from_secs(180);
 
-/// What an instance of either build was told: the name and, if the message said so, the time to live.
+/// The messages an instance received: the name and, if present, the TTL.
 type Told = watch::Sender<Vec<(String, Option<u32>)>>;
 
-/// The build before: a name is all that there is.
+/// The old build: messages carry only a name.
 mod old {
     use super::{Cx, Service, Told};
     use ordain::transport::{Fault, Handle};
@@ -76,7 +76,7 @@ mod old {
     }
 }
 
-/// The build after: names have a time to live.
+/// The new build: messages also carry a TTL.
 mod new {
     use super::{Cx, Service, Told, old};
     use ordain::transport::{Fault, Handle, Older, codec};
@@ -113,11 +113,11 @@ mod new {
         pub(crate) ttl: Option<u32>,
     }
 
-    /// The old build knows no such thing.
+    /// A method that the old build does not have.
     #[derive(Debug, Clone, Serialize, Deserialize)]
     pub(crate) struct Added;
 
-    /// The shapes of schema 1.
+    /// Conversions to and from schema 1.
     pub(crate) struct First;
 
     impl Older<Rename> for First {
@@ -183,11 +183,11 @@ mod new {
     }
 }
 
-/// The transports of one fleet: one that writes the newest schemas, one under ceilings.
+/// Two transports of one fleet: one writes the newest schemas, the other applies schema ceilings.
 struct Fleet {
     plain: Arc<dyn Transport>,
     under_ceilings: Arc<dyn Transport>,
-    /// How many dead letters there are, and the reason of the next one.
+    /// The broker and the name of its dead-letter queue.
     broker: Option<(&'static Rabbit, String)>,
     turn: Mutex<u32>,
 }
@@ -264,7 +264,7 @@ impl Fleet {
         format!("zone-{turn}")
     }
 
-    /// Clients of the old build notice nothing.
+    /// Asserts that calls and casts from the old build succeed.
     async fn old_clients_are_served(&self, calls: usize) {
         let zones = ServiceRef::<old::Zones>::new(Arc::clone(&self.plain)).retrying(RetryPolicy::NEVER);
         for _ in 0..calls {
@@ -276,7 +276,7 @@ impl Fleet {
         }
     }
 
-    /// Clients of the new build notice nothing, whether they know of the old ones or not. How often an answer was new.
+    /// Asserts that calls from the new build succeed, with or without ceilings. Returns the number of schema 2 replies.
     async fn new_clients_are_served(&self, transport: &Arc<dyn Transport>, calls: usize) -> usize {
         let zones = ServiceRef::<new::Zones>::new(Arc::clone(transport)).retrying(RetryPolicy::NEVER);
         let mut new_answers = 0;
@@ -290,7 +290,7 @@ impl Fleet {
         new_answers
     }
 
-    /// What the next dead letter says, if there is one.
+    /// Returns the reason of the next dead letter, if any.
     async fn dead_letter(&self) -> Option<String> {
         let (broker, dead) = self.broker.as_ref()?;
         let connection = Connection::connect(&broker.url(), ConnectionProperties::default()).await.unwrap();
@@ -312,20 +312,23 @@ async fn from_all_old_to_all_new(fleet: Fleet) {
     assert_eq!(fleet.new_clients_are_served(&fleet.under_ceilings, CALLS).await, 0);
     assert_eq!(fleet.new_clients_are_served(&fleet.plain, CALLS).await, 0);
 
-    // Both builds at a time, in any pairing.
+    // Both builds run side by side, in every client and server pairing.
     let new = fleet.mount_new().await;
     let (old_before, new_before) = (old.told.borrow().len(), new.told.borrow().len());
     fleet.old_clients_are_served(CALLS).await;
     assert_eq!(
         fleet.new_clients_are_served(&fleet.under_ceilings, CALLS).await,
         0,
-        "ceilings hold everywhere"
+        "ceilings must apply to both builds"
     );
     let new_answers = fleet.new_clients_are_served(&fleet.plain, CALLS).await;
     assert!(new_answers <= CALLS);
-    assert!(old.told.borrow().len() > old_before && new.told.borrow().len() > new_before, "both took part");
+    assert!(
+        old.told.borrow().len() > old_before && new.told.borrow().len() > new_before,
+        "both builds must receive messages"
+    );
 
-    // Under a ceiling everybody understands what is sent to all.
+    // With a ceiling, both builds can decode a fanout.
     let zones = ServiceRef::<new::Zones>::new(Arc::clone(&fleet.under_ceilings));
     let counts = (old.told.borrow().len(), new.told.borrow().len());
     zones.fanout(&patient(), new::Mark { name: "to all".into(), ttl: Some(1) }).await.unwrap();
@@ -333,9 +336,9 @@ async fn from_all_old_to_all_new(fleet: Fleet) {
         let told = instance.told(before + 1).await;
         assert!(told.contains(&("to all".into(), None)), "{told:?}");
     }
-    assert_eq!(fleet.dead_letter().await, None, "nothing was lost so far");
+    assert_eq!(fleet.dead_letter().await, None, "unexpected dead letter");
 
-    // Without one it is a dead letter where it is not understood.
+    // Without a ceiling, the old build dead-letters the message.
     let zones = ServiceRef::<new::Zones>::new(Arc::clone(&fleet.plain)).retrying(RetryPolicy::NEVER);
     let to_old = zones.at(old.serving.endpoint().instance);
     to_old.cast(&patient(), new::Mark { name: "too new".into(), ttl: Some(1) }).await.unwrap();
@@ -350,11 +353,11 @@ async fn from_all_old_to_all_new(fleet: Fleet) {
         let reason = timeout(LIMIT, reason).await.unwrap();
         assert!(reason.contains("schema 2 of mark is not known here"), "{reason}");
     }
-    // Who waits for an answer hears of it.
+    // A call to an unknown method returns a fault.
     let fault = to_old.call(&patient(), new::Added).await.unwrap_err();
     assert_eq!((fault.code, fault.maybe_done), (FaultCode::UnknownSchema, false), "{fault}");
 
-    // The last old one goes: what is new gets through.
+    // Once the last old instance has left, every call uses the new schema.
     old.serving.drain(tokio::time::Instant::now() + LIMIT).await;
     assert_eq!(fleet.new_clients_are_served(&fleet.plain, CALLS).await, CALLS);
     fleet.old_clients_are_served(CALLS).await;
@@ -362,12 +365,12 @@ async fn from_all_old_to_all_new(fleet: Fleet) {
 }
 
 #[test]
-fn two_builds_speak_to_each_other_through_the_codec() {
+fn old_and_new_builds_interoperate_through_codec() {
     run_threaded(from_all_old_to_all_new(Fleet::within_a_process()));
 }
 
 #[test]
-fn two_builds_speak_to_each_other_over_a_broker() {
+fn old_and_new_builds_interoperate_over_broker() {
     let broker = Rabbit::shared();
     run_threaded(async move {
         timeout(LIMIT * 2, async {

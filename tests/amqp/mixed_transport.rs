@@ -1,4 +1,4 @@
-//! Two processes on one broker, each with services that talk in process with each other.
+//! The mixed transport: two processes share a broker, and services within a process bypass it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ fn patient() -> Cx {
     Cx::system(LIMIT)
 }
 
-/// What stands for one process.
+/// A simulated process.
 struct Process {
     transport: Arc<dyn Transport>,
     amqp: Amqp,
@@ -47,13 +47,13 @@ impl Process {
 async fn until<F: Future<Output = bool>>(what: &str, mut look: impl FnMut() -> F) {
     let deadline = Instant::now() + LIMIT;
     while !look().await {
-        assert!(Instant::now() < deadline, "waited in vain for {what}");
+        assert!(Instant::now() < deadline, "timed out waiting for {what}");
         sleep(Duration::from_millis(5)).await;
     }
 }
 
 #[test]
-fn neighbours_are_preferred_and_everybody_is_reached() {
+fn prefers_local_instances_and_reaches_remote_ones() {
     let mut broker = Rabbit::start();
     run_threaded(async move {
         let (here, there) = (Process::start(&broker).await, Process::start(&broker).await);
@@ -65,7 +65,7 @@ fn neighbours_are_preferred_and_everybody_is_reached() {
         };
         let (far, far_mount) = there.mount(narrow).await;
 
-        // Calls and casts stay with the neighbour.
+        // Calls and casts go to the local instance.
         near.open(usize::MAX >> 8);
         for number in 0..50 {
             assert_eq!(here.probe().call(&patient(), PassGate(number)).await, Ok(number));
@@ -74,7 +74,7 @@ fn neighbours_are_preferred_and_everybody_is_reached() {
         near.noted(100).await;
         assert!(far.noted_now().is_empty());
 
-        // A certain instance is found wherever it is, from either side.
+        // A call to a specific instance reaches it from either process.
         far.open(2);
         let (near_at, far_at) = (near_mount.endpoint().instance, far_mount.endpoint().instance);
         for process in [&here, &there] {
@@ -84,7 +84,7 @@ fn neighbours_are_preferred_and_everybody_is_reached() {
         assert_eq!(near.noted_now()[100..], [200, 200]);
         assert_eq!(far.noted_now(), [300, 300]);
 
-        // A fanout reaches each once, neighbours included.
+        // A fanout reaches every instance once, including local ones.
         here.probe().fanout(&patient(), Nudge(400)).await.unwrap();
         there.probe().fanout(&patient(), Nudge(500)).await.unwrap();
         for (state, before) in [(&near, 102), (&far, 2)] {
@@ -95,9 +95,9 @@ fn neighbours_are_preferred_and_everybody_is_reached() {
         far.open(1);
         assert_eq!(here.probe().at(far_at).call(&patient(), PassGate(600)).await, Ok(600));
         assert_eq!(here.probe().at(near_at).call(&patient(), PassGate(600)).await, Ok(600));
-        assert_eq!((near.noted_now().len(), far.noted_now().len()), (105, 5), "nothing came twice");
+        assert_eq!((near.noted_now().len(), far.noted_now().len()), (105, 5), "duplicate delivery");
 
-        // What the neighbour has no room for goes to the other.
+        // Calls overflow to the remote instance when the local queue is full.
         let (begun_near, begun_far) = (near.begun(0).await.len(), far.begun(0).await.len());
         let calls: Vec<_> = (0..40)
             .map(|number| {
@@ -113,7 +113,7 @@ fn neighbours_are_preferred_and_everybody_is_reached() {
             assert!(outcome.is_ok() || outcome == Err(Fault::overloaded("probe")), "{outcome:?}");
         }
 
-        // Without the broker neighbours go on; a fanout reaches at least them; nobody else is reached.
+        // Without the broker, calls and fanouts still reach local instances but not remote ones.
         broker.kill();
         until("the loss to be noticed", || async { !here.amqp.is_connected() }).await;
         assert_eq!(here.probe().call(&patient(), Echo("here".into())).await, Ok("here".into()));
@@ -124,10 +124,10 @@ fn neighbours_are_preferred_and_everybody_is_reached() {
         let lost = here.probe().at(far_at).call(&brief, Echo("there".into())).await.unwrap_err();
         assert!(!lost.maybe_done, "{lost}");
 
-        // When a neighbour leaves, the others serve again.
+        // When the local instance leaves, calls go to the remote one.
         broker.start_again();
         drop(near_mount);
-        until("the other to serve", || async {
+        until("the remote instance to serve", || async {
             let brief = Cx::system(Duration::from_secs(5));
             here.probe().call(&brief, Echo("other".into())).await == Ok("other".into())
         })

@@ -1,4 +1,4 @@
-//! What others are told over a real broker: every field of it, in order, and nothing lost while the broker is away.
+//! Notifications over a real broker: payload fields, ordering, and delivery after a broker outage.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -64,7 +64,7 @@ async fn create(api: &LocalApi, name: &str) -> Value {
     send(api, Method::POST, "/v2/zones", Some(json!({"name": name, "email": "admin@example.org"}))).await
 }
 
-/// Somebody who listens.
+/// A consumer of a notification queue.
 struct Listener {
     channel: Channel,
     queue: String,
@@ -76,7 +76,7 @@ impl Listener {
         Self::with(broker, queue, &[]).await
     }
 
-    /// To a queue with arguments of its own.
+    /// Declares the queue with custom arguments.
     async fn with(broker: &Rabbit, queue: &str, arguments: &[(&str, AMQPValue)]) -> Self {
         let connection = Connection::connect(&broker.url(), ConnectionProperties::default()).await.unwrap();
         let channel = connection.create_channel().await.unwrap();
@@ -89,7 +89,7 @@ impl Listener {
         Self { channel, queue: queue.to_owned(), _connection: connection }
     }
 
-    /// The next message as it is.
+    /// Returns the next message without unwrapping it.
     async fn raw(&self) -> (Value, BasicProperties) {
         let getting = async {
             loop {
@@ -98,7 +98,7 @@ impl Listener {
                 {
                     let delivery = got.delivery;
                     assert_eq!(delivery.routing_key.as_str(), self.queue);
-                    // A fresh service makes its pool first.
+                    // Skip the pool creation at first startup.
                     if String::from_utf8_lossy(&delivery.data).contains("dns.pool.create") {
                         continue;
                     }
@@ -110,7 +110,7 @@ impl Listener {
         timeout(LIMIT, getting).await.unwrap()
     }
 
-    /// The next message out of its envelope.
+    /// Returns the next message, unwrapped from its oslo envelope.
     async fn next(&self) -> Value {
         let (envelope, _) = self.raw().await;
         assert_eq!(envelope.as_object().unwrap().len(), 2, "{envelope}");
@@ -120,7 +120,7 @@ impl Listener {
 }
 
 #[test]
-fn every_change_is_told_in_order_and_in_every_field() {
+fn changes_are_published_in_order_with_all_fields() {
     let (broker, topic) = (Rabbit::shared(), unique_prefix());
     let folder = tempfile::tempdir().unwrap();
     run_threaded(async {
@@ -209,7 +209,7 @@ fn every_change_is_told_in_order_and_in_every_field() {
 }
 
 #[test]
-fn audits_name_each_field_with_its_old_and_new_value() {
+fn audit_payload_has_old_and_new_value_per_field() {
     let (broker, topic) = (Rabbit::shared(), unique_prefix());
     let folder = tempfile::tempdir().unwrap();
     run_threaded(async {
@@ -270,7 +270,7 @@ fn audits_name_each_field_with_its_old_and_new_value() {
 }
 
 #[test]
-fn a_broker_that_is_away_loses_nothing_nor_does_a_restart() {
+fn notifications_survive_broker_outage_and_restart() {
     let mut broker = Rabbit::start();
     let folder = tempfile::tempdir().unwrap();
     run_threaded(async {
@@ -296,7 +296,7 @@ fn a_broker_that_is_away_loses_nothing_nor_does_a_restart() {
         while told.len() < 12 {
             let message = listener.next().await;
             let name = message["payload"]["name"].as_str().unwrap().to_owned();
-            // Its confirmation may have been lost with the broker: then it is told again.
+            // This one is sent again if its publisher confirm was lost in the crash.
             if name != "before.example." {
                 told.insert((name, message["event_type"].as_str().unwrap().to_owned()));
             }
@@ -308,7 +308,7 @@ fn a_broker_that_is_away_loses_nothing_nor_does_a_restart() {
 }
 
 #[test]
-fn queues_of_others_are_used_and_one_that_takes_nothing_keeps_nobody_waiting() {
+fn existing_queues_are_reused_and_full_queue_blocks_no_other() {
     let (broker, topic) = (Rabbit::shared(), unique_prefix());
     let folder = tempfile::tempdir().unwrap();
     run_threaded(async {
@@ -336,7 +336,7 @@ fn queues_of_others_are_used_and_one_that_takes_nothing_keeps_nobody_waiting() {
                 );
             }
         }
-        // A queue that somebody deletes is made anew, as configured, and nothing is lost with it.
+        // A deleted queue is redeclared as configured, and no notification is lost.
         listener
             .channel
             .queue_delete(listener.queue.as_str().into(), QueueDeleteOptions::default())
@@ -350,7 +350,7 @@ fn queues_of_others_are_used_and_one_that_takes_nothing_keeps_nobody_waiting() {
 }
 
 #[test]
-fn that_zones_exist_is_told_in_every_period() {
+fn exists_events_are_emitted_periodically() {
     let (broker, topic) = (Rabbit::shared(), unique_prefix());
     let folder = tempfile::tempdir().unwrap();
     run_threaded(async {
@@ -387,7 +387,7 @@ async fn waiting(store: &Store) -> usize {
 }
 
 #[test]
-fn nobody_is_told_anything_unless_it_is_configured() {
+fn notifications_are_off_by_default() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let zone = world.api().create_zone("example.org.").await?;
@@ -398,12 +398,12 @@ fn nobody_is_told_anything_unless_it_is_configured() {
 }
 
 #[test]
-fn an_outbox_that_is_full_or_old_holds_nothing_up() {
+fn outbox_limits_do_not_block_changes() {
     run(async {
         let spec = Spec::all_in_one().configured(|config| {
             config.producer.enabled_tasks.retain(|task| *task != TaskName::PeriodicExists);
             config.notifications.driver = NotificationDriver::MessagingV2;
-            // Nobody listens there.
+            // Nothing listens on this port.
             config.notifications.urls = vec![BrokerUrl::parse("amqp://127.0.0.1:1/%2f").unwrap()];
             config.notifications.outbox_length = 5;
             config.notifications.outbox_age = Duration::from_secs(600);
@@ -413,19 +413,19 @@ fn an_outbox_that_is_full_or_old_holds_nothing_up() {
             let zone = world.api().create_zone(&format!("z{n}.example.")).await?;
             world.zone_becomes(&zone.id, "ACTIVE").await?;
         }
-        assert_eq!(waiting(world.store()).await, 6, "two for each zone, until five wait");
-        world.until("what is too old to go", async || Ok(waiting(world.store()).await == 0)).await?;
+        assert_eq!(waiting(world.store()).await, 6, "two per zone until the limit of five is reached");
+        world.until("old notifications to expire", async || Ok(waiting(world.store()).await == 0)).await?;
         Ok(())
     });
 }
 
 #[test]
-fn that_a_zone_exists_is_told_once_in_a_period_whoever_dies() {
+fn exists_event_is_emitted_once_per_period_across_failover() {
     run(async {
         let spec = Spec::all_in_one().configured(|config| {
             config.producer.enabled_tasks.retain(|task| *task != TaskName::PeriodicExists);
             config.notifications.driver = NotificationDriver::MessagingV2;
-            // Nobody listens there.
+            // Nothing listens on this port.
             config.notifications.urls = vec![BrokerUrl::parse("amqp://127.0.0.1:1/%2f").unwrap()];
         });
         let world = World::start(spec).await?;
@@ -435,7 +435,7 @@ fn that_a_zone_exists_is_told_once_in_a_period_whoever_dies() {
         let before = waiting(world.store()).await;
         let central = world.service::<Central>();
         let (cx, first, last) = (Cx::system(Duration::from_secs(30)), Shard::FIRST, Shard::LAST);
-        // Long after the zones were made; of periods before that nothing is told.
+        // Long after the zones were created. Periods that ended before their creation emit nothing.
         let then = 4_000_000_000;
         let tell = async |token: u64, end: i64, after| {
             let (leases, end) = (vec![ShardLease { first, last, token }], then + end);
@@ -444,12 +444,13 @@ fn that_a_zone_exists_is_told_once_in_a_period_whoever_dies() {
         };
         assert!(tell(4, -then + 7200, None).await.unwrap().is_some());
         assert_eq!(waiting(world.store()).await, before);
-        // The first producer dies after the first step; its successor begins anew, and is not done when a third one does.
+        // The first producer dies after one batch. The second restarts the period, and a third takes over before it
+        // finishes.
         let after = tell(5, 7200, None).await.unwrap();
         assert!(after.is_some());
         let after = tell(6, 7200, None).await.unwrap();
         tell(6, 7200, after).await.unwrap();
-        assert!(tell(5, 7200, after).await.is_err(), "it was overtaken");
+        assert!(tell(5, 7200, after).await.is_err(), "a stale token must be rejected");
         for end in [7200, 7200, 10_800, 7200] {
             let mut after = None;
             loop {

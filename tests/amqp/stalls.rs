@@ -1,5 +1,5 @@
-//! What stands still, fills up or goes away without a word around the transport over a broker: nobody waits longer than
-//! need be, nothing grows, nothing runs twice that must not.
+//! AMQP transport under stalls, resource alarms and silent disconnects: waits and memory stay bounded, and
+//! non-repeatable calls run at most once.
 
 use std::time::Duration;
 
@@ -24,7 +24,7 @@ fn through(wire: &Wire, like: &AmqpConfig) -> AmqpConfig {
 }
 
 #[test]
-fn calls_to_a_broker_that_falls_silent_end_by_their_deadline_and_go_on_when_it_speaks() {
+fn calls_time_out_while_broker_is_silent_then_recover() {
     let broker = Rabbit::shared();
     run(async {
         let wire = Wire::to(broker.address());
@@ -43,13 +43,13 @@ fn calls_to_a_broker_that_falls_silent_end_by_their_deadline_and_go_on_when_it_s
         wire.mend();
         state.open(10);
         node.works_again(&state).await;
-        // What was held up is there before the call that was answered, and too old.
+        // The delayed messages arrived before the successful call, but had expired.
         assert!(!state.begun_now().iter().any(|number| [2, 3].contains(number)), "{:?}", state.begun_now());
     });
 }
 
 #[test]
-fn a_silent_connection_is_given_up_and_a_new_one_made_as_soon_as_there_can_be_one() {
+fn silent_connection_is_dropped_and_reestablished() {
     let broker = Rabbit::shared();
     run(async {
         let wire = Wire::to(broker.address());
@@ -73,7 +73,7 @@ fn a_silent_connection_is_given_up_and_a_new_one_made_as_soon_as_there_can_be_on
 }
 
 #[test]
-fn a_full_disk_blocks_the_broker_and_callers_know_at_once() {
+fn broker_disk_alarm_fails_calls_fast() {
     let broker = Rabbit::start();
     run(async move {
         let node = Node::start(&config(&[&broker.url()])).await;
@@ -100,10 +100,10 @@ fn a_full_disk_blocks_the_broker_and_callers_know_at_once() {
 }
 
 #[test]
-fn a_channel_that_the_broker_closes_is_opened_again_and_nothing_is_lost() {
+fn channel_closed_by_broker_is_reopened_without_loss() {
     let broker = Rabbit::start();
     run(async move {
-        // Whoever holds a message for longer than this loses its channel.
+        // The broker closes the channel of a consumer that leaves a message unacknowledged for longer than this.
         for setting in ["consumer_timeout, 1000", "channel_tick_interval, 500"] {
             broker.control(&["eval", &format!("application:set_env(rabbit, {setting}).")]);
         }
@@ -115,12 +115,12 @@ fn a_channel_that_the_broker_closes_is_opened_again_and_nothing_is_lost() {
         assert_eq!(
             begun.iter().filter(|number| **number == 1).count(),
             2,
-            "it is delivered again: {begun:?}"
+            "expected a redelivery: {begun:?}"
         );
-        // Before it comes round another time.
+        // Release the handler before the next redelivery.
         state.open(1000);
         assert_eq!(call.await.unwrap(), Ok(1));
-        // The answer went down with the channel, or was in time.
+        // Its reply may or may not have been lost with the channel.
         once.abort();
         node.works_again(&state).await;
         assert_eq!(state.begun_now().iter().filter(|number| **number == 2).count(), 1);
@@ -128,7 +128,7 @@ fn a_channel_that_the_broker_closes_is_opened_again_and_nothing_is_lost() {
 }
 
 #[test]
-fn a_connection_that_an_operator_closes_fails_its_calls_at_once_and_is_made_again() {
+fn closed_connection_fails_calls_fast_and_reconnects() {
     let broker = Rabbit::start();
     run(async move {
         let node = Node::start(&AmqpConfig { heartbeat: NO_HEARTBEAT, ..config(&[&broker.url()]) }).await;
@@ -149,7 +149,7 @@ fn a_connection_that_an_operator_closes_fails_its_calls_at_once_and_is_made_agai
 }
 
 #[test]
-fn calls_fail_soon_when_the_last_instance_is_gone_and_go_on_when_one_comes() {
+fn calls_fail_when_last_instance_is_lost_then_recover() {
     let broker = Rabbit::shared();
     run(async {
         let wire = Wire::to(broker.address());
@@ -166,7 +166,7 @@ fn calls_fail_soon_when_the_last_instance_is_gone_and_go_on_when_one_comes() {
             assert_eq!((fault.kind.as_ref(), fault.maybe_done), ("instance_lost", true), "{fault}");
         }
         assert_eq!(immediately(caller.works.call(&patient(), Once(4))), Err(Fault::unreachable("works")));
-        // A nudge waits for the next one.
+        // A cast stays queued for the next instance.
         assert_eq!(caller.works.cast(&patient(), Note(5)).await, Ok(()));
         state.open(100);
         wire.mend();
@@ -181,7 +181,7 @@ fn calls_fail_soon_when_the_last_instance_is_gone_and_go_on_when_one_comes() {
 }
 
 #[test]
-fn calls_to_an_instance_fail_soon_when_it_is_gone() {
+fn calls_to_lost_instance_fail_promptly() {
     let broker = Rabbit::shared();
     run(async {
         let wire = Wire::to(broker.address());
@@ -208,7 +208,7 @@ fn calls_to_an_instance_fail_soon_when_it_is_gone() {
 }
 
 #[test]
-fn what_may_run_again_does_not_wait_for_an_instance_that_stands_still() {
+fn repeatable_calls_bypass_stalled_instance() {
     let broker = Rabbit::shared();
     run(async {
         let wire = Wire::to(broker.address());
@@ -224,7 +224,7 @@ fn what_may_run_again_does_not_wait_for_an_instance_that_stands_still() {
         let outcomes: Vec<_> = timeout(LIMIT, calls.collect()).await.unwrap();
         assert!(outcomes.into_iter().all(|outcome| outcome.unwrap().is_ok()));
         assert!(first.begun_now().is_empty());
-        // What must not run twice is where it is; it runs once, if at all.
+        // Non-repeatable calls are not sent to another instance, so each runs at most once.
         wire.mend();
         for call in once {
             let number = call.await.unwrap().unwrap();
@@ -234,7 +234,7 @@ fn what_may_run_again_does_not_wait_for_an_instance_that_stands_still() {
     });
 }
 
-/// How many of the confirms of messages that arrived came with somebody else's returned message.
+/// Counts the publisher confirms for which the client library attributed a returned message to the wrong publish.
 async fn mixed_up(channel: &Channel, queue: &str, count: usize) -> usize {
     let options = BasicPublishOptions { mandatory: true, ..BasicPublishOptions::default() };
     let mut confirms = Vec::new();
@@ -253,10 +253,10 @@ async fn mixed_up(channel: &Channel, queue: &str, count: usize) -> usize {
 }
 
 #[test]
-fn a_message_that_came_back_is_told_to_its_sender_though_the_library_mixes_them_up() {
+fn returned_message_is_reported_to_its_own_sender() {
     let broker = Rabbit::shared();
     run(async {
-        // What the library does, so that it shows when nobody need put it right any more.
+        // Measure the library's behaviour, to show when the workaround can be removed.
         let (_connection, channel) = channel(broker).await;
         channel.confirm_select(ConfirmSelectOptions::default()).await.unwrap();
         let passing = QueueDeclareOptions { exclusive: true, ..QueueDeclareOptions::default() };
@@ -265,7 +265,7 @@ fn a_message_that_came_back_is_told_to_its_sender_though_the_library_mixes_them_
         for _ in 0..100 {
             mixed += mixed_up(&channel, "there", 100).await;
         }
-        eprintln!("of 10000 confirms {mixed} told of somebody else's message");
+        eprintln!("{mixed} of 10000 confirms were matched to the wrong message");
 
         let node = Node::start(&config(&[&broker.url()])).await;
         let (state, serving) = node.mount(HostConfig::default().permits).await;
@@ -289,7 +289,7 @@ fn a_message_that_came_back_is_told_to_its_sender_though_the_library_mixes_them_
 }
 
 #[test]
-fn fanouts_are_accepted_while_instances_come_and_go() {
+fn fanouts_succeed_during_instance_churn() {
     let broker = Rabbit::shared();
     run(async {
         let node = Node::start(&config(&[&broker.url()])).await;
@@ -305,14 +305,14 @@ fn fanouts_are_accepted_while_instances_come_and_go() {
     });
 }
 
-/// The memory of this process, in MiB.
+/// Resident memory of this process, in MiB.
 fn resident() -> u64 {
     let text = std::fs::read_to_string("/proc/self/statm").unwrap();
     text.split(' ').nth(1).unwrap().parse::<u64>().unwrap() * 4 / 1024
 }
 
 #[test]
-fn nothing_grows_while_a_broker_stands_still_or_is_away() {
+fn memory_stays_bounded_while_broker_is_stalled_or_down() {
     let mut broker = Rabbit::start();
     run(async move {
         const CALLERS: u64 = 2000;

@@ -1,4 +1,4 @@
-//! The transport contract over a real broker: the same points as in process, in real time.
+//! Runs the transport contract suite over a real broker, in real time.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,17 +8,17 @@ use ordain::config::{AmqpConfig, BrokerUrl, Config};
 use ordain::transport::suite::Rig;
 use ordain::transport::{Amqp, Mixed, Transport};
 
-/// A configuration with exchanges and queues that nobody else has.
+/// A configuration with a unique prefix for exchanges and queues.
 fn config() -> AmqpConfig {
     let urls = vec![BrokerUrl::parse(&Rabbit::shared().url()).unwrap()];
     AmqpConfig { urls, exchange_prefix: unique_prefix(), ..Config::default().transport.amqp }
 }
 
-/// The way to run a point on a broker.
+/// Runs a test case of the suite on a broker.
 #[derive(Default)]
 struct OnBroker {
     quorum: bool,
-    /// Services of one process talk in process.
+    /// Use the mixed transport, so that services in one process bypass the broker.
     local: bool,
 }
 

@@ -1,4 +1,4 @@
-//! From a request to the answers of name servers, with every service at work, on every wire.
+//! End-to-end propagation from an API request to the name servers, with all services running, on every transport.
 
 use hickory_proto::rr::RecordType;
 use ordain::domain::dns::name::Name;
@@ -8,9 +8,9 @@ use serde_json::json;
 
 use crate::support::on_every_wire;
 
-on_every_wire!(what_is_put_in_is_answered_until_it_is_deleted, every_name_server_gets_every_change);
+on_every_wire!(records_resolve_until_deleted, every_name_server_gets_every_change);
 
-fn what_is_put_in_is_answered_until_it_is_deleted(wire: &Wire) {
+fn records_resolve_until_deleted(wire: &Wire) {
     let outcome: Result<(), Failure> = wire.run(async {
         let world = World::start(Spec::all_in_one().over(wire)).await?;
         let api = world.api();
@@ -51,17 +51,17 @@ fn every_name_server_gets_every_change(wire: &Wire) {
 }
 
 #[test]
-fn a_world_over_a_broker_is_refused_while_time_is_paused() {
+fn broker_world_rejects_paused_time() {
     run(async {
-        let nobody = "amqp://127.0.0.1:9/%2f".parse()?;
-        let refused = World::start(Spec::held().over(&nobody)).await.err().ok_or("it started")?;
+        let closed_port = "amqp://127.0.0.1:9/%2f".parse()?;
+        let refused = World::start(Spec::held().over(&closed_port)).await.err().ok_or("it started")?;
         assert!(refused.to_string().contains("needs real time"), "{refused}");
         Ok(())
     });
 }
 
 #[test]
-fn a_held_world_keeps_changes_until_they_are_reported() {
+fn held_world_keeps_changes_pending_until_reported() {
     run(async {
         let world = World::start(Spec::held()).await?;
         let zone = world.api().create_zone("example.org.").await?;

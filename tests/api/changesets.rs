@@ -6,23 +6,23 @@ use serde_json::{Value, json};
 use crate::support::{Caller, Got, Rig, on_every_wire};
 
 on_every_wire!(
-    many_recordsets_change_together_or_not_at_all,
-    rules_are_asked_of_what_would_be_there,
-    everything_that_is_wrong_is_told_at_once,
-    nothing_happens_unless_all_is_as_it_was_known,
-    a_dry_run_changes_nothing,
-    what_the_service_manages_is_protected,
-    quotas_are_asked_of_the_whole,
-    those_a_zone_is_shared_with_change_what_is_theirs,
-    what_a_change_set_does_is_told_to_others,
-    a_change_set_has_its_limits,
+    changeset_is_atomic,
+    rules_apply_to_resulting_zone,
+    all_errors_are_reported_in_one_response,
+    failed_precondition_rejects_changeset,
+    dry_run_changes_nothing,
+    managed_recordsets_are_protected,
+    quotas_apply_to_net_result,
+    share_target_changes_only_own_recordsets,
+    changeset_emits_notifications,
+    changeset_size_is_limited,
 );
 
 async fn apply(caller: &Caller<'_>, zone: &str, body: Value) -> Got {
     caller.post(&format!("/v2/zones/{zone}/changesets"), body).await
 }
 
-/// Name, type and records of all recordsets that are no service's.
+/// Name, type and records of every recordset below the apex.
 async fn sets(caller: &Caller<'_>, zone: &str) -> Vec<(String, String, String)> {
     let got = caller.get(&format!("/v2/zones/{zone}/recordsets?sort_key=name&limit=1000")).await;
     let mut sets: Vec<_> = got.body["recordsets"]
@@ -39,13 +39,13 @@ async fn sets(caller: &Caller<'_>, zone: &str) -> Vec<(String, String, String)> 
     sets
 }
 
-/// Where the errors are, and of which type.
+/// Path and validator of each error.
 fn errors(got: &Got) -> Vec<(Value, String)> {
     let found = got.body["errors"]["errors"].as_array().unwrap_or_else(|| panic!("{}", got.text));
     found.iter().map(|one| (one["path"].clone(), one["validator"].as_str().unwrap().to_owned())).collect()
 }
 
-fn many_recordsets_change_together_or_not_at_all(wire: &Wire) {
+fn changeset_is_atomic(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -79,11 +79,11 @@ fn many_recordsets_change_together_or_not_at_all(wire: &Wire) {
             ]
             .map(|(name, kind, records)| (name.to_owned(), kind.to_owned(), records.to_owned()))
         );
-        // One generation for all.
+        // The whole change set is one generation.
         let after = member.get(&format!("/v2/zones/{zone}/changes")).await.body["changes"].clone();
         assert_eq!(after.as_array().unwrap().len(), before.as_array().unwrap().len() + 1);
         assert_eq!(after[3]["recordsets"].as_array().unwrap().len(), 4, "{after}");
-        // One that is wrong: none of them.
+        // One invalid change rejects the whole set.
         let there = sets(&member, &zone).await;
         apply(&member, &zone, json!({"changes": [
             {"op": "delete", "name": "up.example.org.", "type": "TXT"},
@@ -92,7 +92,7 @@ fn many_recordsets_change_together_or_not_at_all(wire: &Wire) {
         .await
         .refused(404, "invalid_changeset");
         assert_eq!(sets(&member, &zone).await, there);
-        // What is there already is no change.
+        // Replacing a recordset with identical data is a no-op.
         let same = json!({"changes": [
             {"op": "replace", "name": "up.example.org.", "type": "TXT", "records": ["\"y\""]}]});
         assert_eq!(apply(&member, &zone, same).await.status, 200);
@@ -101,7 +101,7 @@ fn many_recordsets_change_together_or_not_at_all(wire: &Wire) {
     });
 }
 
-fn rules_are_asked_of_what_would_be_there(wire: &Wire) {
+fn rules_apply_to_resulting_zone(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -118,7 +118,7 @@ fn rules_are_asked_of_what_would_be_there(wire: &Wire) {
         }
         assert_eq!(apply(&member, &zone, json!({"changes": [a, cname]})).await.status, 202);
         assert_eq!(sets(&member, &zone).await.len(), 1);
-        // Two of one set contradict each other.
+        // Two changes in the same set conflict.
         let two = apply(
             &member,
             &zone,
@@ -132,7 +132,7 @@ fn rules_are_asked_of_what_would_be_there(wire: &Wire) {
     });
 }
 
-fn everything_that_is_wrong_is_told_at_once(wire: &Wire) {
+fn all_errors_are_reported_in_one_response(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -172,7 +172,7 @@ fn everything_that_is_wrong_is_told_at_once(wire: &Wire) {
     });
 }
 
-fn nothing_happens_unless_all_is_as_it_was_known(wire: &Wire) {
+fn failed_precondition_rejects_changeset(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -184,7 +184,7 @@ fn nothing_happens_unless_all_is_as_it_was_known(wire: &Wire) {
         apply(&member, &zone, wrong).await.refused(412, "serial_mismatch");
         let right = json!({"if_serial": serial, "changes": [create("a.example.org.")]});
         assert_eq!(apply(&member, &zone, right).await.status, 202);
-        // The serial is what it was, but the zone is not: that change is not published yet.
+        // The serial still matches, but the zone has an unpublished change.
         let late = json!({"if_serial": serial, "changes": [create("b.example.org.")]});
         apply(&member, &zone, late).await.refused(412, "serial_mismatch");
 
@@ -201,7 +201,7 @@ fn nothing_happens_unless_all_is_as_it_was_known(wire: &Wire) {
     });
 }
 
-fn a_dry_run_changes_nothing(wire: &Wire) {
+fn dry_run_changes_nothing(wire: &Wire) {
     wire.run(async {
         let rig = Rig::notifying(wire).await;
         let member = rig.member();
@@ -214,7 +214,7 @@ fn a_dry_run_changes_nothing(wire: &Wire) {
             {"op": "create", "name": "b.example.org.", "type": "A", "records": ["192.0.2.1"]},
             {"op": "replace", "name": "a.example.org.", "type": "A", "records": ["192.0.2.2"]},
         ]);
-        // In the wrong place it is no order to go ahead.
+        // `dry_run` in the query string is rejected; ignoring it would apply the changes.
         let asked =
             member.post(&format!("{path}/changesets?dry_run=true"), json!({"changes": changes})).await;
         asked.refused(400, "bad_request");
@@ -224,7 +224,7 @@ fn a_dry_run_changes_nothing(wire: &Wire) {
         assert_eq!(sets(&member, &zone).await, there);
         assert_eq!(member.get(&path).await.body, seen);
         assert_eq!(rig.told().await.len(), told);
-        // It is what would come of it.
+        // The dry run predicts the real result.
         let done = apply(&member, &zone, json!({"changes": changes})).await;
         let results = |got: &Got| {
             got.body["changes"].as_array().unwrap().iter().map(|c| c["result"].clone()).collect::<Vec<_>>()
@@ -234,7 +234,7 @@ fn a_dry_run_changes_nothing(wire: &Wire) {
     });
 }
 
-fn what_the_service_manages_is_protected(wire: &Wire) {
+fn managed_recordsets_are_protected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -257,7 +257,7 @@ fn what_the_service_manages_is_protected(wire: &Wire) {
             {"op": "create", "name": "a.example.org.", "type": "A", "records": ["192.0.2.1"]}]}))
         .await
         .refused(403, "forbidden");
-        // What belongs to a zone below is not this zone's.
+        // Names in a subzone are rejected.
         member.zone("sub.example.org.").await;
         let below = apply(&member, &zone, json!({"changes": [
             {"op": "create", "name": "a.sub.example.org.", "type": "A", "records": ["192.0.2.1"]}]}))
@@ -267,7 +267,7 @@ fn what_the_service_manages_is_protected(wire: &Wire) {
     });
 }
 
-fn quotas_are_asked_of_the_whole(wire: &Wire) {
+fn quotas_apply_to_net_result(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, |config| {
             config.central.quotas.zone_recordsets = 4;
@@ -286,7 +286,7 @@ fn quotas_are_asked_of_the_whole(wire: &Wire) {
         assert_eq!((got.status, errors(&got)[0].1.as_str()), (413, "over_quota"), "{}", got.text);
         let full = json!([create("a.example.org.", &["192.0.2.1", "192.0.2.2"]), create("b.example.org.", &["192.0.2.1", "192.0.2.2"])]);
         assert_eq!(apply(&member, &zone, json!({"changes": full})).await.status, 202);
-        // One goes, another comes: that is not more than before.
+        // Deleting one recordset and creating another stays within the quota.
         let exchange = json!([{"op": "delete", "name": "a.example.org.", "type": "A"}, create("c.example.org.", &["192.0.2.1", "192.0.2.2"])]);
         assert_eq!(apply(&member, &zone, json!({"changes": exchange})).await.status, 202);
         member
@@ -296,7 +296,7 @@ fn quotas_are_asked_of_the_whole(wire: &Wire) {
     });
 }
 
-fn those_a_zone_is_shared_with_change_what_is_theirs(wire: &Wire) {
+fn share_target_changes_only_own_recordsets(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (member, guest) = (rig.member(), rig.of("p2", "member,reader"));
@@ -330,7 +330,7 @@ fn those_a_zone_is_shared_with_change_what_is_theirs(wire: &Wire) {
     });
 }
 
-fn what_a_change_set_does_is_told_to_others(wire: &Wire) {
+fn changeset_emits_notifications(wire: &Wire) {
     wire.run(async {
         let rig = Rig::notifying(wire).await;
         let member = rig.member();
@@ -361,7 +361,7 @@ fn what_a_change_set_does_is_told_to_others(wire: &Wire) {
     });
 }
 
-fn a_change_set_has_its_limits(wire: &Wire) {
+fn changeset_size_is_limited(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, |config| {
             config.central.max_changeset_items = 400;
@@ -383,7 +383,7 @@ fn a_change_set_has_its_limits(wire: &Wire) {
         apply(&member, &zone, unknown).await.refused(400, "invalid_object");
         assert_eq!(apply(&member, &zone, many(400)).await.status, 202);
         let first = many(400).to_string();
-        assert!(first.len() > 1000, "longer than other bodies may be");
+        assert!(first.len() > 1000, "the body must exceed max_request_body_size");
         assert_eq!(member.get(&format!("/v2/zones/{zone}/changes")).await.body["changes"].as_array().unwrap().len(), 1);
     });
 }

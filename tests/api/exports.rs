@@ -1,4 +1,4 @@
-//! The file of an export while its zone changes.
+//! Zone export during concurrent changes.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use serde_json::json;
 use crate::support::{Rig, on_every_wire};
 use crate::zone_tasks::{EXPORTS, imported, over};
 
-on_every_wire!(a_file_is_of_one_state_though_its_zone_changes);
+on_every_wire!(export_is_consistent_while_zone_changes);
 
-/// Parts of a file are read by whoever is there, each by itself, while others change the zone.
-fn a_file_is_of_one_state_though_its_zone_changes(wire: &Wire) {
+/// Each part of the file is a separate request that any central can serve, and the zone may change in between.
+fn export_is_consistent_while_zone_changes(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (member, admin) = (rig.member(), rig.admin());
@@ -41,7 +41,7 @@ fn a_file_is_of_one_state_though_its_zone_changes(wire: &Wire) {
             let part =
                 central.call(&Cx::system(Duration::from_secs(30)), ReadExport { of, after }).await.unwrap();
             read.push_str(&part.text);
-            assert!(part.text.len() < 300_000, "a part of {} octets", part.text.len());
+            assert!(part.text.len() < 300_000, "part too large: {} octets", part.text.len());
             (after, parts) = (part.next, parts + 1);
             if after.is_none() {
                 break;
@@ -56,6 +56,10 @@ fn a_file_is_of_one_state_though_its_zone_changes(wire: &Wire) {
         }
         assert!(parts > 2);
         assert_eq!(read, whole);
-        assert_ne!(member.get(&format!("{EXPORTS}/{export}/export")).await.text, whole, "that of now");
+        assert_ne!(
+            member.get(&format!("{EXPORTS}/{export}/export")).await.text,
+            whole,
+            "a new download shows the changes"
+        );
     });
 }

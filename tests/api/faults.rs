@@ -1,4 +1,4 @@
-//! Others are told of requests that fail, if they want to be.
+//! Optional `dns.api.fault` notifications for failed requests.
 
 use std::time::Duration;
 
@@ -8,11 +8,11 @@ use serde_json::json;
 
 use crate::support::{Rig, on_every_wire};
 
-on_every_wire!(failures_are_told_if_asked_for);
+on_every_wire!(fault_notifications_are_emitted_only_if_enabled);
 
 const UNKNOWN: &str = "/v2/zones/5f1e9c54-8f0a-4e65-8a6f-0b9d8d7c6b5a?x=1";
 
-fn failures_are_told_if_asked_for(wire: &Wire) {
+fn fault_notifications_are_emitted_only_if_enabled(wire: &Wire) {
     wire.run(async {
         for wanted in [true, false] {
             let rig = Rig::configured(wire, |config| {
@@ -22,14 +22,14 @@ fn failures_are_told_if_asked_for(wire: &Wire) {
             })
             .await;
             rig.member().get(UNKNOWN).await.refused(404, "zone_not_found");
-            // Something that is told in any case, after it.
+            // Trigger a later notification that is always emitted, so there is something to wait for.
             rig.member().zone("a.example.").await;
             let fault = json!({
                 "url": format!("http://dns.example{UNKNOWN}"), "status": 404,
                 "exception": "zone_not_found: Could not find Zone",
             });
             rig.world
-                .until("others to be told", async || {
+                .until("the notifications to be emitted", async || {
                     let told = rig.told().await;
                     let faults: Vec<_> = told
                         .iter()

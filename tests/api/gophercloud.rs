@@ -1,5 +1,5 @@
-//! Requests as gophercloud, OpenStack's library for Go (and so Terraform), writes them, and answers as it reads them: which
-//! statuses it takes for success, and what Go's decoder makes of each member.
+//! Compatibility with gophercloud, the OpenStack library for Go that Terraform uses: the requests it sends, the status
+//! codes it accepts and the Go type it decodes each field into.
 
 use ordain::testing::Wire;
 use serde_json::{Value, json};
@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 use crate::support::{Caller, Got, Rig, on_every_wire};
 
 on_every_wire!(
-    zones_go_their_way,
-    recordsets_go_their_way,
-    zones_are_shared_and_handed_over,
+    zone_lifecycle,
+    recordset_lifecycle,
+    zones_are_shared_and_transferred,
     quotas_and_other_projects,
 );
 
-/// What a member is declared as in Go.
+/// The Go type of a field.
 #[derive(Clone, Copy)]
 enum Go {
     /// `string`
@@ -22,7 +22,7 @@ enum Go {
     Int,
     /// `bool`
     Bool,
-    /// `time.Time` of the layout `2006-01-02T15:04:05.999999`
+    /// `time.Time` with the layout `2006-01-02T15:04:05.999999`
     Time,
     /// `map[string]string`
     Texts,
@@ -103,7 +103,7 @@ const ACCEPT: &[(&str, Go)] = &[
     ("links", Go::Map),
 ];
 
-/// Go's decoder takes null for any member, and fails on any other type.
+/// Go's decoder accepts null for any field and fails on any other type mismatch.
 fn decodes(value: &Value, go: Go) -> bool {
     let layout = |text: &str| {
         let shape: String = text.chars().map(|c| if c.is_ascii_digit() { '0' } else { c }).collect();
@@ -140,7 +140,7 @@ async fn send(caller: &Caller<'_>, method: &str, path: &str) -> Got {
     caller.with("Accept", "application/json").send(method, path, None).await
 }
 
-fn zones_go_their_way(wire: &Wire) {
+fn zone_lifecycle(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let go = rig.member();
@@ -152,7 +152,7 @@ fn zones_go_their_way(wire: &Wire) {
         taken(&send(&go, "GET", &path).await, &[200], ZONE);
         let changed = go.patch(&path, json!({"description": "Updated", "ttl": 600})).await;
         taken(&changed, &[200, 202], ZONE);
-        // Pages are followed by links.next until a page is empty.
+        // gophercloud follows `links.next` until a page is empty.
         go.zone("example.net.").await;
         let page = send(&go, "GET", "/v2/zones?limit=1").await;
         page.body["zones"].as_array().unwrap().iter().for_each(|zone| read(zone, ZONE));
@@ -170,7 +170,7 @@ fn zones_go_their_way(wire: &Wire) {
     });
 }
 
-fn recordsets_go_their_way(wire: &Wire) {
+fn recordset_lifecycle(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let go = rig.member();
@@ -181,7 +181,7 @@ fn recordsets_go_their_way(wire: &Wire) {
         let made = go.post(&all, body).await;
         taken(&made, &[201, 202], RECORDSET);
         let path = format!("{all}/{}", made.id());
-        // A TTL of nought is sent as null, and means that of the zone.
+        // A TTL of 0 is sent as null and means the zone's TTL.
         let changed = go.put(&path, json!({"description": "", "records": ["10.1.0.3"], "ttl": null})).await;
         taken(&changed, &[200, 202], RECORDSET);
         assert_eq!(
@@ -196,7 +196,7 @@ fn recordsets_go_their_way(wire: &Wire) {
     });
 }
 
-fn zones_are_shared_and_handed_over(wire: &Wire) {
+fn zones_are_shared_and_transferred(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (go, other) = (rig.member(), rig.of("p2", "member,reader"));

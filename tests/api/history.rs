@@ -1,4 +1,4 @@
-//! The history of zones, and the way back to a serial.
+//! Zone change history and rollback to an earlier serial.
 
 use actix_web::http::Method;
 use ordain::testing::{ApiClient, Failure, Spec, Wire, World};
@@ -7,12 +7,12 @@ use serde_json::{Value, json};
 use crate::support::on_every_wire;
 
 on_every_wire!(
-    a_history_tells_who_changed_what,
-    a_zone_goes_back_to_a_serial,
-    there_is_no_way_back_past_the_journal,
+    history_records_who_changed_what,
+    zone_rolls_back_to_serial,
+    rollback_past_journal_is_rejected,
 );
 
-/// A zone of a world at work, and its callers.
+/// A running deployment with one zone and an API client.
 struct Scene {
     world: World,
     api: ApiClient,
@@ -28,7 +28,7 @@ impl Scene {
         Ok(Self { world, api, zone })
     }
 
-    /// The serial once everything is published.
+    /// Waits until all changes are published and returns the serial.
     async fn serial(&self) -> Result<u32, Failure> {
         self.world.zone_becomes(&self.zone, "ACTIVE").await?;
         Ok(self.api.zone(&self.zone).await?.serial)
@@ -61,7 +61,7 @@ impl Scene {
     }
 }
 
-fn a_history_tells_who_changed_what(wire: &Wire) {
+fn history_records_who_changed_what(wire: &Wire) {
     let outcome: Result<(), Failure> = wire.run(async {
         let scene = Scene::start(wire).await?;
         let (api, zone) = (&scene.api, &scene.zone);
@@ -145,14 +145,14 @@ fn a_history_tells_who_changed_what(wire: &Wire) {
     outcome.unwrap();
 }
 
-fn a_zone_goes_back_to_a_serial(wire: &Wire) {
+fn zone_rolls_back_to_serial(wire: &Wire) {
     let outcome: Result<(), Failure> = wire.run(async {
         let scene = Scene::start(wire).await?;
         let (api, zone) = (&scene.api, &scene.zone);
         let a = api.create_recordset(zone, "a.example.org.", "A", &["192.0.2.1"]).await?;
         api.create_recordset(zone, "b.example.org.", "A", &["192.0.2.2"]).await?;
         let good = scene.serial().await?;
-        // Everything goes wrong, in many steps; one of them is not even published.
+        // Make several bad changes, and do not wait for the last one to be published.
         api.update_recordset(zone, &a.id, &json!({"records": ["198.51.100.1"], "description": "wrong"}))
             .await?;
         let bad = scene.serial().await?;
@@ -169,13 +169,13 @@ fn a_zone_goes_back_to_a_serial(wire: &Wire) {
         let (status, done) = scene.roll_back(json!({"serial": good})).await?;
         assert_eq!(status, 202, "{done}");
         let after = scene.serial().await?;
-        assert!(after > bad, "the serial goes forward");
+        assert!(after > bad, "rollback must increase the serial");
         assert_eq!(scene.records("a.example.org.").await?, ["192.0.2.1"]);
         assert_eq!(scene.records("b.example.org.").await?, ["192.0.2.2"]);
         assert!(scene.records("c.example.org.").await?.is_empty());
         let same = api.recordset(zone, &a.id).await?;
-        assert_eq!(same.rest["description"], "wrong", "what DNS does not show stays");
-        // There is nothing left to undo, and going back can be undone.
+        assert_eq!(same.rest["description"], "wrong", "rollback must not touch fields that are not in DNS");
+        // Repeating the rollback is a no-op, and a rollback can itself be rolled back.
         let (status, again) = scene.roll_back(json!({"serial": good})).await?;
         assert_eq!((status, &again["changes"]), (200, &json!([])));
         let (status, _) = scene.roll_back(json!({"serial": bad})).await?;
@@ -184,7 +184,8 @@ fn a_zone_goes_back_to_a_serial(wire: &Wire) {
         assert_eq!(scene.records("a.example.org.").await?, ["198.51.100.1"]);
         assert_eq!(scene.records("b.example.org.").await?, ["192.0.2.2"]);
 
-        // What has no records is not in DNS: it is in nobody's way, and what was so stays.
+        // Empty recordsets are not in DNS. They do not block a rollback, and those that were empty at the target serial
+        // are emptied, not deleted.
         let (status, empty) = api
             .json(Method::POST, &format!("/v2/zones/{zone}/recordsets"), Some(&json!({"name": "e.example.org.", "type": "A"})))
             .await?;
@@ -197,7 +198,7 @@ fn a_zone_goes_back_to_a_serial(wire: &Wire) {
         let (status, late) =
             api.json(Method::POST, &format!("/v2/zones/{zone}/recordsets"), Some(&later)).await?;
         assert_eq!(status, 201, "{late}");
-        // What changes next does so later.
+        // Give the next change a later timestamp.
         let clock = scene.world.clock();
         let made = clock.now();
         scene.world.until("time to pass", async || Ok(clock.now() > made)).await?;
@@ -218,7 +219,7 @@ fn a_zone_goes_back_to_a_serial(wire: &Wire) {
             assert!(api.recordset(zone, id).await?.records.is_empty());
         }
 
-        // A zone came into being where the records would have to be.
+        // The records to restore now fall into a new subzone.
         api.create_recordset(zone, "x.sub.example.org.", "A", &["192.0.2.7"]).await?;
         let with = scene.serial().await?;
         scene.apply(json!([{"op": "delete", "name": "x.sub.example.org.", "type": "A"}])).await?;
@@ -234,7 +235,7 @@ fn a_zone_goes_back_to_a_serial(wire: &Wire) {
     outcome.unwrap();
 }
 
-fn there_is_no_way_back_past_the_journal(wire: &Wire) {
+fn rollback_past_journal_is_rejected(wire: &Wire) {
     let outcome: Result<(), Failure> = wire.run(async {
         let scene = Scene::start(wire).await?;
         let (api, zone) = (&scene.api, &scene.zone);
@@ -253,7 +254,7 @@ fn there_is_no_way_back_past_the_journal(wire: &Wire) {
         let second = scene.serial().await?;
         api.create_recordset(zone, "b.example.org.", "A", &["192.0.2.1"]).await?;
         scene.serial().await?;
-        // Another default TTL cannot be told in DNS, but it can be gone back past.
+        // A change of the default TTL cannot be expressed as a DNS diff, but rollback can cross it.
         api.update_zone(zone, &json!({"ttl": 77})).await?;
         scene.serial().await?;
         let (id, upto) = (zone.parse().unwrap(), ordain::domain::zone::generation::Generation::new(2));

@@ -1,6 +1,7 @@
-//! The REST API, by its resources, on every wire: each test runs typed in process, through the codec, and over a real RabbitMQ.
+//! REST API tests, by resource. Each test runs on every transport: typed in process, through the codec, and over a real
+//! RabbitMQ.
 
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "tests may panic")]
 
 mod admin;
 mod changes;

@@ -1,4 +1,4 @@
-//! `/v2/tlds` and `/v2/blacklists`: which names zones may have, as admins say.
+//! `/v2/tlds` and `/v2/blacklists`: admin restrictions on zone names.
 
 use ordain::testing::Wire;
 use serde_json::{Value, json};
@@ -6,19 +6,19 @@ use serde_json::{Value, json};
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
-    an_admin_keeps_the_list_of_tlds,
-    an_admin_keeps_the_blacklist,
-    what_is_wrong_with_a_tld_is_told,
-    what_is_wrong_with_a_pattern_is_told,
+    admin_manages_tlds,
+    admin_manages_blacklist,
+    invalid_tlds_are_rejected,
+    invalid_patterns_are_rejected,
     lists_of_names_are_sorted_filtered_and_paged,
-    names_are_kept_by_admins_only,
-    unknown_entries_and_methods_are_told,
-    every_change_of_a_list_is_told_to_others,
+    tlds_and_blacklists_require_admin,
+    unknown_entries_and_methods_are_rejected,
+    tld_and_blacklist_changes_emit_notifications,
 );
 
 const UNKNOWN: &str = "11111111-2222-4333-8444-555555555555";
 
-fn an_admin_keeps_the_list_of_tlds(wire: &Wire) {
+fn admin_manages_tlds(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let admin = rig.admin();
@@ -53,7 +53,7 @@ fn an_admin_keeps_the_list_of_tlds(wire: &Wire) {
     });
 }
 
-fn an_admin_keeps_the_blacklist(wire: &Wire) {
+fn admin_manages_blacklist(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let admin = rig.admin();
@@ -75,9 +75,13 @@ fn an_admin_keeps_the_blacklist(wire: &Wire) {
         let path = format!("/v2/blacklists/{id}");
         let changed = admin.patch(&path, json!({"pattern": "bank", "description": "no money ("})).await;
         assert_eq!((changed.status, &changed.body["pattern"]), (200, &json!("bank")), "{}", changed.text);
-        assert_eq!(changed.body["description"], json!("no money ("), "plain text, no pattern");
+        assert_eq!(
+            changed.body["description"],
+            json!("no money ("),
+            "the description must not be parsed as a regex"
+        );
         assert_eq!(rig.member().post("/v2/zones", evil()).await.status, 202);
-        // Who may use such names is asked for the rule.
+        // The policy allows admins to use blacklisted names.
         assert_eq!(
             admin.post("/v2/zones", json!({"name": "bank.org.", "email": "a@b.org"})).await.status,
             202
@@ -87,7 +91,7 @@ fn an_admin_keeps_the_blacklist(wire: &Wire) {
     });
 }
 
-fn what_is_wrong_with_a_tld_is_told(wire: &Wire) {
+fn invalid_tlds_are_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let admin = rig.admin();
@@ -126,14 +130,18 @@ fn what_is_wrong_with_a_tld_is_told(wire: &Wire) {
         assert_eq!(admin.post("/v2/tlds", json!({"name": "com"})).await.status, 201);
         let path = format!("/v2/tlds/{id}");
         admin.patch(&path, json!({"name": "Com"})).await.refused(409, "duplicate_tld");
-        assert_eq!(admin.patch(&path, json!({"name": "ORG"})).await.status, 200, "its own name");
+        assert_eq!(
+            admin.patch(&path, json!({"name": "ORG"})).await.status,
+            200,
+            "a TLD does not conflict with itself"
+        );
         admin.patch(&path, json!({"created_at": "now"})).await.refused(400, "invalid_object");
         admin.send("PATCH", &path, Some(Value::Null)).await.refused(400, "empty_request_body");
         admin.send("POST", "/v2/tlds", None).await.refused(415, "unsupported_content_type");
     });
 }
 
-fn what_is_wrong_with_a_pattern_is_told(wire: &Wire) {
+fn invalid_patterns_are_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let admin = rig.admin();
@@ -156,7 +164,7 @@ fn what_is_wrong_with_a_pattern_is_told(wire: &Wire) {
         assert_eq!(admin.post("/v2/blacklists", json!({"pattern": "a"})).await.status, 201);
         let again = admin.post("/v2/blacklists", json!({"pattern": "a"})).await;
         again.refused_saying(409, "duplicate_blacklist", "Duplicate Blacklist");
-        // One that would take Python's engine minutes: here it takes none.
+        // This pattern backtracks catastrophically in Python's regex engine, but not here.
         assert_eq!(admin.post("/v2/blacklists", json!({"pattern": "^(a+)+$"})).await.status, 201);
         rig.member().zone(&format!("{}b.org.", "b".repeat(40))).await;
     });
@@ -195,7 +203,7 @@ fn lists_of_names_are_sorted_filtered_and_paged(wire: &Wire) {
     });
 }
 
-fn names_are_kept_by_admins_only(wire: &Wire) {
+fn tlds_and_blacklists_require_admin(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let tld = rig.admin().post("/v2/tlds", json!({"name": "org"})).await.id();
@@ -214,7 +222,7 @@ fn names_are_kept_by_admins_only(wire: &Wire) {
     });
 }
 
-fn unknown_entries_and_methods_are_told(wire: &Wire) {
+fn unknown_entries_and_methods_are_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let admin = rig.admin();
@@ -234,7 +242,7 @@ fn unknown_entries_and_methods_are_told(wire: &Wire) {
     });
 }
 
-fn every_change_of_a_list_is_told_to_others(wire: &Wire) {
+fn tld_and_blacklist_changes_emit_notifications(wire: &Wire) {
     wire.run(async {
         let rig = Rig::notifying(wire).await;
         let admin = rig.admin();

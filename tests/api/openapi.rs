@@ -1,5 +1,5 @@
-//! The document at `/openapi.json`: that it tells every operation and nothing else, that it is whole, and that anybody may
-//! have and keep it. That answers are what it says is checked for every answer of every test (`testing::ApiClient`).
+//! `/openapi.json` lists exactly the served operations, is self-consistent, and is public and cacheable.
+//! `testing::ApiClient` validates every response of every test against it.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +11,10 @@ use serde_json::Value;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
-    the_operations_are_these,
-    what_is_told_is_served_and_nothing_else,
-    anybody_may_have_it_and_keep_it,
-    references_lead_somewhere_and_examples_are_allowed,
+    operation_ids_match_golden_file,
+    documented_methods_match_served_methods,
+    document_is_public_and_cacheable,
+    references_resolve_and_examples_validate,
 );
 
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "TRACE"];
@@ -33,7 +33,7 @@ async fn document(rig: &Rig) -> Value {
     serde_json::from_slice(&fetch(rig, &[]).await.body).unwrap()
 }
 
-/// Path and method of each operation with its id.
+/// Maps each operation's path and method to its ID.
 fn operations(document: &Value) -> BTreeMap<(String, String), String> {
     let paths = document["paths"].as_object().unwrap();
     paths
@@ -47,8 +47,8 @@ fn operations(document: &Value) -> BTreeMap<(String, String), String> {
         .collect()
 }
 
-/// Ids of operations are what programs are made of: they stay. `ORDAIN_BLESS=1` accepts new ones.
-fn the_operations_are_these(wire: &Wire) {
+/// Operation IDs must be stable because generated clients depend on them. `ORDAIN_BLESS=1` accepts new ones.
+fn operation_ids_match_golden_file(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, with_admin).await;
         let found = operations(&document(&rig).await);
@@ -63,14 +63,14 @@ fn the_operations_are_these(wire: &Wire) {
             std::fs::write(file, lines.concat()).unwrap();
         }
         assert_eq!(lines.concat(), std::fs::read_to_string(file).unwrap());
-        // Without the admin extensions nothing is told of them.
+        // Disabled admin extensions are not documented.
         let plain = operations(&document(&Rig::on(wire).await).await);
         assert!(plain.len() < found.len() && plain.keys().all(|(path, _)| !path.starts_with("/admin")));
     });
 }
 
-/// Every method is tried on every path that is told: those that are not told are refused as unknown, the others are not.
-fn what_is_told_is_served_and_nothing_else(wire: &Wire) {
+/// Tries every method on every documented path. Exactly the undocumented ones must be rejected as unknown.
+fn documented_methods_match_served_methods(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, with_admin).await;
         let found = operations(&document(&rig).await);
@@ -97,14 +97,14 @@ fn what_is_told_is_served_and_nothing_else(wire: &Wire) {
     });
 }
 
-fn anybody_may_have_it_and_keep_it(wire: &Wire) {
+fn document_is_public_and_cacheable(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let header =
             |reply: &Reply, name: &str| reply.headers.get(name).unwrap().to_str().unwrap().to_owned();
-        let nobody = rig.world.api().clone().caller("", "");
+        let anonymous = rig.world.api().clone().caller("", "");
         let reply =
-            nobody.raw(Method::GET, "/openapi.json", &[("Host", "dns.example:9001")], "").await.unwrap();
+            anonymous.raw(Method::GET, "/openapi.json", &[("Host", "dns.example:9001")], "").await.unwrap();
         assert_eq!((reply.status.as_u16(), header(&reply, "content-type")), (200, "application/json".into()));
         assert!(header(&reply, "cache-control").contains("max-age="));
         assert!(header(&reply, "vary").contains("Host"));
@@ -117,20 +117,20 @@ fn anybody_may_have_it_and_keep_it(wire: &Wire) {
         let again = fetch(&rig, &[("Host", "dns.example:9001"), ("If-None-Match", &tag)]).await;
         assert_eq!((again.status.as_u16(), again.body.len()), (304, 0));
         let elsewhere = fetch(&rig, &[("Host", "other.example"), ("If-None-Match", &tag)]).await;
-        assert_eq!(elsewhere.status.as_u16(), 200, "it tells another address");
+        assert_eq!(elsewhere.status.as_u16(), 200, "the ETag must depend on Host");
     });
 }
 
-fn references_lead_somewhere_and_examples_are_allowed(wire: &Wire) {
+fn references_resolve_and_examples_validate(wire: &Wire) {
     wire.run(async {
         let document = document(&Rig::configured(wire, with_admin).await).await;
         let mut examples = 0;
-        look(&document, &document, &mut examples);
+        check_refs_and_examples(&document, &document, &mut examples);
         assert!(examples > 60, "{examples}");
     });
 }
 
-fn look(document: &Value, part: &Value, examples: &mut usize) {
+fn check_refs_and_examples(document: &Value, part: &Value, examples: &mut usize) {
     match part {
         Value::Object(members) => {
             if let Some(Value::String(reference)) = members.get("$ref") {
@@ -141,9 +141,11 @@ fn look(document: &Value, part: &Value, examples: &mut usize) {
                 *examples += 1;
                 conforms(document, schema, example).unwrap_or_else(|wrong| panic!("{wrong}: {example}"));
             }
-            members.values().for_each(|value| look(document, value, examples));
+            members.values().for_each(|value| check_refs_and_examples(document, value, examples));
         }
-        Value::Array(items) => items.iter().for_each(|item| look(document, item, examples)),
+        Value::Array(items) => {
+            items.iter().for_each(|item| check_refs_and_examples(document, item, examples))
+        }
         _ => {}
     }
 }

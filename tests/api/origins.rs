@@ -1,4 +1,4 @@
-//! Web pages of other origins: which of them a browser lets use the API.
+//! CORS handling.
 
 use actix_web::http::Method;
 use ordain::testing::{Reply, Wire};
@@ -6,9 +6,9 @@ use ordain::testing::{Reply, Wire};
 use crate::protocol::Front;
 use crate::support::on_every_wire;
 
-on_every_wire!(pages_of_configured_origins_may_use_it);
+on_every_wire!(cors_allows_only_configured_origins);
 
-fn pages_of_configured_origins_may_use_it(wire: &Wire) {
+fn cors_allows_only_configured_origins(wire: &Wire) {
     const ALLOW: &str = "access-control-allow-origin";
     wire.run(async {
         let own = "https://dashboard.example.org";
@@ -25,7 +25,7 @@ fn pages_of_configured_origins_may_use_it(wire: &Wire) {
         assert_eq!(header(&got, "access-control-allow-credentials").as_deref(), Some("true"));
         assert!(header(&got, "access-control-expose-headers").unwrap().contains("X-OpenStack-Request-ID"));
         assert_eq!(header(&got, "vary").as_deref(), Some("Origin"));
-        // Before it does something unusual, a browser asks.
+        // Preflight request.
         let wanted = "X-Auth-Token, content-type,X-Designate-Delete-Shares";
         let asked = [
             ("Origin", own),
@@ -45,7 +45,7 @@ fn pages_of_configured_origins_may_use_it(wire: &Wire) {
         for (name, value) in told {
             assert_eq!(header(&got, name).as_deref(), Some(value), "{name}");
         }
-        // Others are served, and their pages learn nothing.
+        // Disallowed origins, methods and headers are served without CORS headers.
         let silent = [
             (Method::GET, vec![("Origin", "https://dashboard.example.org.evil.example")]),
             (Method::GET, vec![]),
@@ -64,7 +64,7 @@ fn pages_of_configured_origins_may_use_it(wire: &Wire) {
         }
         let refused = api.raw(Method::GET, "/v2/zones/x", &[("Origin", own)], "").await.unwrap();
         assert_eq!((refused.status.as_u16(), header(&refused, ALLOW).as_deref()), (400, Some(own)));
-        // All origins at once get nobody's credentials.
+        // The wildcard origin never allows credentials.
         let open = Front::configured(wire, |config| config.cors.allowed_origin = vec!["*".to_owned()]).await;
         let headers = [("Origin", "http://a.example")];
         let got = open.world.api().raw(Method::GET, "/v2/limits", &headers, "").await.unwrap();

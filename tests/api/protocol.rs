@@ -1,5 +1,5 @@
-//! What every request and answer of the REST API has in common, whatever central says: routing, negotiation, bodies,
-//! request ids, switches, faults. Central is a fake here.
+//! HTTP behaviour common to all endpoints: routing, content negotiation, bodies, request IDs, privileged headers and
+//! errors. Central is faked.
 
 use std::time::Duration;
 
@@ -19,25 +19,25 @@ use serde_json::{Value, json};
 use crate::support::on_every_wire;
 
 on_every_wire!(
-    the_versions_are_listed_for_everybody,
-    the_health_check_answers_in_the_clients_language,
+    version_list_is_public,
+    health_check_honours_accept_header,
     unknown_paths_are_404_and_unknown_methods_405,
-    slashes_and_question_marks_at_the_end_mean_nothing,
-    every_answer_has_its_request_id,
-    ids_are_checked_before_anything_else,
-    what_the_client_does_not_take_is_not_sent,
+    trailing_slash_and_empty_query_are_ignored,
+    every_response_has_request_id,
+    path_ids_are_validated_first,
+    unacceptable_media_type_returns_406,
     bodies_are_json_objects,
-    a_body_over_the_limit_is_413_in_plain_text,
-    switches_are_for_those_who_may,
+    oversized_body_returns_plain_text_413,
+    privileged_headers_require_permission,
     faults_of_central_keep_code_and_type,
-    limits_are_for_every_caller,
-    maintenance_is_for_the_maintenance_role,
+    limits_require_no_role,
+    maintenance_mode_admits_only_maintenance_role,
     lists_check_their_parameters,
 );
 
 const ZONE: &str = "a86dba58-0043-4cc6-a1bb-69d5e86f3ca3";
 
-/// An API in front of a central that has a ready answer to everything.
+/// An API backed by a fake central with canned replies.
 pub(crate) struct Front {
     pub(crate) world: World,
     central: Faked,
@@ -62,7 +62,7 @@ impl Front {
         front
     }
 
-    /// Resolves once a heartbeat has reached central, which came after the API.
+    /// Waits until a heartbeat reaches central, which was mounted after the API started.
     async fn finds_central(&self) {
         let found = async {
             while self.get("/healthcheck").await.status.as_u16() != 200 {
@@ -91,7 +91,7 @@ impl Front {
         self.send("GET", target, &[], "").await
     }
 
-    /// Sends a JSON body, answers status and type.
+    /// Posts `body` and returns the status and error type.
     async fn post(&self, target: &str, headers: &[(&str, &str)], body: &str) -> (u16, String) {
         verdict(&self.send("POST", target, headers, body).await)
     }
@@ -112,7 +112,7 @@ fn header<'a>(reply: &'a Reply, name: &str) -> Option<&'a str> {
 
 const JSON: (&str, &str) = ("Content-Type", "application/json");
 
-fn the_versions_are_listed_for_everybody(wire: &Wire) {
+fn version_list_is_public(wire: &Wire) {
     wire.run(async {
         let front = Front::on(wire).await;
         let reply = front.send("GET", "/?", &[("Host", "dns.example:9001")], "").await;
@@ -143,7 +143,7 @@ fn the_versions_are_listed_for_everybody(wire: &Wire) {
     });
 }
 
-fn the_health_check_answers_in_the_clients_language(wire: &Wire) {
+fn health_check_honours_accept_header(wire: &Wire) {
     wire.run(async {
         let front = Front::on(wire).await;
         let plain = front.get("/healthcheck").await;
@@ -219,7 +219,7 @@ fn unknown_paths_are_404_and_unknown_methods_405(wire: &Wire) {
     });
 }
 
-fn slashes_and_question_marks_at_the_end_mean_nothing(wire: &Wire) {
+fn trailing_slash_and_empty_query_are_ignored(wire: &Wire) {
     wire.run(async {
         let front = Front::on(wire).await;
         for path in
@@ -234,7 +234,7 @@ fn slashes_and_question_marks_at_the_end_mean_nothing(wire: &Wire) {
     });
 }
 
-fn every_answer_has_its_request_id(wire: &Wire) {
+fn every_response_has_request_id(wire: &Wire) {
     wire.run(async {
         let front = Front::on(wire).await;
         for (method, path) in
@@ -250,7 +250,7 @@ fn every_answer_has_its_request_id(wire: &Wire) {
     });
 }
 
-fn ids_are_checked_before_anything_else(wire: &Wire) {
+fn path_ids_are_validated_first(wire: &Wire) {
     wire.run(async {
         let front = Front::on(wire).await;
         let reply = front.get("/v2/zones/x.y").await;
@@ -274,7 +274,7 @@ fn ids_are_checked_before_anything_else(wire: &Wire) {
     });
 }
 
-fn what_the_client_does_not_take_is_not_sent(wire: &Wire) {
+fn unacceptable_media_type_returns_406(wire: &Wire) {
     wire.run(async {
         let front = Front::on(wire).await;
         let json_patch = "application/json-patch+json";
@@ -321,12 +321,16 @@ fn bodies_are_json_objects(wire: &Wire) {
         let patch = [("Content-Type", "application/json-patch+json")];
         assert_eq!(verdict(&front.send("PATCH", &target, &patch, "[]").await).0, 415);
         let reply = front.send("PATCH", &target, &[JSON], "[]").await;
-        assert_eq!(verdict(&reply), (400, "invalid_object".into()), "before the zone is looked for");
+        assert_eq!(
+            verdict(&reply),
+            (400, "invalid_object".into()),
+            "the body is validated before the zone lookup"
+        );
         assert_eq!(front.central.count::<GetZone>(), 0);
     });
 }
 
-fn a_body_over_the_limit_is_413_in_plain_text(wire: &Wire) {
+fn oversized_body_returns_plain_text_413(wire: &Wire) {
     wire.run(async {
         let front = Front::on(wire).await;
         let large = format!("{{\"name\": \"{}\"}}", "x".repeat(114_688));
@@ -338,7 +342,7 @@ fn a_body_over_the_limit_is_413_in_plain_text(wire: &Wire) {
     });
 }
 
-fn switches_are_for_those_who_may(wire: &Wire) {
+fn privileged_headers_require_permission(wire: &Wire) {
     wire.run(async {
         let front = Front::on(wire).await;
         let member = ("X-Roles", "member,reader");
@@ -383,7 +387,7 @@ fn faults_of_central_keep_code_and_type(wire: &Wire) {
     });
 }
 
-fn limits_are_for_every_caller(wire: &Wire) {
+fn limits_require_no_role(wire: &Wire) {
     wire.run(async {
         let front = Front::on(wire).await;
         let reply = front.send("GET", "/v2/limits", &[("X-Roles", "")], "").await;
@@ -395,7 +399,7 @@ fn limits_are_for_every_caller(wire: &Wire) {
     });
 }
 
-fn maintenance_is_for_the_maintenance_role(wire: &Wire) {
+fn maintenance_mode_admits_only_maintenance_role(wire: &Wire) {
     wire.run(async {
         let front = Front::configured(wire, |config| {
             config.api.maintenance_mode = true;

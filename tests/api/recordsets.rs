@@ -1,4 +1,4 @@
-//! `/v2/zones/{id}/recordsets` and `/v2/recordsets`: operations, rules, lists, and every error they can give.
+//! `/v2/zones/{id}/recordsets` and `/v2/recordsets`: operations, validation, listing and errors.
 
 use ordain::actors::worker::api::PublishZone;
 use ordain::domain::ids::ProjectId;
@@ -11,17 +11,17 @@ use serde_json::{Value, json};
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
-    a_recordset_is_created_pending_and_shown_in_full,
-    a_recordset_without_records_changes_nothing,
-    a_recordset_is_changed_in_part,
-    a_recordset_is_gone_once_it_is_deleted,
-    a_recordset_is_found_in_its_zone_only,
-    roles_decide,
-    names_and_places_have_their_rules,
-    what_the_service_made_is_protected,
-    quotas_and_limits_hold,
-    bodies_are_checked_before_the_zone_is_looked_for,
-    a_sharee_works_on_its_own_recordsets,
+    create_returns_full_pending_recordset,
+    empty_recordset_is_not_published,
+    update_changes_only_given_fields,
+    deleted_recordset_is_not_found,
+    recordset_is_found_only_in_its_zone,
+    access_depends_on_role,
+    name_and_location_rules_are_enforced,
+    soa_and_apex_ns_are_protected,
+    quotas_and_limits_are_enforced,
+    create_validates_body_before_zone_lookup,
+    share_target_manages_own_recordsets,
     lists_are_paged_sorted_and_filtered
 );
 
@@ -31,13 +31,13 @@ fn a(name: &str) -> Value {
     json!({"name": name, "type": "A", "records": ["192.0.2.1"]})
 }
 
-/// The id of the zone's recordset of a type at its apex.
+/// The ID of the zone's apex recordset of type `kind`.
 async fn apex(rig: &Rig, zone: &str, kind: &str) -> String {
     let got = rig.member().get(&format!("/v2/zones/{zone}/recordsets?type={kind}")).await;
     got.column("recordsets", "id")[0].clone()
 }
 
-fn a_recordset_is_created_pending_and_shown_in_full(wire: &Wire) {
+fn create_returns_full_pending_recordset(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let zone = rig.member().zone("example.org.").await;
@@ -65,7 +65,7 @@ fn a_recordset_is_created_pending_and_shown_in_full(wire: &Wire) {
     });
 }
 
-fn a_recordset_without_records_changes_nothing(wire: &Wire) {
+fn empty_recordset_is_not_published(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let zone = rig.member().zone("example.org.").await;
@@ -90,7 +90,7 @@ fn a_recordset_without_records_changes_nothing(wire: &Wire) {
     });
 }
 
-fn a_recordset_is_changed_in_part(wire: &Wire) {
+fn update_changes_only_given_fields(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -137,7 +137,7 @@ fn a_recordset_is_changed_in_part(wire: &Wire) {
     });
 }
 
-fn a_recordset_is_gone_once_it_is_deleted(wire: &Wire) {
+fn deleted_recordset_is_not_found(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -154,7 +154,7 @@ fn a_recordset_is_gone_once_it_is_deleted(wire: &Wire) {
     });
 }
 
-fn a_recordset_is_found_in_its_zone_only(wire: &Wire) {
+fn recordset_is_found_only_in_its_zone(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -185,7 +185,7 @@ fn a_recordset_is_found_in_its_zone_only(wire: &Wire) {
     });
 }
 
-fn roles_decide(wire: &Wire) {
+fn access_depends_on_role(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let zone = rig.member().zone("example.org.").await;
@@ -215,7 +215,7 @@ fn roles_decide(wire: &Wire) {
     });
 }
 
-fn names_and_places_have_their_rules(wire: &Wire) {
+fn name_and_location_rules_are_enforced(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, |config| config.central.max_recordset_name_len = 40).await;
         let member = rig.member();
@@ -270,7 +270,7 @@ fn names_and_places_have_their_rules(wire: &Wire) {
     });
 }
 
-fn what_the_service_made_is_protected(wire: &Wire) {
+fn soa_and_apex_ns_are_protected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let zone = rig.member().zone("example.org.").await;
@@ -297,7 +297,7 @@ fn what_the_service_made_is_protected(wire: &Wire) {
     });
 }
 
-fn quotas_and_limits_hold(wire: &Wire) {
+fn quotas_and_limits_are_enforced(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, |config| {
             config.central.quotas.zone_recordsets = 5;
@@ -336,7 +336,7 @@ fn quotas_and_limits_hold(wire: &Wire) {
     });
 }
 
-fn bodies_are_checked_before_the_zone_is_looked_for(wire: &Wire) {
+fn create_validates_body_before_zone_lookup(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let path = format!("/v2/zones/{UNKNOWN}/recordsets");
@@ -351,7 +351,7 @@ fn bodies_are_checked_before_the_zone_is_looked_for(wire: &Wire) {
     });
 }
 
-fn a_sharee_works_on_its_own_recordsets(wire: &Wire) {
+fn share_target_manages_own_recordsets(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let zone = rig.member().zone("example.org.").await;

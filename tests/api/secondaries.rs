@@ -1,4 +1,4 @@
-//! Secondary zones: when a worker is told that their masters are to be asked, and what is written for that.
+//! Secondary zones: which requests schedule a refresh and wake a worker, and the refresh state they store.
 
 use ordain::actors::worker::api::RefreshZone;
 use ordain::domain::zone::status::Outcome;
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::support::{Rig, on_every_wire};
 
-on_every_wire!(the_masters_of_a_secondary_zone_are_asked);
+on_every_wire!(secondary_zone_requests_schedule_refresh);
 
 const UNKNOWN: &str = "11111111-2222-4333-8444-555555555555";
 
@@ -19,7 +19,7 @@ async fn refresh(rig: &Rig, zone: &str) -> Option<Refresh> {
     read.await.map_err(|error: StoreError| error).unwrap()
 }
 
-fn the_masters_of_a_secondary_zone_are_asked(wire: &Wire) {
+fn secondary_zone_requests_schedule_refresh(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -29,8 +29,8 @@ fn the_masters_of_a_secondary_zone_are_asked(wire: &Wire) {
         let created = member.post("/v2/zones", body).await;
         assert_eq!((created.status, &created.body["transferred_at"]), (202, &Value::Null));
         let zone = created.id();
-        let told = async |count| rig.worker().answered::<RefreshZone>(count).await;
-        told(1).await;
+        let wait_for_refreshes = async |count| rig.worker().answered::<RefreshZone>(count).await;
+        wait_for_refreshes(1).await;
         let due =
             |at, forced| Some(Refresh { due_at: at, forced, attempts: 0, checked_at: None, expired: false });
         assert_eq!(refresh(&rig, &zone).await, due(rig.now(), true));
@@ -39,11 +39,11 @@ fn the_masters_of_a_secondary_zone_are_asked(wire: &Wire) {
         let path = &format!("/v2/zones/{zone}/tasks/xfr");
         let got = member.send("POST", path, None).await;
         assert_eq!((got.status, got.text.as_str()), (202, "\"\""));
-        told(2).await;
-        assert_eq!(refresh(&rig, &zone).await, due(rig.now(), true), "what was to be forced still is");
-        // The body is not looked at.
+        wait_for_refreshes(2).await;
+        assert_eq!(refresh(&rig, &zone).await, due(rig.now(), true), "a pending forced refresh stays forced");
+        // The body is ignored.
         assert_eq!(member.raw("POST", path, "text/plain", b"}").await.status, 202);
-        told(3).await;
+        wait_for_refreshes(3).await;
 
         rig.of("p1", "reader").send("POST", path, None).await.refused(403, "forbidden");
         rig.of("p2", "member,reader").send("POST", path, None).await.refused(404, "zone_not_found");
@@ -57,7 +57,7 @@ fn the_masters_of_a_secondary_zone_are_asked(wire: &Wire) {
         let masters = json!({"masters": ["192.0.2.2", "[2001:db8::1]:5354"]});
         let patched = member.patch(&format!("/v2/zones/{zone}"), masters.clone()).await;
         assert_eq!((patched.status, &patched.body["masters"]), (202, &masters["masters"]));
-        told(4).await;
+        wait_for_refreshes(4).await;
         assert_eq!(refresh(&rig, &zone).await, due(rig.now(), true));
         assert_eq!(rig.worker().count::<RefreshZone>(), 4);
 

@@ -1,4 +1,4 @@
-//! `/v2/zones/{zone_id}/shares`: whom a zone is shared with.
+//! `/v2/zones/{zone_id}/shares`: sharing zones with other projects.
 
 use ordain::testing::Wire;
 use serde_json::json;
@@ -6,17 +6,17 @@ use serde_json::json;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
-    a_zone_is_shared_and_unshared,
-    shares_are_for_their_parties,
-    what_is_wrong_with_a_share_is_told,
-    a_share_ends_when_its_project_has_nothing_left,
-    shares_are_told_to_others,
-    who_gave_a_zone_away_has_no_say_in_its_shares,
+    zone_is_shared_and_unshared,
+    share_access_is_limited_to_its_projects,
+    invalid_shares_are_rejected,
+    unshare_fails_while_target_owns_subzone,
+    shares_emit_notifications,
+    former_owner_cannot_manage_shares,
 );
 
 const UNKNOWN: &str = "11111111-2222-4333-8444-555555555555";
 
-fn a_zone_is_shared_and_unshared(wire: &Wire) {
+fn zone_is_shared_and_unshared(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -57,7 +57,7 @@ fn a_zone_is_shared_and_unshared(wire: &Wire) {
     });
 }
 
-fn shares_are_for_their_parties(wire: &Wire) {
+fn share_access_is_limited_to_its_projects(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -77,13 +77,13 @@ fn shares_are_for_their_parties(wire: &Wire) {
             .post(&shares, json!({"target_project_id": "p4"}))
             .await
             .refused(403, "forbidden");
-        let stranger = rig.of("p9", "member,reader");
-        assert_eq!(stranger.get(&shares).await.body["shared_zones"], json!([]));
-        stranger.get(&format!("{shares}/{with_two}")).await.refused(404, "shared_zone_not_found");
-        stranger.delete(&format!("{shares}/{with_two}")).await.refused(404, "shared_zone_not_found");
-        stranger.post(&shares, json!({"target_project_id": "p9"})).await.refused(404, "zone_not_found");
+        let outsider = rig.of("p9", "member,reader");
+        assert_eq!(outsider.get(&shares).await.body["shared_zones"], json!([]));
+        outsider.get(&format!("{shares}/{with_two}")).await.refused(404, "shared_zone_not_found");
+        outsider.delete(&format!("{shares}/{with_two}")).await.refused(404, "shared_zone_not_found");
+        outsider.post(&shares, json!({"target_project_id": "p9"})).await.refused(404, "zone_not_found");
         assert_eq!(
-            stranger.get(&format!("/v2/zones/{UNKNOWN}/shares")).await.body["shared_zones"],
+            outsider.get(&format!("/v2/zones/{UNKNOWN}/shares")).await.body["shared_zones"],
             json!([])
         );
         let admin = rig.of("p9", "admin").with("X-Auth-All-Projects", "true");
@@ -93,7 +93,7 @@ fn shares_are_for_their_parties(wire: &Wire) {
     });
 }
 
-fn what_is_wrong_with_a_share_is_told(wire: &Wire) {
+fn invalid_shares_are_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -121,10 +121,10 @@ fn what_is_wrong_with_a_share_is_told(wire: &Wire) {
     });
 }
 
-fn a_share_ends_when_its_project_has_nothing_left(wire: &Wire) {
+fn unshare_fails_while_target_owns_subzone(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
-        // A zone below one that comes later: made by hand-over.
+        // Give the other project a subzone by transferring it before the parent is shared.
         let (one, two) = (rig.member(), rig.of("p2", "member,reader"));
         let zone = one.zone("example.org.").await;
         let below = one.zone("sub.example.org.").await;
@@ -137,7 +137,7 @@ fn a_share_ends_when_its_project_has_nothing_left(wire: &Wire) {
     });
 }
 
-fn shares_are_told_to_others(wire: &Wire) {
+fn shares_emit_notifications(wire: &Wire) {
     wire.run(async {
         let rig = Rig::notifying(wire).await;
         let member = rig.member();
@@ -152,7 +152,7 @@ fn shares_are_told_to_others(wire: &Wire) {
     });
 }
 
-fn who_gave_a_zone_away_has_no_say_in_its_shares(wire: &Wire) {
+fn former_owner_cannot_manage_shares(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (one, two) = (rig.member(), rig.of("p2", "member,reader"));

@@ -1,7 +1,7 @@
-//! What the API's integration tests have in common: a world that is held, callers of its API, and every wire to run on.
+//! Shared fixtures of the API tests: a deployment with a held worker, API callers, and the transports to run on.
 //!
-//! A test is a function of the wire; `on_every_wire!` makes of it one test for each: typed in process, in process through the
-//! codec, and over a real RabbitMQ, which all tests share.
+//! A test is a function that takes a `Wire`. `on_every_wire!` generates one test per transport: typed in process, in
+//! process through the codec, and over a real RabbitMQ that all tests share.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 
 use crate::rabbitmq::Rabbit;
 
-/// Makes a test for every wire of each of these functions.
+/// Generates one test per transport for each listed function.
 macro_rules! on_every_wire {
     ($($test:ident),+ $(,)?) => {
         mod typed {
@@ -44,13 +44,13 @@ pub(crate) fn broker() -> Wire {
     Rabbit::shared().url().parse().unwrap()
 }
 
-/// A world whose changes wait until the test says what became of them.
+/// A deployment whose changes stay pending until the test reports their outcome.
 pub(crate) struct Rig {
     pub(crate) world: World,
     pub(crate) store: Store,
 }
 
-/// Who is calling.
+/// An API client with a project, roles and an optional extra header.
 #[derive(Clone, Copy)]
 pub(crate) struct Caller<'r> {
     rig: &'r Rig,
@@ -59,7 +59,7 @@ pub(crate) struct Caller<'r> {
     header: Option<(&'r str, &'r str)>,
 }
 
-/// What came back.
+/// An API response.
 #[derive(Debug)]
 pub(crate) struct Got {
     pub(crate) status: u16,
@@ -83,7 +83,7 @@ impl Rig {
         Self { store: world.store().clone(), world }
     }
 
-    /// A world that tells others what happens, and keeps what it is about to tell.
+    /// A deployment with notifications enabled. They stay in the outbox, where the test can read them.
     pub(crate) async fn notifying(wire: &Wire) -> Self {
         Self::configured(wire, |config| {
             config.notifications.driver = NotificationDriver::Log;
@@ -92,7 +92,7 @@ impl Rig {
         .await
     }
 
-    /// What others are told, in order: the event and its payload.
+    /// Event type and payload of each notification in the outbox, in order.
     pub(crate) async fn told(&self) -> Vec<(String, Value)> {
         let read = self.store.read(|tx| {
             Box::pin(async move {
@@ -110,14 +110,14 @@ impl Rig {
         waiting.iter().map(|one| told(&one.body)).collect()
     }
 
-    /// What is kept for those who ask again.
+    /// The replies stored for retried requests.
     pub(crate) async fn kept_outcomes(&self) -> Vec<String> {
         let mut tx = self.store.begin(Mode::Read).await.unwrap();
         let rows = tx.query("SELECT reply FROM inbox".into(), Vec::new()).await.unwrap();
         rows.into_iter().map(|mut row| row.text("reply").unwrap()).collect()
     }
 
-    /// A member of project `p1`, who is a reader, too.
+    /// A member and reader of project `p1`.
     pub(crate) fn member(&self) -> Caller<'_> {
         self.of("p1", "member,reader")
     }
@@ -131,22 +131,22 @@ impl Rig {
         Caller { rig: self, project, roles, header: None }
     }
 
-    /// Time goes on.
+    /// Advances the clock.
     pub(crate) async fn wait(&self, seconds: u64) {
         self.world.advance(Duration::from_secs(seconds)).await;
     }
 
-    /// The worker, which only takes its nudges.
+    /// The fake worker, which only acknowledges wake-ups.
     pub(crate) fn worker(&self) -> &Faked {
         self.world.held_worker().unwrap()
     }
 
-    /// What a worker says about the newest change of a zone.
+    /// Reports the outcome of the zone's latest change, as a worker would.
     pub(crate) async fn report(&self, zone: &str, outcome: Outcome) {
         self.report_answers(zone, outcome, Vec::new()).await;
     }
 
-    /// What a worker says, and what it says that name servers said.
+    /// Like `report`, with the name servers' answers.
     pub(crate) async fn report_answers(
         &self,
         zone: &str,
@@ -156,7 +156,7 @@ impl Rig {
         self.world.report(zone, outcome, answers).await.unwrap();
     }
 
-    /// A service says that it runs.
+    /// Sends a heartbeat for `service`.
     pub(crate) async fn heartbeat(&self, service: &str, host: &str) {
         let message = Heartbeat {
             service_name: service.into(),
@@ -169,7 +169,6 @@ impl Rig {
         self.world.service::<Central>().call(&Cx::system(Duration::from_secs(30)), message).await.unwrap();
     }
 
-    /// The present.
     pub(crate) fn now(&self) -> Timestamp {
         self.world.clock().now()
     }
@@ -187,7 +186,7 @@ impl<'r> Caller<'r> {
         self.sent(method, path, media, body.unwrap_or_default().into_bytes()).await
     }
 
-    /// Sends any octets as any type.
+    /// Sends a raw body with the given content type.
     pub(crate) async fn raw(&self, method: &str, path: &str, media: &str, body: &[u8]) -> Got {
         self.sent(method, path, Some(media), body.to_vec()).await
     }
@@ -228,14 +227,14 @@ impl<'r> Caller<'r> {
         self.send("PUT", path, Some(body)).await
     }
 
-    /// Creates a zone; answers its id.
+    /// Creates a zone and returns its ID.
     pub(crate) async fn zone(&self, name: &str) -> String {
         let got = self.post("/v2/zones", json!({"name": name, "email": "a@example.org"})).await;
         assert_eq!(got.status, 202, "{name}: {}", got.text);
         got.id()
     }
 
-    /// Creates a recordset; answers its id.
+    /// Creates a recordset and returns its ID.
     pub(crate) async fn recordset(&self, zone: &str, name: &str, kind: &str, records: &[&str]) -> String {
         let body = json!({"name": name, "type": kind, "records": records});
         let got = self.post(&format!("/v2/zones/{zone}/recordsets"), body).await;
@@ -249,14 +248,14 @@ impl Got {
         self.body["id"].as_str().unwrap().to_owned()
     }
 
-    /// Status and type of an error.
+    /// Asserts the status and error type.
     #[track_caller]
     pub(crate) fn refused(&self, status: u16, kind: &str) {
         assert_eq!((self.status, self.body["type"].as_str()), (status, Some(kind)), "{}", self.text);
         assert_eq!(self.body["code"], json!(status));
     }
 
-    /// Status, type and exact message of an error.
+    /// Asserts the status, error type and exact message.
     #[track_caller]
     pub(crate) fn refused_saying(&self, status: u16, kind: &str, message: &str) {
         self.refused(status, kind);

@@ -1,4 +1,4 @@
-//! `/v2/zones/tasks/transfer_requests` and `…/transfer_accepts`: zones change hands.
+//! `/v2/zones/tasks/transfer_requests` and `…/transfer_accepts`: transferring zones between projects.
 
 use ordain::domain::zone::status::Outcome;
 use ordain::testing::Wire;
@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 use crate::support::{Caller, Rig, on_every_wire};
 
 on_every_wire!(
-    a_zone_changes_hands,
-    who_sees_which_offer,
-    an_offer_is_changed_and_taken_back,
-    what_is_wrong_with_an_offer_is_told,
-    who_may_not_accept,
-    transfers_are_told_to_others_without_keys,
-    paths_of_transfers,
+    zone_is_transferred_to_another_project,
+    request_visibility_depends_on_project,
+    request_is_updated_and_deleted,
+    invalid_transfer_requests_are_rejected,
+    invalid_accepts_are_rejected,
+    transfer_notifications_omit_keys,
+    invalid_transfer_routes_are_rejected,
 );
 
 const REQUESTS: &str = "/v2/zones/tasks/transfer_requests";
@@ -30,7 +30,7 @@ fn accepting(offer: &Value) -> Value {
     json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]})
 }
 
-fn a_zone_changes_hands(wire: &Wire) {
+fn zone_is_transferred_to_another_project(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (one, two) = (rig.member(), rig.of("p2", "member,reader"));
@@ -72,12 +72,12 @@ fn a_zone_changes_hands(wire: &Wire) {
         one.get(&format!("/v2/zones/{zone}")).await.refused(404, "zone_not_found");
         assert_eq!(one.get(&format!("{REQUESTS}/{id}")).await.body["status"], json!("COMPLETE"));
         two.post(ACCEPTS, accepting(&made.body)).await.refused(400, "invalid_zone_transfer_request");
-        // Acceptances are listed for admins only.
+        // Only admins can list transfer accepts.
         two.get(ACCEPTS).await.refused(403, "forbidden");
         let list = rig.of("p2", "admin").get(&format!("{ACCEPTS}?status=COMPLETE&sort_key=id")).await;
         assert_eq!(list.column("transfer_accepts", "id"), [accept.as_str()]);
         assert_eq!(list.body["metadata"], json!({"total_count": 1}));
-        // With its request an acceptance goes, too.
+        // Deleting the request also deletes its accept.
         assert_eq!(one.delete(&format!("{REQUESTS}/{id}")).await.status, 204);
         two.get(&format!("{ACCEPTS}/{accept}")).await.refused_saying(
             404,
@@ -87,7 +87,7 @@ fn a_zone_changes_hands(wire: &Wire) {
     });
 }
 
-fn who_sees_which_offer(wire: &Wire) {
+fn request_visibility_depends_on_project(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (one, two, three) = (rig.member(), rig.of("p2", "member,reader"), rig.of("p3", "member,reader"));
@@ -122,7 +122,7 @@ fn who_sees_which_offer(wire: &Wire) {
     });
 }
 
-fn an_offer_is_changed_and_taken_back(wire: &Wire) {
+fn request_is_updated_and_deleted(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (one, two, three) = (rig.member(), rig.of("p2", "member,reader"), rig.of("p3", "member,reader"));
@@ -142,7 +142,7 @@ fn an_offer_is_changed_and_taken_back(wire: &Wire) {
         let gone = one.delete(&path).await;
         assert_eq!((gone.status, gone.text.as_str()), (204, ""));
         one.delete(&path).await.refused(404, "zone_transfer_request_not_found");
-        // The offer of a zone that is gone is shown no more, and can be deleted.
+        // The request for a deleted zone is hidden but can still be deleted.
         let made = offer(&one, &zone, json!({"target_project_id": "p2"})).await;
         let path = format!("{REQUESTS}/{}", made["id"].as_str().unwrap());
         assert_eq!(one.delete(&format!("/v2/zones/{zone}")).await.status, 202);
@@ -153,7 +153,7 @@ fn an_offer_is_changed_and_taken_back(wire: &Wire) {
     });
 }
 
-fn what_is_wrong_with_an_offer_is_told(wire: &Wire) {
+fn invalid_transfer_requests_are_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let one = rig.member();
@@ -181,7 +181,7 @@ fn what_is_wrong_with_an_offer_is_told(wire: &Wire) {
     });
 }
 
-fn who_may_not_accept(wire: &Wire) {
+fn invalid_accepts_are_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (one, two, three) = (rig.member(), rig.of("p2", "member,reader"), rig.of("p3", "member,reader"));
@@ -198,14 +198,14 @@ fn who_may_not_accept(wire: &Wire) {
         two.post(ACCEPTS, wrong).await.refused(403, "invalid_key");
         rig.of("p2", "admin").patch("/v2/quotas/p2", json!({"zones": 0})).await;
         two.post(ACCEPTS, accepting(&made)).await.refused(413, "over_quota");
-        // Nothing of that changed anything.
+        // The failed attempts changed nothing.
         assert_eq!(one.get(&format!("/v2/zones/{zone}")).await.body["project_id"], json!("p1"));
         rig.of("p2", "admin").delete("/v2/quotas/p2").await;
         assert_eq!(two.post(ACCEPTS, accepting(&made)).await.status, 201);
     });
 }
 
-fn transfers_are_told_to_others_without_keys(wire: &Wire) {
+fn transfer_notifications_omit_keys(wire: &Wire) {
     wire.run(async {
         let rig = Rig::notifying(wire).await;
         let (one, two) = (rig.member(), rig.of("p2", "member,reader"));
@@ -231,7 +231,7 @@ fn transfers_are_told_to_others_without_keys(wire: &Wire) {
     });
 }
 
-fn paths_of_transfers(wire: &Wire) {
+fn invalid_transfer_routes_are_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let admin = rig.admin();

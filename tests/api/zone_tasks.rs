@@ -18,19 +18,19 @@ use serde_json::{Value, json};
 use crate::support::{Caller, Got, Rig, on_every_wire};
 
 on_every_wire!(
-    an_abandoned_zone_is_gone_at_once,
-    a_zone_is_made_of_a_file,
-    a_file_in_json_has_attributes,
-    what_is_wrong_with_a_file_is_told_by_its_import,
-    what_is_no_import_is_refused_at_once,
-    an_export_is_the_zone_as_a_file,
-    an_exported_zone_can_be_imported,
-    a_zone_too_large_is_not_exported,
-    tasks_are_for_their_project,
-    an_import_that_nobody_is_at_is_taken_up,
-    a_producer_finds_what_nobody_is_at,
-    tasks_are_told_to_others,
-    paths_of_tasks,
+    abandon_removes_zone_immediately,
+    import_creates_zone_from_file,
+    json_import_sets_attributes,
+    import_task_reports_zone_file_errors,
+    invalid_import_request_creates_no_task,
+    export_returns_zone_file,
+    exported_zone_can_be_imported,
+    export_over_quota_is_rejected,
+    tasks_are_scoped_to_project,
+    orphaned_import_resumes_after_lease_expires,
+    producer_runs_orphaned_tasks,
+    tasks_emit_notifications,
+    invalid_task_routes_are_rejected,
 );
 
 const IMPORTS: &str = "/v2/zones/tasks/imports";
@@ -50,7 +50,7 @@ async fn import(caller: &Caller<'_>, file: &str) -> Got {
     caller.raw("POST", IMPORTS, "text/dns", file.as_bytes()).await
 }
 
-/// The task once it is over.
+/// Waits for the task to finish and returns it.
 pub(crate) async fn over(rig: &Rig, caller: &Caller<'_>, path: &str) -> Value {
     let is_over = async || Ok(caller.get(path).await.body["status"] != "PENDING");
     rig.world.until("the end of a task", is_over).await.unwrap();
@@ -65,7 +65,7 @@ pub(crate) async fn imported(rig: &Rig, caller: &Caller<'_>, file: &str) -> Valu
     over(rig, caller, &format!("{IMPORTS}/{}", got.id())).await
 }
 
-fn an_abandoned_zone_is_gone_at_once(wire: &Wire) {
+fn abandon_removes_zone_immediately(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (admin, member) = (rig.admin(), rig.member());
@@ -85,13 +85,13 @@ fn an_abandoned_zone_is_gone_at_once(wire: &Wire) {
         let gone = admin.with("X-Designate-Delete-Shares", "true").send("POST", &path, None).await;
         assert_eq!((gone.status, gone.text.as_str()), (204, ""));
         member.get(&format!("/v2/zones/{zone}")).await.refused(404, "zone_not_found");
-        // Its name is free.
+        // The name can be reused.
         member.zone("example.org.").await;
         admin.get(&path).await.refused(405, "method_not_allowed");
     });
 }
 
-fn a_zone_is_made_of_a_file(wire: &Wire) {
+fn import_creates_zone_from_file(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -158,11 +158,15 @@ fn a_zone_is_made_of_a_file(wire: &Wire) {
         assert_eq!((gone.status, gone.text.as_str()), (204, ""));
         let message = "Could not find ZoneImport";
         member.get(&format!("{IMPORTS}/{id}")).await.refused_saying(404, "zone_import_not_found", message);
-        assert_eq!(member.get(&format!("/v2/zones/{zone}")).await.status, 200, "the zone stays");
+        assert_eq!(
+            member.get(&format!("/v2/zones/{zone}")).await.status,
+            200,
+            "deleting the import must keep the zone"
+        );
     });
 }
 
-fn a_file_in_json_has_attributes(wire: &Wire) {
+fn json_import_sets_attributes(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -175,7 +179,7 @@ fn a_file_in_json_has_attributes(wire: &Wire) {
     });
 }
 
-fn what_is_wrong_with_a_file_is_told_by_its_import(wire: &Wire) {
+fn import_task_reports_zone_file_errors(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, |config| config.central.min_ttl = 60).await;
         let member = rig.member();
@@ -206,10 +210,14 @@ fn what_is_wrong_with_a_file_is_told_by_its_import(wire: &Wire) {
         let done = imported(&rig, &member, FILE).await;
         assert_eq!(done["message"], json!("Quota exceeded for zone_records."));
         rig.admin().delete("/v2/quotas/p1").await;
-        assert_eq!(member.get("/v2/zones").await.body["zones"], json!([]), "all or nothing");
+        assert_eq!(
+            member.get("/v2/zones").await.body["zones"],
+            json!([]),
+            "a failed import must create no zone"
+        );
         assert_eq!(imported(&rig, &member, FILE).await["status"], json!("COMPLETE"));
         assert_eq!(imported(&rig, &member, FILE).await["message"], json!("Duplicate zone."));
-        // What is of another zone stays out, as with any name server.
+        // Out-of-zone records are skipped, as name servers do.
         let file = format!("$ORIGIN a.example.\n$TTL 300\n{soa}www.example.com. IN A 192.0.2.1\n");
         let done = imported(&rig, &member, &file).await;
         assert_eq!(done["status"], json!("COMPLETE"), "{}", done["message"]);
@@ -218,7 +226,7 @@ fn what_is_wrong_with_a_file_is_told_by_its_import(wire: &Wire) {
     });
 }
 
-fn what_is_no_import_is_refused_at_once(wire: &Wire) {
+fn invalid_import_request_creates_no_task(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -236,7 +244,7 @@ fn what_is_no_import_is_refused_at_once(wire: &Wire) {
     });
 }
 
-fn an_export_is_the_zone_as_a_file(wire: &Wire) {
+fn export_returns_zone_file(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -272,7 +280,7 @@ fn an_export_is_the_zone_as_a_file(wire: &Wire) {
                 "www.example.org.  IN A 192.0.2.1", "www.example.org.  IN A 192.0.2.2"]
         );
         assert!(file.text.ends_with('\n'));
-        assert_eq!(member.get(&format!("{path}/export")).await.status, 200, "whoever takes anything");
+        assert_eq!(member.get(&format!("{path}/export")).await.status, 200, "no Accept header");
         let json = member.with("Accept", "application/json").get(&format!("{path}/export")).await;
         let refusal = json!({"code": 406, "title": "Not Acceptable", "description": null});
         assert_eq!((json.status, &json.body), (406, &refusal));
@@ -287,7 +295,7 @@ fn an_export_is_the_zone_as_a_file(wire: &Wire) {
     });
 }
 
-fn an_exported_zone_can_be_imported(wire: &Wire) {
+fn exported_zone_can_be_imported(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (member, admin) = (rig.member(), rig.admin());
@@ -304,7 +312,7 @@ fn an_exported_zone_can_be_imported(wire: &Wire) {
     });
 }
 
-fn a_zone_too_large_is_not_exported(wire: &Wire) {
+fn export_over_quota_is_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -318,7 +326,7 @@ fn a_zone_too_large_is_not_exported(wire: &Wire) {
     });
 }
 
-fn tasks_are_for_their_project(wire: &Wire) {
+fn tasks_are_scoped_to_project(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (one, two) = (rig.member(), rig.of("p2", "member,reader"));
@@ -344,7 +352,7 @@ fn tasks_are_for_their_project(wire: &Wire) {
     });
 }
 
-/// An import that was accepted, and what it needs to know.
+/// A pending import task and its serialized request.
 fn accepted(now: Timestamp) -> (Task, String) {
     let project = Some(ProjectId::new("p1"));
     let task = Task {
@@ -365,8 +373,9 @@ fn accepted(now: Timestamp) -> (Task, String) {
     (task, json!({"request": request, "caller": caller, "privileges": privileges}).to_string())
 }
 
-/// Whoever accepted it died before it began, and another one while at it: only the row is left.
-fn an_import_that_nobody_is_at_is_taken_up(wire: &Wire) {
+/// The central that accepted the import crashed before starting it, and a second one crashed while running it. Only the
+/// row is left.
+fn orphaned_import_resumes_after_lease_expires(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (task, order) = &accepted(rig.now());
@@ -381,16 +390,16 @@ fn an_import_that_nobody_is_at_is_taken_up(wire: &Wire) {
             let cx = Cx::system(Duration::from_secs(30));
             rig.world.service::<Central>().call(&cx, RunTasks { token: 1, limit: 10 }).await.unwrap()
         };
-        assert_eq!(run().await, 0, "it is held");
+        assert_eq!(run().await, 0, "the task is still leased");
         rig.wait(60).await;
         assert_eq!(run().await, 1);
         let done = rig.member().get(&format!("{IMPORTS}/{}", task.id)).await;
         assert_eq!(done.body["message"], json!("example.org. imported"));
-        assert_eq!(run().await, 0, "once");
+        assert_eq!(run().await, 0, "the task runs only once");
     });
 }
 
-fn a_producer_finds_what_nobody_is_at(wire: &Wire) {
+fn producer_runs_orphaned_tasks(wire: &Wire) {
     wire.run(async {
         let every = Duration::from_secs(1);
         let spec =
@@ -401,16 +410,16 @@ fn a_producer_finds_what_nobody_is_at(wire: &Wire) {
             world.store().transact(|tx| Box::pin(tasks::insert(tx, task, order))).await;
         put.unwrap();
         let is_done = async || {
-            let everybody = &Scope::AllProjects;
+            let scope = &Scope::AllProjects;
             let found: Result<Option<Task>, StoreError> =
-                world.store().read(|tx| Box::pin(tasks::get(tx, TaskKind::Import, task.id, everybody))).await;
+                world.store().read(|tx| Box::pin(tasks::get(tx, TaskKind::Import, task.id, scope))).await;
             Ok(found.unwrap().unwrap().status == TaskStatus::Complete)
         };
         world.until("an import to be done", is_done).await.unwrap();
     });
 }
 
-fn tasks_are_told_to_others(wire: &Wire) {
+fn tasks_emit_notifications(wire: &Wire) {
     wire.run(async {
         let rig = Rig::notifying(wire).await;
         let member = rig.member();
@@ -439,7 +448,7 @@ fn tasks_are_told_to_others(wire: &Wire) {
     });
 }
 
-fn paths_of_tasks(wire: &Wire) {
+fn invalid_task_routes_are_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let admin = rig.admin();

@@ -1,4 +1,4 @@
-//! `/v2/zones`: operations, rules, lists, and every error they can give.
+//! `/v2/zones`: operations, validation, listing and errors.
 
 use ordain::actors::worker::api::PublishZone;
 use ordain::domain::dns::serial::Serial;
@@ -14,20 +14,20 @@ use serde_json::{Value, json};
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
-    a_zone_is_created_pending_and_shown_in_full,
-    what_name_servers_showed_is_noted_with_the_report,
-    a_secondary_zone_has_masters,
-    a_zone_is_changed_in_part,
-    a_zone_is_deleted_when_the_servers_confirm,
-    what_is_not_there_or_not_yours_is_not_found,
-    roles_decide,
-    names_are_admitted_by_length_labels_tlds_and_blacklist,
+    create_returns_full_pending_zone,
+    report_stores_name_server_answers,
+    secondary_zone_has_masters,
+    update_changes_only_given_fields,
+    zone_is_deleted_after_servers_confirm,
+    unknown_and_foreign_zones_return_404,
+    access_depends_on_role,
+    zone_name_rules_are_enforced,
     zones_of_different_projects_do_not_nest,
-    a_zone_with_zones_below_it_or_shares_stays,
-    a_shared_zone_is_seen_but_not_changed,
-    quotas_and_limits_hold,
-    a_pool_without_name_servers_takes_no_zone,
-    the_name_servers_are_those_of_the_pool,
+    subzones_and_shares_block_deletion,
+    shared_zone_is_read_only_for_target,
+    quotas_and_limits_are_enforced,
+    pool_without_name_servers_rejects_zones,
+    nameservers_lists_pool_ns_records,
     lists_are_paged_by_marker,
     lists_are_filtered
 );
@@ -38,7 +38,7 @@ fn zone_body(name: &str) -> Value {
     json!({"name": name, "email": "a@example.org"})
 }
 
-fn a_zone_is_created_pending_and_shown_in_full(wire: &Wire) {
+fn create_returns_full_pending_zone(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let got = rig.member().post("/v2/zones", zone_body("Example.org.")).await;
@@ -65,7 +65,7 @@ fn a_zone_is_created_pending_and_shown_in_full(wire: &Wire) {
     });
 }
 
-fn what_name_servers_showed_is_noted_with_the_report(wire: &Wire) {
+fn report_stores_name_server_answers(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let id = rig.member().post("/v2/zones", zone_body("example.org.")).await.id();
@@ -84,7 +84,7 @@ fn what_name_servers_showed_is_noted_with_the_report(wire: &Wire) {
     });
 }
 
-fn a_secondary_zone_has_masters(wire: &Wire) {
+fn secondary_zone_has_masters(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let body = json!({"name": "example.org.", "type": "SECONDARY", "description": "d",
@@ -104,13 +104,13 @@ fn a_secondary_zone_has_masters(wire: &Wire) {
     });
 }
 
-fn a_zone_is_changed_in_part(wire: &Wire) {
+fn update_changes_only_given_fields(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
         let id = member.zone("example.org.").await;
         let path = format!("/v2/zones/{id}");
-        let early = member.patch(&path, json!({"description": "before anybody knows it"})).await;
+        let early = member.patch(&path, json!({"description": "changed before propagation"})).await;
         assert_eq!((&early.body["status"], &early.body["action"]), (&json!("PENDING"), &json!("UPDATE")));
         rig.report(&id, Outcome::Propagated).await;
         rig.wait(10).await;
@@ -138,7 +138,7 @@ fn a_zone_is_changed_in_part(wire: &Wire) {
     });
 }
 
-fn a_zone_is_deleted_when_the_servers_confirm(wire: &Wire) {
+fn zone_is_deleted_after_servers_confirm(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -162,7 +162,7 @@ fn a_zone_is_deleted_when_the_servers_confirm(wire: &Wire) {
     });
 }
 
-fn what_is_not_there_or_not_yours_is_not_found(wire: &Wire) {
+fn unknown_and_foreign_zones_return_404(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let id = rig.member().zone("example.org.").await;
@@ -191,7 +191,7 @@ fn what_is_not_there_or_not_yours_is_not_found(wire: &Wire) {
     });
 }
 
-fn roles_decide(wire: &Wire) {
+fn access_depends_on_role(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let id = rig.member().zone("example.org.").await;
@@ -220,7 +220,7 @@ fn roles_decide(wire: &Wire) {
     });
 }
 
-fn names_are_admitted_by_length_labels_tlds_and_blacklist(wire: &Wire) {
+fn zone_name_rules_are_enforced(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, |config| config.central.max_zone_name_len = 20).await;
         let (member, kind) = (rig.member(), "invalid_zone_name");
@@ -261,7 +261,7 @@ fn zones_of_different_projects_do_not_nest(wire: &Wire) {
     });
 }
 
-fn a_zone_with_zones_below_it_or_shares_stays(wire: &Wire) {
+fn subzones_and_shares_block_deletion(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -294,7 +294,7 @@ async fn share(rig: &Rig, zone: &str, target: &str) {
         .unwrap();
 }
 
-fn a_shared_zone_is_seen_but_not_changed(wire: &Wire) {
+fn shared_zone_is_read_only_for_target(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let id = rig.member().zone("example.org.").await;
@@ -312,7 +312,7 @@ fn a_shared_zone_is_seen_but_not_changed(wire: &Wire) {
     });
 }
 
-fn quotas_and_limits_hold(wire: &Wire) {
+fn quotas_and_limits_are_enforced(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, |config| {
             config.central.quotas.zones = 1;
@@ -334,7 +334,7 @@ fn quotas_and_limits_hold(wire: &Wire) {
     });
 }
 
-fn a_pool_without_name_servers_takes_no_zone(wire: &Wire) {
+fn pool_without_name_servers_rejects_zones(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let now = rig.now();
@@ -361,7 +361,7 @@ fn a_pool_without_name_servers_takes_no_zone(wire: &Wire) {
     });
 }
 
-fn the_name_servers_are_those_of_the_pool(wire: &Wire) {
+fn nameservers_lists_pool_ns_records(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let id = rig.member().zone("example.org.").await;
@@ -396,7 +396,7 @@ fn lists_are_paged_by_marker(wire: &Wire) {
         assert_eq!(second.column("zones", "name"), ["a.org."]);
         assert!(second.body["links"].get("next").is_none());
         let full = member.get("/v2/zones?limit=3").await;
-        assert!(full.body["links"]["next"].is_string(), "a full last page has a next one");
+        assert!(full.body["links"]["next"].is_string(), "a full last page still has a next link");
         let unknown = "/v2/zones?marker=11111111-2222-4333-8444-555555555555";
         member.get(unknown).await.refused(400, "marker_not_found");
         let everything = rig.admin().get("/v2/zones?all_projects=true&limit=max").await;

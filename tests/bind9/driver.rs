@@ -19,7 +19,7 @@ fn at(server: &Bind) -> HostPort {
     HostPort::new("127.0.0.1", server.dns().port())
 }
 
-/// A driver for a target that transfers from `primary`; a test's own `options` override the right ones.
+/// Builds a driver for a target that transfers from `primary`. `options` override the working defaults.
 fn driver(server: &Bind, primary: &Bind, options: &[(&str, String)]) -> Arc<dyn Backend> {
     let mut all = BTreeMap::from([
         (String::from("rndc_port"), server.rndc().port().to_string()),
@@ -53,7 +53,7 @@ fn publish(primary: &Bind, zone: &ZoneSpec, serial: u32) {
     }
 }
 
-/// Polls until the server says what is wanted, asking again as soon as it has answered.
+/// Polls the SOA without delay until the answer satisfies `wanted`.
 async fn until(server: &Bind, zone: &ZoneSpec, wanted: impl Fn(&PollAnswer) -> bool) {
     let exchange = SocketExchange::default();
     let polls = async {
@@ -67,7 +67,7 @@ async fn until(server: &Bind, zone: &ZoneSpec, wanted: impl Fn(&PollAnswer) -> b
     assert!(timeout(LIMIT, polls).await.is_ok(), "{}", server.log());
 }
 
-/// Sends NOTIFY until the server knows.
+/// Sends NOTIFY, retrying until the server acknowledges it.
 async fn tell(server: &Bind, zone: &ZoneSpec) {
     let word = Notify { zone: zone.name.clone(), soa: None };
     notify(&SocketExchange::default(), &at(server), &word, NotifyPolicy::default()).await.unwrap();
@@ -78,7 +78,7 @@ fn shows(serial: u32) -> impl Fn(&PollAnswer) -> bool {
 }
 
 #[tokio::test]
-async fn a_zone_comes_changes_and_goes_on_every_target() {
+async fn zone_is_created_updated_and_deleted_on_every_target() {
     let servers = Bind::start_many(3);
     let [primary, targets @ ..] = servers.as_slice() else { panic!("no servers") };
     let zone = zone("change.example.");
@@ -110,7 +110,7 @@ async fn a_zone_comes_changes_and_goes_on_every_target() {
 }
 
 #[tokio::test]
-async fn a_server_that_was_away_has_its_zones_again() {
+async fn restarted_server_keeps_its_zones() {
     let mut servers = Bind::start_many(2);
     let (mut target, primary) = (servers.pop().unwrap(), servers.pop().unwrap());
     let zone = zone("away.example.");
@@ -129,7 +129,7 @@ async fn a_server_that_was_away_has_its_zones_again() {
 }
 
 #[tokio::test]
-async fn a_target_that_moved_to_another_primary_follows_it() {
+async fn target_follows_changed_primary() {
     let servers = Bind::start_many(3);
     let [old, new, target] = servers.as_slice() else { panic!("no servers") };
     let zone = zone("moved.example.");
@@ -143,7 +143,7 @@ async fn a_target_that_moved_to_another_primary_follows_it() {
 }
 
 #[tokio::test]
-async fn only_the_right_key_commands() {
+async fn rndc_requires_correct_key() {
     let servers = Bind::start_many(2);
     let [primary, target] = servers.as_slice() else { panic!("no servers") };
     let zone = zone("key.example.");

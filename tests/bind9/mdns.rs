@@ -1,4 +1,4 @@
-//! Our name server and BIND 9 side by side: BIND transfers a zone from us, and then both must give the same answers.
+//! Compares mdns with BIND 9: BIND transfers a zone from mdns, and both must then give the same answers.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -26,7 +26,8 @@ use tokio::time::timeout;
 const LIMIT: Duration = Duration::from_secs(20);
 const ORIGIN: &str = "Example.org.";
 
-/// Every record type, and all that makes answers differ: wildcards, aliases, cuts, empty names, case.
+/// Every record type, plus the cases that affect answers: wildcards, CNAMEs, zone cuts, empty non-terminals, mixed
+/// case.
 const ZONE: &str = r#"
 @ 3600 SOA ns1 admin SERIAL 3600 600 86400 300
 @ NS ns1
@@ -118,7 +119,7 @@ impl Ours {
         self.server.addresses()[0]
     }
 
-    /// Makes a server our secondary.
+    /// Configures `bind` as a secondary of this server.
     fn adopt(&self, bind: &Bind) {
         let port = self.address().port();
         let body = format!(
@@ -158,7 +159,7 @@ async fn ask(server: SocketAddr, qname: &str, qtype: HickoryType, tcp: bool) -> 
     SocketExchange::default().exchange(&at(server), &ask).await.unwrap()
 }
 
-/// What two right servers agree on: code, AA, the answers, and who is referred to or what denies.
+/// The parts on which correct servers must agree: RCODE, AA, the answer section, and referrals or negative answers.
 fn essence(answer: &Message) -> String {
     let lines = |records: &[Record]| {
         let mut lines: Vec<String> = records
@@ -168,7 +169,7 @@ fn essence(answer: &Message) -> String {
         lines.sort();
         lines.join("\n").to_ascii_lowercase()
     };
-    // Beside a positive answer BIND repeats the zone's NS records, which is allowed and says nothing.
+    // BIND adds the zone's NS records to positive answers. They are optional, so ignore them.
     let denial = answer.authorities.iter().any(|r| matches!(r.data, HickoryData::SOA(_)));
     let authority =
         if answer.answers.is_empty() || denial { lines(&answer.authorities) } else { String::new() };
@@ -177,7 +178,7 @@ fn essence(answer: &Message) -> String {
 }
 
 #[tokio::test]
-async fn bind_transfers_from_us_and_answers_the_same() {
+async fn bind_gives_same_answers_after_transfer() {
     let bind = Bind::start();
     let ours = Ours::start(zone(1, "")).await;
     ours.adopt(&bind);
@@ -231,7 +232,7 @@ async fn bind_transfers_from_us_and_answers_the_same() {
     for name in names {
         let qname = if name.is_empty() { "example.org.".to_owned() } else { format!("{name}.example.org.") };
         for qtype in types.map(HickoryType::from) {
-            // BIND shows a TTL of zero where a SOA record denies itself.
+            // BIND sets the SOA's TTL to zero in negative answers to SOA queries.
             if qtype == HickoryType::SOA && !matches!(name, "" | "sub" | "nope.sub" | "away") {
                 continue;
             }
@@ -249,12 +250,12 @@ async fn bind_transfers_from_us_and_answers_the_same() {
 }
 
 #[tokio::test]
-async fn bind_follows_our_notify_to_a_new_version() {
+async fn notify_makes_bind_transfer_new_version() {
     let bind = Bind::start();
     let ours = Ours::start(zone(1, "")).await;
     ours.adopt(&bind);
     until_serial(&bind, 1).await;
-    // More than one message, so that a lost one would be noticed.
+    // Large enough for a multi-message transfer, so that a lost message would be noticed.
     let more: String = (0..5000).map(|n| format!("host-{n} 60 A 192.0.2.{}\n", n % 256)).collect();
     ours.catalog.put(Arc::new(zone(2, &more)));
     let word = Notify { zone: Name::parse(ORIGIN).unwrap(), soa: None };
@@ -262,13 +263,13 @@ async fn bind_follows_our_notify_to_a_new_version() {
     until_serial(&bind, 2).await;
     let last = ask(bind.dns(), "host-4999.example.org.", HickoryType::A, false).await;
     assert_eq!(last.answers.len(), 1);
-    // IXFR of what it has is a single record, and BIND is content with that.
+    // An IXFR for the current serial returns a single SOA record, which BIND accepts.
     bind.control(&["refresh", ORIGIN]).unwrap();
     until_serial(&bind, 2).await;
 }
 
 #[tokio::test]
-async fn dig_is_content() {
+async fn dig_accepts_responses_without_warnings() {
     let more: String = (0..2000).map(|n| format!("host-{n} 60 A 192.0.2.{}\n", n % 256)).collect();
     let zone = zone(1, &more);
     let transferred = format!("{} records", zone.records() + 1);

@@ -1,6 +1,6 @@
-//! What the API takes as record data a real BIND 9 takes too: as the zone file that we write, and from our transfer.
+//! BIND 9 must accept all record data that the API accepts, both from an exported zone file and from a transfer.
 //!
-//! One record that BIND refuses keeps the whole zone from it, so the values stand at the edges of what is accepted.
+//! One bad record makes BIND reject the whole zone, so these tests use boundary values.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -29,7 +29,7 @@ use rand::{Rng as _, SeedableRng as _};
 const LIMIT: Duration = Duration::from_secs(60);
 const ORIGIN: &str = "records.example.";
 
-/// Accepted values at the edges of each type's rules.
+/// Valid boundary values of each record type.
 fn values() -> Vec<(RecordType, String)> {
     let label = |n: usize| "a".repeat(n);
     let longest = format!("{0}.{0}.{0}.{1}.", label(63), label(61));
@@ -110,7 +110,7 @@ fn values() -> Vec<(RecordType, String)> {
     all.into_iter().flat_map(|(rtype, texts)| texts.into_iter().map(move |text| (rtype, text))).collect()
 }
 
-/// Substitutions of NAPTR records put together at random, those that are accepted.
+/// Random NAPTR substitution expressions that pass validation.
 fn expressions() -> Vec<String> {
     const PARTS: [&str; 34] = [
         "a",
@@ -162,7 +162,7 @@ fn own(texts: &[&str]) -> Vec<String> {
     texts.iter().map(|text| (*text).to_owned()).collect()
 }
 
-/// Each value at a name of its own.
+/// Assigns each value its own owner name.
 fn records() -> BTreeMap<Name, RData> {
     let read = |(at, (rtype, text)): (usize, (RecordType, String))| {
         let data = RData::parse(rtype, &text).unwrap_or_else(|error| panic!("{rtype} {text:?}: {error}"));
@@ -186,7 +186,7 @@ fn apex() -> Vec<RData> {
     ]
 }
 
-/// Runs `named-checkzone` on the records as a zone file; what it loaded, or its complaints.
+/// Runs `named-checkzone` on the records. Returns the loaded records or the tool's error output.
 fn checked(records: &BTreeMap<Name, RData>) -> Result<BTreeMap<Name, RData>, String> {
     let origin = Name::parse(ORIGIN).unwrap();
     let folder = tempfile::tempdir().unwrap();
@@ -201,7 +201,7 @@ fn checked(records: &BTreeMap<Name, RData>) -> Result<BTreeMap<Name, RData>, Str
     let file = folder.path().join("zone");
     let dump = folder.path().join("dump");
     std::fs::write(&file, &text).unwrap();
-    // What it says of the zone as a whole (mail servers without address and the like) is not about record data.
+    // Disable zone-level checks, such as MX targets without an address: only record data is under test.
     let lenient = [
         "-i", "none", "-k", "ignore", "-m", "ignore", "-M", "ignore", "-n", "ignore", "-S", "ignore", "-W",
         "ignore",

@@ -1,4 +1,4 @@
-//! Real BIND 9 servers as masters of secondary zones, and another as the name server of the pool.
+//! Secondary zones, with real BIND 9 servers as the masters and as the pool's name server.
 
 use crate::support::bind::Bind;
 use crate::support::dns::answer;
@@ -22,7 +22,7 @@ fn write(bind: &Bind, serial: u32, refresh: u32, more: &str) {
     std::fs::write(bind.folder().join("theirs.zone"), text).unwrap();
 }
 
-/// Makes a server the master of the zone; it tells whoever listens at the port of its changes.
+/// Makes `bind` the master of the zone. If a port is given, it sends NOTIFY there.
 fn serve(bind: &Bind, tells: Option<u16>) {
     let notify = tells.map_or(String::from("notify no;"), |port| {
         format!("notify explicit; also-notify {{ 127.0.0.1 port {port}; }};")
@@ -58,12 +58,12 @@ fn pool(bind: &Bind, mdns: u16) -> String {
 }
 
 #[tokio::test]
-async fn a_change_at_the_master_reaches_the_pool() {
+async fn change_on_master_reaches_pool() {
     let binds = Bind::start_many(2);
     let [master, pooled] = &binds[..] else { panic!() };
     let folder = tempfile::tempdir().unwrap();
     let server = Server::serve(folder.path(), SETTINGS, |mdns| pool(pooled, mdns));
-    // More than one message, and types of every kind.
+    // A multi-message transfer that includes uncommon and unknown record types.
     let hosts: String = (0..3000).map(|n| format!("host-{n} A 192.0.2.{}\n", n % 256)).collect();
     let odd = "odd TYPE65280 \\# 4 0a000001\nds DS 12345 8 2 0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\n\
                loc LOC 52 22 23.000 N 4 53 32.000 E -2.00m 0.00m 10000m 10m\n";
@@ -89,7 +89,7 @@ async fn a_change_at_the_master_reaches_the_pool() {
     let sets = server.expect(200, "GET", &format!("{zone}/recordsets?limit=1"), None);
     assert_eq!(sets["metadata"]["total_count"], json!(3006));
 
-    // Its NOTIFY is enough.
+    // The master's NOTIFY alone triggers the refresh.
     write(master, 2_026_010_102, 3600, "www A 192.0.2.2\n");
     master.control(&["reload", "example.org"]).unwrap();
     until_serial(&server, &zone, 2_026_010_102);
@@ -102,7 +102,7 @@ async fn a_change_at_the_master_reaches_the_pool() {
 }
 
 #[tokio::test]
-async fn by_hand_with_one_of_two_masters_dead() {
+async fn manual_transfer_skips_dead_master() {
     let master = Bind::start();
     let folder = tempfile::tempdir().unwrap();
     let server = Server::serve_natively(folder.path(), SETTINGS);
@@ -121,7 +121,7 @@ async fn by_hand_with_one_of_two_masters_dead() {
 }
 
 #[tokio::test]
-async fn a_master_that_was_away_is_found_again_and_so_is_one_after_a_crash() {
+async fn refresh_resumes_after_master_outage_and_crash() {
     let mut master = Bind::start();
     let folder = tempfile::tempdir().unwrap();
     let mut server = Server::serve_natively(folder.path(), SETTINGS);
@@ -140,7 +140,7 @@ async fn a_master_that_was_away_is_found_again_and_so_is_one_after_a_crash() {
     master.start_again();
     until_serial(&server, &zone, 2);
 
-    // Nobody is told, and whoever had it in hand is dead.
+    // The refresh must resume after a crash, without a NOTIFY.
     server.kill();
     write(&master, 3, 2, "www A 192.0.2.3\n");
     master.control(&["reload", "example.org"]).unwrap();

@@ -1,5 +1,5 @@
-//! `ordain serve` with a pool of two real BIND 9 servers: changes reach both soon, losing one follows the threshold, and
-//! what was missed is made up for without help.
+//! `ordain serve` with a pool of two real BIND 9 servers: propagation, the threshold when one server is down, and
+//! automatic recovery.
 
 use std::path::Path;
 use std::time::Duration;
@@ -20,12 +20,12 @@ fn at(bind: &Bind) -> HostPort {
     HostPort::new("127.0.0.1", bind.dns().port())
 }
 
-/// The pool file of these servers, fed from mdns at the port.
+/// A pool file for these servers, with mdns on port `mdns` as their master.
 fn pool(binds: &[Bind], mdns: u16) -> String {
     pool_of(binds, &[mdns])
 }
 
-/// A server with that pool.
+/// Starts `ordain serve` with a pool of these servers.
 fn serve(folder: &Path, binds: &[Bind], settings: &str) -> Server {
     let settings = format!("[central.quotas]\nzones = -1\n{settings}");
     Server::serve(folder, &settings, |mdns| pool(binds, mdns))
@@ -84,7 +84,7 @@ mod latency {
     use super::*;
 
     #[tokio::test]
-    async fn a_zone_is_active_within_a_quarter_of_a_second() {
+    async fn zone_is_active_within_250_ms() {
         let binds = Bind::start_many(2);
         let folder = tempfile::tempdir().unwrap();
         let server = serve(folder.path(), &binds, "");
@@ -103,7 +103,7 @@ mod latency {
 }
 
 #[tokio::test]
-async fn one_change_of_a_large_zone_goes_as_ixfr() {
+async fn change_to_large_zone_uses_ixfr() {
     let binds = Bind::start_many(1);
     let folder = tempfile::tempdir().unwrap();
     let settings = "[central.quotas]\nzone_recordsets = -1\nzone_records = -1\n";
@@ -131,7 +131,7 @@ async fn one_change_of_a_large_zone_goes_as_ixfr() {
 }
 
 #[tokio::test]
-async fn a_lost_server_makes_an_error_and_its_return_mends_it() {
+async fn server_outage_sets_error_and_restart_clears_it() {
     let mut binds = Bind::start_many(2);
     let folder = tempfile::tempdir().unwrap();
     let server = serve(
@@ -158,7 +158,7 @@ async fn a_lost_server_makes_an_error_and_its_return_mends_it() {
 }
 
 #[tokio::test]
-async fn half_of_the_servers_are_enough_if_the_threshold_says_so() {
+async fn half_of_servers_meet_50_percent_threshold() {
     let mut binds = Bind::start_many(2);
     let folder = tempfile::tempdir().unwrap();
     let server = serve(folder.path(), &binds, "[worker]\nthreshold_percentage = 50\n");
@@ -166,7 +166,7 @@ async fn half_of_the_servers_are_enough_if_the_threshold_says_so() {
     let zone = create(&server, "half.example.");
     server.until_status(&zone, "ACTIVE");
 
-    // ACTIVE or not: whoever was away is brought up to date.
+    // A server that was down is brought up to date even though the zone is already ACTIVE.
     binds[1].start_again();
     let back = Instant::now();
     while answer(&at(&binds[1]), "half.example.", RecordType::SOA, false).await.is_err() {
@@ -174,21 +174,21 @@ async fn half_of_the_servers_are_enough_if_the_threshold_says_so() {
     }
 }
 
-/// A master that takes what it is sent and never answers, as one does that was stopped.
+/// One master accepts traffic but never responds, like a suspended process.
 #[tokio::test]
-async fn a_master_that_stands_still_is_left_for_another() {
+async fn zone_fails_over_from_silent_master() {
     let binds = Bind::start_many(1);
     let at = free_port();
     let _silent = (std::net::UdpSocket::bind(at).unwrap(), std::net::TcpListener::bind(at).unwrap());
     let folder = tempfile::tempdir().unwrap();
     let settings = "[central.quotas]\nzones = -1\n";
     let server = Server::serve(folder.path(), settings, |mdns| pool_of(&binds, &[at.port(), mdns]));
-    // Each zone has the masters in an order of its own: among so many some begin with the silent one.
+    // The order of masters differs per zone, so some of the 16 zones try the silent one first.
     let zones: Vec<String> = (0..16).map(|n| create(&server, &format!("zone{n}.example."))).collect();
     for zone in &zones {
         server.until_status(zone, "ACTIVE");
     }
-    assert!(server.log().contains("asks another master"), "no zone left the silent master by itself");
+    assert!(server.log().contains("asks another master"), "no zone failed over from the silent master");
     for (n, zone) in zones.iter().enumerate() {
         let address = create_address(&server, zone, &format!("www.zone{n}.example."), "192.0.2.1");
         server.until_status(&address, "ACTIVE");

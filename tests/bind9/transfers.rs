@@ -1,6 +1,7 @@
-//! Transfers to a real BIND 9 and to dig: what changed as IXFR, and everything signed by TSIG.
+//! IXFR and TSIG-signed transfers to a real BIND 9 and to dig.
 //!
-//! How long one change takes to BIND: `ORDAIN_BENCH_NAMES=100000 cargo test --release --test bind9 transfers:: -- --nocapture`.
+//! To measure the latency of one change: `ORDAIN_BENCH_NAMES=100000 cargo test --release --test bind9 transfers:: --
+//! --nocapture`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,7 +33,7 @@ const LIMIT: Duration = Duration::from_secs(60);
 const ORIGIN: &str = "example.org.";
 const SECRET: &str = "YSBzaGFyZWQgc2VjcmV0IG9mIDMyIG9jdGV0cy4uLi4=";
 
-/// Names in the zone.
+/// Number of names in the zone.
 fn names() -> usize {
     std::env::var("ORDAIN_BENCH_NAMES").ok().and_then(|names| names.parse().ok()).unwrap_or(2000)
 }
@@ -44,7 +45,7 @@ struct Ours {
 }
 
 impl Ours {
-    /// A name server that tells nobody anything who does not sign.
+    /// Starts an mdns that requires TSIG on every query.
     async fn start() -> Self {
         let store = Store::open("sqlite::memory:").await.unwrap();
         store.migrate().await.unwrap();
@@ -67,7 +68,7 @@ impl Ours {
         self.server.addresses()[0].port()
     }
 
-    /// One more name, published.
+    /// Adds and publishes an A record. Returns the new serial.
     async fn add(&self, owner: &str) -> u32 {
         let (id, owner, now) = (self.zone, &Name::parse(owner).unwrap(), Clock::system().now());
         let done: Result<Serial, StoreError> = self
@@ -204,7 +205,7 @@ async fn until_serial(bind: &Bind, serial: u32) {
     assert!(timeout(LIMIT, polls).await.is_ok(), "{}", bind.log());
 }
 
-/// The records of a zone, each line sorted among the others.
+/// The records in dig's output, normalized and sorted.
 fn content(transfer: &str) -> Vec<String> {
     let lines = transfer.lines().filter(|line| !line.is_empty() && !line.starts_with(';'));
     let mut lines: Vec<String> =
@@ -215,7 +216,7 @@ fn content(transfer: &str) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn bind_takes_one_change_as_ixfr_signed_by_a_key() {
+async fn bind_receives_change_as_signed_ixfr() {
     let bind = Bind::start();
     let ours = Ours::start().await;
     let file = bind.folder().join("named.conf");
@@ -248,13 +249,13 @@ async fn bind_takes_one_change_as_ixfr_signed_by_a_key() {
     dig.args(["@127.0.0.1", "-p", &bind.dns().port().to_string(), ORIGIN, "AXFR"]);
     let its = content(&String::from_utf8_lossy(&dig.output().unwrap().stdout));
     assert!(its.iter().any(|line| line.starts_with("new.example.org.")));
-    // What dig verified is one line more.
+    // Drop the TSIG records that dig prints for a signed transfer.
     let mine: Vec<_> = mine.into_iter().filter(|line| !line.contains(" tsig ")).collect();
     assert_eq!(mine, its);
 }
 
 #[tokio::test]
-async fn dig_verifies_every_message_by_every_algorithm() {
+async fn dig_verifies_tsig_with_every_algorithm() {
     let ours = Ours::start().await;
     let complaints = ["WARNING", "Warning", "Couldn't verify", "failed", "BAD", "expected a TSIG"];
     for algorithm in TsigAlgorithm::ALL {

@@ -1,5 +1,5 @@
-//! A region whose database or broker stands still or is away: every request is answered in time, nothing grows, and it goes
-//! on by itself.
+//! A region whose database or broker hangs or is down: requests are answered in time, resource use stays bounded, and
+//! the region recovers automatically.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -25,7 +25,7 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(100);
 /// Probes that the API may answer while one request is pending: 3 s for the deadline and 2 s to spare.
 const MAX_PROBES: usize = 50;
 
-/// An API by itself, and everything else in another process.
+/// One process for the API and one for all other services.
 struct Region {
     api: SocketAddr,
     front: Part,
@@ -82,9 +82,9 @@ impl Region {
         }
     }
 
-    /// Many clients at a time: each is told in time that it cannot be done now. Writes may be done all the same.
+    /// Asserts that concurrent clients each get a timely 503 or 504. Writes may still be applied.
     ///
-    /// Time is counted in liveness probes that the API has answered, so time in which it got no CPU does not count.
+    /// Time is measured in answered liveness probes, so time in which the API got no CPU does not count.
     fn refuses(&self, what: &str, rounds: usize) {
         let probes = &AtomicUsize::new(0);
         let requests = |client: usize| {
@@ -112,7 +112,7 @@ impl Region {
     }
 }
 
-/// A process that is stopped, with all that it has started, until this is dropped.
+/// Suspends a process and its children until dropped.
 struct Stopped(String);
 
 impl Stopped {
@@ -129,11 +129,11 @@ impl Drop for Stopped {
 }
 
 fn signal(signal: &str, pid: &str) {
-    // First, or it may start others meanwhile.
+    // Signal the parent first, or it could fork more children.
     signals::signal(signal, pid.parse().unwrap());
     let children = Command::new("pgrep").args(["-P", pid]).output().unwrap().stdout;
     for child in String::from_utf8(children).unwrap().lines() {
-        // It may have ended meanwhile.
+        // The child may have exited already.
         signals::signal(signal, child.parse().unwrap());
     }
 }
@@ -148,7 +148,7 @@ fn size(part: &Part) -> (u64, usize, usize) {
 }
 
 #[tokio::test]
-async fn a_database_that_hangs_costs_requests_no_more_than_their_deadline() {
+async fn requests_fail_by_deadline_when_database_hangs() {
     let (postgres, broker) = (Postgres::start(&["fsync=off"]), Rabbit::shared());
     let database = postgres.database().await;
     let wire = Wire::to(SocketAddr::from(([127, 0, 0, 1], postgres.port())));
@@ -168,7 +168,7 @@ async fn a_database_that_hangs_costs_requests_no_more_than_their_deadline() {
 }
 
 #[tokio::test]
-async fn without_a_broker_writes_are_refused_in_time_and_nothing_grows() {
+async fn broker_outage_fails_writes_in_time_without_leaks() {
     let (postgres, mut broker) = (Postgres::shared(), Rabbit::start());
     let folder = tempfile::tempdir().unwrap();
     let mut region = Region::start(folder.path(), &postgres.database().await, &broker.url());

@@ -1,4 +1,4 @@
-//! APIs behind a real HAProxy: rolling restarts under load, links and client addresses, central gone.
+//! APIs behind a real HAProxy: rolling restarts under load, links, client addresses and loss of central.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -15,10 +15,10 @@ use crate::support::server::LIMIT;
 use serde_json::json;
 use tokio::time::Instant;
 
-/// Between two looks at a log.
+/// Interval between polls of a log.
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// A client that keeps its connection as long as it may.
+/// An HTTP client that reuses its connection until the server closes it.
 struct Client {
     at: SocketAddr,
     connection: Option<BufReader<TcpStream>>,
@@ -65,7 +65,7 @@ impl Client {
 }
 
 #[tokio::test]
-async fn apis_behind_a_load_balancer_restart_without_one_failed_request() {
+async fn rolling_api_restart_behind_haproxy_fails_no_request() {
     let (postgres, broker, prefix) = (Postgres::shared(), Rabbit::shared(), unique_prefix());
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -96,7 +96,7 @@ async fn apis_behind_a_load_balancer_restart_without_one_failed_request() {
         proxy.until_up(name);
     }
 
-    // Links show what the client asked for, and the log from where.
+    // Links use the address that the client requested, and the log has the forwarded client address.
     let zone = json!({"name": "example.org.", "email": "admin@example.org"}).to_string();
     let created =
         ask(proxy.address(), "POST", "/v2/zones", &[("X-Forwarded-For", "203.0.113.7")], &zone).unwrap();
@@ -104,9 +104,9 @@ async fn apis_behind_a_load_balancer_restart_without_one_failed_request() {
     let link = created.json()["links"]["self"].as_str().unwrap().to_owned();
     assert!(link.starts_with(&format!("http://{}/v2/zones/", proxy.address())), "{link}");
     let asked = Instant::now();
-    // A line is written a moment after what it tells of.
+    // Log lines are written with a short delay.
     while !apis.iter().any(|(_, part)| part.log().contains("203.0.113.7")) {
-        assert!(asked.elapsed() < LIMIT, "no log says from where");
+        assert!(asked.elapsed() < LIMIT, "no log contains the client address");
         thread::sleep(PAUSE);
     }
     let zone = format!("/v2/zones/{}", created.json()["id"].as_str().unwrap());
@@ -147,7 +147,7 @@ async fn apis_behind_a_load_balancer_restart_without_one_failed_request() {
                 part.start_again();
                 part.until_ready();
                 proxy.until_up(name);
-                assert!(count.load(Ordering::Relaxed) > before, "the load goes on");
+                assert!(count.load(Ordering::Relaxed) > before, "no requests completed during the restart");
             }
         }
         done.store(true, Ordering::Relaxed);
@@ -157,7 +157,7 @@ async fn apis_behind_a_load_balancer_restart_without_one_failed_request() {
         println!("{all} requests, none failed");
     });
 
-    // With nobody behind, an answer comes within the deadline and says when to try again.
+    // With central down, the API responds within the deadline and sets Retry-After.
     drop(behind);
     let asked = Instant::now();
     let set = json!({"name": "late.example.org.", "type": "A", "records": ["192.0.2.1"]}).to_string();

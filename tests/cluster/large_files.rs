@@ -1,4 +1,4 @@
-//! Zones made of large files, and read as such, by processes that are killed in the middle.
+//! Imports and exports of large zone files, with processes killed partway through.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 const IMPORTS: &str = "/v2/zones/tasks/imports";
 const QUOTAS: &str = "[central.quotas]\nzone_recordsets = -1\nzone_records = -1\napi_export_size = -1\n";
-/// Recordsets of the file that is imported: several pieces.
+/// Number of recordsets in the imported file, enough for several batches.
 const SETS: usize = 30_000;
 const PAUSE: Duration = Duration::from_millis(1);
 
@@ -23,7 +23,7 @@ fn head() -> String {
     String::from("$ORIGIN large.example.\n$TTL 300\n@ SOA ns.a. host.a. 1 2 3 4 5\n")
 }
 
-/// The numbers that a query finds in the database of a server, which goes on meanwhile.
+/// Runs a query on the database of a running server and returns column `n`.
 async fn numbers(store: &Store, sql: &'static str) -> Vec<u64> {
     let mut tx = store.begin(Mode::Read).await.unwrap();
     let rows = tx.query(sql.into(), Vec::new()).await.unwrap();
@@ -32,7 +32,7 @@ async fn numbers(store: &Store, sql: &'static str) -> Vec<u64> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_import_that_is_killed_in_the_middle_is_finished_and_doubles_nothing() {
+async fn killed_import_resumes_without_duplicates() {
     let folder = tempfile::tempdir().unwrap();
     let settings = format!("producer.zone_tasks.interval = \"1s\"\n{QUOTAS}");
     let mut server = Server::serve_natively(folder.path(), &settings);
@@ -43,7 +43,7 @@ async fn an_import_that_is_killed_in_the_middle_is_finished_and_doubles_nothing(
     let store = Store::open(&format!("sqlite:{}/ordain.db", folder.path().display())).await.unwrap();
     let begun = Instant::now();
     while numbers(&store, "SELECT progress AS n FROM tasks").await == [0] {
-        assert!(begun.elapsed() < LIMIT, "it is not begun\n{}", server.log());
+        assert!(begun.elapsed() < LIMIT, "the import did not start\n{}", server.log());
         sleep(PAUSE).await;
     }
     server.kill();
@@ -52,7 +52,11 @@ async fn an_import_that_is_killed_in_the_middle_is_finished_and_doubles_nothing(
     assert_eq!(numbers(&store, "SELECT count(*) AS n FROM recordsets").await, [written as u64]);
 
     server.start_again();
-    assert_eq!(server.expect(200, "GET", "/v2/zones", None)["zones"], json!([]), "nothing is shown in part");
+    assert_eq!(
+        server.expect(200, "GET", "/v2/zones", None)["zones"],
+        json!([]),
+        "a partial import must not be visible"
+    );
     let import = server.until(&import, |_, shown| shown["status"] != "PENDING");
     assert_eq!(import["status"], "COMPLETE", "{import}");
     let zone = format!("/v2/zones/{}", import["zone_id"].as_str().unwrap());
@@ -64,7 +68,7 @@ async fn an_import_that_is_killed_in_the_middle_is_finished_and_doubles_nothing(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_file_is_read_to_its_end_though_central_is_killed() {
+async fn export_download_survives_central_restart() {
     let (postgres, broker, prefix) = (Postgres::shared(), Rabbit::shared(), unique_prefix());
     let folder = tempfile::tempdir().unwrap();
     let (folder, api) = (folder.path(), free_port());
@@ -113,7 +117,7 @@ async fn a_file_is_read_to_its_end_though_central_is_killed() {
     let whole = ask(api, "GET", &path, &[("Accept", "text/dns")], "").unwrap().body;
     assert_eq!(whole.matches(" TXT ").count(), 12_000);
 
-    // A client that takes little at a time, so that most of the file is not read when central goes.
+    // A small receive buffer ensures that most of the file is still unsent when central is killed.
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_recv_buffer_size(8192).unwrap();
     let mut client = socket.connect(api).await.unwrap();

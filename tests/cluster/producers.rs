@@ -1,4 +1,4 @@
-//! Three `ordain serve` that agree in a cluster of their own, on one PostgreSQL: killed, stopped, paused.
+//! Three `ordain serve` processes that form a Raft cluster and share one PostgreSQL are killed, stopped and suspended.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -13,10 +13,10 @@ use ordain::store::repo::fences;
 use serde_json::Value;
 use tokio::time::Instant;
 
-/// Short, since tests wait for it; long enough for a busy machine to renew.
+/// Lease TTL: short because tests wait for expiry, but long enough for renewal on a busy machine.
 const TTL: &str = "4s";
 const SHARDS: u64 = 4096;
-/// A token as a process without a cluster gives out: the time in milliseconds.
+/// A fencing token as a standalone process issues it: the time in milliseconds.
 const ALONE: u64 = 1_800_000_000_000;
 
 fn start(folder: &Path, database: &str) -> Vec<Part> {
@@ -40,14 +40,14 @@ fn start_with(folder: &Path, database: &str, ttl: &str, surroundings: &Surroundi
     ports.iter().enumerate().map(begin).collect()
 }
 
-/// How the cluster stands, as one of the processes is asked.
+/// Returns the cluster status, queried with the configuration of `part`.
 fn status(part: &Part) -> Option<Value> {
     let config = part.config().to_string_lossy().into_owned();
     let text = run(&["cluster", "status", "--json", "--config", &config]).ok()?;
     Some(serde_json::from_str::<Value>(&text).unwrap()["status"].clone())
 }
 
-/// The producers, if every shard has one owner who is not asked to give it up, and the epoch of that.
+/// Returns the producers and the epoch, if every shard has an owner and none is being released.
 fn settled(status: &Value) -> Option<(BTreeSet<String>, u64)> {
     let groups = status["groups"].as_array().unwrap();
     let group = groups.iter().find(|group| group["group"] == "producer")?;
@@ -58,7 +58,7 @@ fn settled(status: &Value) -> Option<(BTreeSet<String>, u64)> {
     whole.then(|| (names, group["epoch"].as_u64().unwrap()))
 }
 
-/// Waits until the producers are as wanted.
+/// Waits until the assignment is stable and the producers satisfy `wanted`.
 fn until(asked: &Part, what: &str, wanted: impl Fn(&BTreeSet<String>) -> bool) -> (BTreeSet<String>, u64) {
     let begun = Instant::now();
     loop {
@@ -69,13 +69,13 @@ fn until(asked: &Part, what: &str, wanted: impl Fn(&BTreeSet<String>) -> bool) -
             println!("{what} after {:?}", begun.elapsed());
             return (members, epoch);
         }
-        assert!(begun.elapsed() < LIMIT, "waited in vain for {what}: {seen:?}\n{}", asked.log());
+        assert!(begun.elapsed() < LIMIT, "timed out waiting for {what}: {seen:?}\n{}", asked.log());
         std::thread::sleep(Duration::from_millis(20));
     }
 }
 
 #[tokio::test]
-async fn shards_are_served_whoever_is_killed_and_tokens_only_grow() {
+async fn shards_fail_over_and_tokens_increase_after_kills() {
     let postgres = Postgres::shared();
     let database = postgres.database().await;
     let folder = tempfile::tempdir().unwrap();
@@ -94,7 +94,7 @@ async fn shards_are_served_whoever_is_killed_and_tokens_only_grow() {
     assert!(left.is_subset(&all) && second > first);
 
     parts[killed].start_again();
-    let (_, third) = until(&parts[asked], "its return", |members| members.len() == 3);
+    let (_, third) = until(&parts[asked], "the producer to rejoin", |members| members.len() == 3);
     assert!(third > second);
 
     for part in &mut parts {
@@ -104,18 +104,18 @@ async fn shards_are_served_whoever_is_killed_and_tokens_only_grow() {
         part.start_again();
     }
     let before = left.clone();
-    let (_, last) = until(&parts[0], "all, after all were killed", |members| {
+    let (_, last) = until(&parts[0], "three producers after a full restart", |members| {
         members.len() == 3 && members.is_disjoint(&before)
     });
-    assert!(last > third, "tokens begin anew");
+    assert!(last > third, "fencing tokens did not increase");
 
     parts[killed].terminate();
-    until(&parts[asked], "the shards of one that was asked to go", |members| members.len() == 2);
+    until(&parts[asked], "the terminated producer's shards", |members| members.len() == 2);
     assert!(parts[killed].until_ended().success());
 }
 
 #[tokio::test]
-async fn a_producer_that_stood_still_notices_and_returns_as_another() {
+async fn suspended_producer_detects_lost_lease_and_rejoins() {
     let postgres = Postgres::shared();
     let database = postgres.database().await;
     let folder = tempfile::tempdir().unwrap();
@@ -126,12 +126,12 @@ async fn a_producer_that_stood_still_notices_and_returns_as_another() {
     let gone: BTreeSet<_> = all.difference(&left).cloned().collect();
     assert!(gone.iter().all(|name| name.starts_with("p1:")), "{gone:?}");
     parts[1].signal("-CONT");
-    until(&parts[0], "its return", |members| members.len() == 3);
+    until(&parts[0], "the producer to rejoin", |members| members.len() == 3);
     let log = parts[1].log();
     assert!(log.contains("the seat among the producers is lost"), "{log}");
 }
 
-/// Who sits in a group, by session.
+/// The members of a group, by session.
 fn seats(status: &Value, group: &str) -> BTreeMap<String, String> {
     let groups = status["groups"].as_array().unwrap();
     let members =
@@ -141,7 +141,7 @@ fn seats(status: &Value, group: &str) -> BTreeMap<String, String> {
 }
 
 #[tokio::test]
-async fn processes_are_replaced_one_by_one_and_nobody_else_loses_a_lease() {
+async fn rolling_restart_keeps_other_leases() {
     replace_one_by_one(program()).await;
 }
 
@@ -151,7 +151,8 @@ pub(crate) async fn replace_one_by_one(first: String) {
     let database = postgres.database().await;
     let folder = tempfile::tempdir().unwrap();
     let surroundings = Surroundings { program: Some(first), ..Surroundings::default() };
-    // Long enough for a machine that is busy with other tests: whoever goes in good order leaves at once.
+    // A long TTL tolerates a busy machine and costs no time here, because a graceful shutdown leaves the group
+    // immediately.
     let mut parts = start_with(folder.path(), &database, "30s", &surroundings);
     let (_, mut last) = until(&parts[0], "three producers", |members| members.len() == 3);
     for replaced in 0..3 {
@@ -161,8 +162,8 @@ pub(crate) async fn replace_one_by_one(first: String) {
         assert!(parts[replaced].until_ended().success(), "{}", parts[replaced].log());
         parts[replaced].set_program(program());
         parts[replaced].start_again();
-        let (_, epoch) = until(&parts[asked], "the new one among the old", |members| members.len() == 3);
-        assert!(epoch > last, "tokens begin anew");
+        let (_, epoch) = until(&parts[asked], "the replacement to join", |members| members.len() == 3);
+        assert!(epoch > last, "fencing tokens did not increase");
         last = epoch;
         let after = seats(&status(&parts[asked]).unwrap(), "producer");
         let (stayed, gone): (Vec<_>, Vec<_>) =
@@ -175,7 +176,7 @@ pub(crate) async fn replace_one_by_one(first: String) {
 }
 
 #[tokio::test]
-async fn what_the_cluster_says_of_ownership_is_what_the_statuses_say() {
+async fn cluster_status_matches_service_statuses() {
     let postgres = Postgres::shared();
     let database = postgres.database().await;
     let folder = tempfile::tempdir().unwrap();
@@ -187,7 +188,7 @@ async fn what_the_cluster_says_of_ownership_is_what_the_statuses_say() {
     };
     let begun = Instant::now();
     loop {
-        // Instances tell of their shards with every sign of life.
+        // Instances report their shards with every heartbeat.
         let sql = "SELECT hostname, instance::text, stats FROM service_statuses \
                    WHERE service_name = 'producer' AND status = 'UP'";
         let rows = client.query(sql, &[]).await.unwrap();
@@ -227,7 +228,7 @@ async fn what_the_cluster_says_of_ownership_is_what_the_statuses_say() {
         assert!(line.is_some_and(|line| line.contains(&format!("on {name} "))), "{text}");
     }
 
-    // A lease that is over shows as DOWN long before signs of life are missed, which would be after half an hour.
+    // An expired lease marks the instance DOWN long before the heartbeat timeout of 30 minutes.
     parts[2].kill();
     let down = "SELECT COUNT(*) FROM service_statuses WHERE hostname = 'p2' AND status <> 'DOWN'";
     let begun = Instant::now();
@@ -239,11 +240,11 @@ async fn what_the_cluster_says_of_ownership_is_what_the_statuses_say() {
 }
 
 #[tokio::test]
-async fn an_operator_updates_pools_under_a_lock_of_the_cluster() {
+async fn pool_update_takes_cluster_lock() {
     let postgres = Postgres::shared();
     let database = postgres.database().await;
     let folder = tempfile::tempdir().unwrap();
-    // The database has seen the tokens of a process that decided alone; those of a new cluster begin with small numbers.
+    // The database holds a token from a standalone process, far above the first tokens of a new cluster.
     let store = Store::open(&database).await.unwrap();
     store.migrate().await.unwrap();
     let claim = store.transact(|tx| Box::pin(fences::claim(tx, "pools", ALONE)));
@@ -267,7 +268,7 @@ async fn an_operator_updates_pools_under_a_lock_of_the_cluster() {
     }
     let begun = Instant::now();
     while status(&parts[0]).unwrap()["locks"].as_array().is_none_or(|locks| !locks.is_empty()) {
-        assert!(begun.elapsed() < LIMIT, "a lock stays behind");
+        assert!(begun.elapsed() < LIMIT, "a lock was not released");
         std::thread::sleep(Duration::from_millis(50));
     }
 }

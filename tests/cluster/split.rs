@@ -1,4 +1,4 @@
-//! `ordain serve` as several processes over a real broker and a real PostgreSQL, started in whatever order.
+//! `ordain serve` split across processes on a real broker and PostgreSQL, started in any order.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -15,7 +15,7 @@ use ordain::domain::dns::host_port::HostPort;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-/// What all processes have in common.
+/// Settings shared by all processes.
 fn common(database: &str, broker: &str) -> String {
     format!(
         "database.url = \"{database}\"\ntransport.kind = \"amqp\"\ntransport.amqp.urls = [\"{broker}\"]\n\
@@ -40,7 +40,7 @@ fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
         if let Some(found) = look() {
             return found;
         }
-        assert!(Instant::now() < deadline, "waited in vain for {what}");
+        assert!(Instant::now() < deadline, "timed out waiting for {what}");
         std::thread::sleep(Duration::from_millis(10));
     }
 }
@@ -64,7 +64,7 @@ fn until_active(api: SocketAddr, zone: &str) {
 }
 
 #[tokio::test]
-async fn every_service_waits_for_what_is_missing_in_whatever_order_it_comes() {
+async fn services_wait_for_dependencies_in_any_start_order() {
     let (postgres, mut broker) = (Postgres::start(&["fsync=off"]), Rabbit::start());
     let database = postgres.database().await;
     postgres.stop();
@@ -76,7 +76,7 @@ async fn every_service_waits_for_what_is_missing_in_whatever_order_it_comes() {
     let listen = |what: &str, at: SocketAddr| format!("{common}{what}.listen = [\"{at}\"]\n");
     let central = common.clone() + &pools(folder, dns);
 
-    // Whoever is called comes last.
+    // Start the callers first and central last.
     let mut callers = vec![
         Part::start(folder, "api", "api", &listen("api", api)),
         Part::start(folder, "api-2", "api", &listen("api", second_api)),
@@ -104,7 +104,7 @@ async fn every_service_waits_for_what_is_missing_in_whatever_order_it_comes() {
     assert_eq!(create(api, "early.example."), None);
     assert!(asked.elapsed() < LIMIT / 2);
 
-    // The broker first; an API is missing nothing but somebody to serve it.
+    // Start the broker first. The APIs then only lack central.
     broker.start_again();
     for part in &mut callers[..2] {
         part.until_wants(|wants| !wants.contains("broker"));
@@ -119,12 +119,12 @@ async fn every_service_waits_for_what_is_missing_in_whatever_order_it_comes() {
     for part in on_database.iter_mut().chain(&mut callers) {
         part.until_ready();
     }
-    let zone = until("a zone to be taken", || create(api, "example.org."));
+    let zone = until("a zone to be accepted", || create(api, "example.org."));
     until_active(second_api, &zone);
     let at = HostPort::new(dns.ip().to_string(), dns.port());
     answer(&at, "example.org.", RecordType::SOA, false).await.unwrap();
 
-    // What was waited for is told when it changes, not at every attempt.
+    // A missing dependency is logged when its state changes, not on every retry.
     for part in on_database.iter().chain(&callers) {
         let log = part.log();
         let told = |what: &str| log.lines().filter(|line| line.contains(what)).count();
@@ -132,7 +132,7 @@ async fn every_service_waits_for_what_is_missing_in_whatever_order_it_comes() {
         assert_eq!(told("is still missing"), 0, "{log}");
     }
 
-    // An outage of either heals without anybody's help.
+    // Services recover automatically from a database outage and a broker outage.
     postgres.stop();
     let wants = on_database[0].until_wants(|wants| wants != "OK");
     assert!(wants.contains("database"), "{wants}");
@@ -145,7 +145,7 @@ async fn every_service_waits_for_what_is_missing_in_whatever_order_it_comes() {
     for part in on_database.iter_mut().chain(&mut callers) {
         part.until_ready();
     }
-    let zone = until("a zone to be taken", || create(second_api, "example.net."));
+    let zone = until("a zone to be accepted", || create(second_api, "example.net."));
     until_active(api, &zone);
     for mut part in on_database.into_iter().chain(callers) {
         part.terminate();
@@ -154,7 +154,7 @@ async fn every_service_waits_for_what_is_missing_in_whatever_order_it_comes() {
 }
 
 #[tokio::test]
-async fn a_database_that_is_made_later_and_migrated_by_somebody_else_is_waited_for() {
+async fn startup_waits_for_database_creation_and_migration() {
     let postgres = Postgres::shared();
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -170,7 +170,7 @@ async fn a_database_that_is_made_later_and_migrated_by_somebody_else_is_waited_f
     run(&["db", "migrate", "--config", &config.to_string_lossy()]).unwrap();
     part.until_ready();
 
-    // A role may yet be made, or given its password, so that is waited for, too.
+    // Authentication failures are retried too, because the role or its password may be set up later.
     let wrong = format!("postgresql://locked:wr0ng@127.0.0.1:{}/later?sslmode=disable", postgres.port());
     let mut refused = Part::start(folder, "refused", "central", &settings.replace(&url, &wrong));
     let wants = refused.until_wants(|wants| wants.contains("28P01"));
@@ -178,7 +178,7 @@ async fn a_database_that_is_made_later_and_migrated_by_somebody_else_is_waited_f
 }
 
 #[tokio::test]
-async fn what_nobody_else_can_set_right_ends_the_process() {
+async fn unrecoverable_startup_errors_exit_the_process() {
     let postgres = Postgres::shared();
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -213,7 +213,7 @@ async fn what_nobody_else_can_set_right_ends_the_process() {
 }
 
 #[test]
-fn health_tells_what_is_missing_to_whom_it_may() {
+fn health_details_appear_only_on_health_listener() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let (api, broker) = (free_port(), free_port());

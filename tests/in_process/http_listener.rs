@@ -1,4 +1,5 @@
-//! The REST API behind a real listener: clients that are slow, broken, too large or too many, and a graceful end.
+//! The REST API on a real listener: slow clients, malformed and oversized requests, connection counts and graceful
+//! shutdown.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -17,8 +18,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// No step of a test takes longer.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// Timeout for each step of a test.
+const STEP_TIMEOUT: Duration = Duration::from_secs(20);
 
 struct Listening {
     api: Arc<Api>,
@@ -49,11 +50,11 @@ async fn listen(settings: ApiSettings) -> Listening {
     Listening { api, at, handle, served, _central: central }
 }
 
-fn impatient() -> ApiSettings {
+fn short_timeouts() -> ApiSettings {
     ApiSettings { client_timeout: Duration::from_millis(300), ..ApiSettings::default() }
 }
 
-/// Everything that comes back after sending `request`, until the server closes.
+/// Sends `request` and reads until the server closes the connection.
 async fn exchange(at: SocketAddr, request: &[u8]) -> String {
     let mut stream = TcpStream::connect(at).await.unwrap();
     stream.write_all(request).await.unwrap();
@@ -62,8 +63,8 @@ async fn exchange(at: SocketAddr, request: &[u8]) -> String {
 
 async fn everything(stream: &mut TcpStream) -> String {
     let mut answer = Vec::new();
-    // A reset instead of an orderly end is an end, too.
-    let _ = timeout(PATIENCE, stream.read_to_end(&mut answer)).await.unwrap();
+    // A connection reset also counts as closed.
+    let _ = timeout(STEP_TIMEOUT, stream.read_to_end(&mut answer)).await.unwrap();
     String::from_utf8_lossy(&answer).into_owned()
 }
 
@@ -74,7 +75,7 @@ fn status(answer: &str) -> &str {
 const PLAIN: &[u8] = b"GET /v2/zones HTTP/1.1\r\nHost: dns.example\r\nConnection: close\r\n\r\n";
 
 #[test]
-fn a_request_is_answered_over_a_connection() {
+fn request_is_served_over_tcp() {
     run_threaded(async {
         let server = listen(ApiSettings::default()).await;
         let answer = exchange(server.at, PLAIN).await;
@@ -91,9 +92,9 @@ fn a_request_is_answered_over_a_connection() {
 }
 
 #[test]
-fn broken_requests_do_no_harm() {
+fn server_survives_malformed_requests() {
     run_threaded(async {
-        let server = listen(impatient()).await;
+        let server = listen(short_timeouts()).await;
         for request in [
             &b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03"[..],
             b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
@@ -118,7 +119,7 @@ fn broken_requests_do_no_harm() {
 #[test]
 fn slow_clients_are_cut_off() {
     run_threaded(async {
-        let server = listen(impatient()).await;
+        let server = listen(short_timeouts()).await;
         let silent = exchange(server.at, b"").await;
         assert!(silent.is_empty() || status(&silent) == "408", "{silent}");
         let half_a_head = exchange(server.at, b"GET /v2/zones HTTP/1.1\r\nHost:").await;
@@ -130,23 +131,23 @@ fn slow_clients_are_cut_off() {
 }
 
 #[test]
-fn no_connection_is_held_between_requests() {
+fn stalled_keep_alive_connection_is_closed() {
     run_threaded(async {
-        let settings = ApiSettings { keep_alive: Duration::from_millis(300), ..impatient() };
+        let settings = ApiSettings { keep_alive: Duration::from_millis(300), ..short_timeouts() };
         let server = listen(settings).await;
         let mut stream = TcpStream::connect(server.at).await.unwrap();
         stream.write_all(b"GET /v2/zones HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
         let mut first = [0; 12];
-        timeout(PATIENCE, stream.read_exact(&mut first)).await.unwrap().unwrap();
+        timeout(STEP_TIMEOUT, stream.read_exact(&mut first)).await.unwrap().unwrap();
         assert_eq!(&first, b"HTTP/1.1 200");
         stream.write_all(b"GET /v2/zones HTTP/1.1\r\nHost:").await.unwrap();
-        // The rest of the first answer comes, then the end.
+        // The server sends the rest of the first response, then closes.
         everything(&mut stream).await;
     });
 }
 
 #[test]
-fn a_large_body_is_refused_by_its_announced_and_by_its_real_size() {
+fn body_limit_applies_to_declared_and_actual_size() {
     run_threaded(async {
         let server = listen(ApiSettings::default()).await;
         let head = "POST /v2/zones HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n";
@@ -161,14 +162,14 @@ fn a_large_body_is_refused_by_its_announced_and_by_its_real_size() {
 }
 
 #[test]
-fn connections_are_counted_and_end_with_their_answer_once_the_api_is_withdrawn() {
+fn withdrawn_api_closes_connections_after_response() {
     run_threaded(async {
         let server = listen(ApiSettings::default()).await;
         let kept = b"GET /v2/zones HTTP/1.1\r\nHost: a\r\n\r\n";
         let mut stream = TcpStream::connect(server.at).await.unwrap();
         stream.write_all(kept).await.unwrap();
         let mut first = [0; 12];
-        timeout(PATIENCE, stream.read_exact(&mut first)).await.unwrap().unwrap();
+        timeout(STEP_TIMEOUT, stream.read_exact(&mut first)).await.unwrap().unwrap();
         let traffic = server.api.traffic();
         assert_eq!((traffic.connections, traffic.under_way, traffic.answered), (1, 0, 1));
 
@@ -182,31 +183,31 @@ fn connections_are_counted_and_end_with_their_answer_once_the_api_is_withdrawn()
                 tokio::task::yield_now().await;
             }
         };
-        timeout(PATIENCE, closed).await.unwrap();
+        timeout(STEP_TIMEOUT, closed).await.unwrap();
         let health = exchange(server.at, b"GET /healthcheck HTTP/1.1\r\nHost: a\r\n\r\n").await;
         assert_eq!(status(&health), "503");
     });
 }
 
 #[test]
-fn a_server_that_stops_finishes_what_it_has_begun() {
+fn shutdown_finishes_in_flight_requests() {
     run_threaded(async {
         let server = listen(ApiSettings::default()).await;
-        let mut under_way = TcpStream::connect(server.at).await.unwrap();
+        let mut in_flight = TcpStream::connect(server.at).await.unwrap();
         let body = br#"{"name": "x"}"#;
         let head = "POST /v2/zones HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: 13\r\n\r\n";
-        under_way.write_all(head.as_bytes()).await.unwrap();
-        // Another request shows that the server has long taken up the first.
+        in_flight.write_all(head.as_bytes()).await.unwrap();
+        // Once a second request is answered, the server has accepted the first.
         assert_eq!(status(&exchange(server.at, PLAIN).await), "200");
         let stopping = tokio::task::spawn_local({
             let handle = server.handle.clone();
             async move { handle.stop(true).await }
         });
         tokio::task::yield_now().await;
-        under_way.write_all(body).await.unwrap();
-        assert_eq!(status(&everything(&mut under_way).await), "400");
-        timeout(PATIENCE, stopping).await.unwrap().unwrap();
-        timeout(PATIENCE, server.served).await.unwrap().unwrap().unwrap();
+        in_flight.write_all(body).await.unwrap();
+        assert_eq!(status(&everything(&mut in_flight).await), "400");
+        timeout(STEP_TIMEOUT, stopping).await.unwrap().unwrap();
+        timeout(STEP_TIMEOUT, server.served).await.unwrap().unwrap().unwrap();
         assert!(TcpStream::connect(server.at).await.is_err());
     });
 }

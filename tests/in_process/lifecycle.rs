@@ -1,4 +1,4 @@
-//! The way of a change through a whole deployment, on a paused clock: statuses, thresholds, recovery, crashes.
+//! The write path through a whole deployment, on a paused clock: statuses, thresholds, recovery and crashes.
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ fn name(text: &str) -> Name {
     Name::parse(text).unwrap()
 }
 
-/// A deployment in which days may pass: one task runs, and nothing else happens every second.
+/// A deployment that can skip days cheaply: only `task` runs, and heartbeats and mDNS polls are hourly.
 fn for_days(task: TaskName) -> Spec {
     Spec::all_in_one().configured(move |config| {
         let hour = Duration::from_secs(3600);
@@ -36,7 +36,7 @@ fn for_days(task: TaskName) -> Spec {
 }
 
 #[test]
-fn what_is_put_in_is_answered_and_active_within_milliseconds() {
+fn new_records_resolve_within_a_second() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let before = world.clock().now();
@@ -56,7 +56,7 @@ fn what_is_put_in_is_answered_and_active_within_milliseconds() {
 }
 
 #[test]
-fn update_and_delete_reach_the_answers() {
+fn updates_and_deletes_reach_dns() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let zone = world.api().create_zone("example.org.").await?;
@@ -103,7 +103,7 @@ fn every_name_server_of_the_pool_gets_every_change() {
 }
 
 #[test]
-fn a_silent_name_server_makes_the_zone_an_error_and_coming_back_mends_it_without_help() {
+fn zone_recovers_from_error_when_name_server_returns() {
     run(async {
         let world = World::start(Spec::all_in_one().nameservers(2)).await?;
         let zone = world.api().create_zone("example.org.").await?;
@@ -124,7 +124,7 @@ fn a_silent_name_server_makes_the_zone_an_error_and_coming_back_mends_it_without
 }
 
 #[test]
-fn a_threshold_below_one_hundred_forgives_a_silent_name_server() {
+fn lower_threshold_tolerates_silent_name_server() {
     run(async {
         let spec = Spec::all_in_one().nameservers(2).configured(|c| c.worker.threshold_percentage = 50);
         let world = World::start(spec).await?;
@@ -135,7 +135,7 @@ fn a_threshold_below_one_hundred_forgives_a_silent_name_server() {
 }
 
 #[test]
-fn a_late_removal_leaves_a_zone_of_the_same_name_alone() {
+fn late_removal_spares_recreated_zone() {
     run(async {
         let spec = Spec::all_in_one().nameservers(2).configured(|c| c.worker.threshold_percentage = 50);
         let world = World::start(spec).await?;
@@ -143,7 +143,9 @@ fn a_late_removal_leaves_a_zone_of_the_same_name_alone() {
         for (wait, zone_name) in [(0, "a.test."), (1, "b.test."), (5, "c.test."), (20, "d.test.")] {
             let old = world.api().create_zone(zone_name).await?;
             world.zone_becomes(&old.id, "ACTIVE").await?;
-            world.until("both have it", async || Ok(late.has_zone(&name(zone_name)))).await?;
+            world
+                .until("both servers to have the zone", async || Ok(late.has_zone(&name(zone_name))))
+                .await?;
             let old_serial = world.api().zone(&old.id).await?.serial;
             late.behave(Manner::Silent);
             world.api().delete_zone(&old.id).await?;
@@ -156,7 +158,7 @@ fn a_late_removal_leaves_a_zone_of_the_same_name_alone() {
             let serial = world.api().zone(&new.id).await?.serial;
             assert!(serial > old_serial, "{serial}, {old_serial}");
             world
-                .until("both have the new one", async || {
+                .until("both servers to have the new zone", async || {
                     Ok(late.serial(&name(zone_name)) == Some(Serial::new(serial)))
                 })
                 .await?;
@@ -168,7 +170,7 @@ fn a_late_removal_leaves_a_zone_of_the_same_name_alone() {
 }
 
 #[test]
-fn a_deletion_that_a_name_server_does_not_confirm_stays_one_until_it_does() {
+fn deletion_is_retried_until_confirmed() {
     run(async {
         let world = World::start(Spec::all_in_one().nameservers(2)).await?;
         let zone = world.api().create_zone("example.org.").await?;
@@ -189,7 +191,7 @@ fn a_deletion_that_a_name_server_does_not_confirm_stays_one_until_it_does() {
 }
 
 #[test]
-fn a_zone_made_below_one_being_deleted_finds_its_next_parent() {
+fn subzone_of_deleted_zone_is_reparented() {
     run(async {
         let world = World::start(Spec::all_in_one().nameservers(1)).await?;
         let parent = world.api().create_zone("example.org.").await?;
@@ -210,7 +212,7 @@ fn a_zone_made_below_one_being_deleted_finds_its_next_parent() {
 }
 
 #[test]
-fn changes_within_the_batch_window_share_a_serial_and_serials_only_grow() {
+fn changes_in_batch_window_share_serial() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let zone = world.api().create_zone("example.org.").await?;
@@ -231,7 +233,7 @@ fn changes_within_the_batch_window_share_a_serial_and_serials_only_grow() {
 }
 
 #[test]
-fn everything_acknowledged_survives_a_crash_and_converges() {
+fn acknowledged_changes_survive_crash() {
     run(async {
         let world = World::start(Spec::all_in_one().nameservers(2)).await?;
         let mut zones = Vec::new();
@@ -255,7 +257,7 @@ fn everything_acknowledged_survives_a_crash_and_converges() {
 }
 
 #[test]
-fn a_name_server_that_lost_its_zones_gets_them_again() {
+fn lost_zone_is_restored_on_next_change() {
     run(async {
         let world = World::start(Spec::all_in_one().nameservers(1)).await?;
         let zone = world.api().create_zone("example.org.").await?;
@@ -269,7 +271,7 @@ fn a_name_server_that_lost_its_zones_gets_them_again() {
 }
 
 #[test]
-fn a_name_server_that_was_set_up_anew_gets_all_zones_without_a_change() {
+fn rebuilt_name_server_gets_all_zones() {
     run(async {
         let world = World::start(Spec::all_in_one().nameservers(2)).await?;
         let mut zones = Vec::new();
@@ -288,7 +290,7 @@ fn a_name_server_that_was_set_up_anew_gets_all_zones_without_a_change() {
             assert_eq!(world.api().zone(&zone.id).await?.serial, zone.serial);
             world.nameserver(1).remove_zone(&name(&zone.name));
         }
-        // So it is if the pool's targets get other masters.
+        // Changing the masters of the pool's targets also pushes all zones again.
         let found = world.store().read(|tx| Box::pin(pools::get(tx, pool))).await?;
         let spec = |target: Target| TargetSpec {
             driver: target.driver,
@@ -303,14 +305,14 @@ fn a_name_server_that_was_set_up_anew_gets_all_zones_without_a_change() {
         let are_there = async || -> Result<(), Failure> {
             for zone in &zones {
                 let is_there = async || Ok(world.nameserver(1).has_zone(&name(&zone.name)));
-                world.until("the zone to be there again", is_there).await?;
+                world.until("the zone to be restored", is_there).await?;
                 world.zone_becomes(&zone.id, "ACTIVE").await?;
                 world.nameserver(1).remove_zone(&name(&zone.name));
             }
             Ok(())
         };
         are_there().await?;
-        // A producer goes on where somebody died right after such a change.
+        // A producer resumes the work if the process crashed right after such a change.
         let found = world.store().read(|tx| Box::pin(pools::get(tx, pool))).await?;
         let mut other = found.ok_or("there is a pool")?;
         for target in &mut other.targets {
@@ -354,7 +356,7 @@ fn deleted_zones_are_purged_days_later() {
 }
 
 #[test]
-fn a_tick_that_comes_twice_and_one_of_an_overtaken_producer_have_no_effect() {
+fn duplicate_and_fenced_ticks_have_no_effect() {
     run(async {
         let hour = Duration::from_secs(3600);
         let spec = Spec::all_in_one().configured(|config| {
@@ -377,9 +379,9 @@ fn a_tick_that_comes_twice_and_one_of_an_overtaken_producer_have_no_effect() {
             world.service::<Central>().call(&Cx::system(Duration::from_secs(10)), message).await
         };
         assert_eq!(purge(50, 1).await, Ok(1));
-        assert_eq!(purge(50, 1).await, Ok(0), "the same run once more");
+        assert_eq!(purge(50, 1).await, Ok(0), "a repeated tick must do nothing");
         assert_eq!(purge(50, 2).await, Ok(1));
-        // The last zone's shard is known under no token yet: a newer holder claims it first.
+        // The newer token is recorded first, so the older one is fenced.
         let sweep = |token: u64, number: u64| SweepServiceStatuses {
             down_after: None,
             remove_after: None,
@@ -398,7 +400,7 @@ fn a_tick_that_comes_twice_and_one_of_an_overtaken_producer_have_no_effect() {
 }
 
 #[test]
-fn old_lines_of_the_journal_are_forgotten_and_transfers_go_on() {
+fn transfers_work_after_journal_trim() {
     run(async {
         let world = World::start(for_days(TaskName::JournalTrim).nameservers(1)).await?;
         let zone = world.api().create_zone("example.org.").await?;
@@ -426,7 +428,7 @@ fn old_lines_of_the_journal_are_forgotten_and_transfers_go_on() {
 }
 
 #[test]
-fn two_worlds_know_nothing_of_each_other() {
+fn worlds_are_isolated() {
     run(async {
         let one = World::start(Spec::all_in_one()).await?;
         let other = World::start(Spec::all_in_one().typed()).await?;

@@ -1,5 +1,5 @@
 //! Tests that run Ordain inside the test process and need no server. Most use a paused clock.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "tests may panic")]
 
 mod chaos;
 mod http_listener;

@@ -1,4 +1,4 @@
-//! Pools follow a pool file, and zones follow their pool.
+//! Applying a pool file, and propagating pool changes to zones.
 
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ const TWO_SERVERS: &str = "
 ";
 
 #[test]
-fn a_new_ns_record_reaches_every_zone_and_nothing_else_is_touched() {
+fn new_ns_record_reaches_every_zone() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let zone = world.api().create_zone("example.org.").await?;
@@ -48,20 +48,24 @@ fn a_new_ns_record_reaches_every_zone_and_nothing_else_is_touched() {
         let [Change::Updated { pool, zones }] = changes.as_slice() else { panic!("{changes:?}") };
         assert_eq!(zones.len(), 1);
         assert_eq!((pool.version, &pool.nameservers), (before.version + 1, &before.nameservers));
-        assert!(pool.ns_records.contains(&before.ns_records[0]), "what did not change keeps its id");
+        assert!(pool.ns_records.contains(&before.ns_records[0]), "an unchanged NS record keeps its ID");
 
         world.zone_becomes(&zone.id, "ACTIVE").await?;
         assert!(world.api().zone(&zone.id).await?.serial > old);
         let shown = world.resolve("example.org.", RecordType::NS).await?;
         assert_eq!(shown, ["extra.world.test.", "ns1.world.test."]);
 
-        assert_eq!(update(&world, TWO_SERVERS, Options::default()).await?, [], "once more changes nothing");
+        assert_eq!(
+            update(&world, TWO_SERVERS, Options::default()).await?,
+            [],
+            "the update must be idempotent"
+        );
         Ok(())
     });
 }
 
 #[test]
-fn a_new_ns_record_is_in_dns_within_seconds_though_nobody_tells_a_worker() {
+fn new_ns_record_is_published_without_worker_wakeup() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let zone = world.api().create_zone("example.org.").await?;
@@ -77,7 +81,7 @@ fn a_new_ns_record_is_in_dns_within_seconds_though_nobody_tells_a_worker() {
 }
 
 #[test]
-fn an_ns_set_that_comes_back_is_counted() {
+fn restored_ns_set_is_counted() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let zone = world.api().create_zone("example.org.").await?;
@@ -102,7 +106,7 @@ fn an_ns_set_that_comes_back_is_counted() {
 }
 
 #[test]
-fn the_ns_set_at_the_apex_is_the_services_even_while_it_is_missing() {
+fn apex_ns_set_stays_managed_while_missing() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let zone = world.api().create_zone("example.org.").await?;
@@ -137,7 +141,7 @@ fn the_ns_set_at_the_apex_is_the_services_even_while_it_is_missing() {
             .api()
             .json(Method::DELETE, &format!("{sets}/{}", shown["id"].as_str().unwrap()), None)
             .await?;
-        assert_eq!(status, 400, "it is managed");
+        assert_eq!(status, 400, "the NS set is managed");
         world.zone_becomes(&zone.id, "ACTIVE").await?;
         assert_eq!(
             world.resolve("example.org.", RecordType::NS).await?,
@@ -148,13 +152,13 @@ fn the_ns_set_at_the_apex_is_the_services_even_while_it_is_missing() {
 }
 
 #[test]
-fn an_ns_set_that_a_client_wrote_is_taken_over_and_not_counted_any_more() {
+fn client_written_ns_set_becomes_managed() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let zone = world.api().create_zone("example.org.").await?;
         world.zone_becomes(&zone.id, "ACTIVE").await?;
         let id = zone.id.parse().unwrap();
-        // As an earlier version let a client write it.
+        // Simulate an apex NS set written by a client, which an earlier version allowed.
         let disowned = world.store().transact(|tx| {
             Box::pin(async move {
                 let mut found = zones::lock(tx, id).await?.unwrap();
@@ -185,7 +189,7 @@ fn an_ns_set_that_a_client_wrote_is_taken_over_and_not_counted_any_more() {
 }
 
 #[test]
-fn zones_being_deleted_stay_so() {
+fn pool_update_keeps_pending_deletions() {
     run(async {
         let world = World::start(Spec::all_in_one().nameservers(1)).await?;
         let zone = world.api().create_zone("example.org.").await?;
@@ -200,7 +204,7 @@ fn zones_being_deleted_stay_so() {
 }
 
 #[test]
-fn a_dry_run_tells_and_does_nothing() {
+fn dry_run_reports_without_applying() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let before = default_pool(&world).await?;
@@ -212,7 +216,7 @@ fn a_dry_run_tells_and_does_nothing() {
 }
 
 #[test]
-fn pools_come_and_go_but_not_with_zones_in_them() {
+fn only_empty_pools_are_deleted() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let second = "
@@ -235,7 +239,7 @@ fn pools_come_and_go_but_not_with_zones_in_them() {
 }
 
 #[test]
-fn what_cannot_be_followed_is_refused_and_changes_nothing() {
+fn invalid_pool_file_changes_nothing() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         world.api().create_zone("example.org.").await?;
@@ -254,7 +258,7 @@ fn what_cannot_be_followed_is_refused_and_changes_nothing() {
 }
 
 #[test]
-fn the_first_pool_without_an_id_of_its_own_is_the_default_one() {
+fn first_pool_without_id_becomes_default() {
     run(async {
         let store = ordain::store::Store::open("sqlite::memory:").await?;
         store.migrate().await?;
@@ -268,8 +272,8 @@ fn the_first_pool_without_an_id_of_its_own_is_the_default_one() {
     });
 }
 
-/// What a crash right after the first transaction of a change leaves: the pool has other NS records, its zones have not.
-async fn change_and_die(world: &World) -> Result<(), Failure> {
+/// Simulates a crash after the first transaction of a pool update: the pool has new NS records, its zones do not.
+async fn interrupted_update(world: &World) -> Result<(), Failure> {
     let mut pool = default_pool(world).await?;
     let extra = pool::NsRecord {
         id: NsRecordId::random(),
@@ -283,13 +287,13 @@ async fn change_and_die(world: &World) -> Result<(), Failure> {
 }
 
 #[test]
-fn a_change_whose_author_died_is_finished_by_a_producer() {
+fn producer_finishes_interrupted_pool_update() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let zone = world.api().create_zone("example.org.").await?;
         world.zone_becomes(&zone.id, "ACTIVE").await?;
-        change_and_die(&world).await?;
-        // It has another version meanwhile, and is to be found nevertheless.
+        interrupted_update(&world).await?;
+        // The unfinished work must be found even after the pool's version changes again.
         let (target, named) = (format!("/v2/pools/{}", PoolId::DEFAULT), json!({"description": "changed"}));
         assert_eq!(world.api().json(Method::PATCH, &target, Some(&named)).await?.0, 202);
         world
@@ -300,12 +304,12 @@ fn a_change_whose_author_died_is_finished_by_a_producer() {
         let left = async || {
             world.store().read(|tx| Box::pin(pool_work::due(tx, Timestamp::from_micros(i64::MAX)))).await
         };
-        world.until("nothing to be left to do", async || Ok(left().await?.is_none())).await
+        world.until("the pool work to finish", async || Ok(left().await?.is_none())).await
     });
 }
 
 #[test]
-fn a_change_goes_on_where_its_author_died() {
+fn interrupted_pool_update_resumes_at_cursor() {
     run(async {
         let unlimited = |config: &mut ordain::config::Config| config.central.quotas.zones = -1;
         let world = World::start(Spec::all_in_one().configured(unlimited)).await?;
@@ -314,8 +318,8 @@ fn a_change_goes_on_where_its_author_died() {
             ids.push(world.api().create_zone(&format!("z{number}.example.org.")).await?.id.parse().unwrap());
         }
         ids.sort_unstable();
-        change_and_die(&world).await?;
-        // The first of two transactions was made: what it did is not done again.
+        interrupted_update(&world).await?;
+        // The first of two batches is recorded as committed and must not be repeated.
         let reached: ZoneId = ids[100];
         let (pool, now) = (default_pool(&world).await?, world.clock().now());
         world
@@ -325,7 +329,7 @@ fn a_change_goes_on_where_its_author_died() {
         let left = async || {
             world.store().read(|tx| Box::pin(pool_work::due(tx, Timestamp::from_micros(i64::MAX)))).await
         };
-        world.until("nothing to be left to do", async || Ok(left().await?.is_none())).await?;
+        world.until("the pool work to finish", async || Ok(left().await?.is_none())).await?;
         let mut with_two = 0;
         for id in ids {
             let zone = world.store().read(|tx| Box::pin(zones::get_any(tx, id))).await?.ok_or("no zone")?;
@@ -336,13 +340,13 @@ fn a_change_goes_on_where_its_author_died() {
                 .ok_or("no NS set")?;
             with_two += usize::from(set.records.len() == 2);
         }
-        assert_eq!(with_two, 19, "those after the place that was reached");
+        assert_eq!(with_two, 19, "only zones after the cursor are updated");
         Ok(())
     });
 }
 
 #[test]
-fn others_are_told_of_pools_that_a_file_changes() {
+fn pool_file_changes_emit_notifications() {
     run(async {
         let world = World::start(Spec::held()).await?;
         let mut config = ordain::config::Config::default().notifications;

@@ -1,4 +1,4 @@
-//! Secondary zones in a world: what their masters give is what name servers show, whatever fails on the way.
+//! Secondary zones end to end: name servers serve what the masters provide, including after failures.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -21,7 +21,7 @@ const MASTER: &str = "192.0.2.10";
 const OTHER: &str = "192.0.2.20:5300";
 const ORIGIN: &str = "example.org.";
 
-/// A zone that is refreshed every minute, tried again after ten seconds, and expires after five minutes.
+/// A zone file with refresh 60 s, retry 10 s and expire 300 s.
 fn zone(serial: u32, more: &str) -> String {
     format!(
         "$TTL 300\n@ 600 IN SOA ns.example.net. host\\.master.example.org. {serial} 60 10 300 60\n@ NS ns.example.net.\n{more}"
@@ -64,7 +64,7 @@ async fn refresh(world: &World, id: &str) -> Refresh {
     read.await.map_err(|error: StoreError| error).unwrap().unwrap()
 }
 
-/// Waits until the zone shows this serial and every name server has it.
+/// Waits until the zone is `ACTIVE` with this serial, so every name server has it.
 async fn shows(world: &World, id: &str, serial: u32) -> Result<(), Failure> {
     world
         .until(&format!("serial {serial}"), async || {
@@ -93,7 +93,7 @@ async fn recordsets(world: &World, id: &str) -> Result<Vec<String>, Failure> {
 }
 
 #[test]
-fn a_zone_arrives_from_its_master_and_is_served() {
+fn zone_is_transferred_and_served() {
     run(async {
         let world = World::start(spec()).await?;
         let master = world.master(MASTER)?;
@@ -132,7 +132,7 @@ fn a_zone_arrives_from_its_master_and_is_served() {
 }
 
 #[test]
-fn nothing_is_shown_before_the_first_transfer_and_masters_are_tried_one_after_the_other() {
+fn zone_is_not_served_until_a_master_responds() {
     run(async {
         let world = World::start(spec()).await?;
         let (dead, refusing) = (world.master(MASTER)?, world.master(OTHER)?);
@@ -147,7 +147,7 @@ fn nothing_is_shown_before_the_first_transfer_and_masters_are_tried_one_after_th
         );
         assert_eq!(world.dig(ORIGIN, RecordType::SOA).await?.metadata.response_code, ResponseCode::Refused);
         assert!(refresh(&world, &id).await.attempts > 1);
-        // One of them gives it at last; which is asked first is left to chance.
+        // One master finally serves the zone. Masters are tried in random order.
         refusing.serve(ORIGIN, &zone(1, ""))?;
         refusing.behave(Manner::Normal);
         shows(&world, &id, 1).await?;
@@ -158,7 +158,7 @@ fn nothing_is_shown_before_the_first_transfer_and_masters_are_tried_one_after_th
 }
 
 #[test]
-fn a_change_is_found_in_time_and_only_what_differs_is_written() {
+fn refresh_writes_only_changed_recordsets() {
     run(async {
         let world = World::start(spec().configured(|config| {
             config.notifications.driver = NotificationDriver::Log;
@@ -178,7 +178,7 @@ fn a_change_is_found_in_time_and_only_what_differs_is_written() {
         let (stays, changes) = (version("stays").await, version("changes").await);
         master.serve(ORIGIN, &zone(6, "stays A 192.0.2.1\nchanges 60 A 192.0.2.4\nnew A 192.0.2.5\n"))?;
         world.advance(Duration::from_secs(50)).await;
-        assert_eq!(show(&world, &id).await?["serial"], json!(5), "it is not time yet");
+        assert_eq!(show(&world, &id).await?["serial"], json!(5), "the refresh is not due yet");
         shows(&world, &id, 6).await?;
         assert_eq!(version("stays").await, stays);
         assert_eq!(version("changes").await, (changes.0, json!(2)));
@@ -187,7 +187,7 @@ fn a_change_is_found_in_time_and_only_what_differs_is_written() {
         assert_eq!(world.resolve("changes.example.org.", RecordType::A).await?, ["192.0.2.4"]);
         assert!(world.resolve("goes.example.org.", RecordType::A).await?.is_empty());
 
-        // Nothing newer is nothing to transfer, and an older serial is none either (RFC 1982).
+        // An equal or older serial (RFC 1982) triggers no transfer.
         let before = show(&world, &id).await?;
         for serial in [6, 5, 3_000_000_000] {
             master.serve(ORIGIN, &zone(serial, ""))?;
@@ -204,7 +204,7 @@ fn a_change_is_found_in_time_and_only_what_differs_is_written() {
                 serde_json::from_str::<Value>(&one.body).unwrap()["event_type"].as_str().unwrap().to_owned()
             })
             .collect();
-        // What happened at the beginning may have been told already; nothing was told of what is no news.
+        // The earliest events may have left the outbox already. Refreshes that found no change emit none.
         let twice = |word: &str| [format!("dns.zone.{word}"), format!("dns.domain.{word}")];
         let all = [twice("create"), twice("update"), twice("update")].concat();
         assert!(events.len() >= 2 && all.ends_with(&events), "{events:?}");
@@ -213,7 +213,7 @@ fn a_change_is_found_in_time_and_only_what_differs_is_written() {
 }
 
 #[test]
-fn a_word_from_a_master_leads_to_a_look_at_once() {
+fn notify_from_master_triggers_immediate_refresh() {
     run(async {
         let world = World::start(spec()).await?;
         let master = world.master(MASTER)?;
@@ -227,10 +227,10 @@ fn a_word_from_a_master_leads_to_a_look_at_once() {
 
         let asked = master.asked();
         master.serve(ORIGIN, &zone(6, ""))?;
-        for stranger in [OTHER.split(':').next().unwrap(), "2001:db8::2"] {
-            assert_eq!(world.notify(ORIGIN, stranger.parse()?, Some(6)).await?, ResponseCode::Refused);
+        for non_master in [OTHER.split(':').next().unwrap(), "2001:db8::2"] {
+            assert_eq!(world.notify(ORIGIN, non_master.parse()?, Some(6)).await?, ResponseCode::Refused);
         }
-        // Old news, and of a version that is here already.
+        // A NOTIFY with an older or the current serial triggers no refresh.
         for serial in [4, 5] {
             assert_eq!(world.notify(ORIGIN, from, Some(serial)).await?, ResponseCode::NoError);
         }
@@ -241,7 +241,7 @@ fn a_word_from_a_master_leads_to_a_look_at_once() {
         assert_eq!(world.notify(ORIGIN, mapped, Some(6)).await?, ResponseCode::NoError);
         shows(&world, &id, 6).await?;
 
-        // A flood is one look at once and one more in the end.
+        // A NOTIFY flood is coalesced into one immediate refresh and one at the end.
         master.serve(ORIGIN, &zone(7, ""))?;
         let asked = master.asked();
         for _ in 0..100 {
@@ -256,7 +256,7 @@ fn a_word_from_a_master_leads_to_a_look_at_once() {
 }
 
 #[test]
-fn by_hand_and_with_other_masters() {
+fn xfr_task_and_master_change_trigger_transfer() {
     run(async {
         let world = World::start(spec()).await?;
         let (master, other) = (world.master(MASTER)?, world.master(OTHER)?);
@@ -268,7 +268,7 @@ fn by_hand_and_with_other_masters() {
         let xfr = format!("/v2/zones/{id}/tasks/xfr");
         assert_eq!(send(&world, Method::POST, &xfr, None).await?, (202, json!("")));
         shows(&world, &id, 6).await?;
-        // From other masters it is taken whatever its serial is.
+        // After the masters change, the zone is transferred regardless of its serial.
         let path = format!("/v2/zones/{id}");
         send(&world, Method::PATCH, &path, Some(json!({"masters": [OTHER]}))).await?;
         shows(&world, &id, 4).await?;
@@ -285,7 +285,7 @@ fn by_hand_and_with_other_masters() {
 }
 
 #[test]
-fn masters_that_are_away_are_asked_again_and_a_zone_expires() {
+fn unreachable_masters_are_retried_until_zone_expires() {
     run(async {
         let world = World::start(spec()).await?;
         let master = world.master(MASTER)?;
@@ -310,7 +310,7 @@ fn masters_that_are_away_are_asked_again_and_a_zone_expires() {
             Ok(world.dig(ORIGIN, RecordType::SOA).await?.metadata.response_code == ResponseCode::Refused)
         };
         world.until("the zone to be withdrawn", refused).await?;
-        // The same version is good again once a master confirms it, which is looked for as soon as he says a word.
+        // A NOTIFY triggers an immediate refresh, and confirming the same serial revives the expired zone.
         master.behave(Manner::Normal);
         let begun = tokio::time::Instant::now();
         assert_eq!(world.notify(ORIGIN, MASTER.parse()?, Some(6)).await?, ResponseCode::NoError);
@@ -324,7 +324,7 @@ fn masters_that_are_away_are_asked_again_and_a_zone_expires() {
 }
 
 #[test]
-fn names_of_a_zone_that_its_masters_do_not_give_are_not_denied_by_the_one_above() {
+fn untransferred_subzone_returns_servfail() {
     run(async {
         let world = World::start(spec()).await?;
         world.master(MASTER)?.behave(Manner::Refusing);
@@ -338,17 +338,17 @@ fn names_of_a_zone_that_its_masters_do_not_give_are_not_denied_by_the_one_above(
             let found: Result<ResponseCode, Failure> = code("w.kid.example.org.").await;
             Ok(found? == wanted)
         };
-        world.until("the zone to be missed", async || is(ResponseCode::ServFail).await).await?;
+        world.until("SERVFAIL for the subzone", async || is(ResponseCode::ServFail).await).await?;
         assert_eq!(code("w.example.org.").await?, ResponseCode::NXDomain);
         let id = made["id"].as_str().ok_or("no id")?;
         world.api().delete_zone(id).await?;
         world.zone_vanishes(id).await?;
-        world.until("the zone to be missed no more", async || is(ResponseCode::NXDomain).await).await
+        world.until("NXDOMAIN from the parent zone", async || is(ResponseCode::NXDomain).await).await
     });
 }
 
 #[test]
-fn an_expired_zone_is_good_again_if_another_master_has_the_same() {
+fn expired_zone_recovers_from_new_master() {
     run(async {
         let world = World::start(spec()).await?;
         let (master, other) = (world.master(MASTER)?, world.master(OTHER)?);
@@ -368,7 +368,7 @@ fn an_expired_zone_is_good_again_if_another_master_has_the_same() {
 }
 
 #[test]
-fn news_that_cannot_be_had_are_asked_for_again_soon() {
+fn failed_transfer_is_retried_before_next_refresh() {
     run(async {
         let world = World::start(spec().configured(|config| config.worker.xfr.max_records = 10)).await?;
         let (master, other) = (world.master(MASTER)?, world.master(OTHER)?);
@@ -380,7 +380,7 @@ fn news_that_cannot_be_had_are_asked_for_again_soon() {
         master.serve(ORIGIN, &zone(6, &hosts))?;
         world.advance(Duration::from_secs(70)).await;
         assert_eq!(show(&world, &id).await?["serial"], json!(5));
-        // The next refresh is later than that.
+        // The retry comes before the next regular refresh.
         master.serve(ORIGIN, &zone(7, ""))?;
         world.advance(Duration::from_secs(30)).await;
         assert_eq!(show(&world, &id).await?["serial"], json!(7));
@@ -389,14 +389,14 @@ fn news_that_cannot_be_had_are_asked_for_again_soon() {
 }
 
 #[test]
-fn what_was_begun_is_done_by_another_and_what_was_done_is_not_done_again() {
+fn crash_retries_only_unfinished_transfer() {
     run(async {
         let world = World::start(spec()).await?;
         let master = world.master(MASTER)?;
         master.serve(ORIGIN, &zone(5, ""))?;
         master.behave(Manner::Silent);
         let id = create(&world, &[MASTER]).await?;
-        // In the middle of the transfer.
+        // Crash in the middle of the transfer.
         world.advance(Duration::from_secs(2)).await;
         let world = world.crash().await?;
         master.behave(Manner::Normal);
@@ -415,12 +415,12 @@ fn what_was_begun_is_done_by_another_and_what_was_done_is_not_done_again() {
 }
 
 #[test]
-fn a_zone_too_large_does_not_come_and_quotas_do_not_count() {
+fn transfer_enforces_max_records_but_not_quotas() {
     run(async {
         let world = World::start(spec().configured(|config| config.worker.xfr.max_records = 1000)).await?;
         let master = world.master(MASTER)?;
         let hosts = |count: usize| (0..count).map(|n| format!("h{n} A 192.0.2.1\n")).collect::<String>();
-        // More than a project may create by itself.
+        // More records than the project's quota allows.
         master.serve(ORIGIN, &zone(5, &hosts(900)))?;
         let id = create(&world, &[MASTER]).await?;
         shows(&world, &id, 5).await?;
@@ -435,7 +435,7 @@ fn a_zone_too_large_does_not_come_and_quotas_do_not_count() {
 }
 
 #[test]
-fn without_a_producer_word_alone_is_enough_and_without_word_the_producer_is() {
+fn wakeup_or_producer_alone_triggers_refresh() {
     run(async {
         let services = [ServiceKind::Api, ServiceKind::Central, ServiceKind::Worker, ServiceKind::Mdns];
         let world = World::start(spec().services(&services)).await?;

@@ -1,4 +1,4 @@
-//! Services tell that they are there, and that they go; who falls silent is found out.
+//! Service statuses: heartbeats, deregistration on shutdown, and detection of crashed services.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -37,7 +37,7 @@ fn every_service_shows_as_up() {
 }
 
 #[test]
-fn a_crashed_service_shows_as_down_and_its_successor_as_up() {
+fn crashed_service_shows_down_and_successor_up() {
     run(async {
         let spec = Spec::all_in_one().configured(|config| {
             config.producer.service_status.interval = Duration::from_secs(10);
@@ -49,18 +49,20 @@ fn a_crashed_service_shows_as_down_and_its_successor_as_up() {
         let mut expected = all("DOWN");
         expected.extend(all("UP"));
         expected.sort();
-        world.until("the dead DOWN, the living UP", async || Ok(statuses(&world).await? == expected)).await
+        world
+            .until("crashed services DOWN and new ones UP", async || Ok(statuses(&world).await? == expected))
+            .await
     });
 }
 
-/// What the API's row says of its traffic.
+/// One traffic counter from the API's status row.
 async fn stats(world: &World, number: &str) -> Result<String, Failure> {
     let (_, body) = world.api().json(Method::GET, "/v2/service_statuses?service_name=api", None).await?;
     Ok(body["service_statuses"][0]["stats"][number].as_str().unwrap_or_default().to_owned())
 }
 
 #[test]
-fn the_status_of_an_api_tells_what_goes_through_it() {
+fn api_status_reports_traffic() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         world
@@ -79,7 +81,7 @@ fn the_status_of_an_api_tells_what_goes_through_it() {
 }
 
 #[test]
-fn a_withdrawn_api_says_so_and_goes_on_serving() {
+fn withdrawn_api_fails_health_check_but_serves() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let api = world.deployment().transport().service_ref::<Api>();
@@ -106,7 +108,7 @@ fn a_withdrawn_api_says_so_and_goes_on_serving() {
 }
 
 #[test]
-fn an_api_whose_actor_does_not_answer_shows_a_warning() {
+fn unresponsive_api_actor_shows_warning() {
     run_paused(async {
         let transport = InProcess::through_codec();
         let answers = Traffic { answered: 5, ..Traffic::default() };
@@ -132,7 +134,7 @@ fn an_api_whose_actor_does_not_answer_shows_a_warning() {
 }
 
 #[test]
-fn a_drained_deployment_says_goodbye() {
+fn drained_services_show_stopped() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         world.until("five services UP", async || Ok(statuses(&world).await? == all("UP"))).await?;

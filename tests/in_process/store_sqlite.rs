@@ -1,4 +1,4 @@
-//! The store's contract on SQLite, in memory and in a file; and what only SQLite promises.
+//! The store contract on SQLite, in memory and on disk, and SQLite-specific guarantees.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -36,7 +36,7 @@ ordain::store_suite!(sqlite_in_memory, Rig::new(in_memory));
 ordain::store_suite!(sqlite_in_a_file, Rig::new(in_a_file));
 
 #[tokio::test]
-async fn an_in_memory_database_is_one_per_store() {
+async fn in_memory_databases_are_isolated() {
     let (one, other) = (in_memory().await.store, in_memory().await.store);
     one.migrate().await.unwrap();
     assert_eq!(one.schema_version().await.unwrap(), Some(Store::latest_version()));
@@ -44,7 +44,7 @@ async fn an_in_memory_database_is_one_per_store() {
 }
 
 #[tokio::test]
-async fn other_urls_are_refused_without_repeating_them() {
+async fn invalid_url_error_omits_password() {
     for url in ["", "sqlite:", "postgresql://user:secret@/db", "mysql://user:secret@host/db", "/tmp/file.db"]
     {
         let error = Store::open(url).await.unwrap_err();
@@ -53,7 +53,7 @@ async fn other_urls_are_refused_without_repeating_them() {
 }
 
 #[tokio::test]
-async fn a_file_that_is_no_database_is_refused() {
+async fn non_database_file_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("notes.txt");
     std::fs::write(&path, "not a database ".repeat(100)).unwrap();
@@ -61,7 +61,7 @@ async fn a_file_that_is_no_database_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_paused_clock_waits_for_the_database() {
+async fn paused_clock_waits_for_database() {
     let store = in_memory().await.store;
     store.migrate().await.unwrap();
     let claims = async {
@@ -77,7 +77,7 @@ async fn a_paused_clock_waits_for_the_database() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn readers_are_as_many_as_said_and_wait_as_long_as_said() {
+async fn connection_limit_and_timeout_are_enforced() {
     for (readers, mode) in [(1, Mode::Read), (3, Mode::Read), (3, Mode::Write)] {
         let patience = Duration::from_secs(7);
         let store =
@@ -98,14 +98,14 @@ async fn readers_are_as_many_as_said_and_wait_as_long_as_said() {
     }
 }
 
-/// Says in which file a process writes until it is killed.
+/// Environment variable with the database path that the child process writes to until it is killed.
 const WRITES_TO: &str = "STORE_SUITE_FILE";
 
-/// What a killed process was told to be committed is there.
+/// Every commit acknowledged to a killed process is durable.
 #[test]
 fn a_commit_survives_a_kill() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    // The process that is killed is this test as well.
+    // The child process runs this same test.
     if let Some(path) = std::env::var_os(WRITES_TO) {
         return runtime.block_on(write_until_killed(Path::new(&path)));
     }
@@ -119,13 +119,13 @@ fn a_commit_survives_a_kill() {
         .spawn()
         .unwrap();
     let lines = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
-    let told: Vec<_> = lines.filter(|l| l.starts_with("committed-")).take(200).collect();
+    let committed: Vec<_> = lines.filter(|l| l.starts_with("committed-")).take(200).collect();
     child.kill().unwrap();
     child.wait().unwrap();
-    assert_eq!(told.len(), 200);
+    assert_eq!(committed.len(), 200);
     runtime.block_on(async {
         let store = open(&path).await;
-        for key in &told {
+        for key in &committed {
             let again: Result<bool, StoreError> = store
                 .transact(|tx| Box::pin(idempotency::settle(tx, key, "", Timestamp::from_micros(1))))
                 .await;

@@ -19,7 +19,7 @@ ordain::transport_suite!(in_process_through_codec, Rig::paused(|| async { throug
 ordain::transport_suite!(in_process_typed_on_threads, Rig::threaded(|| async { typed() }));
 ordain::transport_suite!(in_process_through_codec_on_threads, Rig::threaded(|| async { through_codec() }));
 
-/// Everything is late, but nothing is lost: points that do not depend on the order of arrival hold all the same.
+/// Delays every message but loses none. Tests that do not depend on arrival order must still pass.
 fn late() -> Arc<dyn Transport> {
     let plan = ChaosPlan { delay: 1.0, longest_delay: Duration::from_millis(50), ..ChaosPlan::CALM };
     Chaos::over(through_codec(), 7, plan)

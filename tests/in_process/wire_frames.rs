@@ -1,6 +1,6 @@
-//! The frame's exact bytes, and messages of the schema before the present one.
+//! The exact bytes of frames, and compatibility with the previous message schema.
 //!
-//! The bytes here were sent by real versions: they are added to, never edited.
+//! Real versions sent these bytes: add new fixtures, never edit existing ones.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use ordain::transport::{
     SchemaCeilings, Service, Transport, Want, codec, frame, run_paused,
 };
 
-/// Header schema 1, `renamed` in schema 2: everything that a header can hold is in it.
+/// Header schema 1 with every field set, and `renamed` in schema 2.
 const REQUEST: &str = "\
     4f52444e 01 01 0001 00000062 \
     10 00112233445566778899aabbccddeeff \
@@ -23,7 +23,7 @@ const REQUEST: &str = "\
     01 10 ffeeddccbbaa99887766554433221100 00 00 \
     07 72656e616d6564 0002 0000000d 08 6578616d706c652e 01 fb 100e";
 
-/// The same with `renamed` in schema 1, which held a name only.
+/// The same with `renamed` in schema 1, which has only a name.
 const REQUEST_V1: &str = "\
     4f52444e 01 01 0001 00000062 \
     10 00112233445566778899aabbccddeeff \
@@ -74,7 +74,7 @@ fn renamed() -> Renamed {
 }
 
 #[test]
-fn a_request_has_these_bytes_and_reads_back() {
+fn request_matches_golden_bytes() {
     run_paused(async {
         let parcel = Parcel::new(context(), Want::Reply, renamed());
         let written = frame::write_request(&parcel, u16::MAX).unwrap();
@@ -90,7 +90,7 @@ fn a_request_has_these_bytes_and_reads_back() {
 }
 
 #[test]
-fn answers_have_these_bytes_and_read_back() {
+fn replies_match_golden_bytes() {
     let reply = Payload::reply::<Renamed>(Renaming { name: "example.".into(), ttl: Some(1) }, 1);
     assert_eq!(hex(&frame::write_reply("renamed", &Ok(reply))), hex(&bytes(REPLY_V1)));
     let read = frame::read_reply(&bytes(REPLY_V1)).unwrap().into_reply::<Renamed>().unwrap();
@@ -102,7 +102,7 @@ fn answers_have_these_bytes_and_read_back() {
 }
 
 #[test]
-fn the_bytes_of_an_old_sender_are_understood() {
+fn old_schema_request_is_decoded() {
     run_paused(async {
         let read = frame::read_request(&bytes(REQUEST_V1)).unwrap();
         let message = read.body.into_message::<Renamed>().unwrap();
@@ -111,7 +111,7 @@ fn the_bytes_of_an_old_sender_are_understood() {
 }
 
 #[test]
-fn a_sender_under_a_ceiling_writes_and_reads_the_old_schema() {
+fn schema_ceiling_selects_old_schema() {
     run_paused(async {
         let parcel = Parcel::new(context(), Want::Reply, renamed());
         assert_eq!(hex(&frame::write_request(&parcel, 1).unwrap()), hex(&bytes(REQUEST_V1)));
@@ -127,7 +127,7 @@ fn a_sender_under_a_ceiling_writes_and_reads_the_old_schema() {
 }
 
 #[test]
-fn a_schema_without_a_form_is_a_fault_before_anything_is_sent() {
+fn unsupported_schema_is_a_fault() {
     run_paused(async {
         let parcel = Parcel::new(context(), Want::Reply, renamed());
         let fault = frame::write_request(&parcel, 0).unwrap_err();
@@ -157,7 +157,7 @@ fn damaged_frames_are_faults() {
             damaged[at] = value;
             assert!(frame::read_request(&damaged.into()).is_err(), "byte {at}");
         }
-        // Any other damage is a fault or another message, never a panic.
+        // Any other corruption yields a fault or a different message, never a panic.
         for at in 0..whole.len() {
             for value in [0x00, 0x7f, 0xfb, 0xff] {
                 let mut damaged = whole.to_vec();
@@ -168,12 +168,12 @@ fn damaged_frames_are_faults() {
             }
         }
         let cut = frame::read_reply(&bytes(FAULT).slice(..40)).unwrap_err();
-        assert!(cut.maybe_done, "an answer that cannot be read may mean that the work was done");
+        assert!(cut.maybe_done, "an unreadable reply leaves the outcome unknown");
     });
 }
 
 #[test]
-fn only_a_caller_without_a_project_scope_needs_the_newer_header() {
+fn only_non_project_scopes_use_header_schema_2() {
     run_paused(async {
         for (scope, schema) in [(TokenScope::Project, 1), (TokenScope::Domain, 2), (TokenScope::System, 2)] {
             let cx = context();

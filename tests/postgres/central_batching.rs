@@ -1,4 +1,4 @@
-//! Requests of central that come at the same time and share a look or a transaction.
+//! Batching of concurrent central requests into one read or write transaction.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -22,7 +22,7 @@ use ordain::store::repo::ownership::shares;
 use ordain::store::{Connections, Mode, Store, StoreError};
 use ordain::transport::{Cx, InProcess, OnceKey, run_paused, run_threaded};
 
-/// An engine that counts the transactions of one kind, and is said to be far away.
+/// A driver that counts transactions of one mode and reports itself as remote.
 #[derive(Debug)]
 struct Counting(SqliteDriver, Arc<AtomicUsize>, Mode);
 
@@ -45,14 +45,14 @@ impl Driver for Counting {
     }
 }
 
-/// A worker says that a zone has arrived as it was created.
+/// A worker's report that the zone's creation has propagated.
 fn arrived(zone: ZoneId) -> ReportZone {
     let (generation, outcome) = (Generation::FIRST, Outcome::Propagated);
     ReportZone { zone_id: zone, generation, outcome, answers: vec![(NameserverId::random(), Answer::NoZone)] }
 }
 
 #[test]
-fn changes_that_come_at_once_share_a_transaction_and_each_has_its_own_outcome() {
+fn concurrent_changes_are_batched_with_separate_outcomes() {
     run_paused(async {
         let driver = SqliteDriver::in_memory(Connections::default()).await.unwrap();
         let begun = Arc::new(AtomicUsize::new(0));
@@ -67,14 +67,14 @@ fn changes_that_come_at_once_share_a_transaction_and_each_has_its_own_outcome() 
         let changes =
             RecordsetChanges { records: Some(vec!["192.0.2.9".to_owned()]), ..RecordsetChanges::default() };
         let update = UpdateRecordset { zone_id: zone.id, id: old.id, changes };
-        let (once, stranger) = (&cx.clone().with_once(OnceKey::random()), &member("p2"));
+        let (once, other_project) = (&cx.clone().with_once(OnceKey::random()), &member("p2"));
         let creates = (0..8).map(|n| central.call(cx, new_set(zone, &format!("w{n}"), 2)));
         let (created, again, twice, updated, theirs, deleted) = tokio::join!(
             futures::future::join_all(creates),
             central.call(cx, new_set(zone, "w0", 1)),
             futures::future::join_all([0, 1].map(|_| central.call(once, new_set(zone, "once", 2)))),
             central.call(cx, update),
-            central.call(stranger, new_set(zone, "theirs", 1)),
+            central.call(other_project, new_set(zone, "theirs", 1)),
             central.call(cx, DeleteRecordset { zone_id: zone.id, id: old.id }),
         );
         assert!(created.iter().all(Result::is_ok), "{created:?}");
@@ -85,15 +85,15 @@ fn changes_that_come_at_once_share_a_transaction_and_each_has_its_own_outcome() 
 
         let after = stored(&rig.store, zone.id).await.unwrap();
         assert_eq!((after.recordset_count, after.record_count), (2 + 9, 2 * 9));
-        assert_eq!(after.progress.generation.number(), generation + 9 + 2, "each change is one");
-        // Three are refused and looked at once more, each by itself; the first came alone.
+        assert_eq!(after.progress.generation.number(), generation + 9 + 2, "one generation per change");
+        // The first request runs alone, and the three rejected ones are each retried alone.
         let transactions = begun.load(Ordering::SeqCst) - before;
         assert!((2..=6).contains(&transactions), "{transactions}");
     });
 }
 
 #[test]
-fn who_asks_for_zones_at_the_same_time_shares_a_look_and_sees_what_he_may() {
+fn concurrent_zone_reads_are_batched_and_authorized() {
     run_paused(async {
         let driver = SqliteDriver::in_memory(Connections::default()).await.unwrap();
         let begun = Arc::new(AtomicUsize::new(0));
@@ -124,14 +124,14 @@ fn who_asks_for_zones_at_the_same_time_shares_a_look_and_sees_what_he_may() {
         }
         assert_eq!(unknown.unwrap_err().kind, "zone_not_found");
         assert_eq!(foreign.unwrap_err().kind, "zone_not_found");
-        // Whom a zone is shared with is looked up by itself.
-        let looks = begun.load(Ordering::SeqCst) - before;
-        assert!((2..=4).contains(&looks), "{looks}");
+        // Shares are looked up in a separate read.
+        let reads = begun.load(Ordering::SeqCst) - before;
+        assert!((2..=4).contains(&reads), "{reads}");
     });
 }
 
 #[test]
-fn recordsets_that_are_asked_for_at_the_same_time_share_a_look() {
+fn concurrent_recordset_reads_are_batched() {
     run_paused(async {
         let driver = SqliteDriver::in_memory(Connections::default()).await.unwrap();
         let begun = Arc::new(AtomicUsize::new(0));
@@ -160,13 +160,13 @@ fn recordsets_that_are_asked_for_at_the_same_time_share_a_look() {
         assert_eq!(elsewhere.unwrap_err().kind, "recordset_not_found");
         assert_eq!(unknown.unwrap_err().kind, "zone_not_found");
         assert_eq!(foreign.unwrap_err().kind, "zone_not_found");
-        let looks = begun.load(Ordering::SeqCst) - before;
-        assert!((1..=3).contains(&looks), "{looks}");
+        let reads = begun.load(Ordering::SeqCst) - before;
+        assert!((1..=3).contains(&reads), "{reads}");
     });
 }
 
 #[test]
-fn reports_that_come_at_once_share_a_transaction() {
+fn concurrent_reports_are_batched() {
     run_paused(async {
         let driver = SqliteDriver::in_memory(Connections::default()).await.unwrap();
         let begun = Arc::new(AtomicUsize::new(0));
@@ -179,7 +179,7 @@ fn reports_that_come_at_once_share_a_transaction() {
         }
         rig.central.call(cx, DeleteZone { id: zones[8].id }).await.unwrap();
         let before = begun.load(Ordering::SeqCst);
-        // One is said twice, one of a zone that is not there, and the last of one that is to go.
+        // Includes a duplicate report, one for an unknown zone, and one for a zone that is being deleted.
         let said = zones.iter().map(|zone| zone.id).chain([zones[3].id, ZoneId::random()]);
         let said = futures::future::join_all(said.map(|id| rig.central.call(worker, arrived(id)))).await;
         assert!(said.iter().all(Result::is_ok), "{said:?}");
@@ -194,7 +194,7 @@ fn reports_that_come_at_once_share_a_transaction() {
 }
 
 #[test]
-fn zones_that_come_at_once_share_a_transaction_and_are_decided_as_if_one_came_after_the_other() {
+fn batched_zone_creations_are_serializable() {
     run_paused(async {
         let driver = SqliteDriver::in_memory(Connections::default()).await.unwrap();
         let begun = Arc::new(AtomicUsize::new(0));
@@ -203,7 +203,7 @@ fn zones_that_come_at_once_share_a_transaction_and_are_decided_as_if_one_came_af
         config.quotas.zones = 10;
         let rig = rig(store, Arc::new(InProcess::through_codec()), config).await;
         let (cx, central) = (&member("p1"), &rig.central);
-        let (once, stranger) = (&cx.clone().with_once(OnceKey::random()), &member("p2"));
+        let (once, other_project) = (&cx.clone().with_once(OnceKey::random()), &member("p2"));
         central.call(cx, new_zone("p1.example.")).await.unwrap();
         let before = begun.load(Ordering::SeqCst);
 
@@ -213,7 +213,7 @@ fn zones_that_come_at_once_share_a_transaction_and_are_decided_as_if_one_came_af
             central.call(cx, new_zone("a.z0.example.")),
             central.call(cx, new_zone("Z1.example.")),
             futures::future::join_all([0, 1].map(|_| central.call(once, new_zone("once.example.")))),
-            central.call(stranger, new_zone("b.p1.example.")),
+            central.call(other_project, new_zone("b.p1.example.")),
             central.call(cx, new_zone("example.")),
         );
         let apart: Vec<Zone> = apart.into_iter().map(Result::unwrap).collect();
@@ -222,7 +222,8 @@ fn zones_that_come_at_once_share_a_transaction_and_are_decided_as_if_one_came_af
         assert_eq!(twice[0].as_ref().unwrap(), twice[1].as_ref().unwrap());
         assert_eq!(theirs.unwrap_err().kind, "illegal_child");
         assert_eq!(bad.unwrap_err().kind, "invalid_zone_name");
-        // The first came alone; four of its project are looked at by themselves afterwards; one is another project's.
+        // The first request runs alone, four of the same project are retried individually, and one belongs to another
+        // project.
         let transactions = begun.load(Ordering::SeqCst) - before;
         assert!((3..=7).contains(&transactions), "{transactions}");
 
@@ -233,7 +234,7 @@ fn zones_that_come_at_once_share_a_transaction_and_are_decided_as_if_one_came_af
 }
 
 #[test]
-fn a_zone_that_somebody_holds_keeps_no_other_waiting() {
+fn locked_zone_does_not_block_other_zones() {
     let postgres = Postgres::shared();
     run_threaded(async {
         let url = postgres.database().await;
@@ -260,7 +261,7 @@ fn a_zone_that_somebody_holds_keeps_no_other_waiting() {
         };
         tokio::select! {
             biased;
-            early = &mut waiting => panic!("the zone was held: {early:?}"),
+            early = &mut waiting => panic!("finished while the zone was locked: {early:?}"),
             () = others => {}
         }
         holder.batch_execute("COMMIT").await.unwrap();

@@ -1,4 +1,4 @@
-//! Requests of central that meet: the same one twice because its answer was lost, and different ones at the same time.
+//! Races in central: a request retried after its reply was lost, and different requests running concurrently.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ async fn on_postgres(postgres: &Postgres, config: CentralConfig) -> Rig {
 }
 
 #[test]
-fn what_is_asked_for_again_because_its_answer_was_lost_is_done_once() {
+fn retry_after_lost_reply_is_applied_once() {
     run_paused(async {
         let inner: Arc<dyn Transport> = Arc::new(InProcess::through_codec());
         let chaos = Chaos::over(inner, 7, ChaosPlan { break_off: 0.5, ..ChaosPlan::CALM });
@@ -39,7 +39,7 @@ fn what_is_asked_for_again_because_its_answer_was_lost_is_done_once() {
             assert_eq!(
                 stored(&rig.store, zone.id).await.as_ref(),
                 Some(&zone),
-                "the first outcome, as it was"
+                "a retry must return the first outcome"
             );
             let set = central.call(&cx, new_set(&zone, "www", 2)).await.unwrap();
             let changes = RecordsetChanges {
@@ -52,7 +52,7 @@ fn what_is_asked_for_again_because_its_answer_was_lost_is_done_once() {
             central.call(&cx, DeleteRecordset { zone_id: zone.id, id: set.id }).await.unwrap();
             let changes = ZoneChanges { ttl: None, ..ZoneChanges::default() };
             let changed = central.call(&cx, UpdateZone { id: zone.id, changes }).await.unwrap();
-            assert_eq!(changed.progress.generation.number(), 5, "each change was one");
+            assert_eq!(changed.progress.generation.number(), 5, "each change must be applied once");
             let deleting = central.call(&cx, DeleteZone { id: zone.id }).await.unwrap();
             assert_eq!(stored(&rig.store, zone.id).await, Some(deleting));
         }
@@ -61,7 +61,7 @@ fn what_is_asked_for_again_because_its_answer_was_lost_is_done_once() {
 }
 
 #[test]
-fn one_key_has_one_outcome_and_another_key_another() {
+fn outcomes_are_stored_per_idempotency_key() {
     run_paused(async {
         let store = Store::open("sqlite::memory:").await.unwrap();
         let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
@@ -71,12 +71,12 @@ fn one_key_has_one_outcome_and_another_key_another() {
         let other = rig.central.call(&member("p1"), new_zone("example.org.")).await.unwrap_err();
         assert_eq!(other.kind, "duplicate_zone");
         let set = rig.central.call(&cx, new_set(&first, "www", 1)).await.unwrap();
-        assert_eq!(set.zone_id, first.id, "a key stands for one request of each kind");
+        assert_eq!(set.zone_id, first.id, "keys are scoped to the message type");
     });
 }
 
 #[test]
-fn creates_at_the_same_time_never_exceed_a_quota() {
+fn concurrent_creates_never_exceed_quota() {
     let postgres = Postgres::shared();
     run_threaded(async {
         let mut config = Config::default().central;
@@ -106,7 +106,7 @@ fn creates_at_the_same_time_never_exceed_a_quota() {
 }
 
 #[test]
-fn zones_above_and_below_each_other_have_one_owner_though_they_come_at_once() {
+fn concurrent_nested_zones_have_one_owner() {
     let postgres = Postgres::shared();
     run_threaded(async {
         let mut config = Config::default().central;
@@ -132,7 +132,7 @@ fn zones_above_and_below_each_other_have_one_owner_though_they_come_at_once() {
 }
 
 #[test]
-fn a_zone_is_never_deleted_while_one_is_created_below_it() {
+fn parent_deletion_and_subzone_creation_are_serialized() {
     let postgres = Postgres::shared();
     run_threaded(async {
         let mut config = Config::default().central;
@@ -148,11 +148,9 @@ fn a_zone_is_never_deleted_while_one_is_created_below_it() {
             );
             let child = child.unwrap();
             match deleted {
-                Ok(_) => assert_eq!(
-                    child.parent_id,
-                    Some(parent.id),
-                    "the name of a zone that goes is still taken"
-                ),
+                Ok(_) => {
+                    assert_eq!(child.parent_id, Some(parent.id), "a zone being deleted still holds its name")
+                }
                 Err(fault) => assert_eq!(fault.kind, "zone_has_sub_zone"),
             }
             let counted: Result<u64, StoreError> = rig
@@ -166,7 +164,7 @@ fn a_zone_is_never_deleted_while_one_is_created_below_it() {
 }
 
 #[test]
-fn only_those_wait_whose_decisions_touch() {
+fn only_conflicting_zone_creations_block() {
     let postgres = Postgres::shared();
     run_threaded(async {
         let store = Store::open(&postgres.database().await).await.unwrap();
@@ -186,7 +184,11 @@ fn only_those_wait_whose_decisions_touch() {
             goes_on.unwrap_or_else(|_| panic!("{project} waits for {zone}")).rollback().await;
         }
         let unlimited = look("a", "other.test.", QuotaRules::UNLIMITED);
-        tokio::time::timeout(LIMIT, unlimited).await.expect("nobody counts").rollback().await;
+        tokio::time::timeout(LIMIT, unlimited)
+            .await
+            .expect("an unlimited quota needs no project lock")
+            .rollback()
+            .await;
         let waiting =
             [("a", "other.test."), ("b", "x.example.org."), ("c", "example.org."), ("d", "w.x.example.org.")]
                 .map(|(project, zone)| Box::pin(hold(project, zone)));
@@ -196,7 +198,7 @@ fn only_those_wait_whose_decisions_touch() {
                    AND database = (SELECT oid FROM pg_database WHERE datname = current_database())";
         let all_wait = async {
             loop {
-                assert!(futures::poll!(&mut waiting).is_pending(), "nobody gets on");
+                assert!(futures::poll!(&mut waiting).is_pending(), "conflicting creations must wait");
                 let row = watcher.query_one(sql, &[]).await.unwrap();
                 if row.get::<_, i64>(0) == 4 {
                     return;

@@ -1,5 +1,5 @@
 //! Tests that need PostgreSQL.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "tests may panic")]
 
 mod central_batching;
 mod central_races;

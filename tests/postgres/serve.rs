@@ -1,4 +1,4 @@
-//! `ordain serve` on a real PostgreSQL: the way of a change in real time, and the database going away meanwhile.
+//! `ordain serve` on a real PostgreSQL: the write path in real time, including database outages.
 
 use crate::support::dns::answer;
 use crate::support::postgres::Postgres;
@@ -14,7 +14,7 @@ fn create(server: &Server, name: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_change_comes_through_and_outlives_a_restart_of_everything() {
+async fn change_propagates_and_survives_restarts() {
     let postgres = Postgres::start(&["fsync=on"]);
     let folder = tempfile::tempdir().unwrap();
     let mut server = Server::on_database(folder.path(), &postgres.database().await);
@@ -28,7 +28,7 @@ async fn a_change_comes_through_and_outlives_a_restart_of_everything() {
     let again = json!({"name": "example.org.", "email": "admin@example.org"});
     server.expect(409, "POST", "/v2/zones", Some(&again));
 
-    // Without its database the service says so at once, and goes on by itself when it is back.
+    // Without its database the API returns 503 immediately, and it recovers when the database is back.
     postgres.stop();
     server.expect(503, "GET", &zone, None);
     assert_eq!(answer(&server.dns(), "www.example.org.", RecordType::A, false).await, expected);
@@ -50,7 +50,7 @@ async fn a_change_comes_through_and_outlives_a_restart_of_everything() {
 }
 
 #[tokio::test]
-async fn a_password_shows_in_no_output() {
+async fn password_is_never_printed() {
     let postgres = Postgres::shared();
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("ordain.toml");

@@ -1,4 +1,4 @@
-//! What one process of a deployment does at a time: whoever was overtaken is refused by the database.
+//! Operations that only one process may run at a time: the database rejects a stale fencing token.
 
 use crate::support::postgres::Postgres;
 use ordain::actors::central::pools::apply::{Options, PoolUpdateError, apply};
@@ -19,21 +19,21 @@ fn fenced(resource: &str) -> StoreError {
 }
 
 #[tokio::test]
-async fn a_migration_under_an_older_token_is_refused() {
+async fn migration_with_stale_token_is_rejected() {
     for store in stores().await {
         assert_eq!(store.migrate_under(5).await, Ok(()));
         assert_eq!(store.schema_version().await, Ok(Some(Store::latest_version())));
         assert_eq!(store.migrate_under(7).await, Ok(()));
         assert_eq!(store.migrate_under(6).await, Err(fenced("schema")));
         assert_eq!(store.migrate_under(7).await, Ok(()));
-        // The database alone decides where nobody gives out tokens.
+        // A migration without a token relies on the database alone and is not fenced.
         assert_eq!(store.migrate().await, Ok(()));
         assert_eq!(store.migrate_under(6).await, Err(fenced("schema")));
     }
 }
 
 #[tokio::test]
-async fn a_pool_update_under_an_older_token_changes_nothing() {
+async fn pool_update_with_stale_token_changes_nothing() {
     for store in stores().await {
         store.migrate().await.unwrap();
         let update = async |text: &str, token: Option<u64>| {

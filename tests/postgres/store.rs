@@ -1,4 +1,4 @@
-//! The store's contract on a real PostgreSQL, and what only PostgreSQL promises.
+//! The store contract on a real PostgreSQL, and PostgreSQL-specific guarantees.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ async fn open(url: &str) -> Store {
     Store::open(url).await.unwrap()
 }
 
-/// A database of its own on the shared server.
+/// A fresh database on the shared server.
 async fn bench() -> Bench {
     let postgres = Postgres::shared();
     let url = postgres.database().await;
@@ -56,7 +56,7 @@ async fn run(store: &Store, sql: &'static str) -> Result<u64, StoreError> {
     store.transact(|tx| tx.execute(sql.into(), Vec::new())).await
 }
 
-/// Looks until it is so.
+/// Polls until `holds` is true, and panics with `what` after 60 s.
 async fn until<F: Future<Output = bool>>(what: &str, mut holds: impl FnMut() -> F) {
     let looking = async {
         while !holds().await {
@@ -67,7 +67,7 @@ async fn until<F: Future<Output = bool>>(what: &str, mut holds: impl FnMut() -> 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn several_programs_may_migrate_at_once() {
+async fn concurrent_migrations_succeed() {
     let postgres = Postgres::shared();
     let url = postgres.database().await;
     let stores = futures::future::join_all((0..4).map(|_| open(&url))).await;
@@ -78,7 +78,7 @@ async fn several_programs_may_migrate_at_once() {
 }
 
 #[tokio::test]
-async fn a_database_that_is_not_utf8_is_refused() {
+async fn non_utf8_database_is_rejected() {
     let postgres = Postgres::shared();
     let admin = postgres.client("postgres").await;
     let sql = "CREATE DATABASE latin ENCODING 'LATIN1' LOCALE_PROVIDER libc LOCALE 'C' TEMPLATE template0";
@@ -91,7 +91,7 @@ async fn a_database_that_is_not_utf8_is_refused() {
 }
 
 #[tokio::test]
-async fn looks_by_keys_keep_their_connection_and_their_plan() {
+async fn key_lookups_reuse_connection_and_plan() {
     let postgres = Postgres::shared();
     let store = migrated(&postgres.database().await, Connections::default()).await;
     let by_keys = async || {
@@ -110,7 +110,7 @@ async fn looks_by_keys_keep_their_connection_and_their_plan() {
 }
 
 #[tokio::test]
-async fn statements_and_locks_are_waited_for_so_long_and_no_longer() {
+async fn statement_and_lock_timeouts_apply() {
     let postgres = Postgres::shared();
     let short = Duration::from_millis(200);
     let bounds = Connections { statement: short * 2, lock: short, pool: 2, ..Connections::default() };
@@ -134,7 +134,7 @@ async fn statements_and_locks_are_waited_for_so_long_and_no_longer() {
 }
 
 #[tokio::test]
-async fn a_transaction_that_stands_still_is_ended_by_the_database() {
+async fn idle_transaction_is_terminated() {
     let postgres = Postgres::shared();
     let bounds =
         Connections { idle_in_transaction: Duration::from_millis(100), pool: 1, ..Connections::default() };
@@ -146,8 +146,10 @@ async fn a_transaction_that_stands_still_is_ended_by_the_database() {
     let mut tx = store.begin(Mode::Write).await.unwrap();
     zones::insert(&mut *tx, &one, at(1)).await.unwrap();
     let idle = "SELECT count(*) FROM pg_stat_activity WHERE datname = $1 AND state = 'idle in transaction'";
-    until("it goes on", || async { watch.query_one(idle, &[&name]).await.unwrap().get::<_, i64>(0) == 0 })
-        .await;
+    until("the idle transaction was not terminated", || async {
+        watch.query_one(idle, &[&name]).await.unwrap().get::<_, i64>(0) == 0
+    })
+    .await;
     let refused = zones::get_any(&mut *tx, one.id).await;
     assert!(matches!(refused, Err(StoreError::Unavailable { .. })), "{refused:?}");
     drop(tx);
@@ -155,7 +157,7 @@ async fn a_transaction_that_stands_still_is_ended_by_the_database() {
 }
 
 #[tokio::test]
-async fn a_full_pool_is_told_in_time_and_a_dropped_transaction_gives_its_place_back() {
+async fn full_pool_times_out_and_drop_frees_connection() {
     let postgres = Postgres::shared();
     let bounds = Connections { pool: 1, patience: Duration::from_millis(100), ..Connections::default() };
     let store = migrated(&postgres.database().await, bounds).await;
@@ -164,13 +166,13 @@ async fn a_full_pool_is_told_in_time_and_a_dropped_transaction_gives_its_place_b
     zones::insert(&mut *tx, &one, at(1)).await.unwrap();
     assert!(matches!(exists(&store, &one).await, Err(StoreError::Unavailable { .. })));
     drop(tx);
-    // The very connection: whatever the last transaction did is undone, and it is outside of any.
+    // The same connection is reused, and the dropped transaction was rolled back.
     assert_eq!(exists(&store, &one).await, Ok(false));
     create(&store, &one).await.unwrap();
 }
 
 #[tokio::test]
-async fn a_deadlock_runs_again() {
+async fn deadlock_is_retried() {
     let postgres = Postgres::shared();
     let store = migrated(&postgres.database().await, Connections::default()).await;
     let (one, other) = (&zone("example.org."), &zone("example.net."));
@@ -194,13 +196,13 @@ async fn a_deadlock_runs_again() {
     };
     let done = tokio::join!(both(one.id, other.id), both(other.id, one.id));
     assert_eq!(done, (Ok(()), Ok(())));
-    // Whoever runs again may be back before the other one took its locks, and meet it once more.
+    // The retried transaction may restart before the other takes its locks, and deadlock again.
     assert!(runs.load(Ordering::SeqCst) > 2);
 }
 
-/// Zones are written side by side; so a change may come to be seen after a later one, for whoever looks back.
+/// Zones are written concurrently, so a change can appear in the feed after one with a later position.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn changes_of_the_feed_do_not_wait_for_each_other() {
+async fn feed_writes_do_not_block_each_other() {
     let postgres = Postgres::shared();
     let store = migrated(&postgres.database().await, Connections::default()).await;
     let (slow, quick) = (&zone("slow.example."), &zone("quick.example."));
@@ -222,15 +224,14 @@ async fn changes_of_the_feed_do_not_wait_for_each_other() {
     assert_eq!(feed().await, [(slow.id, 1000), (quick.id, 2000)]);
 }
 
-/// Readers see all of a transaction or nothing of it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_table_that_grows_fast_is_analysed_before_autovacuum_comes_by() {
+async fn fast_growing_table_is_analysed_before_autovacuum() {
     let postgres = Postgres::shared();
     let url = postgres.database().await;
     let store = migrated(&url, Connections::default()).await;
     let watcher = postgres.client(url.split(['/', '?']).nth(3).unwrap()).await;
     let mut made = 0;
-    until("somebody analyses the zones, and it is not autovacuum", || {
+    until("the store did not run ANALYZE on zones", || {
         made += 1;
         let new = zone(&format!("z{made}.example."));
         let (store, watcher) = (&store, &watcher);
@@ -244,7 +245,7 @@ async fn a_table_that_grows_fast_is_analysed_before_autovacuum_comes_by() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_reader_never_sees_half_of_a_write() {
+async fn reader_never_sees_partial_write() {
     let postgres = Postgres::shared();
     let store = migrated(&postgres.database().await, Connections::default()).await;
     let (one, other) = (zone("example.org."), zone("example.net."));
@@ -292,13 +293,13 @@ async fn a_reader_never_sees_half_of_a_write() {
     writing.await.unwrap();
 }
 
-/// What was acknowledged before, during and after is there; whoever comes back later needs nothing but the store.
+/// Every write acknowledged before, during or after a restart is durable, and the store reconnects by itself.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_restart_under_load_heals_and_loses_nothing() {
+async fn restart_under_load_loses_no_writes() {
     let postgres = Postgres::start(&["fsync=on"]);
     let store = migrated(&postgres.database().await, Connections::default()).await;
     let stop = Arc::new(AtomicBool::new(false));
-    // Zones written, and attempts refused, by all writers together.
+    // Successful and failed writes, summed over all writers.
     let counts = Arc::new((AtomicUsize::new(0), AtomicUsize::new(0)));
     let more = async |count: &AtomicUsize, what: &str| {
         let seen = count.load(Ordering::SeqCst);
@@ -333,16 +334,16 @@ async fn a_restart_under_load_heals_and_loses_nothing() {
     let postgres = Arc::new(postgres);
     for end in [Postgres::stop, Postgres::kill] {
         let probe = zone("probe.example.");
-        until("it does not serve", || async { exists(&store, &probe).await.is_ok() }).await;
-        more(&counts.0, "nothing is written before").await;
+        until("the database is not serving", || async { exists(&store, &probe).await.is_ok() }).await;
+        more(&counts.0, "no writes before the restart").await;
         let server = Arc::clone(&postgres);
         tokio::task::spawn_blocking(move || end(&server)).await.unwrap();
-        more(&counts.1, "nobody notices").await;
+        more(&counts.1, "no writes failed during the outage").await;
         let server = Arc::clone(&postgres);
         tokio::task::spawn_blocking(move || server.start_again()).await.unwrap();
-        until("it does not heal", || async { exists(&store, &probe).await.is_ok() }).await;
+        until("the store did not reconnect", || async { exists(&store, &probe).await.is_ok() }).await;
     }
-    more(&counts.0, "nothing is written after").await;
+    more(&counts.0, "no writes after the restart").await;
     stop.store(true, Ordering::SeqCst);
     for done in futures::future::try_join_all(writers).await.unwrap() {
         assert!(!done.is_empty());
@@ -353,7 +354,7 @@ async fn a_restart_under_load_heals_and_loses_nothing() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_not_there_is_unavailable_until_it_is() {
+async fn store_is_unavailable_until_server_starts() {
     let postgres = Postgres::start(&["fsync=off"]);
     let url = postgres.database().await;
     postgres.stop();
@@ -366,7 +367,7 @@ async fn a_server_that_is_not_there_is_unavailable_until_it_is() {
 }
 
 #[tokio::test]
-async fn encryption_and_trust_are_as_the_url_says() {
+async fn tls_follows_url_parameters() {
     let postgres = Postgres::shared();
     let encrypted = async |host: &str, parameters: &str| -> Result<bool, StoreError> {
         let url = format!("postgresql://ordain@{host}:{}/postgres?{parameters}", postgres.port());
@@ -387,7 +388,7 @@ async fn encryption_and_trust_are_as_the_url_says() {
 }
 
 #[tokio::test]
-async fn a_wrong_password_is_told_without_repeating_it() {
+async fn authentication_error_omits_password() {
     let postgres = Postgres::shared();
     let url = |password: &str| {
         format!("postgresql://locked:{password}@127.0.0.1:{}/postgres?sslmode=disable", postgres.port())
@@ -398,8 +399,8 @@ async fn a_wrong_password_is_told_without_repeating_it() {
     assert!(!format!("{refused:?}").contains("wr0ng"));
 }
 
-/// As one who asks for a thing by its id.
-async fn glance(store: &Store, zone: &Zone) -> Result<bool, StoreError> {
+/// Reads a zone with the hints of a lookup by ID.
+async fn read_by_id(store: &Store, zone: &Zone) -> Result<bool, StoreError> {
     let look = store.read(|tx| {
         Box::pin(async {
             tx.expect_one();
@@ -411,7 +412,7 @@ async fn glance(store: &Store, zone: &Zone) -> Result<bool, StoreError> {
 }
 
 #[tokio::test]
-async fn who_reads_a_few_rows_shares_connections_which_outlive_a_restart() {
+async fn small_reads_share_connection_and_reconnect() {
     let postgres = Postgres::start(&["fsync=off"]);
     let url = postgres.database().await;
     let store = migrated(&url, Connections { pool: 8, ..Connections::default() }).await;
@@ -426,24 +427,22 @@ async fn who_reads_a_few_rows_shares_connections_which_outlive_a_restart() {
         client.query(others, &[]).await.unwrap().iter().map(|row| row.get(0)).collect()
     };
     let before = connections().await;
-    let all = || futures::future::join_all(zones.iter().map(|zone| glance(&store, zone)));
-    assert!(
-        all().await.into_iter().all(|found| found == Ok(true)),
-        "each gets the answer to his own question"
-    );
+    let all = || futures::future::join_all(zones.iter().map(|zone| read_by_id(&store, zone)));
+    assert!(all().await.into_iter().all(|found| found == Ok(true)), "each read must get its own result");
     assert_eq!(connections().await.difference(&before).count(), 1);
 
     postgres.stop();
     let gone = all().await;
-    let is_told = |found: &Result<bool, StoreError>| matches!(found, Err(StoreError::Unavailable { .. }));
-    assert!(gone.iter().all(is_told), "{gone:?}");
+    let is_unavailable =
+        |found: &Result<bool, StoreError>| matches!(found, Err(StoreError::Unavailable { .. }));
+    assert!(gone.iter().all(is_unavailable), "{gone:?}");
     postgres.start_again();
-    until("reads go on", async || glance(&store, &zones[0]).await == Ok(true)).await;
+    until("reads did not resume", async || read_by_id(&store, &zones[0]).await == Ok(true)).await;
     assert_eq!(all().await, vec![Ok(true); zones.len()]);
 }
 
 #[tokio::test]
-async fn a_writer_that_goes_by_keys_changes_how_its_own_statements_are_planned_and_no_others() {
+async fn planner_hints_apply_only_to_own_transaction() {
     let postgres = Postgres::shared();
     let store = migrated(&postgres.database().await, Connections { pool: 1, ..Connections::default() }).await;
     for (by_keys, planning) in [(true, "force_generic_plan off"), (false, "auto on")] {

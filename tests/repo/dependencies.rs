@@ -1,5 +1,5 @@
-//! The lock files keep what `deny.toml` demands, also where `cargo deny` is not installed: no banned crate, no source
-//! but the one registry.
+//! Checks the lock files against `deny.toml` without needing `cargo deny`: no banned crates, and no source other than
+//! the allowed registry.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -16,7 +16,7 @@ fn banned(deny: &Table) -> BTreeSet<&str> {
     list.iter().map(|ban| ban["crate"].as_str().unwrap()).collect()
 }
 
-/// The packages of the lock file that are banned or come from elsewhere.
+/// The packages in the lock file that are banned or come from another source.
 fn breaches(lock: &Table, deny: &Table) -> Vec<String> {
     let (banned, registry) = (banned(deny), deny["sources"]["allow-registry"][0].as_str().unwrap());
     let bad = |package: &&Value| {
@@ -27,14 +27,14 @@ fn breaches(lock: &Table, deny: &Table) -> Vec<String> {
 }
 
 #[test]
-fn no_banned_crate_and_no_other_source_is_in_the_tree() {
+fn lock_files_satisfy_deny_toml() {
     for lock in ["Cargo.lock", "raft/bench/Cargo.lock"] {
         assert_eq!(breaches(&read(lock), &read("deny.toml")), Vec::<String>::new(), "{lock}");
     }
 }
 
 #[test]
-fn a_breach_is_found() {
+fn banned_crate_and_git_source_are_detected() {
     let lock: Table = r#"
         [[package]]
         name = "ring"

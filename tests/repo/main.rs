@@ -1,5 +1,5 @@
 //! Checks of the repository itself: import layers, file sizes, dependencies, and the tests that the docs name.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
+#![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "tests may panic")]
 
 mod dependencies;
 mod layers;

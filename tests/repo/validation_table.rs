@@ -1,15 +1,15 @@
-//! `docs/validation.md` names a test for every rule, `docs/designate-compatibility.md` one for every weakness of Designate that
-//! concerns us; here each row is held to that, and each test to being there.
+//! Checks that every rule in `docs/validation.md` and every relevant Designate weakness in
+//! `docs/designate-compatibility.md` names a test, and that those tests exist.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// What stands in backticks, in order.
+/// The spans in backticks, in order.
 fn quoted(text: &str) -> Vec<&str> {
     text.split('`').skip(1).step_by(2).collect()
 }
 
-/// What is wrong with the table: rows without tests, short names nobody explains, tests that are not there.
+/// Errors in the validation table: rows without tests, undefined file aliases and missing tests.
 fn flaws(document: &str, source: impl Fn(&str) -> Option<String>) -> Vec<String> {
     let rows = document.lines().filter(|line| line.starts_with('|') && !line.starts_with("|---"));
     let cells = rows.map(|row| row.trim_matches('|').split(" | ").collect::<Vec<_>>());
@@ -22,7 +22,7 @@ fn flaws(document: &str, source: impl Fn(&str) -> Option<String>) -> Vec<String>
             Some(text) => {
                 files.insert(short, text);
             }
-            None => flaws.push(format!("{path} is not there")),
+            None => flaws.push(format!("{path} does not exist")),
         }
     }
     for cells in rules.iter().filter(|cells| cells[0].trim() != "rule") {
@@ -34,7 +34,7 @@ fn flaws(document: &str, source: impl Fn(&str) -> Option<String>) -> Vec<String>
             let (short, function) = test.split_once("::").unwrap_or((test, ""));
             let found = files.get(short).is_some_and(|text| text.contains(&format!("fn {function}(")));
             if !found {
-                flaws.push(format!("{test} is not there"));
+                flaws.push(format!("{test} does not exist"));
             }
         }
     }
@@ -46,14 +46,14 @@ fn read(path: &str) -> Option<String> {
 }
 
 #[test]
-fn every_rule_has_a_test_that_is_there() {
+fn every_rule_names_existing_test() {
     let document = read("docs/validation.md").unwrap();
     assert_eq!(flaws(&document, read), Vec::<String>::new());
-    assert!(document.matches("::").count() > 100, "the table is not read");
+    assert!(document.matches("::").count() > 100, "too few test references in the table");
 }
 
-/// What is wrong with the table of weaknesses: rows that are missing, or say nothing, or name a test that is not there.
-fn unkept(document: &str, source: impl Fn(&str) -> Option<String>) -> Vec<String> {
+/// Errors in the weakness table: missing rows, rows without a test and missing tests.
+fn weakness_errors(document: &str, source: impl Fn(&str) -> Option<String>) -> Vec<String> {
     let row = |number: usize| document.lines().find(|line| line.starts_with(&format!("| W{number} |")));
     let mut flaws = Vec::new();
     for number in 1..=57 {
@@ -63,12 +63,12 @@ fn unkept(document: &str, source: impl Fn(&str) -> Option<String>) -> Vec<String
         };
         let tests: Vec<_> = quoted(row).into_iter().filter_map(|text| text.split_once("::")).collect();
         if tests.is_empty() && !row.ends_with("| to come |") {
-            flaws.push(format!("W{number} has neither test nor excuse"));
+            flaws.push(format!("W{number} names no test and is not marked 'to come'"));
         }
         for (path, function) in tests {
             let text = source(&format!("{path}.rs"));
             if !text.is_some_and(|text| text.contains(&format!("fn {function}("))) {
-                flaws.push(format!("W{number}: {path}::{function} is not there"));
+                flaws.push(format!("W{number}: {path}::{function} does not exist"));
             }
         }
     }
@@ -76,20 +76,20 @@ fn unkept(document: &str, source: impl Fn(&str) -> Option<String>) -> Vec<String
 }
 
 #[test]
-fn every_weakness_has_a_test_that_is_there_or_is_to_come() {
+fn every_weakness_names_existing_or_planned_test() {
     let document = read("docs/designate-compatibility.md").unwrap();
-    assert_eq!(unkept(&document, read), Vec::<String>::new());
+    assert_eq!(weakness_errors(&document, read), Vec::<String>::new());
 }
 
 #[test]
-fn a_weakness_without_a_test_is_found() {
+fn weakness_without_test_is_detected() {
     let document = "| W1 | a | b | to come |\n| W2 | a | b | |\n| W3 | a | b | `a::there` |\n| W4 | a | b | `a::gone` |\n";
-    let found = unkept(document, |path| (path == "a.rs").then(|| "fn there() {}".to_owned()));
+    let found = weakness_errors(document, |path| (path == "a.rs").then(|| "fn there() {}".to_owned()));
     assert_eq!(found.len(), 53 + 2, "{found:?}");
 }
 
 #[test]
-fn a_flaw_is_found() {
+fn validation_table_errors_are_detected() {
     let document = "| short | tests in |\n|---|---|\n| `a` | `a.rs` |\n| `b` | `b.rs` |\n\n| rule | decided in | tests |\n\
         |---|---|---|\n| one | `x` | `a::there` |\n| two | `x` | `a::gone` `c::there` |\n| three | `x` |  |\n";
     let found = flaws(document, |path| (path == "a.rs").then(|| "fn there() {}".to_owned()));

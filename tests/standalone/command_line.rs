@@ -1,10 +1,10 @@
-//! The command line where what it writes to is full, closed or not what it expects.
+//! Command line tests: full or closed stdout, configuration errors and generated files.
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Command, Stdio};
 
-/// What the command left: exit code and standard error.
+/// Runs `ordain` and returns its exit code and stderr.
 fn run(arguments: &[&str], stdout: Stdio) -> (Option<i32>, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_ordain"))
         .args(arguments)
@@ -18,7 +18,7 @@ fn run(arguments: &[&str], stdout: Stdio) -> (Option<i32>, String) {
 }
 
 #[test]
-fn output_that_cannot_be_written_is_an_error_and_no_panic() {
+fn stdout_write_failure_is_an_error() {
     let full = OpenOptions::new().write(true).open("/dev/full").unwrap();
     let (code, told) = run(&["config", "sample"], full.into());
     assert_eq!(code, Some(1), "{told}");
@@ -26,21 +26,21 @@ fn output_that_cannot_be_written_is_an_error_and_no_panic() {
 }
 
 #[test]
-fn a_reader_that_has_gone_is_no_failure() {
+fn broken_pipe_exits_successfully() {
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
     assert_eq!(run(&["config", "sample"], writer.into()), (Some(0), String::new()));
 }
 
 #[test]
-fn mistakes_in_the_configuration_end_with_2_and_are_told_once() {
+fn config_error_exits_with_2_and_is_printed_once() {
     let (code, told) = run(&["config", "check", "--config", "/nonexistent/ordain.toml"], Stdio::null());
     assert_eq!(code, Some(2));
     assert_eq!(told.matches("No such file").count(), 1, "{told}");
 }
 
 #[test]
-fn the_files_that_a_configuration_names_are_checked_with_it() {
+fn config_check_validates_referenced_files() {
     let folder = tempfile::tempdir().unwrap();
     let check = |policy: &str, pools: &str| {
         let config = folder.path().join("ordain.toml");
@@ -52,16 +52,16 @@ fn the_files_that_a_configuration_names_are_checked_with_it() {
         run(&["config", "check", "--config", config.to_str().unwrap()], Stdio::null())
     };
     assert_eq!(check("create_zone: role:admin", "[{ name: default }]").0, Some(0));
-    let (code, told) = check("create_zone: rule:nobody_defines_this", "[{ name: default }]");
+    let (code, told) = check("create_zone: rule:undefined_rule", "[{ name: default }]");
     assert_eq!(code, Some(2), "{told}");
-    assert!(told.contains("nobody_defines_this"), "{told}");
+    assert!(told.contains("undefined_rule"), "{told}");
     let (code, told) = check("create_zone: role:admin", "[{ name: default, colour: red }]");
     assert_eq!(code, Some(2), "{told}");
     assert!(told.contains("colour"), "{told}");
 }
 
 #[test]
-fn a_generated_pool_file_is_for_its_owner_alone() {
+fn generated_pool_file_is_owner_only() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("pools.yaml");
     let status = Command::new(env!("CARGO_BIN_EXE_ordain"))
@@ -76,7 +76,7 @@ fn a_generated_pool_file_is_for_its_owner_alone() {
 }
 
 #[test]
-fn the_example_of_a_split_deployment_is_one_that_can_be_read() {
+fn split_example_configs_parse() {
     let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/split");
     let mut read = 0;
     for file in std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {

@@ -1,4 +1,4 @@
-//! `ordain dev` as a process: an HTTP call becomes a DNS answer, soon, and survives a crash.
+//! `ordain dev` as a process: API changes are served over DNS promptly and survive a crash.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -17,14 +17,14 @@ fn new_zone(name: &str) -> serde_json::Value {
     json!({"name": name, "email": "admin@example.org"})
 }
 
-/// Creates a zone; its path.
+/// Creates a zone and returns its path.
 fn create(server: &Server, name: &str) -> String {
     let zone = server.expect(202, "POST", "/v2/zones", Some(&new_zone(name)));
     format!("/v2/zones/{}", zone["id"].as_str().unwrap())
 }
 
 #[tokio::test]
-async fn what_is_posted_is_answered_over_udp_and_tcp() {
+async fn created_records_resolve_over_udp_and_tcp() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::dev(folder.path());
     let zone = create(&server, "example.org.");
@@ -60,7 +60,7 @@ mod latency {
     use super::*;
 
     #[tokio::test]
-    async fn an_answer_comes_within_a_tenth_of_a_second() {
+    async fn new_zone_resolves_within_100_ms() {
         let folder = tempfile::tempdir().unwrap();
         let server = Server::dev(folder.path());
         let mut times = Vec::new();
@@ -85,7 +85,7 @@ mod latency {
 }
 
 #[tokio::test]
-async fn what_was_acknowledged_survives_a_crash() {
+async fn acknowledged_changes_survive_crash() {
     let folder = tempfile::tempdir().unwrap();
     let mut server = Server::dev(folder.path());
     let zone = create(&server, "kept.example.");
@@ -97,7 +97,7 @@ async fn what_was_acknowledged_survives_a_crash() {
             name
         })
         .collect();
-    // At once: the last changes are not published yet.
+    // Kill immediately, before the last changes are published.
     server.kill();
     server.start_again();
     for (number, name) in paths.iter().enumerate() {
@@ -110,7 +110,7 @@ async fn what_was_acknowledged_survives_a_crash() {
     server.until_status(&zone, "ACTIVE");
 }
 
-/// A server whose disk fails once there is a file with that name and `-reader` or `-writer` after it.
+/// Starts a server with disk fault injection. Creating the returned path plus `-reader` or `-writer` triggers a fault.
 fn on_failing_disk(folder: &Path) -> (Server, PathBuf) {
     let (library, disk) = (folder.join("failing_disk.so"), folder.join("fails"));
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/failing_disk.c");
@@ -124,7 +124,7 @@ fn on_failing_disk(folder: &Path) -> (Server, PathBuf) {
     (server, disk)
 }
 
-/// Nothing that is written counts as done any more, until the program is started again; what did before is there then.
+/// Asserts that writes and the health check fail with 503 until the server is restarted.
 fn expect_refusals(server: &mut Server, kept: &str) {
     let is_refused = |server: &Server, method: &str, path: &str, body: Option<&serde_json::Value>| {
         let (status, answer) = server.request(method, path, body);
@@ -137,7 +137,11 @@ fn expect_refusals(server: &mut Server, kept: &str) {
     is_refused(server, "DELETE", kept, None);
     let asked = Instant::now();
     while server.request("GET", "/healthcheck", None).0 != 503 {
-        assert!(asked.elapsed() < crate::support::server::LIMIT, "its health is fine\n{}", server.log());
+        assert!(
+            asked.elapsed() < crate::support::server::LIMIT,
+            "the health check still passes\n{}",
+            server.log()
+        );
     }
     server.kill();
     server.start_again();
@@ -145,7 +149,7 @@ fn expect_refusals(server: &mut Server, kept: &str) {
 }
 
 #[test]
-fn after_a_failure_of_the_disk_nothing_is_acknowledged() {
+fn writes_are_refused_after_disk_failure() {
     let folder = tempfile::tempdir().unwrap();
     let (mut server, disk) = on_failing_disk(folder.path());
     let kept = create(&server, "kept.example.");
@@ -158,15 +162,15 @@ fn after_a_failure_of_the_disk_nothing_is_acknowledged() {
 }
 
 #[test]
-fn a_failure_that_only_sqlite_is_told_of_counts_too() {
+fn writes_are_refused_after_checkpoint_sync_failure() {
     let folder = tempfile::tempdir().unwrap();
     let (mut server, disk) = on_failing_disk(folder.path());
     let kept = create(&server, "kept.example.");
     let order = disk.with_file_name("fails-writer");
     std::fs::write(&order, "").unwrap();
-    // It syncs its log before it brings that into the database file. No quota ends changes of the zone itself.
+    // SQLite syncs the WAL before a checkpoint. Zone updates fill the WAL without reaching a quota.
     for number in 0.. {
-        assert!(number < 2000, "the log is never brought there");
+        assert!(number < 2000, "no WAL checkpoint happened");
         let (status, answer) = server.request("PATCH", &kept, Some(&json!({"ttl": 1000 + number})));
         if !order.exists() {
             break;

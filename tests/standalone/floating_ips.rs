@@ -1,4 +1,4 @@
-//! PTR records of floating IPs: what central does with them, and the whole of it against a network service that is faked.
+//! PTR records of floating IPs, tested against central directly and end to end with a fake Neutron.
 
 use std::net::IpAddr;
 use std::path::Path;
@@ -35,13 +35,13 @@ fn set(ip: &FloatingIp, name: &str, age: u64) -> SetPtr {
     SetPtr { ip: ip.clone(), ptrdname: name.parse().unwrap(), ttl: None, description: None, age }
 }
 
-/// A caller of central, past the API.
+/// Calls central directly, bypassing the API.
 #[derive(Clone, Copy)]
 struct Caller<'w> {
     world: &'w World,
     project: &'w str,
     roles: &'w str,
-    /// How old, in milliseconds, what the network service said is.
+    /// Age of the Neutron response, in milliseconds.
     age: u64,
 }
 
@@ -67,7 +67,7 @@ impl<'w> Caller<'w> {
         self.world.service::<Central>().call(&self.cx(), UnsetPtr { ip: ip.clone() }).await
     }
 
-    /// What the PTR records of these say, after others of their regions are gone.
+    /// Returns the PTR names of `seen`, reporting all other floating IPs in `regions` as released.
     async fn names(&self, seen: &[FloatingIp], regions: &[&str]) -> Vec<Option<String>> {
         let regions = regions.iter().map(|region| (*region).to_owned()).collect();
         let message = FindPtrs { seen: seen.to_vec(), gone: Gone::OthersIn(regions), age: self.age };
@@ -86,7 +86,7 @@ async fn all_zones(world: &World) -> Result<Vec<Value>, Failure> {
     Ok(listed["zones"].as_array().unwrap().clone())
 }
 
-/// Waits until a zone of the service is in DNS as it is to be.
+/// Waits until a managed zone is ACTIVE.
 async fn active(world: &World, zone: ZoneId) -> Result<(), Failure> {
     let admin = world.api().clone().with("X-Auth-All-Projects", "true");
     world
@@ -95,12 +95,12 @@ async fn active(world: &World, zone: ZoneId) -> Result<(), Failure> {
 }
 
 #[test]
-fn a_zone_is_made_with_its_first_record_and_shared_by_the_rest() {
+fn first_ptr_creates_shared_reverse_zone() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let (one, two) = (Caller::member(&world, "p1"), Caller::member(&world, "p2"));
         let (a, b) = (ip("R1", 1, "203.0.113.40"), ip("R1", 2, "203.0.113.41"));
-        // At once, and in the same zone.
+        // Two concurrent requests for the same zone.
         let (first, second) = tokio::join!(one.set(&a, "www.example.org."), two.set(&b, "mail.example.org."));
         let (first, second) = (first.unwrap(), second.unwrap());
         assert_eq!(first.zone_id, second.zone_id);
@@ -113,7 +113,7 @@ fn a_zone_is_made_with_its_first_record_and_shared_by_the_rest() {
         active(&world, first.zone_id).await?;
         assert_eq!(in_dns(&world, "40.113.0.203.in-addr.arpa.").await?, ["www.example.org."]);
         assert_eq!(in_dns(&world, "41.113.0.203.in-addr.arpa.").await?, ["mail.example.org."]);
-        // It is the service's record: not even an admin changes it unless he says so.
+        // The record is managed: even an admin must opt in to edit it.
         let admin = world.api().clone().with("X-Auth-All-Projects", "true");
         let (_, sets) = admin.json(Method::GET, "/v2/recordsets?type=PTR", None).await?;
         assert_eq!(sets["recordsets"].as_array().unwrap().len(), 2);
@@ -125,7 +125,7 @@ fn a_zone_is_made_with_its_first_record_and_shared_by_the_rest() {
 }
 
 #[test]
-fn a_record_is_changed_and_removed_by_its_project_alone() {
+fn only_owning_project_can_change_ptr() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let (one, two) = (Caller::member(&world, "p1"), Caller::member(&world, "p2"));
@@ -136,7 +136,7 @@ fn a_record_is_changed_and_removed_by_its_project_alone() {
         assert_eq!((changed.status.as_str(), changed.action.as_str()), ("PENDING", "UPDATE"));
         active(&world, made.zone_id).await?;
         assert_eq!(in_dns(&world, "40.113.0.203.in-addr.arpa.").await?, ["new.example.org."]);
-        // Readers look and do not touch; whoever has no floating IP of this id has no record of it.
+        // Invalid and unauthorized requests.
         let reader = Caller { roles: "reader", ..one };
         assert_eq!(
             reader.names(std::slice::from_ref(&mine), &[]).await,
@@ -156,7 +156,7 @@ fn a_record_is_changed_and_removed_by_its_project_alone() {
 }
 
 #[test]
-fn the_same_request_twice_is_done_once() {
+fn repeated_request_is_applied_once() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let one = Caller::member(&world, "p1");
@@ -171,7 +171,7 @@ fn the_same_request_twice_is_done_once() {
 }
 
 #[test]
-fn records_of_floating_ips_that_moved_or_are_gone_go_away() {
+fn ptrs_of_moved_or_released_ips_are_removed() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let (one, two) = (Caller::member(&world, "p1"), Caller::member(&world, "p2"));
@@ -181,14 +181,14 @@ fn records_of_floating_ips_that_moved_or_are_gone_go_away() {
         }
         let elsewhere = ip("R2", 4, "203.0.113.4");
         one.set(&elsewhere, "r2.example.org.").await.unwrap();
-        // The first is another project's now, which sees no record of it, and may make one of its own.
+        // The first IP moves to another project, which does not see the old record and can create its own.
         assert_eq!(two.names(&ips[..1], &["R1"]).await, [None]);
         two.set(&ips[0], "theirs.example.org.").await.unwrap();
-        // An answer from before that, which shows it to the first project, takes nothing away.
+        // A stale Neutron response that still lists it under the first project removes nothing.
         let late = Caller { age: 9000, ..one };
         assert_eq!(late.names(&ips[..1], &[]).await, [None]);
         assert_eq!(late.set(&ips[0], "late.example.org.").await.unwrap_err().kind, "duplicate_recordset");
-        // The second was released, and the region that has the last one was not asked.
+        // The second IP was released. Region R2 was not queried, so its record stays.
         let www = Some("www.example.org.".to_owned());
         let (left, both) = (&ips[1..], [www.clone(), www.clone()]);
         assert_eq!(one.names(&ips[2..], &["R1"]).await, std::slice::from_ref(&www));
@@ -196,7 +196,11 @@ fn records_of_floating_ips_that_moved_or_are_gone_go_away() {
         world.advance(Duration::from_secs(301)).await;
         let blind = Caller { roles: "member", ..one };
         assert_eq!(blind.names(&[], &["R1"]).await, []);
-        assert_eq!(one.names(left, &[]).await, both, "who sees nothing proves nothing");
+        assert_eq!(
+            one.names(left, &[]).await,
+            both,
+            "an empty list from a caller without read access must delete nothing"
+        );
         assert_eq!(one.names(&ips[2..], &["R1"]).await, std::slice::from_ref(&www));
         assert_eq!(
             one.names(std::slice::from_ref(&elsewhere), &[]).await,
@@ -204,11 +208,11 @@ fn records_of_floating_ips_that_moved_or_are_gone_go_away() {
         );
         assert_eq!(two.names(&ips[..1], &["R1"]).await, [Some("theirs.example.org.".to_owned())]);
         assert_eq!(one.names(&ips[1..], &[]).await, [None, www]);
-        // Its address has a new floating IP, which is asked for by its id.
+        // The third address now belongs to a new floating IP, which is looked up by id.
         let anew = ip("R1", 5, "203.0.113.3");
         assert_eq!(one.names(&[anew], &["R1"]).await, [None]);
         world
-            .until("DNS to have what is left", async || {
+            .until("DNS to serve only the remaining records", async || {
                 let mut left = Vec::new();
                 for last in 1..=4 {
                     left.push(in_dns(&world, &format!("{last}.113.0.203.in-addr.arpa.")).await?.concat());
@@ -220,7 +224,7 @@ fn records_of_floating_ips_that_moved_or_are_gone_go_away() {
 }
 
 #[test]
-fn regions_with_the_same_addresses_do_not_take_each_others_records() {
+fn same_address_in_another_region_cannot_take_over_ptr() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let (one, two) = (Caller::member(&world, "p1"), Caller::member(&world, "p2"));
@@ -234,7 +238,7 @@ fn regions_with_the_same_addresses_do_not_take_each_others_records() {
 }
 
 #[test]
-fn no_quota_ends_the_making_of_zones_and_ipv6_has_its_own() {
+fn ipv4_and_ipv6_reverse_zones_ignore_quotas() {
     run(async {
         let small = |config: &mut ordain::config::Config| {
             config.central.quotas.zones = 1;
@@ -252,7 +256,7 @@ fn no_quota_ends_the_making_of_zones_and_ipv6_has_its_own() {
         assert_eq!(names, [json!(v6), json!("100.51.198.in-addr.arpa."), json!("113.0.203.in-addr.arpa.")]);
         let name = format!("1.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.{v6}");
         world
-            .until("the IPv6 record to be there", async || {
+            .until("the IPv6 record to resolve", async || {
                 Ok(in_dns(&world, &name).await? == ["www.example.org."])
             })
             .await
@@ -260,11 +264,11 @@ fn no_quota_ends_the_making_of_zones_and_ipv6_has_its_own() {
 }
 
 #[test]
-fn what_names_are_allowed_holds_for_zones_made_by_the_service_and_what_is_a_clients_stays() {
+fn managed_ptrs_respect_tlds_and_existing_records() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;
         let one = Caller::member(&world, "p1");
-        // Somebody has a reverse zone with a record in it.
+        // Another project already has the reverse zone, with one record.
         let other = world.api().clone().member_of("p2");
         let zone = other.create_zone("113.0.203.in-addr.arpa.").await?;
         other.create_recordset(&zone.id, "9.113.0.203.in-addr.arpa.", "PTR", &["old.example.org."]).await?;
@@ -273,19 +277,19 @@ fn what_names_are_allowed_holds_for_zones_made_by_the_service_and_what_is_a_clie
             "duplicate_recordset"
         );
         let beside = one.set(&ip("R1", 2, "203.0.113.8"), "www.example.org.").await.unwrap();
-        assert_eq!(beside.zone_id.to_string(), zone.id, "a zone that is there is used");
+        assert_eq!(beside.zone_id.to_string(), zone.id, "the existing zone must be reused");
         world.api().json(Method::POST, "/v2/tlds", Some(&json!({"name": "org"}))).await?;
         let refused = one.set(&ip("R1", 3, "198.51.100.1"), "www.example.org.").await.unwrap_err();
         assert_eq!(
             (refused.kind.as_ref(), refused.message.as_deref()),
             ("invalid_zone_name", Some("Invalid TLD"))
         );
-        assert_eq!(all_zones(&world).await?.len(), 1, "a refusal made nothing");
+        assert_eq!(all_zones(&world).await?.len(), 1, "a rejected request must not create a zone");
         Ok(())
     });
 }
 
-/// A server without Keystone that finds the network service in its configuration.
+/// Starts a server without Keystone, with the Neutron endpoints in its configuration.
 fn serve(folder: &Path, neutron: &Neutron) -> Server {
     let endpoints = format!("\"R1|{}\", \"R2|{}/\"", neutron.url("one"), neutron.url("two"));
     Server::serve_natively(folder, &format!("neutron.endpoints = [{endpoints}]\nneutron.timeout = \"2s\"\n"))
@@ -303,11 +307,11 @@ fn ptr_in_dns(server: &Server, name: &str) -> Vec<String> {
 }
 
 #[test]
-fn clients_list_show_set_and_unset_the_records_of_their_floating_ips() {
+fn api_lists_shows_sets_and_unsets_ptrs() {
     let folder = tempfile::tempdir().unwrap();
     let mut neutron = Neutron::start(folder.path());
     neutron.has(&[
-        // More than one page of it.
+        // More than one page of results.
         ("one", &[(A, "203.0.113.40", "p1"), (B, "203.0.113.41", "p1"), (C, "203.0.113.42", "p1")]),
         ("two", &[(D, "2001:db8::15", "p1"), (A, "203.0.113.99", "p2")]),
     ]);
@@ -316,7 +320,7 @@ fn clients_list_show_set_and_unset_the_records_of_their_floating_ips() {
     let path = |id: &str| format!("{PATH}/{id}");
     let (a, d) = (format!("R1:{A}"), format!("R2:{D}"));
 
-    // Everything that there is, in all regions, has no record yet.
+    // Floating IPs of all regions are listed, initially without records.
     let listed = ask(&server, "GET", PATH, member, None);
     assert_eq!(listed.status, 200, "{}", listed.body);
     let items = listed.json()["floatingips"].as_array().unwrap().clone();
@@ -334,7 +338,7 @@ fn clients_list_show_set_and_unset_the_records_of_their_floating_ips() {
     assert_eq!(ask(&server, "GET", &path(&a), reader, None).json(), items[0]);
     assert_eq!(neutron.asked().lines().filter(|line| !line.ends_with("without token")).count(), 0);
 
-    // Set, for both kinds of addresses.
+    // Set records for an IPv4 and an IPv6 address.
     let name = json!({"ptrdname": "www.example.org.", "description": "a web server", "ttl": 600});
     let set = ask(&server, "PATCH", &path(&a), member, Some(&name));
     assert_eq!(set.status, 202, "{}", set.body);
@@ -345,7 +349,7 @@ fn clients_list_show_set_and_unset_the_records_of_their_floating_ips() {
         ask(&server, "PATCH", &path(&d), member, Some(&json!({"ptrdname": "six.example.org."}))).status,
         202
     );
-    until("both are active", || {
+    until("both records are ACTIVE", || {
         let listed = ask(&server, "GET", PATH, reader, None).json();
         [0, 3].iter().all(|at| listed["floatingips"][at]["status"] == "ACTIVE")
     });
@@ -353,7 +357,7 @@ fn clients_list_show_set_and_unset_the_records_of_their_floating_ips() {
     let v6 = format!("5.1.{}8.b.d.0.1.0.0.2.ip6.arpa.", "0.".repeat(22));
     assert_eq!(ptr_in_dns(&server, &v6), ["six.example.org."]);
 
-    // What is left out is reset.
+    // Omitted fields are reset.
     let changed =
         ask(&server, "PATCH", &path(&a), member, Some(&json!({"ptrdname": "new.example.org."}))).json();
     assert_eq!((&changed["description"], &changed["ttl"]), (&Value::Null, &json!(3600)));
@@ -364,7 +368,7 @@ fn clients_list_show_set_and_unset_the_records_of_their_floating_ips() {
     }
     assert_eq!(ask(&server, "GET", &path(&a), member, None).json()["ttl"], 3600);
 
-    // What is not right, and who may not.
+    // Invalid and unauthorized requests.
     for (id, body, caller, status, kind) in [
         (a.as_str(), json!({"ptrdname": "no dot"}), member, 400, "invalid_object"),
         (&a, json!({"ptrdname": "x.", "address": "203.0.113.1"}), member, 400, "invalid_object"),
@@ -394,7 +398,7 @@ fn clients_list_show_set_and_unset_the_records_of_their_floating_ips() {
         assert_eq!(ask(&server, method, target, member, None).status, status, "{method} {target}");
     }
 
-    // One leaves the project by way of the network service, the other here.
+    // One IP moves to another project in Neutron. The other's record is unset through the API.
     neutron.has(&[("one", &[(A, "203.0.113.40", "p2")]), ("two", &[(D, "2001:db8::15", "p1")])]);
     let theirs = ask(&server, "GET", PATH, other, None).json();
     assert_eq!(
@@ -411,7 +415,7 @@ fn clients_list_show_set_and_unset_the_records_of_their_floating_ips() {
 }
 
 #[test]
-fn while_the_network_service_is_away_nothing_is_said_and_nothing_lost() {
+fn neutron_outage_returns_504_and_keeps_ptrs() {
     let folder = tempfile::tempdir().unwrap();
     let mut neutron = Neutron::start(folder.path());
     neutron.has(&[("one", &[(A, "203.0.113.40", "p1")]), ("two", &[])]);
@@ -423,7 +427,7 @@ fn while_the_network_service_is_away_nothing_is_said_and_nothing_lost() {
         202
     );
     let shown = || ask(&server, "GET", &path, member, None);
-    until("it is active", || shown().json()["status"] == "ACTIVE");
+    until("the record is ACTIVE", || shown().json()["status"] == "ACTIVE");
     let refused = |what: &str| {
         for (method, target, body) in [
             ("GET", PATH, None),
@@ -450,7 +454,7 @@ fn while_the_network_service_is_away_nothing_is_said_and_nothing_lost() {
 }
 
 #[test]
-fn without_a_network_service_there_are_no_floating_ips() {
+fn missing_neutron_returns_no_endpoint() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::serve_natively(folder.path(), "");
     for path in [PATH.to_owned(), format!("{PATH}/R1:{A}")] {
@@ -460,7 +464,7 @@ fn without_a_network_service_there_are_no_floating_ips() {
 }
 
 #[test]
-fn an_encrypted_network_service_is_known_by_its_authority() {
+fn neutron_certificate_is_verified_against_ca() {
     let folder = tempfile::tempdir().unwrap();
     let (own, other) = (folder.path().join("own"), folder.path().join("other"));
     for folder in [&own, &other] {
@@ -485,12 +489,12 @@ fn an_encrypted_network_service_is_known_by_its_authority() {
     let listed = ask(&good, "GET", PATH, member, None);
     assert_eq!((listed.status, &listed.json()["floatingips"][0]["id"]), (200, &json!(format!("R1:{A}"))));
     let asked = neutron.asked();
-    // The system's authorities know nothing of it, and another authority has not signed for it.
+    // The certificate is rejected with both the system CAs and an unrelated CA.
     for (name, authority) in [("system", None), ("other", Some(other.as_path()))] {
         let server = serving(name, authority);
         let refused = ask(&server, "GET", PATH, member, None);
         assert_eq!(refused.status, 504, "{name}: {}", refused.body);
         assert_eq!(refused.json()["type"], "neutron_communication_failure");
     }
-    assert_eq!(neutron.asked(), asked, "it was asked by somebody who does not know it");
+    assert_eq!(neutron.asked(), asked, "a request was sent to an untrusted server");
 }

@@ -1,4 +1,4 @@
-//! Rules that ask a server of the operator's (`http:` checks), with the real program.
+//! Policy rules that call an external server (`http:` checks), tested with the real binary.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -11,10 +11,11 @@ use crate::support::keystone::send;
 use crate::support::server::Server;
 use serde_json::{Value, json};
 
-/// A policy server: says yes to whatever has `/yes` in its path, no to `/no`, and fails otherwise. It ends with the test program.
+/// A policy server that allows paths containing `/yes`, denies `/no` and fails otherwise. It runs until the test
+/// process exits.
 struct Judge {
     at: SocketAddr,
-    /// Path, kind and body of each question.
+    /// Path, content type and body of each request.
     asked: Arc<Mutex<Vec<[String; 3]>>>,
 }
 
@@ -78,7 +79,7 @@ fn create(server: &Server, name: &str, project: &str, more: &[(&str, &str)]) -> 
 }
 
 #[test]
-fn a_server_decides() {
+fn policy_server_decides_access() {
     let folder = tempfile::tempdir().unwrap();
     let judge = Judge::start();
     let at = judge.at;
@@ -104,11 +105,11 @@ fn a_server_decides() {
 
     let (status, refusal) = create(&server, "b.example.", "no-2", &[]);
     assert_eq!((status, &refusal["type"]), (403, &json!("forbidden")), "{refusal}");
-    // A server that fails says nothing, so nobody is let in, nor told that he may not.
+    // A failing server gives no decision, so the result is 503 instead of 403.
     let (status, trouble) = create(&server, "c.example.", "other", &[]);
     assert_eq!((status, &trouble["type"]), (503, &json!("policy_unavailable")), "{trouble}");
 
-    // In a transaction, with two questions, of which one is answered with no.
+    // A rule with two remote checks, one of them negated, evaluated inside a transaction.
     judge.asked();
     let path = format!("/v2/zones/{}", zone["id"].as_str().unwrap());
     let member = [("X-Roles", "member,reader"), ("X-Auth-Project-ID", "yes-1")];
@@ -116,10 +117,10 @@ fn a_server_decides() {
     assert_eq!((patched.status, &patched.json()["ttl"]), (202, &json!(600)), "{}", patched.body);
     let paths: Vec<_> = judge.asked().into_iter().map(|[path, ..]| path).collect();
     assert_eq!(paths, ["/no/a.example.", "/yes"]);
-    // What is sure without it is not asked.
+    // The server is not called when local checks decide the rule.
     assert_eq!(send(server.api(), "DELETE", &path, &member, None).status, 202);
     assert!(judge.asked().is_empty());
-    // The API asks, too.
+    // Rules that the API enforces also call the server.
     let all = [&member[..], &[("X-Auth-All-Projects", "true")]].concat();
     assert_eq!(send(server.api(), "GET", "/v2/zones", &all, None).status, 200);
     assert_eq!(judge.asked().len(), 1);
@@ -136,7 +137,7 @@ fn a_server_decides() {
 }
 
 #[test]
-fn questions_may_be_json() {
+fn policy_requests_can_use_json() {
     let folder = tempfile::tempdir().unwrap();
     let judge = Judge::start();
     let rules = format!("create_zone: 'http://{}/yes'\n", judge.at);
@@ -153,7 +154,7 @@ fn questions_may_be_json() {
 }
 
 #[test]
-fn each_change_of_a_changeset_is_asked_about() {
+fn each_change_in_changeset_is_checked() {
     let folder = tempfile::tempdir().unwrap();
     let judge = Judge::start();
     let rules = format!(
@@ -186,7 +187,7 @@ fn each_change_of_a_changeset_is_asked_about() {
 }
 
 #[test]
-fn a_rule_is_told_the_same_of_a_recordset_whoever_reads_it() {
+fn recordset_policy_target_describes_zone_for_owner_and_guest() {
     let folder = tempfile::tempdir().unwrap();
     let judge = Judge::start();
     let fields = "%(project_id)s/%(zone_id)s/%(zone_name)s/%(zone_type)s/%(recordset_name)s/%(zone_shared)s";
@@ -208,6 +209,6 @@ fn a_rule_is_told_the_same_of_a_recordset_whoever_reads_it() {
             format!("/yes/owner/{id}/a.example./PRIMARY/www.a.example./{shared}")
         );
     }
-    assert_eq!(ask("stranger", "GET", &path, None).json()["type"], "zone_not_found");
+    assert_eq!(ask("unrelated", "GET", &path, None).json()["type"], "zone_not_found");
     assert!(judge.asked().is_empty());
 }

@@ -1,4 +1,4 @@
-//! The strategy `token` and the policy commands, with the real program.
+//! The `token` auth strategy and the policy commands, tested with the real binary.
 
 use std::path::Path;
 use std::process::Command;
@@ -18,7 +18,7 @@ fn config(folder: &Path) -> String {
 }
 
 #[test]
-fn tokens_are_made_used_and_revoked_while_the_server_runs() {
+fn tokens_are_created_and_revoked_without_restart() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::serve_natively(folder.path(), "auth.strategy = \"token\"\n");
     let config = config(folder.path());
@@ -42,7 +42,7 @@ fn tokens_are_made_used_and_revoked_while_the_server_runs() {
     let everything = [("X-Auth-Token", admin.as_str()), ("X-Auth-All-Projects", "true")];
     assert_eq!(list(&server, &everything).json()["zones"].as_array().unwrap().len(), 1);
 
-    // Names are given once; what is listed shows no token.
+    // Names must be unique, and the list does not reveal tokens.
     assert!(make(&["ci", "--project", "p2"]).unwrap_err().contains("already"));
     assert!(make(&["", "--project", "p2"]).is_err());
     let listed = run(&["token", "list", "--config", &config]).unwrap();
@@ -57,7 +57,7 @@ fn tokens_are_made_used_and_revoked_while_the_server_runs() {
     let mut looks = 0;
     while list(&server, &[("X-Auth-Token", &member)]).status != 401 {
         looks += 1;
-        assert!(looks < 600, "a revoked token stays of use");
+        assert!(looks < 600, "the revoked token is still accepted");
         thread::sleep(Duration::from_millis(100));
     }
     assert_eq!(list(&server, &[("X-Auth-Token", &reader)]).status, 200);
@@ -73,7 +73,7 @@ fn tokens_are_made_used_and_revoked_while_the_server_runs() {
 }
 
 #[test]
-fn a_policy_is_listed_checked_and_read_again() {
+fn policy_is_listed_checked_and_reloaded() {
     let folder = tempfile::tempdir().unwrap();
     let policy = folder.path().join("policy.yaml");
     std::fs::write(&policy, "# ours\n\"get_tld\": \"role:reader\"\n").unwrap();
@@ -101,7 +101,7 @@ fn a_policy_is_listed_checked_and_read_again() {
     assert_eq!(check(&["get_tld", "--roles", "reader", "--scope", "system"]), says(1, "wrong scope"));
     assert_eq!(check(&["fly"]).0, 2, "no such rule");
 
-    // A new file counts after SIGHUP; one with a mistake leaves everything as it was.
+    // SIGHUP reloads the file. An invalid file leaves the current policy in effect.
     let create = |name: &str| {
         let new = json!({"name": name, "email": "a@example.org"});
         let reader = [("X-Roles", "reader"), ("X-Auth-Project-ID", "p")];
@@ -117,14 +117,14 @@ fn a_policy_is_listed_checked_and_read_again() {
     let mut looks = 0;
     while create("b.example.") == 403 {
         looks += 1;
-        assert!(looks < 600, "the policy is not read again");
+        assert!(looks < 600, "the policy was not reloaded");
         thread::sleep(Duration::from_millis(100));
     }
     reload("create_zone: '@'\ncreate_zoone: '@'\n");
     looks = 0;
     while !server.log().contains("create_zoone is unknown") {
         looks += 1;
-        assert!(looks < 600, "nobody says what is wrong: {}", server.log());
+        assert!(looks < 600, "the policy error was not logged: {}", server.log());
         thread::sleep(Duration::from_millis(100));
     }
     assert_eq!(create("c.example."), 202);

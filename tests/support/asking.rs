@@ -1,4 +1,4 @@
-//! Asking a running server, and waiting until it shows something.
+//! Helpers to send requests to a running server and to poll for a condition.
 
 use std::thread;
 use std::time::{Duration, SystemTime};
@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::keystone::{Answer, send};
 use super::server::Server;
 
-/// Asks a server as somebody.
+/// Sends a request with the given project and roles.
 pub(crate) fn ask(
     server: &Server,
     method: &str,
@@ -20,12 +20,12 @@ pub(crate) fn ask(
     send(server.api(), method, path, &headers, body)
 }
 
-/// Waits until something is so.
+/// Polls until the condition holds.
 pub(crate) fn until(what: &str, mut is: impl FnMut() -> bool) {
     #[expect(clippy::disallowed_methods, reason = "a real server runs in real time")]
     let begin = SystemTime::now();
     while !is() {
-        assert!(begin.elapsed().unwrap() < Duration::from_secs(180), "never: {what}");
+        assert!(begin.elapsed().unwrap() < Duration::from_secs(180), "timed out waiting until {what}");
         thread::sleep(Duration::from_millis(50));
     }
 }

@@ -20,7 +20,7 @@ pub(crate) const KEY_NAME: &str = "ordain";
 const LIMIT: Duration = Duration::from_secs(30);
 const START_TRIES: usize = 5;
 
-/// A private name server.
+/// A BIND 9 server private to one test.
 #[derive(Debug)]
 pub(crate) struct Bind {
     folder: tempfile::TempDir,
@@ -30,11 +30,10 @@ pub(crate) struct Bind {
 }
 
 impl Bind {
-    /// Starts one server.
     pub(crate) fn start() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let mut failure = String::new();
-        // Somebody may take a free port before named does.
+        // Another process may take a free port before named binds it.
         for _ in 0..START_TRIES {
             let (dns, rndc) = (free_port(), free_port());
             match run(folder.path(), dns, rndc) {
@@ -45,22 +44,22 @@ impl Bind {
         panic!("named does not start (run scripts/test once to install it):\n{failure}");
     }
 
-    /// Starts so many servers.
+    /// Starts `count` servers.
     pub(crate) fn start_many(count: usize) -> Vec<Self> {
         (0..count).map(|_| Self::start()).collect()
     }
 
-    /// Where it answers DNS, UDP and TCP.
+    /// The DNS address, for UDP and TCP.
     pub(crate) fn dns(&self) -> SocketAddr {
         self.dns
     }
 
-    /// Its control channel, TCP.
+    /// The TCP address of the control channel.
     pub(crate) fn rndc(&self) -> SocketAddr {
         self.rndc
     }
 
-    /// The file with the control key, as `rndc_key_file` wants it.
+    /// The control key file, for the `rndc_key_file` option.
     pub(crate) fn key_file(&self) -> PathBuf {
         self.folder.path().join("rndc.key")
     }
@@ -71,12 +70,12 @@ impl Bind {
         text.split('"').nth(3).unwrap().to_owned()
     }
 
-    /// What it has logged, since its first start.
+    /// The log since the first start.
     pub(crate) fn log(&self) -> String {
         std::fs::read_to_string(self.log_file()).unwrap()
     }
 
-    /// Waits until it has logged this so many times. What it says reaches the file a moment after what it does.
+    /// Waits until `text` appears `times` times in the log, which is written with a short delay.
     pub(crate) async fn until_logged(&self, text: &str, times: usize) {
         let logged = async {
             while self.log().matches(text).count() < times {
@@ -86,22 +85,21 @@ impl Bind {
         assert!(tokio::time::timeout(LIMIT, logged).await.is_ok(), "{text}: {}", self.log());
     }
 
-    /// The file it logs to.
     pub(crate) fn log_file(&self) -> PathBuf {
         log_file(self.folder.path())
     }
 
-    /// The folder with its configuration and its zones.
+    /// The directory with the configuration and zone files.
     pub(crate) fn folder(&self) -> &Path {
         self.folder.path()
     }
 
-    /// Its process id while it runs.
+    /// The process id, if the server is running.
     pub(crate) fn pid(&self) -> Option<u32> {
         self.named.as_ref().map(Child::id)
     }
 
-    /// Kills it, if it runs. Its ports are free when this returns.
+    /// Kills the server if it is running. Its ports are free when this returns.
     pub(crate) fn stop(&mut self) {
         if let Some(mut named) = self.named.take() {
             let _ = named.kill();
@@ -109,7 +107,7 @@ impl Bind {
         }
     }
 
-    /// Starts it again on the same ports, with the zones it had.
+    /// Restarts the server with the same ports and zones.
     pub(crate) fn start_again(&mut self) {
         self.stop();
         match run(self.folder.path(), self.dns, self.rndc) {
@@ -118,7 +116,7 @@ impl Bind {
         }
     }
 
-    /// Runs a control command with BIND's own tool; what it says, or its complaint as the error.
+    /// Runs `rndc`. Returns its stdout, or its stderr on failure.
     pub(crate) fn control(&self, arguments: &[&str]) -> Result<String, String> {
         let output = Command::new("rndc")
             .env("PATH", path_with_sbin())
@@ -138,7 +136,7 @@ impl Drop for Bind {
     }
 }
 
-/// The pool file of these servers, fed from a name server of ours at any of these ports.
+/// A pool file for these servers, with mdns instances on the `masters` ports as their masters.
 pub(crate) fn pool_of(binds: &[Bind], masters: &[u16]) -> String {
     let masters: Vec<String> =
         masters.iter().map(|port| format!("{{host: 127.0.0.1, port: {port}}}")).collect();
@@ -169,7 +167,7 @@ fn log_file(folder: &Path) -> PathBuf {
     folder.join("named.log")
 }
 
-/// Runs named until it says that it serves; its log if it does not.
+/// Starts named and waits until it is running. Returns its log on failure.
 fn run(folder: &Path, dns: SocketAddr, rndc: SocketAddr) -> Result<Child, String> {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/lib/named.sh");
     let mut named = Command::new(script)
@@ -192,7 +190,7 @@ fn run(folder: &Path, dns: SocketAddr, rndc: SocketAddr) -> Result<Child, String
     Err(std::fs::read_to_string(log_file(folder)).unwrap_or_default())
 }
 
-/// Copies the log to its file until named ends; tells whether it got so far as to serve on both its ports.
+/// Copies the log to a file until named exits, and reports whether named started with both ports bound.
 fn keep_log(lines: ChildStderr, mut log: File, tell: &mpsc::Sender<bool>) {
     let mut ports_taken = false;
     for line in BufReader::new(lines).lines().map_while(Result::ok) {

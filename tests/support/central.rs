@@ -1,4 +1,4 @@
-//! A central on a database of one's own, with a worker that takes every word.
+//! Runs central on a given database, with a fake worker that accepts every publish request.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

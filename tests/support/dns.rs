@@ -1,4 +1,4 @@
-//! Questions to a name server, as an ordinary resolver asks them.
+//! Plain DNS queries to a name server.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use ordain::domain::dns::host_port::HostPort;
 /// How long to wait for one answer.
 const LIMIT: Duration = Duration::from_secs(5);
 
-/// Asks once; the answer, or a failed test.
+/// Sends one query. Panics if there is no response.
 pub(crate) async fn ask(server: &HostPort, name: &str, kind: RecordType, tcp: bool) -> Message {
     let mut message = Message::query();
     message.add_query(Query::query(Name::from_ascii(name).unwrap(), kind));
@@ -20,7 +20,7 @@ pub(crate) async fn ask(server: &HostPort, name: &str, kind: RecordType, tcp: bo
     asked.unwrap_or_else(|error| panic!("{name} {kind} at {server}: {error}"))
 }
 
-/// The data of the answer as text, sorted; the response code if it is an error.
+/// Returns the answer's record data as sorted text, or the RCODE if it is not NOERROR.
 pub(crate) async fn answer(
     server: &HostPort,
     name: &str,

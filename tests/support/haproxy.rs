@@ -16,7 +16,6 @@ use super::part::ask;
 use super::ports::free_port;
 use super::server::LIMIT;
 
-/// A running proxy.
 #[derive(Debug)]
 pub(crate) struct Haproxy {
     at: SocketAddr,
@@ -25,7 +24,7 @@ pub(crate) struct Haproxy {
 }
 
 impl Haproxy {
-    /// Starts one in front of these servers, asking each whether it is to be sent anything.
+    /// Starts HAProxy with these backend servers and health checks on `/healthcheck/traffic`.
     pub(crate) fn start(folder: &Path, servers: &[(&str, SocketAddr)]) -> Self {
         let (at, stats) = (free_port(), free_port());
         let mut config = format!(
@@ -55,12 +54,12 @@ impl Haproxy {
         Self { at, stats, process }
     }
 
-    /// Where it listens.
+    /// The frontend address.
     pub(crate) fn address(&self) -> SocketAddr {
         self.at
     }
 
-    /// Waits until it takes a server to be up.
+    /// Waits until HAProxy reports `server` as UP.
     pub(crate) fn until_up(&self, server: &str) {
         let deadline = Instant::now() + LIMIT;
         let wanted = format!("api,{server},");

@@ -15,12 +15,11 @@ use serde_json::{Value, json};
 use super::ports::free_port;
 use super::signals;
 
-/// Looks at a Keystone that starts, with pauses between.
+/// Maximum number of readiness polls during startup.
 const LOOKS: u32 = 6000;
 const PAUSE: Duration = Duration::from_millis(50);
 const LIMIT: Duration = Duration::from_secs(120);
 
-/// A running Keystone.
 #[derive(Debug)]
 pub(crate) struct Keystone {
     folder: PathBuf,
@@ -29,7 +28,7 @@ pub(crate) struct Keystone {
     process: Option<Child>,
 }
 
-/// What came back.
+/// An HTTP response.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
@@ -49,7 +48,7 @@ impl Answer {
 }
 
 impl Keystone {
-    /// Starts one whose tokens last so many seconds.
+    /// Starts a Keystone whose tokens expire after `lifetime` seconds.
     pub(crate) fn start(folder: &Path, lifetime: u32) -> Self {
         let folder = folder.join("keystone");
         let mut keystone = Self { folder, at: free_port(), lifetime, process: None };
@@ -59,7 +58,7 @@ impl Keystone {
         keystone
     }
 
-    /// Starts it again, with the data it had.
+    /// Restarts Keystone with its existing data.
     pub(crate) fn start_again(&mut self) {
         self.process = Some(self.script("run").spawn().unwrap());
         for _ in 0..LOOKS {
@@ -73,7 +72,7 @@ impl Keystone {
         panic!("keystone does not start:\n{}", self.log());
     }
 
-    /// Ends it as a power cut would.
+    /// Kills the process with SIGKILL.
     pub(crate) fn kill(&mut self) {
         if let Some(mut process) = self.process.take() {
             let _ = process.kill();
@@ -81,12 +80,12 @@ impl Keystone {
         }
     }
 
-    /// Stops it for a while: it is there and does nothing.
+    /// Suspends the process with SIGSTOP.
     pub(crate) fn pause(&self) {
         self.signal("-STOP");
     }
 
-    /// Lets it go on.
+    /// Resumes the process with SIGCONT.
     pub(crate) fn resume(&self) {
         self.signal("-CONT");
     }
@@ -99,7 +98,7 @@ impl Keystone {
         format!("http://{}/v3", self.at)
     }
 
-    /// A token: of a user with the password "secret", for this scope (null: none).
+    /// Issues a token for a user whose password is "secret". A null `scope` gives an unscoped token.
     pub(crate) fn token(&self, user: &str, scope: &Value) -> String {
         let user = json!({"name": user, "domain": {"id": "default"}, "password": "secret"});
         let mut auth = json!({"identity": {"methods": ["password"], "password": {"user": user}}});
@@ -109,12 +108,12 @@ impl Keystone {
         answer.header("X-Subject-Token").unwrap().to_owned()
     }
 
-    /// A token for a project.
+    /// Issues a project-scoped token.
     pub(crate) fn project_token(&self, user: &str, project: &str) -> String {
         self.token(user, &in_project(project))
     }
 
-    /// Does something as the administrator; the answer's body.
+    /// Sends a request as the administrator and returns the response body.
     pub(crate) fn admin(&self, method: &str, path: &str, body: Option<&Value>) -> Value {
         let token = self.token("admin", &in_project("admin"));
         let answer = self.send(method, &format!("/v3{path}"), &[("X-Auth-Token", &token)], body);
@@ -122,13 +121,13 @@ impl Keystone {
         answer.json()
     }
 
-    /// Makes a project; its id.
+    /// Creates a project and returns its id.
     pub(crate) fn make_project(&self, name: &str) -> String {
         let made = self.admin("POST", "/projects", Some(&json!({"project": {"name": name}})));
         made["project"]["id"].as_str().unwrap().to_owned()
     }
 
-    /// Makes a user with the password "secret" and these roles on a project; its id.
+    /// Creates a user with the password "secret" and `roles` on `project`. Returns the user's id.
     pub(crate) fn make_user(&self, name: &str, project: &str, roles: &[&str]) -> String {
         let made = self.admin("POST", "/users", Some(&json!({"user": {"name": name, "password": "secret"}})));
         let user = made["user"]["id"].as_str().unwrap().to_owned();
@@ -139,7 +138,7 @@ impl Keystone {
         user
     }
 
-    /// The id of a role, which is made if it is not there.
+    /// Returns the id of a role, creating the role if needed.
     pub(crate) fn role(&self, name: &str) -> String {
         let found = self.admin("GET", &format!("/roles?name={name}"), None);
         match found["roles"][0]["id"].as_str() {
@@ -151,7 +150,6 @@ impl Keystone {
         }
     }
 
-    /// Sends one request.
     pub(crate) fn send(
         &self,
         method: &str,
@@ -187,7 +185,7 @@ pub(crate) fn in_project(name: &str) -> Value {
     json!({"project": {"name": name, "domain": {"id": "default"}}})
 }
 
-/// Sends one request on a connection of its own.
+/// Sends one request on a new connection.
 pub(crate) fn send(
     at: SocketAddr,
     method: &str,

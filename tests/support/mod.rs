@@ -1,10 +1,10 @@
-//! What several integration tests share; each uses a part of it.
+//! Helpers shared by the integration tests.
 #![allow(
     dead_code,
     clippy::unwrap_used,
     clippy::panic,
     clippy::indexing_slicing,
-    reason = "a test fails loudly and uses a part only"
+    reason = "tests may panic, and each test binary uses only some helpers"
 )]
 
 pub(crate) mod asking;

@@ -1,13 +1,15 @@
-//! Network namespaces for processes, each with two wires to the test: one for what the members of a cluster say to each
-//! other, one for everything else. Either can be cut, and then nobody is told.
+//! Network namespaces for test processes. Each has two links to the test, one for cluster traffic and one for
+//! everything else. Either link can be cut silently.
 //!
-//! Invariants: names and addresses hold the test's process id, so that two tests do not meet; what was made goes with the
-//! value, and what a killed test left goes with the next. A test fails without the privilege to create them.
+//! Invariants:
+//! - Names and addresses derive from the test's process id, so concurrent tests do not collide.
+//! - Namespaces are removed on drop. Those of a killed test are removed by the next test.
+//! - A test fails without the privilege to create namespaces.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::process::Command;
 
-/// Which wire.
+/// One of a namespace's two links.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Way {
     /// Between the members of the cluster.
@@ -26,7 +28,7 @@ impl Way {
         }
     }
 
-    /// The second octet of its addresses, which are those of benchmarks (RFC 2544): nobody else has them.
+    /// The second octet of the link's addresses, which are in the benchmarking range (RFC 2544) to avoid conflicts.
     const fn octet(self) -> u8 {
         match self {
             Self::Cluster => 19,
@@ -35,7 +37,6 @@ impl Way {
     }
 }
 
-/// The namespaces.
 #[derive(Debug)]
 pub(crate) struct Namespaces {
     net: u8,
@@ -43,7 +44,7 @@ pub(crate) struct Namespaces {
 }
 
 impl Namespaces {
-    /// So many namespaces.
+    /// Creates `count` namespaces.
     pub(crate) fn make(count: usize) -> Self {
         remove_left_over();
         let taken = |net: u8| std::path::Path::new(&format!("/sys/class/net/ob{net}c")).exists();
@@ -80,27 +81,27 @@ impl Namespaces {
         Ok(())
     }
 
-    /// Where the test itself is found on a wire.
+    /// The test's own address on a link.
     pub(crate) fn host(&self, way: Way) -> IpAddr {
         Ipv4Addr::new(198, way.octet(), self.net, 1).into()
     }
 
-    /// Where a namespace is found on a wire.
+    /// A namespace's address on a link.
     pub(crate) fn address(&self, index: usize, way: Way) -> IpAddr {
         Ipv4Addr::new(198, way.octet(), self.net, u8::try_from(index).unwrap() + 2).into()
     }
 
-    /// What a command begins with to run there.
+    /// The command prefix that runs a program in a namespace.
     pub(crate) fn enter(&self, index: usize) -> Vec<String> {
         ["ip", "netns", "exec", &self.name(index)].map(str::to_owned).to_vec()
     }
 
-    /// Lets nothing pass any more.
+    /// Takes a link down.
     pub(crate) fn cut(&self, index: usize, way: Way) {
         ip(&["link", "set", &self.wire(index, way), "down"]).unwrap();
     }
 
-    /// Lets everything pass again.
+    /// Brings a link back up.
     pub(crate) fn mend(&self, index: usize, way: Way) {
         ip(&["link", "set", &self.wire(index, way), "up"]).unwrap();
     }
@@ -121,7 +122,7 @@ impl Namespaces {
 impl Drop for Namespaces {
     fn drop(&mut self) {
         for index in 0..self.count {
-            // The wires go with their far ends.
+            // Deleting a namespace also deletes its veth pairs.
             let _ = ip(&["netns", "del", &self.name(index)]);
         }
         for way in Way::ALL {
@@ -130,7 +131,7 @@ impl Drop for Namespaces {
     }
 }
 
-/// Removes what tests have made that are not there any more.
+/// Removes the namespaces and bridges of test processes that have exited.
 fn remove_left_over() {
     let Ok(namespaces) = std::fs::read_dir("/run/netns") else { return };
     for name in namespaces.filter_map(|entry| entry.ok()?.file_name().into_string().ok()) {
@@ -156,14 +157,14 @@ fn ip(arguments: &[&str]) -> Result<(), String> {
     if output.status.success() { Ok(()) } else { Err(format!("ip {}: {}", arguments.join(" "), told.trim())) }
 }
 
-/// A small disk of its own for a folder, in memory.
+/// A size-limited tmpfs.
 #[derive(Debug)]
 pub(crate) struct SmallDisk {
     folder: std::path::PathBuf,
 }
 
 impl SmallDisk {
-    /// Puts a disk of so many MiB under the folder.
+    /// Mounts a tmpfs of `size` MiB on `folder`.
     pub(crate) fn under(folder: &std::path::Path, size: usize) -> Self {
         std::fs::create_dir_all(folder).unwrap();
         let options = format!("size={size}m,mode=700");
@@ -177,7 +178,7 @@ impl SmallDisk {
         Self { folder: folder.to_owned() }
     }
 
-    /// Leaves no room on it.
+    /// Uses up all free space.
     pub(crate) fn fill(&self) {
         use std::io::Write as _;
         let mut ballast = std::fs::File::create(self.folder.join("ballast")).unwrap();
@@ -189,7 +190,7 @@ impl SmallDisk {
         }
     }
 
-    /// Makes room again.
+    /// Frees the space used by `fill`.
     pub(crate) fn empty(&self) {
         std::fs::remove_file(self.folder.join("ballast")).unwrap();
     }
@@ -201,7 +202,7 @@ impl Drop for SmallDisk {
     }
 }
 
-/// What a program must be started with so that its wall clock is what a file says, while its monotonic clock stays true.
+/// Environment variables that make libfaketime read the wall clock from `file` and leave the monotonic clock unchanged.
 pub(crate) fn other_time(file: &std::path::Path) -> Vec<(String, String)> {
     let libraries = ["/usr/lib/x86_64-linux-gnu", "/usr/lib/aarch64-linux-gnu"];
     let library = libraries.iter().map(|folder| format!("{folder}/faketime/libfaketimeMT.so.1"));
@@ -220,7 +221,7 @@ pub(crate) fn other_time(file: &std::path::Path) -> Vec<(String, String)> {
     variables.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec()
 }
 
-/// An address for tests: `ip`, and a port that is free on this machine.
+/// Combines `ip` with a port that is free on this machine.
 pub(crate) fn at(ip: IpAddr) -> SocketAddr {
     SocketAddr::new(ip, super::ports::free_port().port())
 }

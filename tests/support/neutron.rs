@@ -1,6 +1,6 @@
-//! A network service that is not one: it has the floating IPs that a test says, and fails as a test says.
+//! A fake Neutron whose floating IPs and failure mode are set by the test.
 //!
-//! Invariants: it answers once `start` returns, and is stopped by its pid when the value is dropped.
+//! Invariants: it accepts connections once `start` returns, and is killed by pid on drop.
 
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
@@ -15,27 +15,26 @@ use super::ports::free_port;
 const LOOKS: u32 = 6000;
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// A floating IP: its id, its address, its project.
+/// A floating IP as (id, address, project).
 type Held<'a> = (&'a str, &'a str, &'a str);
 
-/// A running one.
 #[derive(Debug)]
 pub(crate) struct Neutron {
     at: SocketAddr,
     folder: PathBuf,
     ips: Value,
     process: Option<Child>,
-    /// Where its certificate and key are, if it has some.
+    /// The directory with the certificate and key, if TLS is enabled.
     tls: Option<PathBuf>,
 }
 
 impl Neutron {
-    /// Starts one with nothing in it.
+    /// Starts a server without floating IPs.
     pub(crate) fn start(folder: &Path) -> Self {
         Self::start_with(folder, None)
     }
 
-    /// The same over TLS, with `cert.pem` and `key.pem` of this folder.
+    /// Starts a TLS server that uses `cert.pem` and `key.pem` in `tls`.
     pub(crate) fn start_encrypted(folder: &Path, tls: &Path) -> Self {
         Self::start_with(folder, Some(tls.to_path_buf()))
     }
@@ -48,7 +47,7 @@ impl Neutron {
         neutron
     }
 
-    /// Starts it again after [`Self::kill`].
+    /// Restarts the server after [`Self::kill`].
     pub(crate) fn start_again(&mut self) {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/support/fake_neutron.py");
         let process = Command::new("python3")
@@ -70,7 +69,6 @@ impl Neutron {
         panic!("the network service does not start");
     }
 
-    /// Ends it.
     pub(crate) fn kill(&mut self) {
         if let Some(mut process) = self.process.take() {
             let _ = process.kill();
@@ -78,13 +76,13 @@ impl Neutron {
         }
     }
 
-    /// The address of a region, whose floating IPs are those under `region`.
+    /// The endpoint URL of `region`.
     pub(crate) fn url(&self, region: &str) -> String {
         let scheme = if self.tls.is_some() { "https" } else { "http" };
         format!("{scheme}://{}/{region}", self.at)
     }
 
-    /// Gives each region its floating IPs: id, address, project.
+    /// Sets the floating IPs of each region.
     pub(crate) fn has(&mut self, regions: &[(&str, &[Held<'_>])]) {
         let item = |(id, address, project): &Held<'_>| json!({"id": id, "floating_ip_address": address, "project_id": project, "tenant_id": project});
         self.ips = regions
@@ -95,7 +93,7 @@ impl Neutron {
         self.behaves("fine");
     }
 
-    /// Makes it `fine`, `broken`, `busy`, `hang`, or talk `nonsense`.
+    /// Sets the mode: `fine`, `broken`, `busy`, `hang` or `nonsense`.
     pub(crate) fn behaves(&self, mode: &str) {
         let state = json!({"mode": mode, "ips": self.ips, "page": 2});
         let (next, file) = (self.folder.join("neutron.next"), self.folder.join("neutron.json"));
@@ -103,7 +101,7 @@ impl Neutron {
         std::fs::rename(next, file).unwrap();
     }
 
-    /// What it was asked: a line for each question.
+    /// The request log, one line per request.
     pub(crate) fn asked(&self) -> String {
         std::fs::read_to_string(self.folder.join("neutron.log")).unwrap_or_default()
     }

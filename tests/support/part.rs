@@ -1,7 +1,7 @@
-//! A process of `ordain serve` with some of the services, told apart by its health.
+//! An `ordain serve` process that runs a subset of the services, observed through its health endpoint.
 //!
-//! Invariants: started means no more than that the process is there; it is stopped by its pid when the value is
-//! dropped; every wait is bounded.
+//! Invariants: `start` only spawns the process and does not wait for readiness. The process is killed by pid on drop.
+//! Every wait is bounded.
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
@@ -18,10 +18,9 @@ use super::ports::free_port;
 use super::server::{LIMIT, plain};
 use super::signals;
 
-/// Between two looks.
+/// Poll interval.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// A process.
 #[derive(Debug)]
 pub(crate) struct Part {
     surroundings: Surroundings,
@@ -32,20 +31,20 @@ pub(crate) struct Part {
     process: Option<Child>,
 }
 
-/// What a process is started in, if not as the test itself.
+/// Overrides for how the process is launched.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Surroundings {
-    /// What its command begins with.
+    /// A command prefix, such as `ip netns exec NAME`.
     pub(crate) enter: Vec<String>,
-    /// Its environment, besides the test's own.
+    /// Additional environment variables.
     pub(crate) variables: Vec<(String, String)>,
-    /// Where it is asked about its health.
+    /// The address of the health listener.
     pub(crate) health: Option<SocketAddr>,
-    /// The program, if not the one built with the tests.
+    /// The binary to run instead of the one built with the tests.
     pub(crate) program: Option<String>,
 }
 
-/// What came back.
+/// An HTTP response.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
@@ -65,12 +64,12 @@ impl Answer {
 }
 
 impl Part {
-    /// Starts a process called `name` in this folder, running these services, with these settings.
+    /// Starts `services` with `settings`. The configuration and log files in `folder` are named after `name`.
     pub(crate) fn start(folder: &Path, name: &str, services: &str, settings: &str) -> Self {
         Self::start_in(folder, name, services, settings, Surroundings::default())
     }
 
-    /// The same, in surroundings of its own.
+    /// Like `start`, with launch overrides.
     pub(crate) fn start_in(
         folder: &Path,
         name: &str,
@@ -89,11 +88,10 @@ impl Part {
         part
     }
 
-    /// Starts it again.
     pub(crate) fn start_again(&mut self) {
-        assert!(self.process.is_none(), "it runs");
+        assert!(self.process.is_none(), "the process is already running");
         let log = File::options().create(true).append(true).open(self.log_file()).unwrap();
-        // What it enters replaces itself by the program, so that the process id is the program's.
+        // The prefix command execs the program, so the child's pid is the program's.
         let words = self.surroundings.enter.iter().cloned();
         let own = self.surroundings.program.clone().unwrap_or_else(program);
         let mut words = words.chain([own]);
@@ -103,39 +101,37 @@ impl Part {
         self.process = Some(command.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap());
     }
 
-    /// Other surroundings, when it is started the next time.
+    /// Sets the environment variables for the next start.
     pub(crate) fn set_variables(&mut self, variables: Vec<(String, String)>) {
         self.surroundings.variables = variables;
     }
 
-    /// Another program, when it is started the next time.
+    /// Sets the binary for the next start.
     pub(crate) fn set_program(&mut self, program: String) {
         self.surroundings.program = Some(program);
     }
 
-    /// Whether it runs.
     pub(crate) fn is_up(&self) -> bool {
         self.process.is_some()
     }
 
-    /// Its process id.
     pub(crate) fn pid(&self) -> u32 {
         self.process.as_ref().unwrap().id()
     }
 
-    /// Where it answers questions about its health.
+    /// The address of the health listener.
     pub(crate) fn health(&self) -> SocketAddr {
         self.health
     }
 
-    /// What is wrong with it, a line each; nothing if it does not answer.
+    /// The health check body: `OK`, or one line per failing condition. `None` if the process does not respond.
     pub(crate) fn wants(&self) -> Option<String> {
         let answer = try_get(self.health, "/healthcheck")?;
         assert_eq!(answer.status == 200, answer.body == "OK", "{answer:?}");
         Some(answer.body)
     }
 
-    /// Waits until it says this of itself.
+    /// Waits until the health check body satisfies `wanted`.
     pub(crate) fn until_wants(&mut self, wanted: impl Fn(&str) -> bool) -> String {
         let deadline = Instant::now() + LIMIT;
         loop {
@@ -156,7 +152,7 @@ impl Part {
         }
     }
 
-    /// Waits until it says this of itself, or says nothing any more.
+    /// Waits until the health check body contains `wanted` or the process stops responding.
     pub(crate) fn until_wants_or_gone(&self, wanted: &str) {
         let deadline = Instant::now() + LIMIT;
         while self.wants().is_some_and(|wants| !wants.contains(wanted)) {
@@ -165,12 +161,12 @@ impl Part {
         }
     }
 
-    /// Waits until nothing is wrong with it.
+    /// Waits until the health check passes.
     pub(crate) fn until_ready(&mut self) {
         self.until_wants(|wants| wants == "OK");
     }
 
-    /// Waits until it ends by itself.
+    /// Waits until the process exits.
     pub(crate) fn until_ended(&mut self) -> ExitStatus {
         let deadline = Instant::now() + LIMIT;
         loop {
@@ -178,12 +174,12 @@ impl Part {
                 self.process = None;
                 return status;
             }
-            assert!(Instant::now() < deadline, "{} goes on\n{}", self.name, self.log());
+            assert!(Instant::now() < deadline, "{} did not exit\n{}", self.name, self.log());
             thread::sleep(PAUSE);
         }
     }
 
-    /// Ends it as a power cut would.
+    /// Kills the process with SIGKILL.
     pub(crate) fn kill(&mut self) {
         if let Some(mut process) = self.process.take() {
             let _ = process.kill();
@@ -191,22 +187,21 @@ impl Part {
         }
     }
 
-    /// Sends it a signal.
+    /// Sends a signal, given as an option of `kill`.
     pub(crate) fn signal(&self, signal: &str) {
         assert!(signals::signal(signal, self.pid()));
     }
 
-    /// Where its configuration is.
+    /// The path of the configuration file.
     pub(crate) fn config(&self) -> PathBuf {
         self.folder.join(format!("{}.toml", self.name))
     }
 
-    /// Asks it to finish and go.
+    /// Requests a graceful shutdown with SIGTERM.
     pub(crate) fn terminate(&self) {
         self.signal("-TERM");
     }
 
-    /// What it has logged.
     pub(crate) fn log(&self) -> String {
         std::fs::read_to_string(self.log_file()).unwrap_or_default()
     }
@@ -216,7 +211,7 @@ impl Part {
     }
 }
 
-/// The program: the one built with the tests, or another one to be measured.
+/// The binary under test: `ORDAIN_BIN` if set, otherwise the one built with the tests.
 pub(crate) fn program() -> String {
     std::env::var("ORDAIN_BIN").unwrap_or_else(|_| env!("CARGO_BIN_EXE_ordain").to_owned())
 }
@@ -231,7 +226,7 @@ fn try_get(at: SocketAddr, path: &str) -> Option<Answer> {
     ask(at, "GET", path, &[], "")
 }
 
-/// Sends one request on a connection of its own; nothing if there is no whole answer.
+/// Sends one request on a new connection. Returns `None` unless a complete response arrives.
 pub(crate) fn ask(
     at: SocketAddr,
     method: &str,

@@ -1,8 +1,9 @@
-//! Ports on 127.0.0.1 that nobody uses at the moment.
+//! Allocates free ports on 127.0.0.1.
 //!
-//! Invariants: they are below those that the system gives to clients (from 32768 on Linux), so that no socket of a client takes one
-//! before its owner listens or while it restarts. No two test programs get the same, however many run at once: each port is a file
-//! that whoever has drawn it keeps locked until it ends.
+//! Invariants:
+//! - Ports are below the ephemeral range (32768 and up on Linux), so no client socket takes one before its server
+//!   listens or during a restart.
+//! - Concurrent test processes never get the same port: each holds a file lock per port until it exits.
 
 use std::fs::File;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
@@ -10,7 +11,7 @@ use std::ops::Range;
 
 const RANGE: Range<u16> = 10_000..32_000;
 
-/// A port that is free for UDP and TCP, and this program's until its end.
+/// Returns a port that is free for UDP and TCP, reserved until this process exits.
 pub(crate) fn free_port() -> SocketAddr {
     let folder = std::env::temp_dir().join("ordain-test-ports");
     std::fs::create_dir_all(&folder).unwrap();

@@ -15,7 +15,6 @@ use super::ports::free_port;
 const LIMIT: Duration = Duration::from_secs(90);
 const START_TRIES: usize = 3;
 
-/// A database server.
 #[derive(Debug)]
 pub(crate) struct Postgres {
     port: u16,
@@ -47,7 +46,7 @@ impl Postgres {
 
     /// Starts a private server with these settings, for a test that stops or pauses it.
     pub(crate) fn start(settings: &[&str]) -> Self {
-        // Somebody may take a free port before the server does.
+        // Another process may take a free port before the server binds it.
         let started = (0..START_TRIES).find_map(|_| run(free_port().port(), settings));
         started.unwrap_or_else(|| panic!("postgres does not start (run scripts/test once to install it)"))
     }
@@ -60,12 +59,11 @@ impl Postgres {
         self.url(&name)
     }
 
-    /// The URL of a database.
     pub(crate) fn url(&self, database: &str) -> String {
         format!("postgresql://ordain@127.0.0.1:{}/{database}?sslmode=disable", self.port)
     }
 
-    /// A connection of the test's own.
+    /// Opens a new connection to `database`.
     pub(crate) async fn client(&self, database: &str) -> tokio_postgres::Client {
         let url = self.url(database);
         let (client, connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls).await.unwrap();
@@ -73,33 +71,32 @@ impl Postgres {
         client
     }
 
-    /// Where it listens.
     pub(crate) fn port(&self) -> u16 {
         self.port
     }
 
-    /// The process that all others of it come from.
+    /// The pid of the postmaster.
     pub(crate) fn pid(&self) -> String {
         let file = std::fs::read_to_string(self.folder.join("data/postmaster.pid")).unwrap();
         file.lines().next().unwrap().to_owned()
     }
 
-    /// The certificate of the authority that vouches for `localhost`.
+    /// The CA certificate that signed the server's certificate for `localhost`.
     pub(crate) fn authority(&self) -> PathBuf {
         self.folder.join("ca.pem")
     }
 
-    /// Ends it as an operator does: clients are cut off.
+    /// Shuts the server down cleanly, disconnecting its clients.
     pub(crate) fn stop(&self) {
         self.command("stop");
     }
 
-    /// Ends it as a crash does.
+    /// Simulates a crash.
     pub(crate) fn kill(&self) {
         self.command("kill");
     }
 
-    /// Starts it again, with what it had.
+    /// Restarts the server with its existing data.
     pub(crate) fn start_again(&self) {
         self.command("start");
     }

@@ -1,7 +1,7 @@
-//! A stretch of wire that a test can cut or hold: TCP from a port of its own to a server.
+//! A TCP proxy for injecting network faults.
 //!
-//! Invariants: cut means closed on both sides at once, as by a crash; held means that connections stay open and are taken,
-//! and nothing passes. Mending ends both: what was held passes then.
+//! `cut` closes both sides of every connection, like a crash. `hold` keeps accepting connections and leaves them open,
+//! but forwards nothing. `mend` ends both faults and forwards the held data.
 
 use std::io::{Read as _, Write as _};
 use std::net::{IpAddr, Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -9,7 +9,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
 use std::thread;
 
-/// A wire.
 #[derive(Debug)]
 pub(crate) struct Wire {
     address: SocketAddr,
@@ -19,12 +18,12 @@ pub(crate) struct Wire {
 }
 
 impl Wire {
-    /// A wire to `server`.
+    /// Starts a proxy to `server` on the loopback address.
     pub(crate) fn to(server: SocketAddr) -> Self {
         Self::from(Ipv4Addr::LOCALHOST.into(), server)
     }
 
-    /// A wire to `server` whose near end is at this address of the machine.
+    /// Starts a proxy to `server` that listens on the local address `near`.
     pub(crate) fn from(near: IpAddr, server: SocketAddr) -> Self {
         let listener = TcpListener::bind((near, 0)).unwrap();
         let address = listener.local_addr().unwrap();
@@ -48,12 +47,12 @@ impl Wire {
         wire
     }
 
-    /// Where its near end is.
+    /// The listen address.
     pub(crate) fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Cuts it.
+    /// Closes all connections and drops new ones.
     pub(crate) fn cut(&self) {
         self.cut.store(true, Ordering::SeqCst);
         for end in self.ends.lock().unwrap().drain(..) {
@@ -61,12 +60,12 @@ impl Wire {
         }
     }
 
-    /// Lets nothing pass, and tells nobody.
+    /// Silently stops forwarding.
     pub(crate) fn hold(&self) {
         *self.held.0.lock().unwrap() = true;
     }
 
-    /// Lets everything through again.
+    /// Resumes forwarding.
     pub(crate) fn mend(&self) {
         self.cut.store(false, Ordering::SeqCst);
         *self.held.0.lock().unwrap() = false;

@@ -17,7 +17,6 @@ const START_LIMIT: u32 = 6000;
 const PAUSE: Duration = Duration::from_millis(50);
 const ORDER_LIMIT: Duration = Duration::from_secs(180);
 
-/// A broker.
 #[derive(Debug)]
 pub(crate) struct Rabbit {
     folder: PathBuf,
@@ -62,7 +61,7 @@ impl Rabbit {
         Self::start_in(|_| ())
     }
 
-    /// Starts one broker after its folder was prepared.
+    /// Starts a private broker after calling `prepare` on its directory.
     pub(crate) fn start_in(prepare: impl FnOnce(&Path)) -> Self {
         let folder = tempfile::tempdir().unwrap();
         prepare(folder.path());
@@ -93,48 +92,47 @@ impl Rabbit {
         rabbit
     }
 
-    /// Where it speaks AMQP, with the name and password that a new broker knows.
+    /// The AMQP URL, with the default credentials.
     pub(crate) fn url(&self) -> String {
         format!("amqp://guest:guest@{}/%2f", self.amqp)
     }
 
-    /// Its port for AMQP.
+    /// The AMQP address.
     pub(crate) fn address(&self) -> SocketAddr {
         self.amqp
     }
 
-    /// Its folder.
     pub(crate) fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// Kills it as a crash would.
+    /// Simulates a crash.
     pub(crate) fn kill(&mut self) {
         self.order("kill");
     }
 
-    /// Stops it in good order.
+    /// Shuts the broker down cleanly.
     pub(crate) fn stop(&mut self) {
         self.order("stop");
     }
 
-    /// Stops it for a while: it is there and does nothing.
+    /// Suspends the broker. Its connections stay open.
     pub(crate) fn pause(&mut self) {
         self.order("pause");
     }
 
-    /// Lets it go on.
+    /// Resumes a paused broker.
     pub(crate) fn resume(&mut self) {
         self.order("continue");
     }
 
-    /// Starts it again, with the data it had.
+    /// Restarts the broker with its existing data.
     pub(crate) fn start_again(&mut self) {
         self.order("start");
         self.await_ready();
     }
 
-    /// Runs a command of `rabbitmqctl`; what it says.
+    /// Runs `rabbitmqctl` and returns its stdout.
     pub(crate) fn control(&self, command: &[&str]) -> String {
         let output =
             Command::new(script()).arg(&self.folder).args(&self.arguments).args(command).output().unwrap();
@@ -150,7 +148,7 @@ impl Rabbit {
         assert_eq!(answer.as_deref(), Ok(order), "{}", self.log());
     }
 
-    /// Waits until it greets a client.
+    /// Waits until the broker responds to the AMQP protocol header.
     fn await_ready(&self) {
         for _ in 0..START_LIMIT {
             if greets(self.amqp) {
@@ -182,7 +180,7 @@ fn script() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/lib/rabbitmq.sh")
 }
 
-/// True if it answers the header of the protocol.
+/// Whether the server responds to the AMQP protocol header.
 fn greets(address: SocketAddr) -> bool {
     let Ok(mut stream) = TcpStream::connect(address) else { return false };
     let mut answer = [0];
@@ -191,7 +189,7 @@ fn greets(address: SocketAddr) -> bool {
         && stream.read_exact(&mut answer).is_ok()
 }
 
-/// Makes an authority, and a certificate that serves both sides.
+/// Creates a CA and one certificate for use by both server and client.
 pub(crate) fn certificates(folder: &Path, port: SocketAddr) {
     std::fs::create_dir_all(folder).unwrap();
     std::fs::write(folder.join("port"), port.port().to_string()).unwrap();

@@ -1,11 +1,11 @@
-//! Three producers that agree in a cluster of their own, on PostgreSQL and RabbitMQ, with many zones whose publishing is left
-//! to them; and what the database has seen of it.
+//! A Raft cluster of three producers on PostgreSQL and RabbitMQ, with many zones whose publishing depends on the
+//! producers.
 //!
-//! Each producer runs central and a worker, too, and speaks to them in process, so that what it begins it also writes. An
-//! API and a name server stand beside. The database writes down every serial and every token it is given, in the order of
-//! commits.
+//! Each producer process also runs central and a worker and calls them in process, so it writes the work that it
+//! starts. A separate process runs the API and mdns. Database triggers record every serial and fencing token in commit
+//! order.
 //!
-//! Invariants: a fault is begun while work is under way; every wait is bounded.
+//! Invariants: faults are injected while work is in progress, and every wait is bounded.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -34,22 +34,20 @@ use super::postgres::Postgres;
 use super::proxy::Wire;
 use super::rabbitmq::{Rabbit, unique_prefix};
 
-/// Producers.
 pub(crate) const PRODUCERS: usize = 3;
 const SHARDS: usize = 4096;
-/// Most that is waited for anything.
+/// Timeout for every wait.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(400);
 const PAUSE: Duration = Duration::from_millis(10);
-/// MiB of a producer's own disk.
+/// Size of a producer's tmpfs, in MiB.
 const DISK: usize = 32;
 
-/// The region.
 pub(crate) struct Region {
     pub(crate) parts: Vec<Part>,
     base: Part,
     pub(crate) namespaces: Option<Namespaces>,
     pub(crate) disks: Vec<SmallDisk>,
-    /// From the namespaces to what is outside of them.
+    /// Proxies from the namespaces to the database and the broker.
     _wires: Vec<Wire>,
     pub(crate) database: tokio_postgres::Client,
     name: String,
@@ -64,7 +62,7 @@ pub(crate) struct Region {
     report: Vec<(String, Duration)>,
 }
 
-/// What each producer gets for itself. All but `None` need root.
+/// How the producers are isolated from each other. All but `None` need root.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Isolation {
     None,
@@ -72,14 +70,14 @@ pub(crate) enum Isolation {
     SmallDisk,
 }
 
-/// A change of every zone, under way.
+/// An in-progress change to every zone.
 pub(crate) struct Round {
     number: usize,
     since: i64,
     update: Child,
 }
 
-/// Who owns what, once every shard has one owner who is not asked to give it up.
+/// A stable assignment: every shard has one owner and none is being released.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Settled {
     pub(crate) members: BTreeSet<String>,
@@ -88,7 +86,7 @@ pub(crate) struct Settled {
 }
 
 impl Region {
-    /// A region of so many zones, all of them published.
+    /// Starts a region and waits until its `zones` zones are published.
     pub(crate) async fn start(zones: usize, ttl: &str, isolation: Isolation) -> Self {
         let (postgres, rabbit, prefix) = (Postgres::shared(), Rabbit::shared(), unique_prefix());
         let mut folder = tempfile::tempdir().unwrap();
@@ -185,7 +183,7 @@ impl Region {
         region
     }
 
-    /// Makes the pool and the zones.
+    /// Creates the pool and the zones.
     async fn fill(&mut self) {
         for part in &mut self.parts {
             part.until_ready();
@@ -213,10 +211,10 @@ impl Region {
             })
             .collect();
         makers.into_iter().for_each(|maker| maker.join().unwrap());
-        self.until_propagated("every zone to be there").await;
+        self.until_propagated("all zones to be ACTIVE").await;
     }
 
-    /// Starts to give every zone another NS set. The rows lag then, and nobody but a producer looks for them.
+    /// Starts a pool update that changes every zone's NS set. Only a producer picks up the resulting lagging zones.
     fn update_pool(&self) -> Child {
         let mut servers = String::from("{hostname: ns1.example.net., priority: 1}");
         if self.rounds > 0 {
@@ -235,7 +233,7 @@ impl Region {
         command.env_remove("RUST_LOG").stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     }
 
-    /// Changes every zone, and returns when the first of them are published anew.
+    /// Changes every zone and returns once 5% of them have a new serial.
     pub(crate) async fn begin_round(&mut self) -> Round {
         self.rounds += 1;
         let since = self.number("SELECT COALESCE(MAX(place), 0) FROM seen_serials").await;
@@ -250,7 +248,7 @@ impl Region {
         self.number(&format!("SELECT COUNT(*) FROM seen_serials WHERE place > {}", round.since)).await
     }
 
-    /// Waits until all of it is served, and judges.
+    /// Waits until the round has propagated, then checks the recorded serials and tokens.
     pub(crate) async fn end_round(&mut self, round: Round) {
         let Round { number, since, update } = round;
         let updated = update.wait_with_output().unwrap();
@@ -266,7 +264,7 @@ impl Region {
         assert_eq!(
             self.number("SELECT COUNT(*) FROM seen_serials WHERE new <= old").await,
             0,
-            "serials go back"
+            "a serial did not increase"
         );
         let back = "SELECT COUNT(*) FROM (SELECT token, LAG(token) OVER (PARTITION BY resource ORDER BY place) \
                     AS before FROM seen_tokens) AS seen WHERE token < before";
@@ -279,12 +277,12 @@ impl Region {
         self.until(what, async |region| region.number(lagging).await == 0).await;
     }
 
-    /// One number from the database.
+    /// Runs a query that returns a single number.
     pub(crate) async fn number(&self, sql: &str) -> i64 {
         self.database.query_one(sql, &[]).await.unwrap().get(0)
     }
 
-    /// Another connection to the database.
+    /// Opens another connection to the database.
     pub(crate) async fn client(&self) -> tokio_postgres::Client {
         Postgres::shared().client(&self.name).await
     }
@@ -292,7 +290,7 @@ impl Region {
     pub(crate) async fn until(&self, what: &str, mut is: impl AsyncFnMut(&Self) -> bool) -> Duration {
         let begun = Instant::now();
         while !is(self).await {
-            assert!(begun.elapsed() < PATIENCE, "waited in vain for {what}\n{}", self.told().await);
+            assert!(begun.elapsed() < PATIENCE, "timed out waiting for {what}\n{}", self.told().await);
             tokio::time::sleep(PAUSE).await;
         }
         begun.elapsed()
@@ -309,7 +307,7 @@ impl Region {
         text
     }
 
-    /// How the cluster stands, as one producer sees it.
+    /// The cluster status as seen by one producer.
     pub(crate) async fn status(&self, asked: usize) -> Option<Status> {
         let request = Request::Operate(Operation::Status);
         let call = Call { cluster: None, from: None, to: None, request };
@@ -319,7 +317,7 @@ impl Region {
         }
     }
 
-    /// The producer that leads, once all that answer say the same.
+    /// Waits until all responding producers agree on the leader, and returns its index.
     pub(crate) async fn leader(&self) -> usize {
         let mut found = 0;
         self.until("a leader", async |region| {
@@ -338,7 +336,7 @@ impl Region {
         found
     }
 
-    /// Waits until every shard has one owner, and the owners are as wanted.
+    /// Waits until the assignment is stable and satisfies `wanted`.
     pub(crate) async fn settled(
         &self,
         asked: usize,
@@ -355,7 +353,7 @@ impl Region {
         (last.unwrap(), took)
     }
 
-    /// Has a lock taken and given back as fast as it goes, so that the log grows, until the task is aborted.
+    /// Spawns a task that acquires and releases a lock in a tight loop, to grow the Raft log.
     pub(crate) fn load(&self) -> JoinHandle<()> {
         let client = Client::new(Remote::start(Arc::new(self.network.clone()), self.peers.clone()));
         tokio::spawn(async move {
@@ -369,13 +367,13 @@ impl Region {
         })
     }
 
-    /// Notes how long something took.
+    /// Records a duration for the report.
     pub(crate) fn note(&mut self, what: &str, took: Duration) {
         println!("{what}: {:.0} ms", took.as_secs_f64() * 1000.0);
         self.report.push((what.to_owned(), took));
     }
 
-    /// Ends everything in good order; what was noted goes to the file of `ORDAIN_PRODUCERS_REPORT`, if that is set.
+    /// Shuts all processes down gracefully and appends the recorded durations to `ORDAIN_PRODUCERS_REPORT`, if set.
     pub(crate) fn end(mut self) {
         for part in &mut self.parts {
             part.terminate();
@@ -396,7 +394,7 @@ fn write_report(path: &Path, report: &[(String, Duration)]) {
     }
 }
 
-/// Who owns what; none while a shard has no owner, or one who is to give it up.
+/// Returns the assignment, or `None` while a shard is unowned or being released.
 pub(crate) fn settled(status: &Status) -> Option<Settled> {
     let group = status.groups.iter().find(|group| group.group.to_string() == "producer")?;
     let mut owners: BTreeMap<u16, usize> = BTreeMap::new();
@@ -416,7 +414,7 @@ pub(crate) fn settled(status: &Status) -> Option<Settled> {
     })
 }
 
-/// What writes down every serial and every token, in the order in which the rows were locked, which is that of commits.
+/// Triggers that record every serial and token in row lock order, which is commit order.
 const ORACLE: &str = "
 CREATE TABLE seen_serials (place BIGSERIAL, zone UUID, old BIGINT, new BIGINT);
 CREATE TABLE seen_tokens (place BIGSERIAL, resource TEXT, token BIGINT);

@@ -1,7 +1,6 @@
-//! The `ordain` program as a process of its own, spoken to over sockets only.
+//! Runs the `ordain` binary as a child process, accessed only over sockets.
 //!
-//! Invariants: a started server answers once `start` returns; it is stopped by its pid when the value is dropped; every
-//! wait is bounded.
+//! Invariants: the server is ready once `start` returns, it is killed by pid on drop, and every wait is bounded.
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
@@ -18,16 +17,15 @@ use tokio::time::Instant;
 use super::part::program;
 use super::ports::free_port;
 
-/// Most that is waited for anything.
+/// Timeout for every wait.
 pub(crate) const LIMIT: Duration = Duration::from_secs(60);
-/// Between two looks at something that has no way of telling when it is there.
+/// Poll interval.
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// A running server.
 #[derive(Debug)]
 pub(crate) struct Server {
     arguments: Vec<String>,
-    /// Its environment, besides the test's own.
+    /// Additional environment variables.
     variables: Vec<(&'static str, String)>,
     api: SocketAddr,
     dns: SocketAddr,
@@ -36,7 +34,7 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// `ordain dev` with its data in the folder.
+    /// Starts `ordain dev` with its data in `folder`.
     pub(crate) fn dev(folder: &Path) -> Self {
         let (api, dns) = (free_port(), free_port());
         let data = folder.join("data").to_string_lossy().into_owned();
@@ -48,8 +46,8 @@ impl Server {
         )
     }
 
-    /// `ordain serve` with its data in the folder, what else the configuration says, and the pools of a file that is
-    /// made for the port of mdns.
+    /// Starts `ordain serve` with its data in `folder` and extra `settings`. `pools` builds the pool file from the mdns
+    /// port.
     pub(crate) fn serve(folder: &Path, settings: &str, pools: impl FnOnce(u16) -> String) -> Self {
         let (api, dns) = (free_port(), free_port());
         let config = configure(folder, api, dns, settings).to_string_lossy().into_owned();
@@ -60,19 +58,19 @@ impl Server {
         Self::start(&["serve", "--config", &config], api, dns, folder)
     }
 
-    /// `ordain serve` with its data in the folder and what else the configuration says, its own name server being the pool.
+    /// Starts `ordain serve` with its data in `folder` and extra `settings`. Its own mdns is the pool's name server.
     pub(crate) fn serve_natively(folder: &Path, settings: &str) -> Self {
         let (api, dns) = (free_port(), free_port());
         let config = configure(folder, api, dns, settings).to_string_lossy().into_owned();
         Self::start(&["serve", "--config", &config], api, dns, folder)
     }
 
-    /// `ordain serve` on this database, its own name server being the pool.
+    /// Starts `ordain serve` on the database at `url`. Its own mdns is the pool's name server.
     pub(crate) fn on_database(folder: &Path, url: &str) -> Self {
         Self::on_database_with(folder, url, "")
     }
 
-    /// The same with what else the configuration says.
+    /// Like `on_database`, with extra `settings`.
     pub(crate) fn on_database_with(folder: &Path, url: &str, settings: &str) -> Self {
         let (api, dns) = (free_port(), free_port());
         let config = configure_on(folder, api, dns, url, settings).to_string_lossy().into_owned();
@@ -87,19 +85,19 @@ impl Server {
         server
     }
 
-    /// Sets a variable of its environment, from the next start on.
+    /// Sets an environment variable for subsequent starts.
     pub(crate) fn set(&mut self, name: &'static str, value: String) {
         self.variables.push((name, value));
     }
 
-    /// Starts the program again, with the data it had.
+    /// Restarts the server with its existing data.
     pub(crate) fn start_again(&mut self) {
         self.start_within(LIMIT);
     }
 
-    /// The same if it may take longer, or has to be faster.
+    /// Like `start_again`, with a custom startup timeout.
     pub(crate) fn start_within(&mut self, limit: Duration) {
-        assert!(self.process.is_none(), "it runs");
+        assert!(self.process.is_none(), "the server is already running");
         let log = File::options().create(true).append(true).open(&self.log).unwrap();
         let process = Command::new(program())
             .args(&self.arguments)
@@ -127,7 +125,7 @@ impl Server {
         TcpStream::connect(self.api).is_ok() && self.request("GET", "/healthcheck", None).0 == 200
     }
 
-    /// Ends it as a power cut would.
+    /// Kills the process with SIGKILL.
     pub(crate) fn kill(&mut self) {
         if let Some(mut process) = self.process.take() {
             let _ = process.kill();
@@ -135,27 +133,27 @@ impl Server {
         }
     }
 
-    /// Where its API listens.
+    /// The API's address.
     pub(crate) fn api(&self) -> SocketAddr {
         self.api
     }
 
-    /// Its process id while it runs.
+    /// The process id, if the server is running.
     pub(crate) fn pid(&self) -> Option<u32> {
         self.process.as_ref().map(Child::id)
     }
 
-    /// Where it answers DNS.
+    /// The address of mdns.
     pub(crate) fn dns(&self) -> HostPort {
         HostPort::new(self.dns.ip().to_string(), self.dns.port())
     }
 
-    /// What it has printed and logged.
+    /// The combined stdout and stderr.
     pub(crate) fn log(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap_or_default()
     }
 
-    /// Sends one request; status and JSON body (null if there is none).
+    /// Sends one request. Returns the status and the JSON body, or null if there is no body.
     pub(crate) fn request(&self, method: &str, path: &str, body: Option<&Value>) -> (u16, Value) {
         let body = body.map(Value::to_string).unwrap_or_default();
         let mut connection = TcpStream::connect(self.api).unwrap();
@@ -172,14 +170,14 @@ impl Server {
         parse(&String::from_utf8(answer).unwrap())
     }
 
-    /// Sends a request that must be answered with the status.
+    /// Sends a request, asserts its status and returns the body.
     pub(crate) fn expect(&self, status: u16, method: &str, path: &str, body: Option<&Value>) -> Value {
         let (got, answer) = self.request(method, path, body);
         assert_eq!(got, status, "{method} {path}: {answer}\n{}", self.log());
         answer
     }
 
-    /// Looks at a resource until it is as wanted.
+    /// Polls a resource until the response satisfies `wanted`.
     pub(crate) fn until(&self, path: &str, wanted: impl Fn(u16, &Value) -> bool) -> Value {
         let deadline = Instant::now() + LIMIT;
         loop {
@@ -192,7 +190,7 @@ impl Server {
         }
     }
 
-    /// Looks at a resource until its status is this.
+    /// Polls a resource until its `status` field equals `status`.
     pub(crate) fn until_status(&self, path: &str, status: &str) -> Value {
         self.until(path, |_, answer| answer["status"] == status)
     }
@@ -219,21 +217,21 @@ fn configure_on(folder: &Path, api: SocketAddr, dns: SocketAddr, database: &str,
     file
 }
 
-/// Runs the program to its end; what it printed, or its complaint as the error.
+/// Runs `ordain` to completion. Returns its stdout, or its stderr on failure.
 pub(crate) fn run(arguments: &[&str]) -> Result<String, String> {
     let output = Command::new(program()).args(arguments).output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
 }
 
-/// Status and body of an HTTP/1.1 answer on a connection that was closed after it.
+/// Parses the status and JSON body of a complete HTTP/1.1 response.
 fn parse(answer: &str) -> (u16, Value) {
     let (head, body) = answer.split_once("\r\n\r\n").unwrap();
     let status = head.split(' ').nth(1).unwrap().parse().unwrap();
     (status, serde_json::from_str(&plain(head, body).unwrap()).unwrap_or(Value::Null))
 }
 
-/// The body as it was before it was sent in chunks; nothing if the last one is missing.
+/// Decodes a body that may use chunked transfer encoding. Returns `None` if the final chunk is missing.
 pub(crate) fn plain(head: &str, mut body: &str) -> Option<String> {
     if !head.to_ascii_lowercase().contains("transfer-encoding: chunked") {
         return Some(body.to_owned());

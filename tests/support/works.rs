@@ -1,6 +1,6 @@
-//! A service whose work takes until the test says so, mounted over a broker.
+//! A test service on a broker whose handlers block until the test releases them.
 //!
-//! Invariants: every wait is bounded; every configuration has exchanges and queues of its own.
+//! Invariants: every wait is bounded, and every configuration has its own exchanges and queues.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -23,7 +23,6 @@ pub(crate) const LIMIT: Duration = Duration::from_secs(180);
 /// A heartbeat interval longer than any test, so that a missed heartbeat cannot be what ends a call.
 pub(crate) const NO_HEARTBEAT: Duration = Duration::from_secs(600);
 
-/// A service whose work takes until the test says so.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Works;
 
@@ -37,15 +36,15 @@ ordain::rpcs! { Works;
     "note"  Note  => (), repeatable;
 }
 
-/// May run twice.
+/// A repeatable call.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Twice(pub(crate) u64);
 
-/// Must not.
+/// A call that must run at most once.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Once(pub(crate) u64);
 
-/// Wants no answer.
+/// A repeatable message without a result.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Note(pub(crate) u64);
 
@@ -66,7 +65,7 @@ impl State {
         self.gate.add_permits(count);
     }
 
-    /// Nothing that begins from here on ends.
+    /// Removes all permits, so that handlers started from now on block.
     pub(crate) fn shut(&self) {
         self.gate.forget_permits(Semaphore::MAX_PERMITS);
     }
@@ -100,7 +99,7 @@ impl Handle<Note> for State {
     }
 }
 
-/// A transport, and what is mounted on it.
+/// An AMQP transport and a client for the test service.
 pub(crate) struct Node {
     pub(crate) amqp: Amqp,
     pub(crate) works: ServiceRef<Works>,
@@ -113,7 +112,7 @@ impl Node {
         node
     }
 
-    /// Does not wait for a broker.
+    /// Starts without waiting for a broker connection.
     pub(crate) async fn start_early(config: &AmqpConfig) -> Self {
         let amqp = Amqp::start(config.clone()).await.unwrap();
         let works = ServiceRef::new(Arc::new(amqp.clone())).retrying(RetryPolicy::NEVER);
@@ -138,7 +137,7 @@ impl Node {
         tokio::spawn(async move { works.call(&patient(), Once(number)).await })
     }
 
-    /// Resolves once so many calls wait for their answers and the broker has them all.
+    /// Waits until `count` calls are awaiting replies and the broker has confirmed them all.
     pub(crate) async fn calling(&self, count: usize) {
         let pause = Duration::from_millis(5);
         let accepted = async {
@@ -154,7 +153,7 @@ impl Node {
         timeout(LIMIT, accepted).await.unwrap();
     }
 
-    /// Resolves once calls are answered again.
+    /// Waits until calls succeed again.
     pub(crate) async fn works_again(&self, state: &State) {
         state.open(1);
         let again = async {
@@ -171,7 +170,7 @@ pub(crate) fn patient() -> Cx {
     Cx::system(Duration::from_secs(150))
 }
 
-/// Runs a test to its end, or to its limit.
+/// Runs a test with an overall timeout.
 pub(crate) fn run(test: impl Future<Output = ()>) {
     run_threaded(async { timeout(LIMIT * 2, test).await.unwrap() });
 }
@@ -195,7 +194,7 @@ pub(crate) async fn by_deadline<F: Future>(budget: Duration, call: F) -> F::Outp
     }
 }
 
-/// A configuration with exchanges and queues that nobody else has.
+/// A configuration with a unique prefix for exchanges and queues.
 pub(crate) fn config(urls: &[&str]) -> AmqpConfig {
     let urls = urls.iter().map(|url| BrokerUrl::parse(url).unwrap()).collect();
     let exchange_prefix = unique_prefix();

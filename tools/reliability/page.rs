@@ -1,11 +1,11 @@
-//! The page that a run is written into.
+//! Writes a run's results into the reliability page.
 //!
-//! Invariant: only the part between its heading and the next one is replaced; other commands write below it. (Its test runs with
-//! `tests/repo/layers`, as examples have none of their own.)
+//! Invariant: only the section under its heading is replaced, because other commands write the later sections. The test
+//! runs as part of `tests/repo/layers`, since examples have no test target.
 
 const HEADING: &str = "## The run\n";
 
-/// The page with this text in the place of the run before.
+/// Returns `page` with the previous run replaced by `text`.
 pub(crate) fn with_run(page: &str, text: &str) -> String {
     let (head, rest) = page.split_once(HEADING).unwrap_or((page, ""));
     let tail = rest.find("\n## ").and_then(|at| rest.get(at..)).unwrap_or_default();
@@ -17,7 +17,7 @@ mod tests {
     use super::with_run;
 
     #[test]
-    fn a_run_replaces_the_one_before_and_nothing_else() {
+    fn run_replaces_only_its_own_section() {
         let page = "# Page\n\n## The run\n\nold\n\n| old |\n\n## Producers\n\nstay\n\n## More\n\nstays\n";
         let new = "# Page\n\n## The run\n\nnew\n\n## Producers\n\nstay\n\n## More\n\nstays\n";
         assert_eq!(with_run(page, "new\n"), new);

@@ -1,8 +1,8 @@
-//! etcd, used as its own recipe for locks does: a key bound to a lease, made in a transaction if it is not there, deleted to
-//! release; of those who queue each waits for the one before it to be deleted.
+//! etcd, following its own lock recipe: a transaction creates a key bound to a lease, and deleting the key releases the
+//! lock. Each waiter watches for the deletion of its predecessor.
 //!
-//! What could be left out was: leases are granted before the measurement, unless it is of them, one watch per connection serves all who wait on it, and
-//! a lock that nobody else wants takes no queue.
+//! Avoidable work is left out: leases are granted before the measurement unless they are being measured, all waiters on
+//! a connection share one watch, and an uncontended lock skips the queue.
 use std::{
     collections::{HashMap, HashSet},
     path::Path,
@@ -35,9 +35,9 @@ use crate::{
 };
 
 const PAUSE: Duration = Duration::from_millis(5);
-/// What is asked of a node that has lost its leader is never answered, so it is asked again.
+/// Timeout per attempt. A node that has lost its leader never answers, so the request is retried.
 const ATTEMPT: Duration = Duration::from_millis(100);
-/// Seconds that a lease lasts, longer than any run.
+/// Lease TTL in seconds, longer than any run.
 const TTL: i64 = 600;
 
 pub struct Etcd {
@@ -78,7 +78,7 @@ impl Etcd {
         Self { processes, endpoints: (0..3).map(endpoint).collect() }
     }
 
-    /// Place of the leader, if all answer, agree and stand at the same place of the log.
+    /// Index of the leader, if all nodes respond and agree on the leader and the log index.
     async fn agreed(&self) -> Option<usize> {
         let mut all = Vec::new();
         for endpoint in &self.endpoints {
@@ -108,7 +108,7 @@ async fn revoke(channel: &Channel, id: i64) -> Result<(), Status> {
     Ok(())
 }
 
-/// Makes a key unless it is there. Says the revision, none if it is there.
+/// Creates a key and returns its revision, or `None` if it already exists.
 async fn make(channel: &Channel, key: &str, lease: i64) -> Result<Option<i64>, Status> {
     let key = key.as_bytes().to_vec();
     let compare = Compare { result: 0, target: 1, key: key.clone(), value: Some(Target::Created(0)) };
@@ -162,19 +162,19 @@ impl System for Etcd {
     }
 }
 
-/// Connections to all but the leader.
+/// Connections to the followers.
 struct Survivors(Vec<(Channel, i64)>);
 
 #[async_trait]
 impl Standby for Survivors {
     async fn first_grant(&mut self, lock: &str) {
-        // Both are asked, each for a lock of its own: whoever answers first counts.
+        // Request a separate lock from each survivor. The first grant counts.
         let grant = |at: usize| {
             let (channel, lease) = self.0[at].clone();
             let lock = format!("{lock}-{at}");
             async move {
                 for attempt in 0.. {
-                    // One that is not answered may have been carried out.
+                    // A timed-out attempt may have succeeded, so each attempt uses a new key.
                     let lock = format!("{lock}-{attempt}");
                     let asked = make(&channel, &lock, lease);
                     if let Ok(Ok(Some(_))) = timeout(ATTEMPT, asked).await {
@@ -191,7 +191,7 @@ impl Standby for Survivors {
     }
 }
 
-/// Keys whose deletion somebody waits for, and those that were deleted before anybody did.
+/// Keys whose deletion is awaited, and keys deleted before a waiter registered.
 #[derive(Default)]
 struct Deletions {
     waiting: HashMap<String, oneshot::Sender<()>>,
@@ -209,13 +209,13 @@ impl Connection {
     async fn new(channel: Channel) -> Self {
         let lease = lease(&channel).await.expect("a lease");
         let deletions = Arc::new(Mutex::new(Deletions::default()));
-        // What is put is left out.
+        // Filter out put events.
         let create = WatchCreate { key: b"shared/".into(), range_end: b"shared0".into(), filters: vec![0] };
         let mut events = watch_keys(&channel, create).await.expect("a watch");
         let told = deletions.clone();
         tokio::spawn(async move {
             while let Ok(Some(response)) = events.message().await {
-                let mut deletions = told.lock().expect("no holder panics");
+                let mut deletions = told.lock().expect("mutex not poisoned");
                 for key in response.events.into_iter().filter_map(|event| event.kv) {
                     let key = String::from_utf8_lossy(&key.key).into_owned();
                     match deletions.waiting.remove(&key) {
@@ -228,7 +228,7 @@ impl Connection {
         Self { channel, lease, next: AtomicU64::new(0), deletions }
     }
 
-    /// The newest key of a lock that is older than ours.
+    /// The newest key in the lock's queue that is older than `revision`.
     async fn before(&self, lock: &str, revision: i64) -> Option<String> {
         let request = RangeRequest {
             key: format!("{lock}/").into_bytes(),
@@ -245,13 +245,13 @@ impl Connection {
     async fn deleted(&self, key: String) {
         let (tell, told) = oneshot::channel();
         {
-            let mut deletions = self.deletions.lock().expect("no holder panics");
+            let mut deletions = self.deletions.lock().expect("mutex not poisoned");
             if deletions.gone.remove(&key) {
                 return;
             }
             deletions.waiting.insert(key, tell);
         }
-        told.await.expect("the watch goes on");
+        told.await.expect("the watch stays open");
     }
 }
 
@@ -259,14 +259,14 @@ impl Connection {
 impl Client for Connection {
     async fn acquire(&self, lock: &str, _: usize) -> Held {
         let made = make(&self.channel, lock, self.lease).await.expect("a transaction");
-        assert!(made.is_some(), "nobody else wants it");
+        assert!(made.is_some(), "the lock must be free");
         Held::Key(lock.to_owned())
     }
 
     async fn lease(&self, lock: &str, _: usize) -> Held {
         let lease = lease(&self.channel).await.expect("a lease");
         let made = make(&self.channel, lock, lease).await.expect("a transaction");
-        assert!(made.is_some(), "nobody else wants it");
+        assert!(made.is_some(), "the lock must be free");
         Held::Granted(lease)
     }
 
@@ -283,14 +283,14 @@ impl Client for Connection {
     async fn give(&self, held: Held) {
         let key = match held {
             Held::Key(key) => key,
-            // The key ends with it.
-            Held::Granted(id) => return revoke(&self.channel, id).await.expect("an end of the lease"),
-            Held::Lease(_) | Held::Seat(_) | Held::Session(_) => panic!("not of etcd"),
+            // Revoking the lease deletes the key.
+            Held::Granted(id) => return revoke(&self.channel, id).await.expect("the lease is revoked"),
+            Held::Lease(_) | Held::Seat(_) | Held::Session(_) => panic!("not an etcd handle"),
         };
         let request = DeleteRequest { key: key.into_bytes() };
         let done: DeleteResponse =
             ask(&self.channel, "/etcdserverpb.KV/DeleteRange", request).await.expect("a deletion");
-        assert_eq!(done.deleted, 1, "it was still there");
+        assert_eq!(done.deleted, 1, "the key must still exist");
     }
 
     async fn join(&self, group: &str, member: &str) -> Held {

@@ -1,4 +1,4 @@
-//! As much of etcd's v3 gRPC interface as locks and groups take.
+//! The subset of etcd's v3 gRPC API needed for locks and groups.
 use prost::{Message, Oneof};
 use tonic::{
     Request, Response, Status, Streaming, client::Grpc, codegen::http::uri::PathAndQuery, transport::Channel,
@@ -32,7 +32,7 @@ pub struct RangeRequest {
     /// 1 ascending, 2 descending.
     #[prost(int32, tag = "5")]
     pub sort_order: i32,
-    /// 2 is by revision of creation.
+    /// 2 sorts by create revision.
     #[prost(int32, tag = "6")]
     pub sort_target: i32,
     #[prost(int64, tag = "13")]
@@ -89,7 +89,7 @@ pub struct Compare {
     /// 0 is equal.
     #[prost(int32, tag = "1")]
     pub result: i32,
-    /// 1 is the revision of creation.
+    /// 1 compares the create revision.
     #[prost(int32, tag = "2")]
     pub target: i32,
     #[prost(bytes = "vec", tag = "3")]
@@ -140,7 +140,7 @@ pub struct WatchCreate {
     pub key: Vec<u8>,
     #[prost(bytes = "vec", tag = "2")]
     pub range_end: Vec<u8>,
-    /// 0 leaves out what is put.
+    /// 0 filters out put events.
     #[prost(int32, repeated, tag = "5")]
     pub filters: Vec<i32>,
 }
@@ -197,7 +197,7 @@ pub struct StatusResponse {
     pub index: u64,
 }
 
-/// Asks one thing.
+/// Makes a unary call.
 pub async fn ask<M, R>(channel: &Channel, path: &'static str, message: M) -> Result<R, Status>
 where
     M: Message + Default + Send + Sync + 'static,
@@ -209,12 +209,12 @@ where
     grpc.unary(Request::new(message), path, ProstCodec::default()).await.map(Response::into_inner)
 }
 
-/// Watches all keys with a prefix; returns once the watch is there.
+/// Watches a key range. Returns once the server has confirmed the watch.
 pub async fn watch(channel: &Channel, create: WatchCreate) -> Result<Streaming<WatchResponse>, Status> {
     let mut grpc = Grpc::new(channel.clone());
     grpc.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
     let path = PathAndQuery::from_static("/etcdserverpb.Watch/Watch");
-    // The stream of requests must not end, or the watch does.
+    // Closing the request stream would cancel the watch.
     let (keep, requests) = tokio::sync::mpsc::channel(1);
     let asked = tokio_stream::wrappers::ReceiverStream::new(requests);
     let _ = keep.send(WatchRequest { create: Some(create) }).await;

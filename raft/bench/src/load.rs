@@ -1,7 +1,8 @@
-//! The load, the same for every system, and the figures it makes.
+//! The workloads, identical for every system, and their statistics.
 //!
-//! **Invariants**: the systems take turns, so that a machine that is slow for a while is so for all. A shared lock is checked to have
-//! one holder at a time, and a change of a group counts when another connection has seen it. Every wait is bounded.
+//! Invariants:
+//! - Systems run in interleaved rounds, so a temporarily slow machine affects all of them.
+//! - A shared lock is checked for mutual exclusion. A group change counts once another connection has seen it.
 use std::{
     future::Future,
     sync::{
@@ -15,23 +16,23 @@ use tokio::time::{Instant, timeout};
 
 use crate::system::{Client, System};
 
-/// Longest wait for anything.
+/// Timeout for every wait.
 pub const WAIT: Duration = Duration::from_secs(60);
 /// Connections that the clients share.
 const CONNECTIONS: usize = 4;
-/// Load before anything counts.
+/// Unmeasured load at the start.
 const WARM_UP: Duration = Duration::from_secs(1);
-/// Members that join and leave, one after the other.
+/// Number of members that join and leave, sequentially.
 const MEMBERS: u32 = 300;
 
-/// Turns of each system in every load.
+/// Rounds per system and workload.
 const TURNS: u32 = 5;
 
-/// One of those that are compared.
+/// A system under test.
 pub struct Entrant {
     system: Box<dyn System>,
     clients: Vec<Arc<dyn Client>>,
-    /// Rows of the table: what, and how much.
+    /// Result rows: label and value.
     pub rows: Vec<(String, String)>,
 }
 
@@ -72,7 +73,7 @@ impl Entrant {
     }
 }
 
-/// How long each took, and for how long there was load.
+/// Latency of each operation, and the duration of the load.
 #[derive(Clone, Default)]
 struct Taken {
     times: Vec<Duration>,
@@ -86,12 +87,12 @@ impl Taken {
     }
 }
 
-/// Waits, but not for ever.
+/// Awaits `work`. Panics after [`WAIT`].
 pub async fn within<T>(what: &str, work: impl Future<Output = T>) -> T {
-    timeout(WAIT, work).await.unwrap_or_else(|_| panic!("{what}: not within {WAIT:?}"))
+    timeout(WAIT, work).await.unwrap_or_else(|_| panic!("{what}: timed out after {WAIT:?}"))
 }
 
-/// Puts all under the same loads; their rows are in the same order then.
+/// Runs the same workloads on all systems, so their rows are in the same order.
 pub async fn measure(entrants: &mut [Entrant], run: Duration, goes: usize) {
     let mut fresh = Vec::new();
     for entrant in &mut *entrants {
@@ -133,7 +134,7 @@ pub async fn measure(entrants: &mut [Entrant], run: Duration, goes: usize) {
     }
 }
 
-/// A load of which each has its turn again and again.
+/// Runs a workload on all systems in interleaved rounds.
 async fn in_turns(
     entrants: &mut [Entrant],
     what: &str,
@@ -150,20 +151,20 @@ async fn in_turns(
     }
 }
 
-/// What each client takes.
+/// The kind of lock each client acquires.
 #[derive(Clone, Copy)]
 enum Lock {
-    /// One that nobody else wants.
+    /// An uncontended lock.
     Own,
-    /// The same, and it ends by itself if its holder does.
+    /// An uncontended lock with its own lease, which expires if the holder dies.
     Leased,
-    /// The one that all want.
+    /// One lock contended by all clients.
     Shared,
 }
 
 async fn locks(clients: &[Arc<dyn Client>], count: usize, kind: Lock, run: Duration) -> Taken {
     let since = Instant::now();
-    // Who is inside: 0 is nobody.
+    // The current holder, or 0 for none.
     let inside = Arc::new(AtomicU64::new(0));
     let tasks: Vec<_> = (0..count)
         .map(|who| {
@@ -179,9 +180,9 @@ async fn locks(clients: &[Arc<dyn Client>], count: usize, kind: Lock, run: Durat
                         Lock::Leased => within("a lock", client.lease(&own, who)).await,
                         Lock::Shared => {
                             let held = within("the shared lock", client.queue("shared", who)).await;
-                            assert_eq!(inside.swap(me, Ordering::SeqCst), 0, "two hold one lock");
+                            assert_eq!(inside.swap(me, Ordering::SeqCst), 0, "lock has two holders");
                             tokio::task::yield_now().await;
-                            assert_eq!(inside.swap(0, Ordering::SeqCst), me, "two hold one lock");
+                            assert_eq!(inside.swap(0, Ordering::SeqCst), me, "lock has two holders");
                             held
                         }
                     };
@@ -195,7 +196,7 @@ async fn locks(clients: &[Arc<dyn Client>], count: usize, kind: Lock, run: Durat
     let mut taken = Taken::default();
     for task in tasks {
         let (times, over) = task.await.expect("no client fails");
-        // They end one after the other: what counts is how long each was at it.
+        // Clients finish at different times, so use their mean run time.
         taken.add(Taken { times, over: over / u32::try_from(count).expect("few clients") });
     }
     taken
@@ -222,7 +223,7 @@ async fn seen(watch: &mut tokio::sync::watch::Receiver<usize>, count: usize) {
     drop(within("a change of the group", watch.wait_for(|now| *now == count)).await.expect("a watch"));
 }
 
-/// Kills the leader and takes a lock that is free.
+/// Kills the leader and measures the time until a free lock is granted.
 async fn fail_over(system: &mut dyn System, go: usize) -> Duration {
     system.whole().await;
     let mut standby = system.standby().await;

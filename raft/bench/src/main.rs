@@ -1,10 +1,11 @@
-//! Runs this coordinator, etcd and ZooKeeper side by side: three nodes each on 127.0.0.1, every write synced to disk, the same
-//! load by the same loop, the systems by turns. Prints a table; `scripts/coordinators` sees to what it needs.
+//! Benchmarks this coordinator against etcd and ZooKeeper and prints a table. Each runs three nodes on 127.0.0.1 with
+//! every write synced to disk, under the same workloads. `scripts/coordinators` sets up the prerequisites.
 //!
-//! `coordinator-bench [ours] [etcd] [zookeeper] [--seconds N] [--goes N]`; without names all three.
+//! `coordinator-bench [ours] [etcd] [zookeeper] [--seconds N] [--goes N]`; the default is all three.
 //!
-//! **Invariants**: answers are checked (a lock that two hold at once, or a member that is not seen, ends the run). Whatever was
-//! started ends with this process, and its files are removed.
+//! Invariants:
+//! - Results are checked: a lock with two holders or a missed group change aborts the run.
+//! - Child processes end with this process, and their files are removed.
 mod etcd;
 mod etcd_rpc;
 mod load;
@@ -23,12 +24,12 @@ use system::System;
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
-/// What is asked for on the command line.
+/// Command-line options.
 struct Wanted {
     systems: Vec<String>,
-    /// For each load.
+    /// Duration of each workload.
     run: Duration,
-    /// How often the leader is killed.
+    /// Number of leader kills.
     goes: usize,
 }
 
@@ -41,7 +42,7 @@ fn wanted(arguments: &[String]) -> Wanted {
             "--seconds" => wanted.run = Duration::from_secs(number()),
             "--goes" => wanted.goes = usize::try_from(number()).expect("a small number"),
             "ours" | "etcd" | "zookeeper" => wanted.systems.push(argument.clone()),
-            other => panic!("what is {other}?"),
+            other => panic!("unknown argument {other}"),
         }
     }
     if wanted.systems.is_empty() {
@@ -52,7 +53,7 @@ fn wanted(arguments: &[String]) -> Wanted {
 
 fn main() {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    // One thread for each process, the clients' included: on few cores most of what several would do is wake each other.
+    // One thread per process, clients included: on few cores, more threads would mostly add wake-up overhead.
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     match arguments.as_slice() {
         [mode, folder, address] if mode == "node" => runtime.block_on(ours::node(Path::new(folder), address)),

@@ -1,4 +1,4 @@
-//! This coordinator: each node a process with its log on disk, over TCP with a shared secret; clients keep no log.
+//! This coordinator: one process per node with its log on disk, over TCP with a shared secret. Clients have no log.
 use std::{path::Path, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
@@ -32,7 +32,7 @@ fn peer(address: &str) -> Peer {
     Peer { name: address.to_owned(), address: address.to_owned() }
 }
 
-/// One process of the cluster.
+/// Runs one cluster node in this process.
 pub async fn node(folder: &Path, address: &str) {
     tracing_subscriber::fmt().with_ansi(false).with_env_filter(EnvFilter::from_default_env()).init();
     let network = network(address).await;
@@ -74,7 +74,7 @@ impl Ours {
                 sleep(PAUSE).await;
             }
         };
-        within("the cluster is made", made).await;
+        within("cluster bootstrap", made).await;
         ours
     }
 
@@ -93,7 +93,7 @@ impl Ours {
         }
     }
 
-    /// The leader, and where each node stands, if all answer and agree.
+    /// The leader, if all nodes respond and agree on it.
     async fn agreed(&self) -> Option<NodeId> {
         let mut leaders = Vec::new();
         for peer in &self.peers {
@@ -139,7 +139,7 @@ impl System for Ours {
                 sleep(PAUSE).await;
             }
         };
-        within("all agree", agreed).await;
+        within("agreement on a leader", agreed).await;
     }
 
     async fn standby(&mut self) -> Box<dyn Standby> {
@@ -176,7 +176,7 @@ impl Client for Ourselves {
     }
 
     async fn lease(&self, lock: &str, who: usize) -> Held {
-        // Each is one.
+        // Every lock already has its own lease.
         self.queue(lock, who).await
     }
 
@@ -197,7 +197,7 @@ impl Client for Ourselves {
     async fn join(&self, group: &str, member: &str) -> Held {
         let group = group_of(group);
         let member = Member::new(MemberId::new(member).expect("a name"), "bench");
-        Held::Seat(Box::new(self.0.join(&group, member).await.expect("a seat")))
+        Held::Seat(Box::new(self.0.join(&group, member).await.expect("a membership")))
     }
 
     async fn watch(&self, group: &str) -> watch::Receiver<usize> {
@@ -215,6 +215,6 @@ impl Client for Ourselves {
 }
 
 fn group_of(name: &str) -> Group {
-    // As with the others, it only says who is there.
+    // No shards: like the other systems, the group only tracks membership.
     Group::plain(GroupName::new(name).expect("a name"))
 }

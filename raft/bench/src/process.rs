@@ -1,13 +1,13 @@
-//! A node as a process of its own, stopped by its id.
+//! A node running as a child process.
 //!
-//! **Invariant**: it ends with its parent, however the parent ends.
+//! Invariant: the child dies with its parent, however the parent exits.
 use std::{
     fs::File,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };
 
-/// A node; started anew by [`Process::start_again`], killed when dropped.
+/// A node process, killed on drop.
 pub struct Process {
     words: Vec<String>,
     log: PathBuf,
@@ -15,13 +15,13 @@ pub struct Process {
 }
 
 impl Process {
-    /// Starts it; what it prints goes to a file.
+    /// Spawns the command line `words` and appends its output to `log`.
     pub fn start(words: Vec<String>, log: &Path) -> Self {
         let child = spawn(&words, log);
         Self { words, log: log.to_owned(), child }
     }
 
-    /// `kill -9`; returns when it is gone.
+    /// Sends SIGKILL and waits for the process to exit.
     pub fn kill(&mut self) {
         self.child.kill().expect("it can be killed");
         self.child.wait().expect("it can be waited for");
@@ -48,8 +48,8 @@ impl Drop for Process {
 }
 
 fn spawn(words: &[String], log: &Path) -> Child {
-    let out = File::options().create(true).append(true).open(log).expect("a file for what it prints");
-    // It replaces itself by the node, which keeps the process id.
+    let out = File::options().create(true).append(true).open(log).expect("a log file");
+    // `setpriv` execs the node, so the pid stays the same.
     let mut command = Command::new("setpriv");
     command.args(["--pdeathsig", "KILL", "--"]).args(words);
     command.stdin(Stdio::null()).stdout(out.try_clone().expect("a file")).stderr(out);

@@ -1,7 +1,7 @@
-//! What is measured, whichever system does it.
+//! The interface that each benchmarked system implements.
 //!
-//! **Invariant**: a client is one connection; many tasks may use it at once, each under a number of its own. Only where a lease is a
-//! connection, as in ZooKeeper, those have more.
+//! Invariant: a client is one connection, shared by concurrent tasks that each have a unique number. A client opens
+//! more connections only where a lease needs one, as in ZooKeeper.
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -10,62 +10,61 @@ use tokio::sync::watch;
 
 use crate::{process::Process, zookeeper_rpc::Session};
 
-/// Three nodes.
+/// A three-node cluster.
 #[async_trait]
 pub trait System: Send {
     fn name(&self) -> &'static str;
 
     fn processes(&mut self) -> &mut [Process];
 
-    /// One more connection, made to the leader.
+    /// Opens a new connection to the leader.
     async fn client(&mut self) -> Arc<dyn Client>;
 
-    /// Place of the leader among the processes.
+    /// Index of the leader in `processes`.
     async fn leader(&mut self) -> usize;
 
-    /// Returns once all three take part.
+    /// Waits until all three nodes participate.
     async fn whole(&mut self);
 
-    /// Whatever is needed to take a lock after the leader is gone, made before.
+    /// Prepares a client to acquire a lock after the leader is killed.
     async fn standby(&mut self) -> Box<dyn Standby>;
 }
 
-/// Takes a free lock from a cluster that is losing its leader.
+/// Acquires a free lock during leader failover.
 #[async_trait]
 pub trait Standby: Send {
-    /// Returns once it is granted.
+    /// Returns once the lock is granted.
     async fn first_grant(&mut self, lock: &str);
 }
 
-/// What somebody has, to give it back.
+/// Handle for releasing a lock or a group membership.
 #[derive(Debug)]
 pub enum Held {
     Lease(Box<Lease>),
     Seat(Box<Membership>),
     Key(String),
-    /// A lease of etcd with what is bound to it.
+    /// An etcd lease and its keys.
     Granted(i64),
-    /// A session of ZooKeeper with what is bound to it.
+    /// A ZooKeeper session and its ephemeral znodes.
     Session(Box<Session>),
 }
 
 #[async_trait]
 pub trait Client: Send + Sync {
-    /// Takes a lock that is free.
+    /// Acquires a free lock.
     async fn acquire(&self, lock: &str, who: usize) -> Held;
 
-    /// Takes a lock that is free and ends by itself, whatever else this connection holds, unless it is renewed.
+    /// Acquires a free lock under its own lease, which expires independently of this connection's other locks.
     async fn lease(&self, lock: &str, who: usize) -> Held;
 
-    /// Takes a lock, waiting behind all who came earlier.
+    /// Acquires a lock, waiting in FIFO order.
     async fn queue(&self, lock: &str, who: usize) -> Held;
 
-    /// Gives a lock or a seat back; on return that is decided.
+    /// Releases a lock or leaves a group. Returns once that is committed.
     async fn give(&self, held: Held);
 
-    /// Takes a seat in a group.
     async fn join(&self, group: &str, member: &str) -> Held;
 
-    /// How many have a seat, as this connection sees it.
+    /// Watches the group's member count, as seen by this connection.
     async fn watch(&self, group: &str) -> watch::Receiver<usize>;
 }

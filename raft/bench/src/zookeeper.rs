@@ -1,5 +1,5 @@
-//! ZooKeeper, used as its own recipe for locks does: a node that ends with its session, deleted to release; those who queue are
-//! numbered and each watches the one before it. A lock that nobody else wants takes no queue.
+//! ZooKeeper, following its own lock recipe: a lock is an ephemeral znode, deleted to release it. Waiters create
+//! sequential znodes and each watches its predecessor. An uncontended lock skips the queue.
 use std::{path::Path, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
@@ -19,7 +19,7 @@ use crate::{
 
 const PAUSE: Duration = Duration::from_millis(5);
 const LIMIT: Duration = Duration::from_secs(2);
-/// Nodes that hold the locks and the members.
+/// Parent znodes of the locks and the members.
 const FOLDERS: [&str; 2] = ["/shared", "/members"];
 
 pub struct ZooKeeper {
@@ -47,7 +47,6 @@ impl ZooKeeper {
             );
             let file = data.join("zoo.cfg");
             std::fs::write(&file, settings).expect("its settings");
-            // The folder of settings in front is where Debian's log4j is told to say little.
             let words = [
                 "java",
                 "-cp",
@@ -74,7 +73,7 @@ impl ZooKeeper {
         timeout(LIMIT, ask).await.ok()?
     }
 
-    /// Place of the leader, if all serve.
+    /// Index of the leader, if all nodes are serving.
     async fn agreed(&self) -> Option<usize> {
         let mut roles = Vec::new();
         for at in 0..3 {
@@ -128,7 +127,7 @@ impl System for ZooKeeper {
     }
 }
 
-/// Where all but the leader are: they end every connection while there is no leader, so one is made anew.
+/// Addresses of the followers. They close all connections while there is no leader, so each attempt reconnects.
 struct Survivors(Vec<String>);
 
 #[async_trait]
@@ -147,7 +146,7 @@ impl Standby for Survivors {
                 }
             }
         };
-        // Whoever answers first counts.
+        // The first grant counts.
         tokio::select! {
             () = grant(0) => {}
             () = grant(1) => {}
@@ -167,7 +166,7 @@ impl Client for Connection {
     }
 
     async fn lease(&self, lock: &str, _: usize) -> Held {
-        // Only a whole session ends by itself.
+        // Only sessions expire, so each lease needs its own session.
         let session = Session::begin(&self.address, LIMIT).await.expect("a session");
         session.create(&format!("/{lock}"), true, false).await.expect("a lock");
         Held::Session(Box::new(session))
@@ -185,21 +184,21 @@ impl Client for Connection {
             if let Some(gone) =
                 self.session.watch(&format!("/{lock}/{}", queue[before])).await.expect("a watch")
             {
-                gone.await.expect("the session goes on");
+                gone.await.expect("the session stays open");
             }
         }
     }
 
     async fn give(&self, held: Held) {
         match held {
-            Held::Key(path) => self.session.delete(&path).await.expect("it was still there"),
-            Held::Session(session) => session.end().await.expect("an end of the session"),
-            Held::Lease(_) | Held::Seat(_) | Held::Granted(_) => panic!("not of ZooKeeper"),
+            Held::Key(path) => self.session.delete(&path).await.expect("the znode still exists"),
+            Held::Session(session) => session.end().await.expect("the session is closed"),
+            Held::Lease(_) | Held::Seat(_) | Held::Granted(_) => panic!("not a ZooKeeper handle"),
         }
     }
 
     async fn join(&self, group: &str, member: &str) -> Held {
-        Held::Key(self.session.create(&format!("/{group}/{member}"), true, false).await.expect("a seat"))
+        Held::Key(self.session.create(&format!("/{group}/{member}"), true, false).await.expect("a membership"))
     }
 
     async fn watch(&self, group: &str) -> watch::Receiver<usize> {

@@ -1,4 +1,4 @@
-//! As much of ZooKeeper's protocol as locks and groups take: one session on one connection, any number of requests under way.
+//! The subset of ZooKeeper's protocol needed for locks and groups: one session per connection, with pipelined requests.
 use std::{
     collections::{HashMap, VecDeque},
     io,
@@ -13,7 +13,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-/// Milliseconds without a sign after which the server ends the session.
+/// Session timeout in milliseconds.
 const SESSION: i32 = 20_000;
 const PING: Duration = Duration::from_secs(5);
 const NO_NODE: i32 = -101;
@@ -24,18 +24,17 @@ const EXISTS: i32 = 3;
 const CHILDREN: i32 = 8;
 const CLOSE: i32 = -11;
 
-/// What a request came to: an error number, 0 for none, and the body.
+/// Error code (0 for success) and body of a response.
 type Answer = (i32, Vec<u8>);
 
 #[derive(Debug, Default)]
 struct Waiting {
-    /// In the order of asking, which is that of answering.
+    /// In request order, which is also response order.
     answers: VecDeque<oneshot::Sender<Answer>>,
     watches: HashMap<String, Vec<oneshot::Sender<()>>>,
     over: bool,
 }
 
-/// A session.
 #[derive(Debug)]
 pub struct Session {
     waiting: Arc<Mutex<Waiting>>,
@@ -92,7 +91,7 @@ async fn frame(stream: &mut (impl tokio::io::AsyncRead + Unpin)) -> io::Result<V
 }
 
 impl Session {
-    /// Begins a session with this node; refused as long as the node does not serve.
+    /// Opens a session. Fails while the node is not serving.
     pub async fn begin(address: &str, limit: Duration) -> io::Result<Self> {
         timeout(limit, Self::connect(address)).await.map_err(|_| io::ErrorKind::TimedOut)?
     }
@@ -130,7 +129,7 @@ impl Session {
         let shared = waiting.clone();
         tokio::spawn(async move {
             let _ = read(reader, &shared).await;
-            let mut waiting = shared.lock().expect("no holder panics");
+            let mut waiting = shared.lock().expect("mutex not poisoned");
             waiting.over = true;
             waiting.answers.clear();
             waiting.watches.clear();
@@ -146,7 +145,7 @@ impl Session {
     ) -> io::Result<Answer> {
         let (tell, told) = oneshot::channel();
         {
-            let mut waiting = self.waiting.lock().expect("no holder panics");
+            let mut waiting = self.waiting.lock().expect("mutex not poisoned");
             if waiting.over {
                 return Err(lost());
             }
@@ -161,10 +160,10 @@ impl Session {
         told.await.map_err(|_| lost())
     }
 
-    /// Makes a node that ends with the session. Says its path.
+    /// Creates a znode and returns its path.
     pub async fn create(&self, path: &str, ephemeral: bool, sequential: bool) -> io::Result<String> {
         let flags = i32::from(ephemeral) + 2 * i32::from(sequential);
-        // Everybody may do everything.
+        // ACL: all permissions for `world:anyone`.
         let body = Bytes::default().bytes(path.as_bytes()).bytes(&[]).int(1).int(31);
         let body = body.bytes(b"world").bytes(b"anyone").int(flags);
         match self.ask(CREATE, body, None).await? {
@@ -180,15 +179,15 @@ impl Session {
         }
     }
 
-    /// Ends it, and with it what it made.
+    /// Closes the session, which deletes its ephemeral znodes.
     pub async fn end(&self) -> io::Result<()> {
         match self.ask(CLOSE, Bytes::default(), None).await? {
             (0, _) => Ok(()),
-            (error, _) => Err(io::Error::other(format!("the end of a session: error {error}"))),
+            (error, _) => Err(io::Error::other(format!("close session: error {error}"))),
         }
     }
 
-    /// If the node is there, something to wait on until it is not.
+    /// Returns a receiver that fires when the znode is deleted, or `None` if it does not exist.
     pub async fn watch(&self, path: &str) -> io::Result<Option<oneshot::Receiver<()>>> {
         let (tell, told) = oneshot::channel();
         let body = Bytes::default().bytes(path.as_bytes()).bool(true);
@@ -199,12 +198,12 @@ impl Session {
         }
     }
 
-    /// Names of the nodes within a node.
+    /// Names of a znode's children.
     pub async fn children(&self, path: &str) -> io::Result<Vec<String>> {
         self.list(path, None).await
     }
 
-    /// The same, and something to wait on until they change.
+    /// Names of a znode's children, and a receiver that fires when they change.
     pub async fn watch_children(&self, path: &str) -> io::Result<(Vec<String>, oneshot::Receiver<()>)> {
         let (tell, told) = oneshot::channel();
         Ok((self.list(path, Some(tell)).await?, told))
@@ -232,7 +231,7 @@ async fn read(reader: OwnedReadHalf, shared: &Mutex<Waiting>) -> io::Result<()> 
         let mut body = frame(&mut reader).await?;
         let (number, error) = (int(&body, 0), int(&body, 12));
         body.drain(..16.min(body.len()));
-        let mut waiting = shared.lock().expect("no holder panics");
+        let mut waiting = shared.lock().expect("mutex not poisoned");
         match number {
             -2 => {}
             -1 => {

@@ -1,7 +1,6 @@
-//! All nodes of a cluster end at once and start again on their disks.
+//! All nodes of a cluster are killed together and restart from their disks.
 //!
-//! What was granted is granted to nobody else, tokens go on growing, and the cluster is there again within seconds (of a clock
-//! that does not wait for anything: what is counted is what the nodes wait for).
+//! Existing grants survive, tokens keep increasing, and the cluster recovers within seconds on the paused clock.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -19,16 +18,16 @@ use tokio::time::{Instant, sleep, timeout};
 
 const HELD: LockName = LockName::literal("held");
 const FREE: LockName = LockName::literal("free");
-/// Until something is granted again.
-const SOON: Duration = Duration::from_secs(3);
+/// Maximum time from the outage to the next grant.
+const MAX_RECOVERY_TIME: Duration = Duration::from_secs(3);
 
-/// A process that is no node, and goes on when all nodes end.
+/// A client outside the cluster, which survives when all nodes are killed.
 fn outside(machines: &Machines, name: &str) -> Client {
     let peers = machines.machines.iter().map(|machine| machine.peer.clone()).collect();
     Client::new(Remote::start(machines.net.link(name), peers))
 }
 
-async fn end_and_start(machines: &mut Machines, power: bool, order: &[usize]) {
+async fn restart_all(machines: &mut Machines, power: bool, order: &[usize]) {
     for number in 0..machines.machines.len() {
         machines.kill(number, power).await;
     }
@@ -60,19 +59,19 @@ async fn all_killed(count: usize, seed: u64) {
         let mut order: Vec<usize> = (0..count).collect();
         order.rotate_left(chance.random_range(0..count));
         let began = Instant::now();
-        end_and_start(&mut machines, chance.random(), &order).await;
+        restart_all(&mut machines, chance.random(), &order).await;
 
-        // Somebody else is granted something: soon, and with a greater token.
+        // Another client soon gets a lock, with a greater token.
         let lease = take(&other, &FREE).await;
         let took = began.elapsed();
         println!("{what}: served again after {took:?}");
-        assert!(took < SOON, "{what}: served again after {took:?}");
+        assert!(took < MAX_RECOVERY_TIME, "{what}: served again after {took:?}");
         assert!(lease.token() > last && given.insert(lease.token()), "{what}");
         last = lease.token();
         lease.release().await.unwrap();
 
-        // What was granted before is its holder's as long as that one trusts it, and its seat is its own.
-        assert!(held.is_safe(Instant::now()), "{what}: it was renewed in time");
+        // The earlier lease and the group membership have survived.
+        assert!(held.is_safe(Instant::now()), "{what}: the lease was not renewed in time");
         let refused = other.acquire(&HELD, Terms::at_once()).await;
         assert!(matches!(refused, Err(CoordError::NotGranted { .. })), "{what}: {refused:?}");
         let status = other.inspect(&HELD).await.unwrap();
@@ -81,7 +80,7 @@ async fn all_killed(count: usize, seed: u64) {
         assert_eq!(view.members.len(), 1, "{what}");
         assert!((0..64).all(|shard| view.span_of(shard).is_some_and(|span| span.owner == member.session())));
 
-        // It is given on once, to a greater token.
+        // After the release, the next holder gets a greater token.
         held.release().await.unwrap();
         let next = take(&other, &HELD).await;
         assert!(next.token() > last && given.insert(next.token()), "{what}");
@@ -91,29 +90,29 @@ async fn all_killed(count: usize, seed: u64) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_is_alone_goes_on_where_it_was() {
+async fn single_node_recovers_after_kill() {
     for seed in 0..4 {
         all_killed(1, seed).await;
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn three_that_end_at_once_go_on_where_they_were() {
+async fn three_nodes_recover_after_all_are_killed() {
     for seed in 0..4 {
         all_killed(3, seed).await;
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn five_that_end_at_once_go_on_where_they_were() {
+async fn five_nodes_recover_after_all_are_killed() {
     for seed in 0..2 {
         all_killed(5, seed).await;
     }
 }
 
-/// A process that was alone with a file of tokens becomes the only node of a cluster.
+/// Migrates a standalone process with a token file to a single-node cluster.
 #[tokio::test(start_paused = true)]
-async fn tokens_go_on_growing_when_one_that_was_alone_becomes_a_cluster_of_one() {
+async fn tokens_increase_across_solo_to_single_node_migration() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("tokens");
     let mut last = Token::ZERO;
@@ -121,7 +120,7 @@ async fn tokens_go_on_growing_when_one_that_was_alone_becomes_a_cluster_of_one()
         let alone = timeout(LIMIT, async {
             loop {
                 match Solo::open(&file).await {
-                    // It is given back by the tasks of the one before.
+                    // The previous instance's tasks still hold the file lock.
                     Err(CounterError::InUse { .. }) => tokio::task::yield_now().await,
                     opened => return opened.unwrap(),
                 }
@@ -164,7 +163,7 @@ async fn tokens_go_on_growing_when_one_that_was_alone_becomes_a_cluster_of_one()
         machines.kill(0, round % 2 == 0).await;
         sleep(Duration::from_millis(1)).await;
         machines.start(0).await;
-        // The file is still there, and is read at every start.
+        // The token file remains and is read at every start.
         machines.node(0).outrank(before);
     }
 }

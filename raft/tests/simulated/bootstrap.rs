@@ -1,4 +1,4 @@
-//! A cluster whose founding is interrupted: by the founder's death, by others that hear nothing or go elsewhere.
+//! Interrupted cluster bootstrap: the initiating node dies, or a peer is unreachable or joins another cluster.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::{sync::Arc, time::Duration};
@@ -43,14 +43,14 @@ async fn operate(node: &Arc<Node>, operation: Operation) -> Operated {
     timeout(LIMIT, node.operate(operation)).await.unwrap().unwrap()
 }
 
-/// Fresh machines, and the peers of the first.
-async fn to_be_founded() -> (Machines, Vec<Peer>) {
+/// Three uninitialized machines, and the peer list for the first.
+async fn uninitialized_machines() -> (Machines, Vec<Peer>) {
     let machines = Machines::fresh(3, Timing::default()).await;
     let peers = machines.machines.iter().skip(1).map(|machine| machine.peer.clone()).collect();
     (machines, peers)
 }
 
-/// Has the first machine begin a cluster until the first of the others belongs to it, while the second hears nothing.
+/// Starts a bootstrap on the first machine. Returns once one peer is claimed and the other is cut off.
 async fn begin(
     machines: &Machines,
     peers: &[Peer],
@@ -58,7 +58,7 @@ async fn begin(
     let address = |at: usize| machines.machines.get(at).map(|machine| machine.peer.address.clone()).unwrap();
     let (node, all) = (machines.node(0).clone(), peers.to_vec());
     let begun = tokio::spawn(async move { node.operate(Operation::Init { peers: all }).await });
-    // Both say who they are; one of them then hears nothing of it.
+    // Both peers have identified themselves by the first claim. Cut off the unclaimed one.
     until("the first claim", || {
         let claimed: Vec<usize> =
             [1, 2].into_iter().filter(|&at| machines.node(at).identity().cluster.is_some()).collect();
@@ -72,8 +72,8 @@ async fn begin(
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_founder_that_dies_before_its_cluster_exists_goes_on_with_it() {
-    let (mut machines, peers) = to_be_founded().await;
+async fn bootstrap_resumes_after_initiator_crash() {
+    let (mut machines, peers) = uninitialized_machines().await;
     machines.net.set_delay(Duration::from_millis(20));
     let begun = begin(&machines, &peers).await;
     let claimed = machines.node(0).identity().cluster;
@@ -91,8 +91,8 @@ async fn a_founder_that_dies_before_its_cluster_exists_goes_on_with_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn who_does_not_answer_while_a_cluster_is_made_is_in_it_when_it_does() {
-    let (machines, peers) = to_be_founded().await;
+async fn bootstrap_retry_includes_previously_unreachable_peer() {
+    let (machines, peers) = uninitialized_machines().await;
     machines.net.set_delay(Duration::from_millis(20));
     let refused = timeout(LIMIT, begin(&machines, &peers).await).await.unwrap().unwrap();
     assert!(matches!(refused, Err(OperateError::Silent { .. })), "{refused:?}");
@@ -103,15 +103,15 @@ async fn who_does_not_answer_while_a_cluster_is_made_is_in_it_when_it_does() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_founder_whose_others_found_another_cluster_sets_free_whom_it_has() {
-    let (mut machines, peers) = to_be_founded().await;
+async fn bootstrap_releases_claims_if_a_peer_joined_another_cluster() {
+    let (mut machines, peers) = uninitialized_machines().await;
     machines.net.set_delay(Duration::from_millis(20));
     let begun = begin(&machines, &peers).await;
     let free = if machines.node(1).identity().cluster.is_none() { 1 } else { 2 };
     machines.kill(0, true).await;
     begun.abort();
     machines.net.heal();
-    // The one that heard nothing is taken elsewhere meanwhile.
+    // Meanwhile the unclaimed peer forms its own cluster.
     operate(machines.node(free), Operation::Init { peers: Vec::new() }).await;
     machines.start(0).await;
     let refused = machines.node(0).operate(Operation::Init { peers: peers.clone() }).await;
@@ -126,7 +126,7 @@ async fn a_founder_whose_others_found_another_cluster_sets_free_whom_it_has() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_goes_on_above_the_tokens_of_a_process_that_was_alone() {
+async fn cluster_tokens_exceed_earlier_solo_tokens() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("tokens");
     assert_eq!(last_token(&file).unwrap(), None);
@@ -137,7 +137,7 @@ async fn a_cluster_goes_on_above_the_tokens_of_a_process_that_was_alone() {
     drop(alone);
     let before = timeout(LIMIT, async {
         loop {
-            // Its file is free once its tasks have ended.
+            // The file lock is released once the coordinator's tasks have ended.
             match last_token(&file) {
                 Err(CounterError::InUse { .. }) => tokio::task::yield_now().await,
                 read => return read.unwrap().unwrap(),
@@ -147,7 +147,7 @@ async fn a_cluster_goes_on_above_the_tokens_of_a_process_that_was_alone() {
     let before = before.await.unwrap();
     assert!(before >= former);
 
-    let (machines, peers) = to_be_founded().await;
+    let (machines, peers) = uninitialized_machines().await;
     machines.node(0).outrank(before);
     operate(machines.node(0), Operation::Init { peers }).await;
     for n in 0..3 {

@@ -1,4 +1,4 @@
-//! The client over a replica that is slow, cut off, or loses its answers.
+//! Client behaviour when the replica is slow, unreachable or loses responses.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::{
@@ -22,20 +22,19 @@ use uuid::Uuid;
 const LOCK: LockName = LockName::literal("lock");
 const GROUP: Group = Group::sharded(GroupName::literal("group"), 8);
 const TTL: Duration = Duration::from_secs(9);
-/// 95 % of the ttl, less a second.
+/// How long a client trusts a lease: 95 % of the TTL, minus one second.
 const TRUST: Duration = Duration::from_millis(7550);
 
-/// What goes wrong on the way.
 #[derive(Debug, Clone, Copy)]
 enum Fault {
     None,
-    /// Decided at once, answered late.
+    /// The command is applied immediately and the response is delayed.
     SlowAnswer(Duration),
-    /// Decided, but the caller is told that nobody knows.
+    /// The command is applied, but the caller gets `CoordError::Unknown`.
     LostAnswer,
-    /// Not decided.
+    /// The command is not applied.
     CutOff,
-    /// Never answered.
+    /// The request hangs.
     Silence,
 }
 
@@ -107,7 +106,7 @@ fn me() -> Member {
 }
 
 #[tokio::test(start_paused = true)]
-async fn trust_counts_from_the_sending_not_from_the_answer() {
+async fn lease_validity_counts_from_request_not_response() {
     let replica = Faulty::new();
     let client = Client::new(replica.clone());
     replica.set(Fault::SlowAnswer(Duration::from_secs(1)));
@@ -119,7 +118,7 @@ async fn trust_counts_from_the_sending_not_from_the_answer() {
     assert_eq!(lease.lost().await, Lost::Lapsed);
     assert!(sent.elapsed() <= TRUST + Duration::from_millis(2));
 
-    // The same for renewals: what was trusted to begin with is over, so only a renewal can make it safe.
+    // The same holds for renewals. The initial validity has run out, so only a renewal can keep the lease safe.
     let other = client.acquire(&LockName::literal("other"), Terms::at_once()).await.unwrap();
     while replica.renewals.load(SeqCst) == 0 {
         sleep(Duration::from_millis(1)).await;
@@ -131,7 +130,7 @@ async fn trust_counts_from_the_sending_not_from_the_answer() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_granted_late_is_renewed_in_time() {
+async fn late_grant_is_renewed_in_time() {
     let replica = Faulty::new();
     let client = Client::new(replica.clone());
     replica.set(Fault::SlowAnswer(Duration::from_secs(6)));
@@ -141,7 +140,7 @@ async fn what_was_granted_late_is_renewed_in_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_short_outage_loses_nothing() {
+async fn lease_survives_short_outage() {
     let replica = Faulty::new();
     let client = Client::new(replica.clone());
     let lease = client.acquire(&LOCK, Terms::at_once()).await.unwrap();
@@ -155,7 +154,7 @@ async fn a_short_outage_loses_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_long_outage_stops_the_holder_within_its_ttl_and_for_good() {
+async fn long_outage_permanently_ends_membership_within_ttl() {
     for fault in [Fault::CutOff, Fault::Silence] {
         let replica = Faulty::new();
         let client = Client::new(replica.clone());
@@ -169,17 +168,17 @@ async fn a_long_outage_stops_the_holder_within_its_ttl_and_for_good() {
 
         replica.set(Fault::None);
         replica.decide(&Command::Renew { sessions: vec![member.session()] });
-        assert!(!member.is_safe(Instant::now()), "a lost seat stays lost");
+        assert!(!member.is_safe(Instant::now()), "a lost membership must stay lost");
         let session = member.session();
         drop(member);
         let mut watch = client.watch(&GROUP);
         timeout(TTL, watch.wait_for(|view| !view.has(session))).await.unwrap().unwrap();
-        assert!(client.join(&GROUP, me()).await.unwrap().is_safe(Instant::now()), "the member joins anew");
+        assert!(client.join(&GROUP, me()).await.unwrap().is_safe(Instant::now()), "the member can rejoin");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_request_ends_even_if_no_answer_comes() {
+async fn unanswered_requests_time_out() {
     let replica = Faulty::new();
     let client = Client::new(replica.clone());
     replica.set(Fault::Silence);
@@ -190,11 +189,11 @@ async fn every_request_ends_even_if_no_answer_comes() {
     assert!(matches!(joined, Err(CoordError::Unknown { .. })), "{joined:?}");
     let read = timeout(limit, client.read(&GROUP)).await.unwrap();
     assert!(matches!(read, Err(CoordError::Unavailable { .. })), "{read:?}");
-    assert!(client.cached(&GROUP).view.members.is_empty(), "a cached read needs nobody");
+    assert!(client.cached(&GROUP).view.members.is_empty(), "a cached read does not contact the cluster");
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_was_decided_behind_the_callers_back_is_undone() {
+async fn join_with_lost_response_is_undone() {
     let replica = Faulty::new();
     let client = Client::new(replica.clone());
     replica.set(Fault::LostAnswer);
@@ -205,7 +204,7 @@ async fn what_was_decided_behind_the_callers_back_is_undone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_session_that_was_never_opened_is_not_closed() {
+async fn unopened_session_is_not_closed() {
     let replica = Faulty::new();
     let client = Client::new(replica.clone());
     replica.set(Fault::CutOff);
@@ -216,11 +215,11 @@ async fn a_session_that_was_never_opened_is_not_closed() {
     assert!(matches!(client.join(&GROUP, me()).await, Err(CoordError::Unknown { .. })));
     let mut watch = client.watch(&GROUP);
     timeout(TTL, watch.wait_for(|view| view.members.is_empty())).await.unwrap().unwrap();
-    assert_eq!(replica.closes.load(SeqCst), 1, "only what may have been opened");
+    assert_eq!(replica.closes.load(SeqCst), 1, "only a possibly opened session is closed");
 }
 
 #[tokio::test(start_paused = true)]
-async fn many_sessions_are_renewed_together() {
+async fn session_renewals_are_batched() {
     let replica = Faulty::new();
     let client = Client::new(replica.clone());
     let mut leases = Vec::new();
@@ -237,7 +236,7 @@ async fn many_sessions_are_renewed_together() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_expired_session_is_noticed_however_it_is_learned() {
+async fn holder_detects_session_expiry() {
     let replica = Faulty::new();
     let client = Client::new(replica.clone());
     let lease = client.acquire(&LOCK, Terms::at_once()).await.unwrap();
@@ -251,7 +250,7 @@ async fn an_expired_session_is_noticed_however_it_is_learned() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_newer_snapshot_moves_watchers_forward_and_an_older_one_does_nothing() {
+async fn only_newer_snapshot_updates_watchers() {
     let replica = Faulty::new();
     let client = Client::new(replica.clone());
     let member = client.join(&GROUP, me()).await.unwrap();

@@ -1,10 +1,10 @@
-//! The number of every shape that the nodes of a cluster write, against `tests/golden/shape_numbers.txt`.
+//! Checks the version of every format that cluster nodes write against `tests/golden/shape_numbers.txt`.
 //!
-//! The encoding is positional, so a change of shape is a change of meaning. A line `frames 1: …`, `entries 2: …` or `states 2: …`
-//! holds a digest of every type in that shape, and `bytes …` one value of each kind as it is written: neither may ever change
-//! under its number, and `ORDAIN_BLESS=1` does not write such a change either. It adds what has a number of its own: raise
-//! `types::SCHEMA`, `command::SCHEMA` or `machine::SCHEMA`, have `Command::schema` or the state's form say what needs it, and go on
-//! reading the number before.
+//! The encoding is positional, so any layout change is incompatible. A line such as `entries 2: …` holds a digest of
+//! all types in that version, and a `bytes …` line holds one encoded value. Neither may change within a version, even
+//! with `ORDAIN_BLESS=1`, which only adds lines. To change a format, raise `types::SCHEMA`, `command::SCHEMA` or
+//! `machine::SCHEMA`, make `Command::schema` or the state report the version it needs, and keep reading the previous
+//! version.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
 #[path = "../../../tests/in_process/wire_shapes/explore.rs"]
@@ -33,7 +33,7 @@ use openraft::{
 use serde::{Serialize, de::DeserializeOwned};
 use uuid::Uuid;
 
-/// Lines by what they are of.
+/// Lines of the golden file, keyed by label.
 type Lines = BTreeMap<String, String>;
 
 fn golden() -> PathBuf {
@@ -48,7 +48,7 @@ fn digest(lines: &BTreeSet<String>) -> u64 {
     })
 }
 
-/// The types of one number.
+/// The types of one format version.
 #[derive(Default)]
 struct Types(BTreeSet<String>);
 
@@ -68,7 +68,7 @@ impl Types {
                 continue;
             };
             let mut what = format!("type of {what} {number} {name}");
-            // Two may have one name.
+            // Two types may share a name.
             while lines.contains_key(&what) {
                 what.push('\'');
             }
@@ -77,11 +77,11 @@ impl Types {
     }
 }
 
-/// All that is written in the newest numbers.
+/// Describes all types of the newest format versions.
 fn types() -> Lines {
     let mut lines = Lines::new();
-    // What an error of the engine's storage holds has no end; that answers come in their order is seen by their bytes
-    // (`formats.rs`).
+    // The Raft engine's storage error type is recursive, so `Response` is left out. `formats.rs` checks its encoded
+    // bytes instead.
     let answers = Types::default()
         .with::<AppendEntriesResponse<NodeId>>()
         .with::<VoteResponse<NodeId>>()
@@ -94,7 +94,7 @@ fn types() -> Lines {
         .with::<News>()
         .with::<LockStatus>();
     answers.add_to(&mut lines, "answers", FRAMES);
-    // Entries have a number of their own.
+    // Entries are versioned separately.
     type NoEntries = (Vote, Option<LogId>, Option<LogId>, Membership<NodeId, Peer>);
     let requests = Types::default().with::<NoEntries>().with::<SnapshotMeta<NodeId, Peer>>();
     requests.add_to(&mut lines, "engine", FRAMES);
@@ -115,7 +115,7 @@ fn session(n: u128) -> SessionId {
     SessionId(Uuid::from_u128(n))
 }
 
-/// One of each.
+/// One command of each variant.
 fn commands() -> Vec<Command> {
     let opening = Opening { session: session(1), ttl: Duration::from_millis(9_001) };
     let group = Group::sharded(GroupName::literal("group"), 8);
@@ -146,7 +146,7 @@ fn snapshots() -> [Snapshot; 2] {
     [first, Snapshot::from(state)]
 }
 
-/// The engine's part of a frame.
+/// Sample requests, mostly those of the Raft engine.
 fn frames() -> Vec<(&'static str, Request)> {
     let id = LogId::new(openraft::CommittedLeaderId::new(5, 77), 1234);
     let peer = Peer { name: "name".to_owned(), address: "host:1".to_owned() };
@@ -171,7 +171,7 @@ fn frames() -> Vec<(&'static str, Request)> {
     ]
 }
 
-/// One value of each kind, as it is written.
+/// One encoded value of each kind.
 fn values() -> Lines {
     let mut lines = Lines::new();
     for command in commands() {
@@ -195,7 +195,7 @@ fn read() -> Lines {
         .collect()
 }
 
-/// What has changed under its number, and what is not there yet.
+/// Returns the lines that changed within a version, and the labels missing from the golden file.
 fn compare(known: &Lines, now: &Lines) -> (Vec<String>, Vec<String>) {
     let changed = now.iter().filter(|(what, is)| known.get(*what).is_some_and(|was| was != *is));
     let new = now.keys().filter(|what| !known.contains_key(*what));
@@ -203,23 +203,23 @@ fn compare(known: &Lines, now: &Lines) -> (Vec<String>, Vec<String>) {
 }
 
 #[test]
-fn no_shape_changed_without_its_number() {
+fn format_change_requires_version_bump() {
     let (mut known, mut now) = (read(), types());
     now.extend(values());
     let (changed, new) = compare(&known, &now);
-    assert!(changed.is_empty(), "changed without another number:\n{}", changed.join("\n"));
-    // A type that is gone from a number, or new in it, shows in the digest of the number.
+    assert!(changed.is_empty(), "changed without a version bump:\n{}", changed.join("\n"));
+    // An added or removed type changes the version's digest.
     if std::env::var_os("ORDAIN_BLESS").is_some() {
         known.extend(now);
         let text = known.iter().fold(String::new(), |text, (what, is)| text + what + ": " + is + "\n");
         std::fs::write(golden(), text).unwrap();
         return;
     }
-    assert!(new.is_empty(), "to be added by ORDAIN_BLESS=1:\n{}", new.join("\n"));
+    assert!(new.is_empty(), "run with ORDAIN_BLESS=1 to add:\n{}", new.join("\n"));
 }
 
 #[test]
-fn what_was_written_in_either_number_is_read() {
+fn current_and_previous_versions_round_trip() {
     let [first, second] = snapshots();
     assert_eq!((first.schema, second.schema), (1, 2));
     for (what, is) in read().iter().filter(|(what, _)| what.starts_with("bytes ")) {
@@ -247,15 +247,15 @@ fn through<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> String {
     hex(&value)
 }
 
-/// Each number that a build says it reads is one that there are bytes of.
+/// Every version that this build claims to read has sample bytes in the golden file.
 #[test]
-fn every_number_that_is_said_to_be_read_is_known_here() {
+fn every_readable_version_has_golden_bytes() {
     let known = read();
     let all = [("frame", Shapes::OWN.frames), ("entry", Shapes::OWN.entries), ("state", Shapes::OWN.states)];
     for (what, readable) in all {
         assert!(
             readable.newest - readable.oldest <= 1,
-            "{what}: the number before is read, and none before that"
+            "{what}: at most one previous version may be readable"
         );
         for number in readable.oldest..=readable.newest {
             let prefix = format!("bytes {what} {number}");
@@ -264,9 +264,9 @@ fn every_number_that_is_said_to_be_read_is_known_here() {
     }
 }
 
-/// The net itself: a field more is seen under an unchanged number.
+/// Tests the check itself: it must detect a field added without a version bump.
 #[test]
-fn a_changed_shape_is_seen() {
+fn added_field_is_detected() {
     mod first {
         #[derive(serde::Deserialize)]
         #[expect(dead_code, reason = "only its shape matters")]

@@ -1,8 +1,8 @@
-//! What other builds have written, on disk and on the wire, is read by this one, and written in the same shape.
+//! Disk and wire compatibility with other builds.
 //!
-//! `tests/golden/wire.txt` holds one line for every kind of request, answer and command; `tests/golden/disk` is the folder of a node.
-//! A shape that changes fails here: give it a new schema number and go on reading the old one, so that the processes of a cluster
-//! can be replaced one by one. `ORDAIN_BLESS=1` adds what is new.
+//! `tests/golden/wire.txt` has one line per kind of request, response and command; `tests/golden/disk` is a node's data
+//! directory. To change a format, give it a new schema version and keep reading the old one, so that rolling upgrades
+//! work. `ORDAIN_BLESS=1` regenerates the files.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::{
@@ -188,7 +188,7 @@ fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     bincode::serde::encode_to_vec(value, bincode::config::standard()).unwrap()
 }
 
-/// Reads it and writes it again.
+/// Decodes and re-encodes a value.
 fn through<T: Serialize + DeserializeOwned>(written: &[u8]) -> Vec<u8> {
     let (value, read): (T, usize) =
         bincode::serde::decode_from_slice(written, bincode::config::standard()).unwrap();
@@ -197,7 +197,7 @@ fn through<T: Serialize + DeserializeOwned>(written: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn what_is_said_has_the_shape_it_had() {
+fn wire_encoding_matches_golden_file() {
     let mut written = BTreeMap::new();
     for request in requests() {
         let name = format!("request {}", request.name());
@@ -227,7 +227,7 @@ fn what_is_said_has_the_shape_it_had() {
     }
 }
 
-/// Nobody else is there.
+/// A link on which every peer is unreachable.
 #[derive(Debug)]
 struct Nobody;
 
@@ -243,7 +243,7 @@ async fn open(folder: &Path) -> Arc<Node> {
     Node::open(disk, peer(), Arc::new(Nobody), Timing::default()).await.unwrap()
 }
 
-/// A node with a snapshot, and a log behind it, that holds a lock and a seat.
+/// Writes a data directory with a snapshot, later log entries, held locks and a group member.
 async fn make(folder: &Path) {
     let timing = Timing { snapshot_after: 4, keep: 0, ..Timing::default() };
     let disk = Arc::new(Folder::open(folder).unwrap());
@@ -268,7 +268,7 @@ async fn make(folder: &Path) {
 }
 
 #[tokio::test]
-async fn a_folder_that_another_build_has_written_is_gone_on_with() {
+async fn node_resumes_from_golden_data_directory() {
     let (kept, copy) = (golden().join("disk"), tempfile::tempdir().unwrap());
     if is_blessed() {
         let made = tempfile::tempdir().unwrap();

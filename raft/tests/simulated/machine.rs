@@ -1,4 +1,4 @@
-//! Properties of the state machine under arbitrary commands, judged after each by a model that is too simple to be wrong.
+//! Property tests of the state machine: arbitrary commands, checked after each step against a simple reference model.
 #![expect(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing, reason = "a test fails by panicking")]
 
 use std::{
@@ -29,7 +29,7 @@ fn opening(n: u8, ttl: u64) -> Opening {
     Opening { session: session(n), ttl: Duration::from_millis(ttl) }
 }
 
-/// A command, with epochs and renewals given as how far they lie back.
+/// A command, and how many log entries back its epoch or renewal index lies.
 fn command() -> impl Strategy<Value = (Command, u64)> {
     let who = 0..12_u8;
     let ttl = prop_oneof![9 => Just(9000_u64), 1 => Just(5)];
@@ -61,7 +61,7 @@ fn command() -> impl Strategy<Value = (Command, u64)> {
     (command, 0..12_u64)
 }
 
-/// Fills in what depends on where the log stands.
+/// Fills in the fields that depend on the current log index.
 fn dated(command: Command, state: &State, back: u64) -> Command {
     let index = Index(state.applied().0.saturating_sub(back));
     match command {
@@ -73,11 +73,11 @@ fn dated(command: Command, state: &State, back: u64) -> Command {
     }
 }
 
-/// Sessions and queues as a child would write them down.
+/// Reference model of sessions, lock queues and group members.
 #[derive(Debug, Default)]
 struct Model {
     incarnation: u16,
-    /// When the last incarnation began: what was renewed before cannot be any more.
+    /// Start of the latest incarnation. Sessions last renewed before it cannot be renewed again.
     fenced: Index,
     renewed: BTreeMap<SessionId, Index>,
     queues: BTreeMap<LockName, Vec<SessionId>>,
@@ -135,7 +135,7 @@ impl Model {
             let view = state.view(group.name());
             let members: Vec<_> = view.members.iter().map(|seat| seat.session).collect();
             assert_eq!(members, self.seats.get(group.name()).cloned().unwrap_or_default());
-            judge_shards(&view, SHARDS);
+            check_shards(&view, SHARDS);
         }
     }
 }
@@ -152,8 +152,8 @@ fn push_new(ids: &mut Vec<SessionId>, id: SessionId) {
     }
 }
 
-/// Every shard has one owner, promises are made to members, and the promised shares are fair (S4).
-fn judge_shards(view: &View, shards: u16) {
+/// Checks that every shard has one owner, hand-overs go to members, and the resulting shares are balanced (S4).
+fn check_shards(view: &View, shards: u16) {
     let mut heirs: BTreeMap<SessionId, usize> = view.members.iter().map(|seat| (seat.session, 0)).collect();
     let mut next = 0;
     for span in &view.spans {
@@ -170,8 +170,9 @@ fn judge_shards(view: &View, shards: u16) {
     }
 }
 
-/// What one command may change: tokens grow with the holder and only then (S2); a live owner gives shards away only itself.
-fn judge_step(before: &State, command: &Command, after: &State, given: &mut BTreeMap<(usize, u16), Token>) {
+/// Checks one transition: a token increases exactly when the holder changes (S2), and a live owner loses shards only
+/// through its own hand-over.
+fn check_step(before: &State, command: &Command, after: &State, given: &mut BTreeMap<(usize, u16), Token>) {
     for (n, lock) in LOCKS.iter().enumerate() {
         let (old, new) = (before.lock(lock).holder, after.lock(lock).holder);
         if let Some((_, token)) = new.filter(|_| old != new) {
@@ -207,7 +208,7 @@ fn stored_and_loaded(state: &State) -> State {
     serde_json::from_slice::<Snapshot>(&stored).unwrap().state
 }
 
-/// What is known of locks and groups, without when.
+/// The state of locks and groups, without the applied index.
 fn decided(state: &State) -> impl PartialEq + std::fmt::Debug {
     let holders: Vec<_> =
         LOCKS.iter().map(|lock| (state.lock(lock).holder, state.lock(lock).waiting)).collect();
@@ -218,21 +219,21 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 300, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn whatever_is_commanded_the_promises_hold(commands in vec(command(), 1..120)) {
+    fn invariants_hold_for_arbitrary_commands(commands in vec(command(), 1..120)) {
         let (mut state, mut model) = (State::default(), Model::default());
         let (mut copy, mut given) = (State::default(), BTreeMap::new());
         for (at, (command, back)) in commands.into_iter().enumerate() {
             let command = dated(command, &state, back);
             let (before, index) = (state.clone(), Index(at as u64 + 1));
             let outcome = apply(&mut state, index, &command);
-            // A copy that goes through a snapshot before every command decides the same.
+            // A copy restored from a snapshot before every command gives the same result.
             copy = stored_and_loaded(&copy);
             prop_assert_eq!(&apply(&mut copy, index, &command), &outcome);
             prop_assert_eq!(&copy, &state);
 
             model.apply(index, &command, &outcome.reply);
             model.judge(&state);
-            judge_step(&before, &command, &state, &mut given);
+            check_step(&before, &command, &state, &mut given);
             if matches!(outcome.reply, Reply::Refused(_) | Reply::Busy) {
                 prop_assert_eq!(decided(&before), decided(&state));
                 prop_assert!(outcome.events.is_empty());
@@ -241,7 +242,7 @@ proptest! {
     }
 
     #[test]
-    fn a_command_that_arrives_twice_is_done_once(commands in vec(command(), 1..80)) {
+    fn commands_are_idempotent(commands in vec(command(), 1..80)) {
         let mut state = State::default();
         for (command, back) in commands {
             let command = dated(command, &state, back);
@@ -254,7 +255,7 @@ proptest! {
 }
 
 #[test]
-fn a_newer_incarnation_outranks_every_token() {
+fn newer_incarnation_outranks_all_older_tokens() {
     let mut state = State::after(Token::new(0, Index(70)));
     let acquire = |n| Command::Acquire { opening: opening(n, 9000), lock: LOCKS[0].clone(), queue: true };
     let Reply::Granted(old) = apply(&mut state, Index(71), &acquire(1)).reply else { panic!("not granted") };
@@ -270,7 +271,7 @@ fn a_newer_incarnation_outranks_every_token() {
 }
 
 #[test]
-fn a_session_of_an_older_incarnation_lives_until_it_expires_but_no_longer() {
+fn session_of_older_incarnation_expires_without_renewal() {
     let mut state = State::default();
     let acquire = |n| Command::Acquire { opening: opening(n, 9000), lock: LOCKS[0].clone(), queue: true };
     let renew = |n| Command::Renew { sessions: vec![session(n)] };
@@ -284,7 +285,7 @@ fn a_session_of_an_older_incarnation_lives_until_it_expires_but_no_longer() {
 }
 
 #[test]
-fn a_log_entry_is_never_applied_twice() {
+fn log_entry_is_never_applied_twice() {
     let mut state = State::default();
     let close = Command::Close { session: session(1) };
     assert_eq!(apply(&mut state, Index(3), &close).reply, Reply::Done);
@@ -293,7 +294,7 @@ fn a_log_entry_is_never_applied_twice() {
     assert_eq!(state, before);
 }
 
-/// Everybody hands over what was asked of them. How many shards changed hands.
+/// Completes all pending hand-overs and returns the number of shards moved.
 fn hand_over_all(state: &mut State, group: &Group) -> usize {
     let view = state.view(group.name());
     let owed: BTreeSet<SessionId> =
@@ -309,7 +310,7 @@ fn hand_over_all(state: &mut State, group: &Group) -> usize {
 }
 
 #[test]
-fn a_join_or_a_leave_moves_one_share_however_many_there_are() {
+fn join_or_leave_moves_at_most_one_share() {
     const ALL: u16 = 4096;
     let group = Group::sharded(GroupName::literal("many"), ALL);
     let id = |n: u64| SessionId(Uuid::from_u128(u128::from(n + 1) * 0x9e37_79b9_7f4a_7c15_f39c));
@@ -319,7 +320,7 @@ fn a_join_or_a_leave_moves_one_share_however_many_there_are() {
         member: Box::new(Member::new(MemberId::literal("me"), "here")),
     };
     let share = |members: u64| usize::from(ALL).div_ceil(usize::try_from(members).unwrap());
-    // Five thousand are dealt with beside the code, where they need not join one by one.
+    // The unit tests cover 5000 members, since they need not join one by one there.
     let checked = [1, 2, 3, 64, 65, 100];
     let (mut state, mut members) = (State::default(), 0);
     for count in checked {
@@ -328,23 +329,23 @@ fn a_join_or_a_leave_moves_one_share_however_many_there_are() {
             members += 1;
         }
         hand_over_all(&mut state, &group);
-        // One more.
+        // A join moves at most one share.
         step(&mut state, &join(members));
         members += 1;
         let view = state.view(group.name());
         assert_eq!(view.members.len() as u64, count);
-        judge_shards(&view, ALL);
+        check_shards(&view, ALL);
         let moved = hand_over_all(&mut state, &group);
         assert!(moved <= share(count) || count == 1, "{count} members: a join moved {moved}");
         let settled = state.view(group.name());
-        judge_shards(&settled, ALL);
+        check_shards(&settled, ALL);
         assert!(settled.spans.iter().all(|span| span.releasing.is_none()));
 
-        // One dies and comes back as another: what it had moves, and as much again.
+        // A leave moves only the departing member's shards.
         let mut without = state.clone();
         step(&mut without, &Command::Close { session: id(count / 2) });
         let view = without.view(group.name());
-        judge_shards(&view, ALL);
+        check_shards(&view, ALL);
         let moved = (0..ALL)
             .filter(|&shard| settled.span_of(shard).map(|s| s.owner) != view.span_of(shard).map(|s| s.owner))
             .count();

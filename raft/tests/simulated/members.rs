@@ -1,4 +1,4 @@
-//! Members that move, and changes of voters that are cut short or would go too far.
+//! Member address changes, and voter changes that are interrupted or would lose quorum.
 
 use crate::support::{operate, others, token, until, voters};
 use coordinator::{
@@ -7,7 +7,7 @@ use coordinator::{
 };
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_has_moved_is_found_again() {
+async fn follower_address_can_be_updated() {
     let mut machines = Machines::cluster(3).await;
     let leader = machines.led().await;
     let moved = others(&machines, leader)[0];
@@ -18,13 +18,13 @@ async fn a_member_that_has_moved_is_found_again() {
     assert_eq!(operate(machines.node(leader), Operation::Add { peer }).await, Operated::Added(id));
     let status = machines.node(leader).status();
     assert_eq!((voters(&status), status.members.len()), (3, 3), "{status:?}");
-    // One of three is away: what is decided needs the one that moved.
+    // With one of three nodes down, the quorum needs the moved node.
     machines.kill(others(&machines, leader).into_iter().find(|other| *other != moved).unwrap(), true).await;
     token(machines.node(moved)).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_has_moved_says_so_itself() {
+async fn leader_updates_its_own_address() {
     let mut machines = Machines::cluster(1).await;
     machines.led().await;
     machines.kill(0, false).await;
@@ -36,9 +36,9 @@ async fn a_leader_that_has_moved_says_so_itself() {
     assert_eq!(node.status().members[0].peer, peer);
 }
 
-/// A voter whose disk is full says that it is there, and decides nothing.
+/// A voter with a full disk is reachable but cannot persist entries.
 #[tokio::test(start_paused = true)]
-async fn a_change_of_voters_that_took_too_long_is_completed() {
+async fn timed_out_voter_change_completes_later() {
     let machines = Machines::cluster(3).await;
     let leader = machines.led().await;
     let [gone, slow] = others(&machines, leader)[..] else { panic!("three nodes") };
@@ -56,7 +56,7 @@ async fn a_change_of_voters_that_took_too_long_is_completed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_next_leader_completes_a_change_of_voters() {
+async fn next_leader_completes_voter_change() {
     let mut machines = Machines::cluster(3).await;
     let leader = machines.led().await;
     let [gone, slow] = others(&machines, leader)[..] else { panic!("three nodes") };
@@ -76,7 +76,7 @@ async fn the_next_leader_completes_a_change_of_voters() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_voter_is_removed_that_the_rest_cannot_do_without() {
+async fn removal_that_would_lose_quorum_is_refused() {
     let mut machines = Machines::cluster(3).await;
     let leader = machines.led().await;
     let [dead, other] = others(&machines, leader)[..] else { panic!("three nodes") };

@@ -1,4 +1,4 @@
-//! What becomes of a cluster when nodes come, go, fail and return.
+//! Cluster behaviour when nodes join, leave, fail and recover.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use coordinator::{
 use tokio::time::{Instant, sleep, timeout};
 
 #[tokio::test(start_paused = true)]
-async fn tokens_grow_when_all_lose_power_at_once() {
+async fn tokens_increase_across_full_power_loss() {
     let mut machines = Machines::cluster_with(3, eager()).await;
     let mut last = Token::ZERO;
     for round in 0..5 {
@@ -32,7 +32,7 @@ async fn tokens_grow_when_all_lose_power_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_killed_leader_is_replaced_and_its_grants_hold() {
+async fn grants_survive_leader_failover() {
     let mut machines = Machines::cluster(3).await;
     let leader = machines.led().await;
     let [one, other] = others(&machines, leader)[..] else { panic!("three nodes") };
@@ -41,7 +41,7 @@ async fn a_killed_leader_is_replaced_and_its_grants_hold() {
     machines.kill(leader, true).await;
     let next = machines.led().await;
     assert_ne!(next, leader);
-    // A closed connection is news: nobody waits for a time-out.
+    // The closed connection triggers the election before any timeout.
     assert!(since.elapsed() < Duration::from_millis(400), "{:?}", since.elapsed());
     let status = machines.node(other).coordinator().inspect(&LOCK).await.unwrap();
     assert_eq!(status.holder, Some((held.session(), held.token())));
@@ -51,9 +51,9 @@ async fn a_killed_leader_is_replaced_and_its_grants_hold() {
     token(machines.node(leader)).await;
 }
 
-/// A leader that starts again leads on without an election, before it knows how much of its log was decided.
+/// A restarted leader does not yet know how much of its log is committed.
 #[tokio::test(start_paused = true)]
-async fn a_read_after_a_restart_of_all_sees_the_last_grant() {
+async fn read_after_full_restart_sees_last_grant() {
     let mut machines = Machines::cluster(3).await;
     let leader = machines.led().await;
     for _ in 0..5 {
@@ -62,7 +62,7 @@ async fn a_read_after_a_restart_of_all_sees_the_last_grant() {
             machines.kill(number, true).await;
         }
         machines.start(leader).await;
-        // So long in vain that it pauses, while a read asks the others at once.
+        // Long enough for replication to back off, whereas a read contacts the peers immediately.
         sleep(Duration::from_millis(400)).await;
         for number in (0..3).filter(|number| *number != leader) {
             machines.start(number).await;
@@ -81,9 +81,9 @@ async fn a_read_after_a_restart_of_all_sees_the_last_grant() {
     }
 }
 
-/// A request to lead may come late or twice.
+/// A campaign request may be delayed or duplicated.
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_is_asked_to_lead_goes_on() {
+async fn leader_ignores_campaign_request() {
     let machines = Machines::cluster(3).await;
     let leader = machines.led().await;
     let node = machines.node(leader);
@@ -102,7 +102,7 @@ async fn a_leader_that_is_asked_to_lead_goes_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_is_cut_off_grants_nothing_and_the_others_go_on() {
+async fn isolated_leader_grants_nothing_while_majority_continues() {
     let machines = Machines::cluster(3).await;
     let leader = machines.led().await;
     let rest = others(&machines, leader);
@@ -123,7 +123,7 @@ async fn a_leader_that_is_cut_off_grants_nothing_and_the_others_go_on() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_follower_far_behind_gets_a_snapshot() {
+async fn lagging_follower_receives_snapshot() {
     let mut machines = Machines::cluster_with(3, eager()).await;
     let leader = machines.led().await;
     let behind = others(&machines, leader)[0];
@@ -147,7 +147,7 @@ async fn a_follower_far_behind_gets_a_snapshot() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn leadership_is_handed_over_without_a_gap() {
+async fn leadership_transfer_is_fast_and_keeps_leases() {
     for count in [3, 5] {
         let machines = Machines::cluster(count).await;
         let held = acquire(machines.node(0)).await;
@@ -167,7 +167,7 @@ async fn leadership_is_handed_over_without_a_gap() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_grows_from_one_and_replaces_the_dead() {
+async fn cluster_grows_from_one_node_and_replaces_dead_node() {
     let mut machines = Machines::cluster(1).await;
     let mut last = token(machines.node(0)).await;
     for _ in 0..2 {
@@ -185,7 +185,7 @@ async fn a_cluster_grows_from_one_and_replaces_the_dead() {
     let (dead_id, dead_peer) = (machines.node(dead).id(), machines.machines[dead].peer.clone());
     machines.kill(dead, true).await;
     last = last.max(token(machines.node(leader)).await);
-    // The same place with an empty disk is another node, which has never voted.
+    // With an empty disk, the same address is a new node that has never voted.
     machines.machines[dead].disk = coordinator::testing::MemoryDisk::default();
     machines.start(dead).await;
     let fresh = machines.node(dead).id();
@@ -197,7 +197,7 @@ async fn a_cluster_grows_from_one_and_replaces_the_dead() {
     assert_eq!((voters(&status), status.members.len()), (3, 3), "{status:?}");
     assert!(token(machines.node(dead)).await > last);
 
-    // The leader itself goes.
+    // Remove the leader itself.
     let leader = machines.led().await;
     let id = machines.node(leader).id();
     operate(machines.node(leader), Operation::Remove { node: id }).await;
@@ -208,7 +208,7 @@ async fn a_cluster_grows_from_one_and_replaces_the_dead() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn learners_follow_and_may_ask_like_anybody() {
+async fn learner_serves_requests_until_removed() {
     let machines = Machines::cluster(4).await;
     let status = machines.node(0).status();
     assert_eq!((voters(&status), status.members.len()), (3, 4));
@@ -218,14 +218,14 @@ async fn learners_follow_and_may_ask_like_anybody() {
     assert!(token(machines.node(0)).await > first);
     let gone = operate(machines.node(0), Operation::Remove { node: learner.id() }).await;
     assert_eq!(gone, Operated::Done);
-    // It would not see what it were given.
+    // A removed node would never see its grant, so it refuses the request.
     let refused = learner.coordinator().acquire(&LOCK, Terms::at_once()).await;
     let Err(CoordError::Unavailable { reason }) = refused else { panic!("{refused:?}") };
     assert!(reason.contains("removed"), "{reason}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_cluster_is_made_of_what_is_not_there_or_belongs_to_another() {
+async fn init_refuses_unreachable_or_claimed_peers() {
     let mut machines = Machines::cluster(1).await;
     let taken = machines.machines[0].peer.clone();
     let fresh = machines.add().await;
@@ -239,13 +239,13 @@ async fn no_cluster_is_made_of_what_is_not_there_or_belongs_to_another() {
     machines.kill(absent, true).await;
     let refused = machines.node(fresh).operate(Operation::Init { peers }).await;
     assert!(matches!(refused, Err(OperateError::Silent { .. })), "{refused:?}");
-    assert_eq!(machines.node(fresh).identity().cluster, None, "nothing was begun");
+    assert_eq!(machines.node(fresh).identity().cluster, None, "bootstrap must not have started");
     let status = machines.node(fresh).operate(Operation::Backup).await;
     assert_eq!(status, Err(OperateError::NoCluster));
 }
 
 #[tokio::test(start_paused = true)]
-async fn two_who_make_a_cluster_of_the_same_nodes_make_one_at_most() {
+async fn concurrent_inits_create_at_most_one_cluster() {
     for _ in 0..10 {
         let machines = Machines::fresh(3, Timing::default()).await;
         let peers = |without: usize| {
@@ -266,7 +266,7 @@ async fn two_who_make_a_cluster_of_the_same_nodes_make_one_at_most() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_restored_cluster_outranks_all_that_was() {
+async fn restored_cluster_outranks_all_earlier_tokens() {
     let old = Machines::cluster(3).await;
     let held = acquire(old.node(0)).await;
     let Operated::Backup(backup) = operate(old.node(1), Operation::Backup).await else { panic!("a backup") };
@@ -281,7 +281,7 @@ async fn a_restored_cluster_outranks_all_that_was() {
     let alive = acquire(new.node(0)).await;
     let restored = operate(new.node(2), Operation::Restore { backup: backup.clone(), floor: None }).await;
     assert_eq!(restored, Operated::Restored(1));
-    // Who holds something from before cannot renew it, and so stops before anybody else gets it.
+    // A lease from before the restore cannot be renewed, so its holder stops before the next grant.
     assert!(matches!(timeout(LIMIT, alive.lost()).await.unwrap(), Lost::Expired | Lost::Lapsed));
     let after = token(new.node(1)).await;
     assert!(after > late && after > before && after > alive.token());
@@ -292,7 +292,7 @@ async fn a_restored_cluster_outranks_all_that_was() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_disk_is_full_is_replaced_and_comes_back() {
+async fn leader_with_full_disk_is_replaced_and_recovers() {
     let machines = Machines::cluster(3).await;
     let leader = machines.led().await;
     let rest = others(&machines, leader);
@@ -309,7 +309,7 @@ async fn a_leader_whose_disk_is_full_is_replaced_and_comes_back() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_whose_disk_fails_is_replaced_and_may_return() {
+async fn leader_with_failed_disk_is_replaced_and_can_rejoin() {
     let mut machines = Machines::cluster(3).await;
     let leader = machines.led().await;
     let rest = others(&machines, leader);
@@ -325,18 +325,18 @@ async fn a_leader_whose_disk_fails_is_replaced_and_may_return() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_stops_though_its_disk_is_full() {
+async fn node_stops_despite_full_disk() {
     let machines = Machines::cluster(3).await;
     let follower = others(&machines, machines.led().await)[0];
     machines.machines[follower].disk.set_full(true);
-    // It wants to stand for election, and cannot write its vote.
+    // The isolated follower starts an election but cannot persist its vote.
     machines.net.isolate(&machines.machines[follower].peer.address);
     sleep(LIMIT / 4).await;
     timeout(LIMIT, machines.node(follower).stop()).await.unwrap();
 }
 
 #[tokio::test(start_paused = true)]
-async fn with_no_room_anywhere_nothing_is_granted_until_there_is() {
+async fn no_grants_while_all_disks_are_full() {
     let machines = Machines::cluster(3).await;
     let before = token(machines.node(0)).await;
     for machine in &machines.machines {
@@ -355,8 +355,8 @@ async fn with_no_room_anywhere_nothing_is_granted_until_there_is() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn clocks_that_differ_by_the_promised_rate_do_not_let_two_believe_in_one_lock() {
-    // The holder's clock is slow and the leader's fast: together five percent, which is what holders allow for.
+async fn mutual_exclusion_holds_at_maximum_clock_drift() {
+    // The holder's clock is slow and the leader's fast. They differ by 5 %, the drift that holders allow for.
     for (holder, leader) in [(1000, 1050), (952, 1000), (976, 1024)] {
         let pace =
             |millis| Timing { pace: coordinator::Pace::millis_in_a_second(millis), ..Timing::default() };
@@ -372,13 +372,13 @@ async fn clocks_that_differ_by_the_promised_rate_do_not_let_two_believe_in_one_l
             async move { acquire(&node).await }
         });
         timeout(LIMIT, held.lost()).await.unwrap();
-        assert!(!next.is_finished(), "both hold it");
+        assert!(!next.is_finished(), "two sessions hold the lock");
         assert!(next.await.unwrap().token() > held.token());
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_goes_is_followed_by_one_that_lives() {
+async fn leadership_transfer_picks_live_voter() {
     for dead in 0..2 {
         let mut machines = Machines::cluster(3).await;
         let leader = machines.led().await;

@@ -1,4 +1,4 @@
-//! What one process keeps over restarts, and what it does when it cannot keep it.
+//! The standalone coordinator's token file: persistence across restarts, and I/O failures.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::{path::Path, time::Duration};
@@ -18,7 +18,7 @@ async fn acquire(solo: &Solo) -> Lease {
     solo.acquire(&LOCK, Terms::at_once()).await.unwrap()
 }
 
-/// Waits until nothing of a coordinator runs any more.
+/// Waits until all coordinator tasks have ended.
 async fn stopped() {
     let gone = async {
         while Handle::current().metrics().num_alive_tasks() > 0 {
@@ -28,7 +28,7 @@ async fn stopped() {
     timeout(Duration::from_secs(5), gone).await.unwrap();
 }
 
-/// What storage does with the tokens of guarded writes.
+/// Models the fencing check that storage applies to guarded writes.
 #[derive(Default)]
 struct Fence(i64);
 
@@ -43,7 +43,7 @@ impl Fence {
 }
 
 #[tokio::test(start_paused = true)]
-async fn tokens_grow_over_restarts_and_stale_ones_are_fenced() {
+async fn tokens_increase_across_restarts_and_stale_ones_are_fenced() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("counter");
     let mut fence = Fence::default();
@@ -54,7 +54,7 @@ async fn tokens_grow_over_restarts_and_stale_ones_are_fenced() {
         assert!(fence.claim(lease.token()) && !fence.claim(stale) && fence.claim(lease.token()));
         stale = lease.token();
 
-        // What a crash at this moment would leave on disk, while the old process still believes in its lease.
+        // Copy the file as a crash would leave it, while the old process still considers its lease valid.
         let crashed = folder.path().join(format!("counter-{run}"));
         std::fs::copy(&path, &crashed).unwrap();
         let successor = Solo::open(&crashed).await.unwrap();
@@ -70,7 +70,7 @@ async fn tokens_grow_over_restarts_and_stale_ones_are_fenced() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn tokens_grow_over_many_blocks_and_the_disk_is_asked_rarely() {
+async fn tokens_are_reserved_on_disk_in_blocks() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("counter");
     let solo = Solo::open(&path).await.unwrap();
@@ -84,7 +84,7 @@ async fn tokens_grow_over_many_blocks_and_the_disk_is_asked_rarely() {
         writes += usize::from(file != seen);
         seen = file;
     }
-    assert_eq!(last.index(), Index(3199), "two commands for each lock, and no index left out");
+    assert_eq!(last.index(), Index(3199), "two commands per lock, with no index skipped");
     assert_eq!(writes, 4);
     drop(solo);
     stopped().await;
@@ -92,7 +92,7 @@ async fn tokens_grow_over_many_blocks_and_the_disk_is_asked_rarely() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn concurrent_callers_share_one_reservation_and_no_index() {
+async fn concurrent_callers_get_distinct_tokens() {
     let folder = tempfile::tempdir().unwrap();
     let solo = std::sync::Arc::new(Solo::open(folder.path().join("counter")).await.unwrap());
     let tasks: Vec<_> = (0..3000)
@@ -117,7 +117,7 @@ async fn concurrent_callers_share_one_reservation_and_no_index() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_damaged_file_is_refused_and_left_alone() {
+async fn corrupt_token_file_is_rejected_and_not_modified() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("counter");
     drop(Solo::open(&path).await.unwrap());
@@ -133,7 +133,7 @@ async fn a_damaged_file_is_refused_and_left_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_second_process_is_refused() {
+async fn token_file_cannot_be_opened_twice() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("counter");
     let first = Solo::open(&path).await.unwrap();
@@ -144,13 +144,13 @@ async fn a_second_process_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_folder_that_is_not_there_is_an_error() {
+async fn missing_directory_is_an_error() {
     let refused = Solo::open(Path::new("/nowhere/at/all/counter")).await;
     assert!(matches!(refused, Err(CounterError::Io { .. })), "{refused:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_floor_lifts_tokens_above_those_of_a_lost_file() {
+async fn floor_raises_tokens_after_file_loss() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("counter");
     let floor = Token::new(2, Index(5_000_000));
@@ -161,11 +161,11 @@ async fn a_floor_lifts_tokens_above_those_of_a_lost_file() {
     drop((lease, solo));
     stopped().await;
     let solo = Solo::open_after(&path, Token::ZERO).await.unwrap();
-    assert!(acquire(&solo).await.token() > token, "a lower floor lowers nothing");
+    assert!(acquire(&solo).await.token() > token, "a lower floor has no effect");
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_its_disk_nothing_is_granted_and_leases_lapse() {
+async fn disk_loss_stops_grants_and_leases_lapse() {
     let folder = tempfile::tempdir().unwrap();
     let solo = Solo::open(folder.path().join("counter")).await.unwrap();
     let lease = acquire(&solo).await;
@@ -183,7 +183,7 @@ async fn without_its_disk_nothing_is_granted_and_leases_lapse() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_runs_on_after_the_last_handle_is_gone() {
+async fn tasks_stop_when_last_handle_is_dropped() {
     let solo = Solo::ephemeral();
     let group = Group::sharded(GroupName::literal("group"), 16);
     let member = solo.join(&group, Member::new(MemberId::literal("me"), "here")).await.unwrap();
@@ -192,7 +192,7 @@ async fn nothing_runs_on_after_the_last_handle_is_gone() {
     drop(solo);
     assert!(
         timeout(Duration::from_secs(60), lease.lost()).await.is_err(),
-        "kept as long as somebody holds it"
+        "a lease is renewed while its handle exists"
     );
     drop((lease, member));
     stopped().await;

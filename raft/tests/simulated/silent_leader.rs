@@ -1,4 +1,4 @@
-//! Leases outlive a leader that falls silent, whether it is cut off from the voters or from everybody.
+//! Leases survive an unresponsive leader, whether it is partitioned from the other voters or from clients too.
 #![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
 
 use std::{sync::Arc, time::Duration};
@@ -10,12 +10,12 @@ use coordinator::{
 };
 use tokio::time::timeout;
 
-/// As long as it usually is: trusted for seven and a half seconds, of which an election may take two.
+/// The default TTL. A lease is trusted for 7.5 s, of which an election may take 2 s.
 const TTL: Duration = Duration::from_secs(9);
 const LOCK: LockName = LockName::literal("lock");
 
-/// Cuts off the leader while a lease of somebody else is held, right after each renewal and at other times.
-async fn a_lease_outlives(cut_from_clients: bool, on_a_follower: bool) {
+/// Isolates the leader at 16 points within a TTL and checks that another process's lease survives.
+async fn assert_lease_survives(cut_from_clients: bool, on_a_follower: bool) {
     for moment in 0..16 {
         let machines = Machines::cluster(3).await;
         let leader = machines.led().await;
@@ -24,7 +24,7 @@ async fn a_lease_outlives(cut_from_clients: bool, on_a_follower: bool) {
             machines.node((leader + 1) % 3).coordinator()
         } else {
             let mut peers = peers.clone();
-            // As if it had happened to ask the leader first.
+            // Make the client contact the leader first.
             peers.rotate_left(leader);
             Client::new(Remote::start(machines.net.link("client"), peers))
         };
@@ -46,16 +46,16 @@ async fn a_lease_outlives(cut_from_clients: bool, on_a_follower: bool) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_finds_the_next_leader_while_the_last_one_still_listens() {
-    a_lease_outlives(false, false).await;
+async fn client_fails_over_while_old_leader_is_reachable() {
+    assert_lease_survives(false, false).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_finds_the_next_leader_while_the_last_one_says_nothing() {
-    a_lease_outlives(true, false).await;
+async fn client_fails_over_while_old_leader_is_unreachable() {
+    assert_lease_survives(true, false).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_finds_the_next_leader_while_the_last_one_says_nothing() {
-    a_lease_outlives(true, true).await;
+async fn follower_fails_over_while_old_leader_is_unreachable() {
+    assert_lease_survives(true, true).await;
 }

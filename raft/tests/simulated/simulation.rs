@@ -1,5 +1,6 @@
-//! A few hundred simulated schedules, and that the simulation notices what it is there for. The long run is
-//! `examples/simulate.rs`; `COORDINATOR_SEEDS` says how many are played here.
+//! Runs a few hundred simulated schedules, and checks that the simulation detects injected defects (mutants).
+//!
+//! `COORDINATOR_SEEDS` sets the number of schedules. Use `examples/simulate.rs` for long runs.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::{
@@ -12,14 +13,14 @@ use std::{
 
 use coordinator::testing::simulation::{Mutant, Report, simulate};
 
-/// Schedules played when nobody says otherwise.
+/// Default number of schedules.
 const SEEDS: u64 = 200;
-/// Every mutant shows within so many.
+/// Every mutant must be caught within this many schedules.
 const CAUGHT_WITHIN: u64 = 400;
 const THREADS: u64 = 2;
 
-/// Plays schedules until one goes wrong; says which.
-fn first_wrong(seeds: impl IntoIterator<Item = u64>, mutant: Option<Mutant>) -> Option<Report> {
+/// Runs schedules until one violates an invariant, and returns its report.
+fn first_failure(seeds: impl IntoIterator<Item = u64>, mutant: Option<Mutant>) -> Option<Report> {
     let seeds: Vec<u64> = seeds.into_iter().collect();
     let (next, wrong) = (AtomicU64::new(0), Mutex::new(None));
     thread::scope(|scope| {
@@ -40,9 +41,9 @@ fn first_wrong(seeds: impl IntoIterator<Item = u64>, mutant: Option<Mutant>) -> 
 }
 
 #[test]
-fn nothing_goes_wrong() {
+fn schedules_violate_no_invariants() {
     let seeds = std::env::var("COORDINATOR_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap());
-    let wrong = first_wrong(0..seeds, None);
+    let wrong = first_failure(0..seeds, None);
     assert!(
         wrong.is_none(),
         "{:#?}\nreplay: cargo run -p coordinator --features testing --example simulate -- --seed {}",
@@ -53,22 +54,26 @@ fn nothing_goes_wrong() {
 
 /// Extra seeds that once showed defects. A code change alters what a seed runs, so `regressions.rs` tests each defect directly.
 #[test]
-fn what_once_went_wrong_does_not_any_more() {
-    // A node that had shown others a vote that it had not cast itself took itself for the leader.
-    // A leader that was started again answered reads before it knew what was decided.
-    // A leader that was started again led on in its term without the entries that it had sent out and not yet written.
-    let wrong = first_wrong([10, 24, 59, 1025, 752, 780, 784], None);
+fn regression_seeds_pass() {
+    // The defects:
+    // - A candidate that announced a vote before casting it considered itself the leader.
+    // - A restarted leader served reads before it knew the commit index.
+    // - A restarted leader resumed its term without the entries it had sent but not yet persisted.
+    let wrong = first_failure([10, 24, 59, 1025, 752, 780, 784], None);
     assert!(wrong.is_none(), "{:#?}", wrong.unwrap().violations);
 }
 
 #[test]
-fn a_seed_always_goes_the_same_way() {
+fn simulation_is_deterministic() {
     let mut hashes = Vec::new();
     for seed in 0..4 {
         let (one, other) = (simulate(seed, None), simulate(seed, None));
         assert_eq!(one.trace, other.trace);
         assert_eq!((one.hash, one.messages), (other.hash, other.messages));
-        assert!(one.operations > 50 && one.faults > 2 && one.messages > 500, "{seed} is no test of anything");
+        assert!(
+            one.operations > 50 && one.faults > 2 && one.messages > 500,
+            "seed {seed} exercises too little"
+        );
         hashes.push(one.hash);
     }
     assert_ne!(hashes[0], hashes[1]);
@@ -77,8 +82,8 @@ fn a_seed_always_goes_the_same_way() {
 #[test]
 fn every_mutant_is_caught() {
     for mutant in Mutant::ALL {
-        let caught = first_wrong(0..CAUGHT_WITHIN, Some(mutant));
-        assert!(caught.is_some(), "{mutant} is not noticed in {CAUGHT_WITHIN} schedules");
+        let caught = first_failure(0..CAUGHT_WITHIN, Some(mutant));
+        assert!(caught.is_some(), "{mutant} was not caught in {CAUGHT_WITHIN} schedules");
         println!("{mutant}: seed {}", caught.unwrap().seed);
     }
 }

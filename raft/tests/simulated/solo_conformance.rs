@@ -1,4 +1,4 @@
-//! The conformance suite on the coordinator of a single process, with and without a file.
+//! The conformance suite on the standalone coordinator, with and without a token file.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use coordinator::{Solo, testing::Nodes};

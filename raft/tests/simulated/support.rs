@@ -1,9 +1,9 @@
-//! What tests of clusters share.
+//! Shared helpers for cluster tests.
 #![allow(
     dead_code,
     clippy::unwrap_used,
     clippy::panic,
-    reason = "a test fails by panicking and uses a part only"
+    reason = "tests fail by panicking and use only some helpers"
 )]
 
 use std::{sync::Arc, time::Duration};
@@ -17,12 +17,12 @@ use tokio::time::{sleep, timeout};
 
 pub(crate) const LOCK: LockName = LockName::literal("operations");
 
-/// A snapshot after every few commands.
+/// Timing that takes a snapshot every 20 log entries.
 pub(crate) fn eager() -> Timing {
     Timing { snapshot_after: 20, keep: 5, ..Timing::default() }
 }
 
-/// Takes a lock, however often it takes.
+/// Acquires a lock, retrying until `LIMIT`.
 pub(crate) async fn take(client: &Client, lock: &LockName) -> Lease {
     let taken = timeout(LIMIT, async {
         loop {
@@ -40,12 +40,12 @@ pub(crate) async fn take(client: &Client, lock: &LockName) -> Lease {
     taken.await.unwrap()
 }
 
-/// Takes the lock by way of this node.
+/// Acquires `LOCK` through `node`.
 pub(crate) async fn acquire(node: &Arc<Node>) -> Lease {
     take(&node.coordinator(), &LOCK).await
 }
 
-/// Takes the lock and releases it; says its token.
+/// Acquires and releases `LOCK`, and returns the token.
 pub(crate) async fn token(node: &Arc<Node>) -> Token {
     let lease = acquire(node).await;
     let token = lease.token();
@@ -53,7 +53,7 @@ pub(crate) async fn token(node: &Arc<Node>) -> Token {
     token
 }
 
-/// Waits for something to be so.
+/// Polls until the condition holds. Panics after `LIMIT`.
 pub(crate) async fn until(what: &str, mut is: impl FnMut() -> bool) {
     let waited = timeout(LIMIT, async {
         while !is() {
@@ -63,17 +63,16 @@ pub(crate) async fn until(what: &str, mut is: impl FnMut() -> bool) {
     assert!(waited.await.is_ok(), "{what} took too long");
 }
 
-/// All that run but this one.
+/// All running machines except `number`.
 pub(crate) fn others(machines: &Machines, number: usize) -> Vec<usize> {
     machines.up().map(|(other, _)| other).filter(|other| *other != number).collect()
 }
 
-/// Has an operation carried out.
+/// Runs an administrative operation that must succeed.
 pub(crate) async fn operate(node: &Arc<Node>, operation: Operation) -> Operated {
     timeout(LIMIT, node.operate(operation)).await.unwrap().unwrap()
 }
 
-/// How many voters there are.
 pub(crate) fn voters(status: &Status) -> usize {
     status.members.iter().filter(|member| member.voter).count()
 }

@@ -1,4 +1,4 @@
-//! A cluster whose nodes are replaced one by one by those of the next build, and by others that do not fit.
+//! Rolling upgrades of a cluster to the next build, and rejection of incompatible builds.
 #![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
 
 use std::{sync::Arc, time::Duration};
@@ -16,11 +16,11 @@ use coordinator::{
 };
 use tokio::time::{sleep, timeout};
 
-/// Longer than it takes to see that all read more.
-const A_WHILE: Duration = Duration::from_secs(5);
+/// Longer than the leader needs to detect that all members read a newer format.
+const UPGRADE_DETECTION_TIME: Duration = Duration::from_secs(5);
 const NEW: Spoken = Spoken { entries: 2, states: 2 };
 
-/// A cluster of three of the build before.
+/// A three-node cluster of the previous build.
 async fn of_before() -> Machines {
     let machines = Machines::cluster_with(3, eager()).await;
     for machine in &machines.machines {
@@ -34,10 +34,10 @@ fn spoken(machines: &Machines, number: usize) -> Spoken {
 }
 
 async fn all_speak(machines: &Machines, wanted: Spoken) {
-    until("newer shapes", || machines.up().all(|(_, node)| node.spoken() == wanted)).await;
+    until("the format upgrade", || machines.up().all(|(_, node)| node.spoken() == wanted)).await;
 }
 
-/// Takes a lock by way of this node and gives it back, however often it takes; says its token.
+/// Acquires and releases the lock through `node`, retrying until the release succeeds. Returns the token.
 async fn token(node: &Arc<Node>) -> Token {
     let given_back = timeout(LIMIT, async {
         loop {
@@ -51,7 +51,7 @@ async fn token(node: &Arc<Node>) -> Token {
     given_back.await.unwrap()
 }
 
-/// Has one process replaced by another on its disk.
+/// Restarts a node on the same disk as a build that reads `shapes`.
 async fn replace(machines: &mut Machines, number: usize, shapes: Shapes) {
     let address = machines.machines.get(number).map(|machine| machine.peer.address.clone()).unwrap();
     machines.kill(number, false).await;
@@ -60,7 +60,7 @@ async fn replace(machines: &mut Machines, number: usize, shapes: Shapes) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_is_written_that_one_member_does_not_read_and_nothing_stops_meanwhile() {
+async fn rolling_upgrade_stays_available_and_writes_only_common_formats() {
     let mut machines = of_before().await;
     let mut last = Token::ZERO;
     for (number, of_before) in [(2, Some(0)), (0, Some(1)), (1, None)] {
@@ -70,9 +70,9 @@ async fn nothing_is_written_that_one_member_does_not_read_and_nothing_stops_mean
             last = next;
         }
         replace(&mut machines, number, Shapes::OWN).await;
-        assert!(token(machines.node((number + 1) % 3)).await > last, "the others go on");
+        assert!(token(machines.node((number + 1) % 3)).await > last, "the other nodes keep serving");
         let Some(of_before) = of_before else { break };
-        // The new one leads, and one of before is away for so long that it is sent a snapshot.
+        // The upgraded node leads, and an old node is down for long enough to need a snapshot.
         machines.led().await;
         let to = Some(machines.node(number).id());
         machines.node(number).operate(Operation::TransferLeader { to }).await.unwrap();
@@ -86,17 +86,17 @@ async fn nothing_is_written_that_one_member_does_not_read_and_nothing_stops_mean
         }
         machines.start(of_before).await;
         let index = machines.node(number).status().index;
-        until("the one of before to catch up", || machines.node(of_before).status().index >= index).await;
+        until("the old node's catch-up", || machines.node(of_before).status().index >= index).await;
         let purged = machines.node(of_before).status().snapshot;
-        assert!(purged.is_some_and(|last| last > 30), "it was sent a snapshot, up to {purged:?}");
-        sleep(A_WHILE).await;
-        assert!((0..3).all(|n| spoken(&machines, n) == Spoken::default()), "one of before is still there");
+        assert!(purged.is_some_and(|last| last > 30), "expected a recent snapshot, got {purged:?}");
+        sleep(UPGRADE_DETECTION_TIME).await;
+        assert!((0..3).all(|n| spoken(&machines, n) == Spoken::default()), "an old node is still a member");
         assert_eq!(machines.net.unreadable(), 0);
     }
     all_speak(&machines, NEW).await;
     assert!(token(machines.node(0)).await > last);
 
-    // It stands in the log and in the next snapshot, whoever dies.
+    // The format switch is in the log and in later snapshots, so it survives restarts.
     for number in 0..3 {
         machines.kill(number, true).await;
     }
@@ -117,13 +117,13 @@ async fn nothing_is_written_that_one_member_does_not_read_and_nothing_stops_mean
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_member_that_is_away_is_waited_for() {
+async fn format_upgrade_waits_for_offline_member() {
     let mut machines = of_before().await;
     machines.led().await;
     replace(&mut machines, 0, Shapes::OWN).await;
     replace(&mut machines, 1, Shapes::OWN).await;
     machines.kill(2, false).await;
-    sleep(A_WHILE).await;
+    sleep(UPGRADE_DETECTION_TIME).await;
     assert_eq!(spoken(&machines, 0), Spoken::default());
     token(machines.node(0)).await;
     let address = machines.machines.get(2).map(|machine| machine.peer.address.clone()).unwrap();
@@ -134,7 +134,7 @@ async fn a_member_that_is_away_is_waited_for() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_does_not_read_what_is_written_becomes_no_member() {
+async fn incompatible_node_cannot_join() {
     let mut machines = of_before().await;
     for number in 0..3 {
         replace(&mut machines, number, Shapes::OWN).await;
@@ -158,7 +158,7 @@ async fn a_node_that_does_not_read_what_is_written_becomes_no_member() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nobody_but_the_leader_begins_with_newer_shapes() {
+async fn only_leader_initiates_format_upgrade() {
     let machines = of_before().await;
     let leader = machines.led().await;
     let node = machines.node(leader);
@@ -174,15 +174,15 @@ async fn nobody_but_the_leader_begins_with_newer_shapes() {
     assert_eq!(node.spoken(), Spoken::default());
 }
 
-/// A build that reads less says so, and does not take its disk for a damaged one. In real time, as the disk is a real one.
+/// An older build reports a version mismatch, not corruption. Runs in real time because it uses a real disk.
 #[tokio::test]
-async fn a_disk_with_newer_entries_says_so() {
+async fn newer_log_entries_report_version_mismatch() {
     let folder = tempfile::tempdir().unwrap();
     let machines = Machines::fresh(1, Timing::default()).await;
     let link = machines.net.link("alone");
     let open = async || {
         let peer = Peer { name: "alone".to_owned(), address: "alone".to_owned() };
-        // It is given back by a task of the node before.
+        // A task of the previous node may still hold the directory lock.
         let disk = timeout(LIMIT, async {
             loop {
                 match Folder::open(folder.path()) {
@@ -196,20 +196,20 @@ async fn a_disk_with_newer_entries_says_so() {
     machines.net.speak("alone", Shapes::OWN);
     let node = open().await.unwrap();
     node.operate(Operation::Init { peers: Vec::new() }).await.unwrap();
-    until("newer shapes", || node.spoken() == NEW).await;
+    until("the format upgrade", || node.spoken() == NEW).await;
     let coordinator = node.coordinator();
     let group = coordinator::Group::sharded(coordinator::GroupName::literal("group"), 4);
     drop(coordinator.join(&group, Member::new(MemberId::literal("me"), "here")).await.unwrap());
     assert_eq!(node.coordinator().cached(&group).index, replayed(&node));
     node.stop().await;
     drop((node, coordinator));
-    // As a build after the next would have written it: the header says which shape, and is under the checksum.
+    // Simulate an entry from a future build. The schema version is in the header and is covered by the checksum.
     let mut files: Vec<_> =
         std::fs::read_dir(folder.path()).unwrap().map(|file| file.unwrap().path()).collect();
     files.retain(|path| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("log-")));
     let bytes = std::fs::read(&files[0]).unwrap();
     let newest = frames(&bytes).into_iter().map(|frame| frame.0).max();
-    assert_eq!(newest, Some(2), "what has an entry of the second shape says so");
+    assert_eq!(newest, Some(2), "a frame with a version 2 entry is marked as version 2");
     let (_, at, length) = *frames(&bytes).iter().find(|frame| frame.0 == 2).unwrap();
     let mut newer = bytes;
     newer[at + 4] = 9;
@@ -230,7 +230,7 @@ fn replayed(node: &Arc<Node>) -> coordinator::Index {
     node.ledger().look(State::applied)
 }
 
-/// Schema, place and length of the record of each frame in a file.
+/// Schema version, offset and record length of each frame in a log file.
 fn frames(bytes: &[u8]) -> Vec<(u16, usize, usize)> {
     let (mut at, mut found) = (0, Vec::new());
     while bytes.len() >= at + 24 && bytes[at..at + 4] == *b"\xc5log" {

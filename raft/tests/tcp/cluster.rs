@@ -1,5 +1,5 @@
-//! Three nodes with real sockets and real disks: the conformance suite on their coordinators and on those of clients
-//! without a log, and what is particular to the network.
+//! Three nodes with real sockets and disks: the conformance suite on members and on remote clients, plus
+//! network-specific tests.
 #![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
 
 use std::{sync::Arc, time::Duration};
@@ -16,15 +16,15 @@ use tempfile::TempDir;
 use tokio::{net::TcpListener, time::timeout};
 
 const LIMIT: Duration = Duration::from_secs(60);
-/// How much longer than on a paused clock things may take here.
-const PATIENCE: u32 = 8;
+/// Multiplier for the suite's time limits, which assume a paused clock.
+const TIMEOUT_FACTOR: u32 = 8;
 
 async fn network(name: &str) -> Network {
     let secret = Secret::new(b"the secret of these tests");
     Network::new("test".into(), name.into(), Security { secret, tls: None }).await.unwrap()
 }
 
-/// One node and what it lives in.
+/// A node with its data directory and listener.
 struct Machine {
     folder: TempDir,
     peer: Peer,
@@ -50,7 +50,7 @@ impl Machine {
         Self { folder, peer, node, network, server }
     }
 
-    /// Ends it without a word.
+    /// Stops the node without notifying its peers.
     async fn kill(mut self) -> (TempDir, Peer) {
         self.server.take();
         self.node.stop().await;
@@ -85,7 +85,7 @@ mod on_the_nodes {
         let mut all =
             machines.iter().map(|machine| Arc::new(machine.node.coordinator()) as Arc<dyn Coordinator>);
         let first = all.next().unwrap();
-        (Nodes::many(first, all.collect()).patient(PATIENCE), machines)
+        (Nodes::many(first, all.collect()).patient(TIMEOUT_FACTOR), machines)
     }
 
     coordinator::conformance!(
@@ -101,7 +101,7 @@ mod on_clients {
         let machines = machines().await;
         let client = async || Arc::new(Client::new(remote(&machines).await)) as Arc<dyn Coordinator>;
         let nodes = Nodes::many(client().await, vec![client().await, client().await]);
-        (nodes.patient(PATIENCE), machines)
+        (nodes.patient(TIMEOUT_FACTOR), machines)
     }
 
     coordinator::conformance!(
@@ -110,7 +110,7 @@ mod on_clients {
     );
 }
 
-/// Takes and gives back a lock, however often it takes.
+/// Acquires and releases a lock, retrying until both succeed.
 async fn lock(coordinator: &dyn Coordinator) {
     let name = LockName::literal("lock");
     timeout(LIMIT, async {
@@ -127,7 +127,7 @@ async fn lock(coordinator: &dyn Coordinator) {
 }
 
 #[tokio::test]
-async fn the_survivors_and_their_clients_go_on_when_the_leader_dies_and_it_comes_back() {
+async fn cluster_keeps_serving_across_leader_restart() {
     let mut machines = machines().await;
     let client = Client::new(remote(&machines).await);
     lock(&client).await;
@@ -140,7 +140,7 @@ async fn the_survivors_and_their_clients_go_on_when_the_leader_dies_and_it_comes
     let listener = TcpListener::bind(&peer.address).await.unwrap();
     let again = timeout(LIMIT, async {
         loop {
-            // Tasks of the engine may hold the folder a little longer.
+            // Raft engine tasks may hold the directory lock a little longer.
             match Folder::open(folder.path()) {
                 Ok(_) => return,
                 Err(_) => tokio::time::sleep(Duration::from_millis(5)).await,
@@ -154,7 +154,7 @@ async fn the_survivors_and_their_clients_go_on_when_the_leader_dies_and_it_comes
 }
 
 #[tokio::test]
-async fn strangers_show_in_the_status() {
+async fn status_counts_peers_with_wrong_secret() {
     let machines = machines().await;
     let secret = Secret::new(b"not the secret of these tests");
     let stranger = Network::new("test".into(), "x".into(), Security { secret, tls: None }).await.unwrap();

@@ -1,5 +1,5 @@
-//! Three nodes as processes of their own, with real sockets and disks, that are killed and started again while clients take
-//! locks: what all clients saw has an order.
+//! Linearizability test: three node processes with real sockets and disks are killed and restarted while clients take
+//! locks.
 #![expect(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails by panicking")]
 
 use std::{
@@ -30,7 +30,7 @@ const LIMIT: Duration = Duration::from_secs(120);
 const TTL: Duration = Duration::from_secs(3);
 const LOCKS: [LockName; 2] = [LockName::literal("one"), LockName::literal("other")];
 const GROUP: Group = Group::sharded(GroupName::literal("group"), 16);
-/// How often a node is killed.
+/// Total number of node kills.
 const KILLS: usize = 6;
 /// Locks that must be granted before each kill and each restart.
 const GRANTS_PER_STEP: usize = 20;
@@ -59,7 +59,7 @@ fn run_node(address: String) {
     });
 }
 
-/// A process and its folder.
+/// A node process and its data directory.
 struct Process {
     peer: Peer,
     folder: tempfile::TempDir,
@@ -68,7 +68,7 @@ struct Process {
 
 /// Starts a node by running the test again in a child process.
 fn spawn(peer: &Peer, folder: &Path) -> Child {
-    let test = std::any::type_name_of_val(&what_clients_see_has_an_order_while_nodes_are_killed);
+    let test = std::any::type_name_of_val(&history_is_linearizable_while_nodes_are_killed);
     let (_crate, test) = test.split_once("::").unwrap();
     Command::new(std::env::current_exe().unwrap())
         .args(["--exact", test, "--nocapture"])
@@ -81,7 +81,7 @@ fn spawn(peer: &Peer, folder: &Path) -> Child {
 }
 
 impl Process {
-    /// Each node has an address of the loopback network that nobody else uses.
+    /// Each node gets its own loopback address, derived from the test's pid.
     fn start(number: usize) -> Self {
         let id = std::process::id();
         let address = format!("127.{}.{}.{}:7231", 64 + (id >> 8 & 63), id & 255, number + 1);
@@ -123,7 +123,7 @@ async fn found(processes: &[Process]) {
     made.await.unwrap();
 }
 
-/// Takes locks, holds them for a while and gives them back, until told to stop. Counts the grants in `taken`.
+/// Acquires, holds and releases locks until `stop` is set. Counts the grants in `taken`.
 async fn use_locks(
     client: Arc<Client>,
     history: Arc<Recorder>,
@@ -147,7 +147,7 @@ async fn use_locks(
                 let (taken_at, given_back) = (begun, Step::GiveBack { lock, token });
                 let begun = history.begin(given_back.clone());
                 if !lease.is_safe(Instant::now()) {
-                    // Nobody watched, so it may have expired long ago.
+                    // The lease may have expired at any time since it was granted.
                     history.forget(begun);
                     history.perhaps(taken_at, given_back);
                 } else if lease.release().await.is_ok() {
@@ -160,7 +160,7 @@ async fn use_locks(
     }
 }
 
-/// Looks at locks and the group.
+/// Reads the locks and the group until `stop` is set.
 async fn look(client: Arc<Client>, history: Arc<Recorder>, stop: Arc<AtomicBool>) {
     while !stop.load(SeqCst) {
         for lock in LOCKS {
@@ -228,7 +228,7 @@ async fn await_rejoin(peer: &Peer) {
 }
 
 #[test]
-fn what_clients_see_has_an_order_while_nodes_are_killed() {
+fn history_is_linearizable_while_nodes_are_killed() {
     match std::env::var("COORDINATOR_NODE") {
         Ok(address) => run_node(address),
         Err(_) => tokio::runtime::Runtime::new().unwrap().block_on(kill_nodes_under_load()),
@@ -265,6 +265,6 @@ async fn kill_nodes_under_load() {
         timeout(LIMIT, client).await.unwrap().unwrap();
     }
     let (taken, calls) = (taken.load(SeqCst), history.calls());
-    println!("{taken} times a lock was taken, {} calls", calls.len());
+    println!("{taken} locks granted, {} calls", calls.len());
     linear::check(&calls).unwrap();
 }

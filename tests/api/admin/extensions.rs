@@ -1,4 +1,4 @@
-//! `/admin`: reports, quotas and zones as files, each switched on by itself.
+//! The `/admin` extensions (reports, quotas, zone export), each enabled separately.
 
 use ordain::config::{AdminExtension, Config};
 use ordain::testing::Wire;
@@ -7,12 +7,12 @@ use serde_json::json;
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
-    nothing_is_there_unless_it_is_switched_on,
+    disabled_extensions_return_404,
     zones_records_and_projects_are_counted,
-    projects_are_told_with_their_zones,
-    links_hold_any_project,
-    limits_in_an_envelope,
-    any_zone_is_a_file,
+    tenant_report_lists_zones,
+    links_percent_encode_project_id,
+    admin_quotas_use_quota_wrapper,
+    admin_exports_zone_of_any_project,
 );
 
 fn on(config: &mut Config) {
@@ -20,7 +20,7 @@ fn on(config: &mut Config) {
     config.api.enabled_extensions_admin = AdminExtension::ALL.to_vec();
 }
 
-fn nothing_is_there_unless_it_is_switched_on(wire: &Wire) {
+fn disabled_extensions_return_404(wire: &Wire) {
     wire.run(async {
         for extensions in [Vec::new(), vec![AdminExtension::Zones]] {
             let rig = Rig::configured(wire, |config| {
@@ -57,7 +57,7 @@ fn zones_records_and_projects_are_counted(wire: &Wire) {
     });
 }
 
-fn projects_are_told_with_their_zones(wire: &Wire) {
+fn tenant_report_lists_zones(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, on).await;
         for name in ["b.example.", "a.example."] {
@@ -76,7 +76,7 @@ fn projects_are_told_with_their_zones(wire: &Wire) {
     });
 }
 
-fn links_hold_any_project(wire: &Wire) {
+fn links_percent_encode_project_id(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, on).await;
         let got = rig.admin().get("/admin/reports/tenants/%C3%A9%20b").await;
@@ -86,7 +86,7 @@ fn links_hold_any_project(wire: &Wire) {
     });
 }
 
-fn limits_in_an_envelope(wire: &Wire) {
+fn admin_quotas_use_quota_wrapper(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, on).await;
         let admin = rig.admin();
@@ -106,7 +106,7 @@ fn limits_in_an_envelope(wire: &Wire) {
         assert_eq!(admin.delete(path).await.status, 204);
         assert_eq!(admin.get(path).await.body["quota"]["zones"], json!(10));
         rig.member().patch(path, json!({"quota": {"zones": 3}})).await.refused(403, "forbidden");
-        // Other projects' limits need no header here, but the right to it.
+        // Access to another project's quotas needs the all-projects permission here, but not the header.
         let other = "/admin/quotas/p2";
         let set = admin.patch(other, json!({"quota": {"zones": 4}})).await;
         assert_eq!((set.status, &set.body["quota"]["zones"]), (200, &json!(4)), "{}", set.text);
@@ -115,7 +115,7 @@ fn limits_in_an_envelope(wire: &Wire) {
     });
 }
 
-fn any_zone_is_a_file(wire: &Wire) {
+fn admin_exports_zone_of_any_project(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, on).await;
         let zone = rig.of("p2", "member,reader").zone("a.example.").await;

@@ -7,12 +7,12 @@ use serde_json::{Value, json};
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
-    an_admin_keeps_pools,
-    what_is_wrong_with_a_pool_is_told,
-    other_ns_records_go_into_every_zone,
-    a_zone_moves_to_another_pool,
-    what_does_not_move,
-    pools_are_for_admins,
+    admin_manages_pools,
+    invalid_pools_are_rejected,
+    ns_record_change_updates_every_zone,
+    zone_moves_to_another_pool,
+    invalid_pool_moves_are_rejected,
+    pools_require_admin,
 );
 
 const UNKNOWN: &str = "11111111-2222-4333-8444-555555555555";
@@ -26,7 +26,7 @@ async fn key(rig: &Rig, pool: &str) {
     assert_eq!(rig.admin().post("/v2/tsigkeys", key).await.status, 201);
 }
 
-fn an_admin_keeps_pools(wire: &Wire) {
+fn admin_manages_pools(wire: &Wire) {
     wire.run(async {
         let rig = Rig::notifying(wire).await;
         let admin = rig.admin();
@@ -68,7 +68,7 @@ fn an_admin_keeps_pools(wire: &Wire) {
         admin.patch(&path, json!({"project_id": "p1"})).await.refused(400, "invalid_object");
         let same = admin.patch(&path, json!({"project_id": "p9"})).await;
         assert_eq!((same.status, &same.body["project_id"]), (202, &json!("p9")), "{}", same.text);
-        // The one from the file is nobody's until somebody is named for it.
+        // The pool from the config file has no project until one is assigned.
         let path = format!("/v2/pools/{}", PoolId::DEFAULT);
         assert_eq!(admin.get(&path).await.body["project_id"], Value::Null);
         let named = admin.patch(&path, json!({"project_id": "p1"})).await;
@@ -77,7 +77,7 @@ fn an_admin_keeps_pools(wire: &Wire) {
     });
 }
 
-fn what_is_wrong_with_a_pool_is_told(wire: &Wire) {
+fn invalid_pools_are_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let admin = rig.admin();
@@ -116,7 +116,7 @@ fn what_is_wrong_with_a_pool_is_told(wire: &Wire) {
     });
 }
 
-fn other_ns_records_go_into_every_zone(wire: &Wire) {
+fn ns_record_change_updates_every_zone(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (admin, member) = (rig.admin(), rig.member());
@@ -133,7 +133,7 @@ fn other_ns_records_go_into_every_zone(wire: &Wire) {
     });
 }
 
-fn a_zone_moves_to_another_pool(wire: &Wire) {
+fn zone_moves_to_another_pool(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (admin, member) = (rig.admin(), rig.member());
@@ -149,10 +149,10 @@ fn a_zone_moves_to_another_pool(wire: &Wire) {
         assert_eq!((&shown.body["pool_id"], &shown.body["status"]), (&json!(pool), &json!("PENDING")));
         let sets = member.get(&format!("/v2/zones/{zone}/recordsets?type=NS")).await;
         assert_eq!(sets.body["recordsets"][0]["records"], json!(["ns1.other.net."]));
-        // In its old pool nothing is below that zone any more.
+        // The parent zone no longer has a subzone in the old pool.
         assert_eq!(member.delete(&format!("/v2/zones/{above}")).await.status, 202);
         admin.post(&path, json!({"pool_id": pool})).await.refused(400, "bad_request");
-        // Without a name it goes to the default pool or, if it is there, to the first one that can have it.
+        // Without `pool_id` the zone moves to the default pool or, if already there, to the first eligible pool.
         for next in [PoolId::DEFAULT.to_string(), pool] {
             assert_eq!(admin.post(&path, json!({})).await.status, 202);
             let shown = member.get(&format!("/v2/zones/{zone}")).await;
@@ -161,7 +161,7 @@ fn a_zone_moves_to_another_pool(wire: &Wire) {
     });
 }
 
-fn what_does_not_move(wire: &Wire) {
+fn invalid_pool_moves_are_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (admin, member) = (rig.admin(), rig.member());
@@ -183,7 +183,7 @@ fn what_does_not_move(wire: &Wire) {
     });
 }
 
-fn pools_are_for_admins(wire: &Wire) {
+fn pools_require_admin(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();

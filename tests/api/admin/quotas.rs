@@ -1,4 +1,4 @@
-//! `/v2/quotas`: the limits of projects.
+//! `/v2/quotas`: per-project quotas.
 
 use ordain::config::QuotaDriver;
 use ordain::testing::Wire;
@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
-    limits_are_shown_set_and_reset,
-    whose_limits_are_whose_affair,
-    what_is_wrong_with_limits_is_told,
-    without_quotas_of_projects_the_configured_ones_hold
+    quotas_are_shown_set_and_reset,
+    quota_access_is_scoped_by_role_and_project,
+    invalid_quotas_are_rejected,
+    noop_driver_enforces_configured_quotas
 );
 
 const ALL: (&str, &str) = ("X-Auth-All-Projects", "true");
@@ -20,7 +20,7 @@ fn defaults() -> Value {
         "api_export_size": 1000})
 }
 
-fn limits_are_shown_set_and_reset(wire: &Wire) {
+fn quotas_are_shown_set_and_reset(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (member, admin) = (rig.member(), rig.admin());
@@ -39,7 +39,7 @@ fn limits_are_shown_set_and_reset(wire: &Wire) {
         let second = json!({"name": "b.example.", "email": "a@b.org"});
         let got = member.post("/v2/zones", second.clone()).await;
         got.refused_saying(413, "over_quota", "Quota exceeded for zones.");
-        // A zone has two recordsets from the beginning.
+        // A new zone already has two recordsets (SOA and NS).
         admin.patch("/v2/quotas/p1", json!({"zones": -1, "zone_recordsets": 1})).await;
         let got = member.post("/v2/zones", second).await;
         got.refused_saying(413, "over_quota", "Quota exceeded for zone_recordsets.");
@@ -50,7 +50,7 @@ fn limits_are_shown_set_and_reset(wire: &Wire) {
     });
 }
 
-fn whose_limits_are_whose_affair(wire: &Wire) {
+fn quota_access_is_scoped_by_role_and_project(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (member, admin) = (rig.member(), rig.admin());
@@ -59,7 +59,7 @@ fn whose_limits_are_whose_affair(wire: &Wire) {
         member.delete("/v2/quotas/p1").await.refused(403, "forbidden");
         member.get("/v2/quotas/p2").await.refused(403, "forbidden");
         rig.of("p1", "").get("/v2/quotas").await.refused(403, "forbidden");
-        // An admin, too, has to say so for another project.
+        // Even an admin needs the all-projects or sudo header to access another project.
         admin.get("/v2/quotas/p2").await.refused(403, "forbidden");
         admin.patch("/v2/quotas/p2", body()).await.refused(403, "forbidden");
         assert_eq!(admin.with(ALL.0, ALL.1).patch("/v2/quotas/p2", body()).await.status, 200);
@@ -67,17 +67,17 @@ fn whose_limits_are_whose_affair(wire: &Wire) {
         let sudo = admin.with("X-Auth-Sudo-Project-ID", "p2");
         assert_eq!(sudo.get("/v2/quotas/p2").await.body["zones"], json!(3));
         assert_eq!(sudo.get("/v2/quotas").await.body["zones"], json!(3));
-        assert_eq!(admin.delete("/v2/quotas/p2").await.status, 204, "whoever's");
+        assert_eq!(admin.delete("/v2/quotas/p2").await.status, 204, "reset needs no all-projects header");
         assert_eq!(sudo.get("/v2/quotas/p2").await.body, defaults());
-        // Without a project there is nothing of one's own.
-        let nobody = rig.of("", "admin");
-        nobody.get("/v2/quotas").await.refused(401, "missing_project_id");
-        nobody.patch("/v2/quotas/p2", body()).await.refused(401, "missing_project_id");
-        assert_eq!(nobody.with(ALL.0, ALL.1).patch("/v2/quotas/p2", body()).await.status, 200);
+        // A caller without a project has no quotas of its own.
+        let unscoped = rig.of("", "admin");
+        unscoped.get("/v2/quotas").await.refused(401, "missing_project_id");
+        unscoped.patch("/v2/quotas/p2", body()).await.refused(401, "missing_project_id");
+        assert_eq!(unscoped.with(ALL.0, ALL.1).patch("/v2/quotas/p2", body()).await.status, 200);
     });
 }
 
-fn what_is_wrong_with_limits_is_told(wire: &Wire) {
+fn invalid_quotas_are_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let admin = rig.admin();
@@ -106,7 +106,7 @@ fn what_is_wrong_with_limits_is_told(wire: &Wire) {
     });
 }
 
-fn without_quotas_of_projects_the_configured_ones_hold(wire: &Wire) {
+fn noop_driver_enforces_configured_quotas(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, |config| {
             config.central.quota_driver = QuotaDriver::Noop;

@@ -1,4 +1,4 @@
-//! Which pool a new zone goes to.
+//! Scheduling of new zones onto pools.
 
 use ordain::config::{Config, SchedulerFilter};
 use ordain::domain::ids::PoolId;
@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 use crate::support::{Caller, Got, Rig, on_every_wire};
 
 on_every_wire!(
-    zones_go_where_their_attributes_say,
-    who_may_names_the_pool,
-    filters_that_leave_none_or_several_are_told,
-    imports_are_told_at_once
+    zone_attributes_select_pool,
+    pool_id_attribute_requires_permission,
+    zero_or_multiple_matching_pools_fail,
+    import_with_unknown_pool_fails_immediately
 );
 
 async fn rig(wire: &Wire, filters: &[SchedulerFilter]) -> Rig {
@@ -19,7 +19,7 @@ async fn rig(wire: &Wire, filters: &[SchedulerFilter]) -> Rig {
     Rig::configured(wire, |config: &mut Config| config.central.scheduler_filters = filters).await
 }
 
-/// Makes a pool of this tier; its id.
+/// Creates a pool with the given `tier` attribute and returns its ID.
 async fn pool(admin: Caller<'_>, tier: &str) -> String {
     let body = json!({"name": tier, "attributes": {"tier": tier},
         "ns_records": [{"priority": 1, "hostname": format!("ns.{tier}.example.")}]});
@@ -28,7 +28,7 @@ async fn pool(admin: Caller<'_>, tier: &str) -> String {
     made.body["id"].as_str().unwrap().to_owned()
 }
 
-/// Gives a pool its key, without which no zone goes there.
+/// Creates the pool's TSIG key. A pool without one accepts no zones.
 async fn key(admin: Caller<'_>, pool: &str) {
     let body = json!({"name": pool, "algorithm": "hmac-sha256", "secret": "c2VjcmV0", "scope": "POOL",
         "resource_id": pool});
@@ -39,7 +39,7 @@ async fn zone(caller: Caller<'_>, name: &str, attributes: Value) -> Got {
     caller.post("/v2/zones", json!({"name": name, "email": "a@example.org", "attributes": attributes})).await
 }
 
-fn zones_go_where_their_attributes_say(wire: &Wire) {
+fn zone_attributes_select_pool(wire: &Wire) {
     wire.run(async {
         let filters = [
             SchedulerFilter::PoolIdAttribute,
@@ -49,11 +49,11 @@ fn zones_go_where_their_attributes_say(wire: &Wire) {
         let rig = rig(wire, &filters).await;
         let (member, admin) = (rig.member(), rig.admin());
         let default = json!(PoolId::DEFAULT.to_string());
-        // The default pool says nothing of itself, so it suits everybody, and is taken in doubt.
+        // The default pool has no attributes, so it matches every zone and wins ties.
         let gold = pool(admin, "gold").await;
         assert_eq!(zone(member, "a.example.", json!({"tier": "gold"})).await.body["pool_id"], default);
         assert_eq!(zone(member, "b.example.", json!({})).await.body["pool_id"], default);
-        // Once it says something else, it does not.
+        // With a conflicting attribute it no longer matches.
         let path = format!("/v2/pools/{}", PoolId::DEFAULT);
         assert_eq!(admin.patch(&path, json!({"attributes": {"tier": "lead"}})).await.status, 202);
         zone(member, "c.example.", json!({"tier": "gold"})).await.refused_saying(
@@ -70,7 +70,7 @@ fn zones_go_where_their_attributes_say(wire: &Wire) {
     });
 }
 
-fn who_may_names_the_pool(wire: &Wire) {
+fn pool_id_attribute_requires_permission(wire: &Wire) {
     wire.run(async {
         let rig = rig(wire, &[SchedulerFilter::PoolIdAttribute, SchedulerFilter::InDoubtDefaultPool]).await;
         let (member, admin) = (rig.member(), rig.admin());
@@ -86,7 +86,7 @@ fn who_may_names_the_pool(wire: &Wire) {
     });
 }
 
-fn filters_that_leave_none_or_several_are_told(wire: &Wire) {
+fn zero_or_multiple_matching_pools_fail(wire: &Wire) {
     wire.run(async {
         let rig = rig(wire, &[SchedulerFilter::Attribute]).await;
         let (member, admin) = (rig.member(), rig.admin());
@@ -102,7 +102,7 @@ fn filters_that_leave_none_or_several_are_told(wire: &Wire) {
     });
 }
 
-fn imports_are_told_at_once(wire: &Wire) {
+fn import_with_unknown_pool_fails_immediately(wire: &Wire) {
     wire.run(async {
         let rig = rig(wire, &[SchedulerFilter::PoolIdAttribute, SchedulerFilter::InDoubtDefaultPool]).await;
         let (member, admin) = (rig.member(), rig.admin());

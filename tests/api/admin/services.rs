@@ -16,7 +16,7 @@ fn running_services_are_listed_for_admins(wire: &Wire) {
         }
         let admin = rig.admin();
         let all = admin.get("/v2/service_statuses").await;
-        // The services that really run tell of themselves, too.
+        // The running services send heartbeats too; filter them out.
         let rows = all.body["service_statuses"].as_array().unwrap();
         let rows: Vec<_> = rows.iter().filter(|row| row["hostname"] != "world").collect();
         let services: Vec<_> = rows.iter().map(|row| row["service_name"].as_str().unwrap()).collect();

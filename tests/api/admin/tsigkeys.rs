@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
-    an_admin_keeps_keys,
-    what_is_wrong_with_a_key_is_told,
-    a_key_is_for_a_pool_or_a_zone_that_is_there,
-    keys_are_for_admins_and_their_secrets_for_nobody_else,
+    admin_manages_keys,
+    invalid_keys_are_rejected,
+    key_must_reference_existing_pool_or_zone,
+    keys_require_admin_and_secrets_do_not_leak,
     empty_secrets_can_be_forbidden,
 );
 
@@ -25,7 +25,7 @@ fn with(member: &str, value: Value) -> Value {
     key
 }
 
-fn an_admin_keeps_keys(wire: &Wire) {
+fn admin_manages_keys(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let admin = rig.admin();
@@ -61,7 +61,7 @@ fn an_admin_keeps_keys(wire: &Wire) {
     });
 }
 
-fn what_is_wrong_with_a_key_is_told(wire: &Wire) {
+fn invalid_keys_are_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let admin = rig.admin();
@@ -88,7 +88,7 @@ fn what_is_wrong_with_a_key_is_told(wire: &Wire) {
         let first = admin.post("/v2/tsigkeys", key("k")).await.id();
         let again = admin.post("/v2/tsigkeys", key("k")).await;
         again.refused_saying(409, "duplicate_tsigkey", "Duplicate TsigKey");
-        // The same name in DNS.
+        // `K.` and `k` are the same DNS name.
         admin.post("/v2/tsigkeys", key("K.")).await.refused(409, "duplicate_tsigkey");
         admin.post("/v2/tsigkeys", key("other")).await;
         let path = format!("/v2/tsigkeys/{first}");
@@ -96,7 +96,7 @@ fn what_is_wrong_with_a_key_is_told(wire: &Wire) {
     });
 }
 
-fn a_key_is_for_a_pool_or_a_zone_that_is_there(wire: &Wire) {
+fn key_must_reference_existing_pool_or_zone(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let admin = rig.admin();
@@ -120,7 +120,7 @@ fn a_key_is_for_a_pool_or_a_zone_that_is_there(wire: &Wire) {
     });
 }
 
-fn keys_are_for_admins_and_their_secrets_for_nobody_else(wire: &Wire) {
+fn keys_require_admin_and_secrets_do_not_leak(wire: &Wire) {
     wire.run(async {
         let rig = Rig::notifying(wire).await;
         let made = rig.admin().post("/v2/tsigkeys", key("k")).await;
@@ -137,7 +137,7 @@ fn keys_are_for_admins_and_their_secrets_for_nobody_else(wire: &Wire) {
         let events: Vec<_> = told.iter().map(|(event, _)| event.as_str()).collect();
         assert_eq!(events, ["dns.tsigkey.create", "dns.tsigkey.update", "dns.tsigkey.delete"]);
         assert!(told.iter().all(|(_, payload)| !payload.to_string().contains("c2VjcmV0")));
-        // What is kept for those who ask again holds no secret either.
+        // The outcomes stored for retried requests contain no secret either.
         let rows = rig.kept_outcomes().await;
         assert!(!rows.is_empty() && rows.iter().all(|reply| !reply.contains("c2VjcmV0")), "{rows:?}");
     });

@@ -1,4 +1,4 @@
-//! Validation of requests, rule by rule as in `docs/validation.md`.
+//! Request validation, following the rules in `docs/validation.md`.
 
 mod queries;
 mod recordsets;

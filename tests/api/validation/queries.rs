@@ -1,20 +1,20 @@
-//! The rules for filters, as a client meets them.
+//! Validation of list filters, tested through the API.
 
 use ordain::testing::Wire;
 
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
-    filters_have_no_nul_character,
-    filters_of_any_length_are_answered_or_refused,
-    an_unknown_filter_and_one_given_twice_are_refused
+    nul_in_filters_is_rejected,
+    long_filters_succeed_or_return_400,
+    unknown_and_repeated_filters_are_rejected
 );
 
 const ZONES: [&str; 6] = ["name", "type", "email", "status", "description", "ttl"];
 const RECORDSETS: [&str; 6] = ["name", "type", "ttl", "data", "status", "description"];
 const SERVICES: [&str; 3] = ["hostname", "service_name", "status"];
 
-/// Every list with its filters, on a zone with records.
+/// Creates a zone with records and returns each list endpoint with its filters.
 async fn lists(rig: &Rig) -> Vec<(String, Vec<&'static str>)> {
     let zone = rig.admin().zone("example.org.").await;
     rig.admin().recordset(&zone, "www.example.org.", "TXT", &["a"]).await;
@@ -26,7 +26,7 @@ async fn lists(rig: &Rig) -> Vec<(String, Vec<&'static str>)> {
     ]
 }
 
-fn filters_have_no_nul_character(wire: &Wire) {
+fn nul_in_filters_is_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         for (path, filters) in lists(&rig).await {
@@ -44,10 +44,10 @@ fn filters_have_no_nul_character(wire: &Wire) {
     });
 }
 
-fn filters_of_any_length_are_answered_or_refused(wire: &Wire) {
+fn long_filters_succeed_or_return_400(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
-        // What a pattern stands for may be longer than it is: brackets are written as three characters.
+        // A pattern can grow when translated: each bracket is escaped as three characters.
         let longest = format!("*{}", "%5B".repeat(254));
         let wild = "*a".repeat(64);
         let literal = "b".repeat(20_000);
@@ -67,7 +67,7 @@ fn filters_of_any_length_are_answered_or_refused(wire: &Wire) {
     });
 }
 
-fn an_unknown_filter_and_one_given_twice_are_refused(wire: &Wire) {
+fn unknown_and_repeated_filters_are_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         for (path, filters) in lists(&rig).await {

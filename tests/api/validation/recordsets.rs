@@ -1,4 +1,4 @@
-//! The rules for recordsets and their data, as a client meets them.
+//! Validation of recordsets and record data, tested through the API.
 
 use ordain::domain::dns::name::Name;
 use ordain::domain::dns::record_type::RecordType;
@@ -14,20 +14,19 @@ use serde_json::{Value, json};
 use crate::support::{Rig, on_every_wire};
 
 on_every_wire!(
-    good_records_are_kept_as_they_were_written,
-    bad_records_are_told_one_by_one,
-    members_have_their_form,
-    a_set_that_no_message_holds_is_refused,
-    a_type_that_is_not_enabled_is_refused,
-    each_type_has_its_places,
-    a_cname_stays_alone_and_single,
-    a_child_zone_takes_its_names_from_its_parent,
-    low_ttls_are_for_those_who_may,
-    managed_recordsets_change_with_the_flag_only
+    valid_records_are_stored_verbatim,
+    each_invalid_record_is_reported,
+    invalid_fields_are_rejected,
+    recordset_exceeding_dns_message_is_rejected,
+    disabled_record_type_is_rejected,
+    owner_name_rules_depend_on_type,
+    cname_is_exclusive_and_single_valued,
+    parent_rejects_names_in_child_zone,
+    low_ttl_requires_permission,
+    editing_managed_recordsets_requires_flag
 );
 
-/// For each type an owner below `example.org.`, data that is taken, in odd spellings where there are some, and data
-/// that is not.
+/// Per record type: an owner name below `example.org.`, valid data (including unusual spellings) and invalid data.
 const DATA: [(&str, &str, &[&str], &[&str]); 16] = [
     (
         "A",
@@ -106,7 +105,7 @@ fn body(kind: &str, owner: &str, records: &Value) -> Value {
     json!({"name": format!("{owner}.example.org."), "type": kind, "records": records})
 }
 
-fn good_records_are_kept_as_they_were_written(wire: &Wire) {
+fn valid_records_are_stored_verbatim(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let zone = rig.member().zone("example.org.").await;
@@ -135,7 +134,7 @@ fn good_records_are_kept_as_they_were_written(wire: &Wire) {
     });
 }
 
-fn bad_records_are_told_one_by_one(wire: &Wire) {
+fn each_invalid_record_is_reported(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let zone = rig.member().zone("example.org.").await;
@@ -167,7 +166,7 @@ fn bad_records_are_told_one_by_one(wire: &Wire) {
     });
 }
 
-fn a_set_that_no_message_holds_is_refused(wire: &Wire) {
+fn recordset_exceeding_dns_message_is_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let zone = rig.member().zone("example.org.").await;
@@ -193,7 +192,7 @@ fn a_set_that_no_message_holds_is_refused(wire: &Wire) {
     });
 }
 
-fn members_have_their_form(wire: &Wire) {
+fn invalid_fields_are_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let zone = rig.member().zone("example.org.").await;
@@ -260,7 +259,7 @@ fn members_have_their_form(wire: &Wire) {
     });
 }
 
-fn a_type_that_is_not_enabled_is_refused(wire: &Wire) {
+fn disabled_record_type_is_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, |config| {
             config.central.supported_record_type.retain(|kind| *kind != RecordType::Spf);
@@ -276,7 +275,7 @@ fn a_type_that_is_not_enabled_is_refused(wire: &Wire) {
     });
 }
 
-fn each_type_has_its_places(wire: &Wire) {
+fn owner_name_rules_depend_on_type(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let zone = rig.member().zone("example.org.").await;
@@ -312,7 +311,7 @@ fn each_type_has_its_places(wire: &Wire) {
     });
 }
 
-fn a_cname_stays_alone_and_single(wire: &Wire) {
+fn cname_is_exclusive_and_single_valued(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let zone = rig.member().zone("example.org.").await;
@@ -331,7 +330,7 @@ fn a_cname_stays_alone_and_single(wire: &Wire) {
     });
 }
 
-fn a_child_zone_takes_its_names_from_its_parent(wire: &Wire) {
+fn parent_rejects_names_in_child_zone(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let zone = rig.member().zone("example.org.").await;
@@ -353,7 +352,7 @@ fn a_child_zone_takes_its_names_from_its_parent(wire: &Wire) {
     });
 }
 
-fn low_ttls_are_for_those_who_may(wire: &Wire) {
+fn low_ttl_requires_permission(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, |config| config.central.min_ttl = 60).await;
         let zone = rig.member().zone("example.org.").await;
@@ -367,14 +366,14 @@ fn low_ttls_are_for_those_who_may(wire: &Wire) {
         let set = format!("{path}/{id}");
         rig.member().put(&set, json!({"ttl": 0})).await.refused(400, "invalid_ttl");
         let kept = json!({"ttl": 59, "records": ["192.0.2.2"]});
-        assert_eq!(rig.member().put(&set, kept).await.status, 202, "it is as it was");
+        assert_eq!(rig.member().put(&set, kept).await.status, 202, "an unchanged TTL is not checked");
         assert_eq!(rig.member().put(&set, json!({"ttl": 60})).await.status, 202);
         assert_eq!(rig.member().put(&set, json!({"ttl": null})).await.status, 202);
     });
 }
 
-/// What the service makes for floating IPs and from notifications is of this kind.
-fn managed_recordsets_change_with_the_flag_only(wire: &Wire) {
+/// Recordsets created for floating IPs and from notifications are managed.
+fn editing_managed_recordsets_requires_flag(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let zone = rig.member().zone("example.org.").await;

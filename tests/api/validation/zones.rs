@@ -1,4 +1,4 @@
-//! The rules for zones, as a client meets them: status, type and text of each refusal.
+//! Validation of zones, tested through the API: status, type and message of each error.
 
 use ordain::domain::ids::ProjectId;
 use ordain::domain::zone::status::Outcome;
@@ -10,21 +10,21 @@ use serde_json::{Value, json};
 use crate::support::{Got, Rig, on_every_wire};
 
 on_every_wire!(
-    the_soa_follows_the_email,
-    each_member_is_refused_in_known_words,
-    no_text_holds_a_nul_character,
-    the_type_decides_about_the_other_members,
+    email_change_updates_soa,
+    invalid_fields_return_exact_messages,
+    nul_in_text_fields_is_rejected,
+    zone_type_determines_allowed_fields,
     masters_are_hosts_with_ports,
-    tlds_and_blacklists_are_for_new_zones_only,
-    the_nearest_zone_above_decides_for_everybody,
-    a_zone_between_others_moves_those_below,
-    recordsets_do_not_keep_a_zone,
-    low_ttls_are_for_those_who_may,
-    a_zone_has_its_soa_and_ns_from_the_start,
-    a_shared_zone_is_for_work_on_ones_own_recordsets
+    tlds_and_blacklists_apply_only_to_new_zones,
+    nesting_rules_apply_to_admins_too,
+    intermediate_zone_reparents_subzones,
+    recordsets_do_not_block_zone_deletion,
+    low_ttl_requires_permission,
+    new_zone_has_soa_and_ns,
+    share_target_writes_only_own_recordsets
 );
 
-/// A valid body with `changes` made to it; null takes a member away.
+/// Applies `changes` to a valid body. The value `"ABSENT"` removes a field.
 fn body(base: Value, changes: &Value) -> Value {
     let mut body = base;
     for (name, value) in changes.as_object().unwrap() {
@@ -59,7 +59,7 @@ async fn share(rig: &Rig, zone: &str, target: &str) {
         .unwrap();
 }
 
-fn each_member_is_refused_in_known_words(wire: &Wire) {
+fn invalid_fields_return_exact_messages(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let id = rig.member().zone("there.example.").await;
@@ -138,7 +138,7 @@ fn each_member_is_refused_in_known_words(wire: &Wire) {
     });
 }
 
-fn no_text_holds_a_nul_character(wire: &Wire) {
+fn nul_in_text_fields_is_rejected(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let id = rig.member().zone("there.example.").await;
@@ -165,7 +165,7 @@ fn no_text_holds_a_nul_character(wire: &Wire) {
     });
 }
 
-fn the_type_decides_about_the_other_members(wire: &Wire) {
+fn zone_type_determines_allowed_fields(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let finding = |path: Value, validator: &str, wanted: Value| (path, validator.to_owned(), wanted);
@@ -241,7 +241,7 @@ fn masters_are_hosts_with_ports(wire: &Wire) {
     });
 }
 
-fn tlds_and_blacklists_are_for_new_zones_only(wire: &Wire) {
+fn tlds_and_blacklists_apply_only_to_new_zones(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -255,7 +255,7 @@ fn tlds_and_blacklists_are_for_new_zones_only(wire: &Wire) {
             .refused(400, "invalid_zone_name");
         assert_eq!(member.patch(&format!("/v2/zones/{id}"), json!({"ttl": 60})).await.status, 202);
         member.recordset(&id, "bad.bad.example.com.", "A", &["192.0.2.1"]).await;
-        // The same name, whatever its case.
+        // The blacklist is case-insensitive.
         member
             .post("/v2/zones", primary(&json!({"name": "BAD.org."})))
             .await
@@ -263,7 +263,7 @@ fn tlds_and_blacklists_are_for_new_zones_only(wire: &Wire) {
     });
 }
 
-fn the_nearest_zone_above_decides_for_everybody(wire: &Wire) {
+fn nesting_rules_apply_to_admins_too(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let (one, two) = (rig.member(), rig.of("p2", "admin,member"));
@@ -294,7 +294,7 @@ fn the_nearest_zone_above_decides_for_everybody(wire: &Wire) {
     });
 }
 
-fn a_zone_between_others_moves_those_below(wire: &Wire) {
+fn intermediate_zone_reparents_subzones(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -309,14 +309,14 @@ fn a_zone_between_others_moves_those_below(wire: &Wire) {
         let shown = member.get(&format!("/v2/zones/{top}")).await;
         assert_eq!(status(&shown), (json!("ACTIVE"), json!("NONE")));
         member.delete(&format!("/v2/zones/{middle}")).await.refused(400, "zone_has_sub_zone");
-        // Names below the new zone are no longer those of the zone above it.
+        // Names below the new zone no longer belong to its parent.
         let body = json!({"name": "x.b.example.org.", "type": "A", "records": ["192.0.2.1"]});
         let got = member.post(&format!("/v2/zones/{top}/recordsets"), body).await;
         got.refused(400, "invalid_recordset_location");
     });
 }
 
-fn recordsets_do_not_keep_a_zone(wire: &Wire) {
+fn recordsets_do_not_block_zone_deletion(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let member = rig.member();
@@ -336,7 +336,7 @@ fn recordsets_do_not_keep_a_zone(wire: &Wire) {
     });
 }
 
-fn low_ttls_are_for_those_who_may(wire: &Wire) {
+fn low_ttl_requires_permission(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, |config| config.central.min_ttl = 60).await;
         let got = rig.member().post("/v2/zones", primary(&json!({"ttl": 59}))).await;
@@ -348,7 +348,7 @@ fn low_ttls_are_for_those_who_may(wire: &Wire) {
     });
 }
 
-fn a_zone_has_its_soa_and_ns_from_the_start(wire: &Wire) {
+fn new_zone_has_soa_and_ns(wire: &Wire) {
     wire.run(async {
         let rig = Rig::on(wire).await;
         let body = primary(&json!({"email": "host.master@example.net"}));
@@ -365,7 +365,7 @@ fn a_zone_has_its_soa_and_ns_from_the_start(wire: &Wire) {
     });
 }
 
-fn the_soa_follows_the_email(wire: &Wire) {
+fn email_change_updates_soa(wire: &Wire) {
     let outcome: Result<(), Failure> = wire.run(async {
         let world = World::start(Spec::all_in_one().over(wire)).await?;
         let zone = world.api().create_zone("example.org.").await?;
@@ -379,7 +379,7 @@ fn the_soa_follows_the_email(wire: &Wire) {
     outcome.unwrap();
 }
 
-fn a_shared_zone_is_for_work_on_ones_own_recordsets(wire: &Wire) {
+fn share_target_writes_only_own_recordsets(wire: &Wire) {
     wire.run(async {
         let rig = Rig::configured(wire, |config| config.central.quotas.zone_recordsets = 5).await;
         let owner = rig.member();
@@ -389,11 +389,11 @@ fn a_shared_zone_is_for_work_on_ones_own_recordsets(wire: &Wire) {
         share(&rig, &id, "p3").await;
         let (member, reader) = (rig.of("p2", "member,reader"), rig.of("p2", "reader"));
         let all = format!("/v2/zones/{id}/recordsets");
-        // Reads everything, the zone once.
+        // The share target can read everything, and the zone is listed once.
         assert_eq!(member.get("/v2/zones").await.column("zones", "id"), [id.as_str()]);
         assert_eq!(reader.get(&format!("{all}/{owners}")).await.status, 200);
         assert_eq!(reader.get(&all).await.column("recordsets", "id").len(), 3);
-        // Writes as a member only, and only what is its own.
+        // Writing needs the member role and is limited to the project's own recordsets.
         let body = |name: &str| json!({"name": name, "type": "A", "records": ["192.0.2.1"]});
         reader.post(&all, body("s.example.org.")).await.refused(403, "forbidden");
         let own = member.recordset(&id, "s.example.org.", "A", &["192.0.2.1"]).await;
@@ -402,10 +402,10 @@ fn a_shared_zone_is_for_work_on_ones_own_recordsets(wire: &Wire) {
             .put(&format!("{all}/{own}"), json!({"ttl": 5}))
             .await
             .refused(403, "forbidden");
-        // The owner changes all, the creator stays.
+        // The zone owner can update any recordset, which keeps its project.
         let changed = owner.put(&format!("{all}/{own}"), json!({"ttl": 5})).await;
         assert_eq!((changed.status, &changed.body["project_id"]), (202, &json!("p2")), "{}", changed.text);
-        // Quotas are the owner's.
+        // The zone owner's quotas apply.
         member.recordset(&id, "t.example.org.", "A", &["192.0.2.1"]).await;
         let got = member.post(&all, body("u.example.org.")).await;
         got.refused_saying(413, "over_quota", "Quota exceeded for zone_recordsets.");

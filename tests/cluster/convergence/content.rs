@@ -1,4 +1,4 @@
-//! What is in a zone, by the API's export and by a transfer from each name server.
+//! Compares the API's export of a zone with an AXFR from each name server.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -16,7 +16,7 @@ use super::fleet::Fleet;
 use super::http::{Heard, get, send, until};
 use super::operator::Zone;
 
-/// Each record with its name, TTL, type and data.
+/// Records as (name, TTL, type, data).
 type Content = BTreeSet<(String, Option<u32>, RecordType, String)>;
 
 fn read(zone: &str, text: &str) -> Content {
@@ -31,7 +31,7 @@ fn read(zone: &str, text: &str) -> Content {
         .collect()
 }
 
-/// The file that the API makes of a zone.
+/// Exports a zone through the API and returns the zone file.
 fn exported(api: SocketAddr, path: &str) -> String {
     let made = send(api, "POST", &format!("{path}/tasks/export"), &Value::Null);
     let Heard::Done(made) = made else { panic!("{path} is not exported: {made:?}") };
@@ -51,7 +51,8 @@ fn transferred(server: &HostPort, zone: &str) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// That a zone is the same for the API and every name server, and what its operator was told; or nowhere. How many records.
+/// Asserts that the export and all name servers agree on one of the zone's expected states, or that a deleted zone is
+/// on no server. Returns the number of records.
 pub(crate) fn is_the_same_everywhere(
     api: SocketAddr,
     zone: &Zone,

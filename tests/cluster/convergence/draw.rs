@@ -1,4 +1,4 @@
-//! Recordsets of many types, drawn by numbers.
+//! Generates random recordsets of many types.
 
 use std::collections::BTreeMap;
 
@@ -6,42 +6,42 @@ use rand::Rng as _;
 use rand::rngs::StdRng;
 use serde_json::{Value, json};
 
-/// Places for recordsets in a zone, each of a name and type of its own.
+/// Number of recordset slots per zone. Each slot has a distinct (name, type) pair.
 const SLOTS: usize = 24;
 const KINDS: [&str; 12] =
     ["A", "AAAA", "TXT", "MX", "SRV", "CNAME", "NS", "CAA", "SSHFP", "PTR", "NAPTR", "SPF"];
 
-/// TTL and records of a set.
+/// The TTL and records of a recordset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Set {
     pub(crate) ttl: u32,
     pub(crate) records: Vec<String>,
 }
 
-/// The recordsets of a zone by their places.
+/// The recordsets of a zone, by slot.
 pub(crate) type Sets = BTreeMap<usize, Set>;
 
-/// Any place.
+/// Picks a random slot.
 pub(crate) fn slot(random: &mut StdRng) -> usize {
     random.random_range(0..SLOTS)
 }
 
-/// The type of what is at a place.
+/// The record type of a slot.
 pub(crate) const fn kind(slot: usize) -> &'static str {
     KINDS[slot % KINDS.len()]
 }
 
-/// The name of what is at a place.
+/// The owner name of a slot.
 pub(crate) fn name(slot: usize, zone: &str) -> String {
     match kind(slot) {
         "SRV" => format!("_s{slot}._tcp.{zone}"),
-        // Some share their name with sets of other types.
+        // These types share an owner name.
         "A" | "AAAA" | "TXT" | "MX" | "CAA" | "SSHFP" => format!("host{}.{zone}", slot / KINDS.len()),
         _ => format!("name{slot}.{zone}"),
     }
 }
 
-/// New content for a place.
+/// Generates random content for a slot.
 pub(crate) fn set(slot: usize, random: &mut StdRng) -> Set {
     let count = if kind(slot) == "CNAME" { 1 } else { random.random_range(1..=4) };
     let first: u16 = random.random();
@@ -65,12 +65,12 @@ fn record(kind: &str, n: u16) -> String {
     }
 }
 
-/// The body that asks for a set.
+/// The request body that creates a recordset.
 pub(crate) fn body(slot: usize, zone: &str, set: &Set) -> Value {
     json!({"name": name(slot, zone), "type": kind(slot), "ttl": set.ttl, "records": set.records})
 }
 
-/// The sets as lines of a zone file.
+/// Formats recordsets as zone file lines.
 pub(crate) fn lines(zone: &str, sets: &Sets) -> String {
     let of = |(slot, set): (&usize, &Set)| {
         let head = format!("{} {} IN {}", name(*slot, zone), set.ttl, kind(*slot));

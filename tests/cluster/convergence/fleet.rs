@@ -1,6 +1,7 @@
-//! The processes that changes are made with, and how they are killed.
+//! Starts and kills the processes under test.
 //!
-//! Invariants: whatever is killed is started again as it was, and nothing else is done for it; database and broker go on.
+//! Invariants: a killed process is restarted unchanged, with no other repair. The database and the broker are never
+//! killed.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -21,21 +22,20 @@ use crate::support::postgres::Postgres;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use crate::support::server::Server;
 
-/// Nothing that is made here is held up by a quota.
+/// Disables the quotas that the test could reach.
 const QUOTAS: &str =
     "[central.quotas]\nzones = -1\nzone_recordsets = -1\nzone_records = -1\napi_export_size = -1\n";
 
-/// The processes.
 #[derive(Debug)]
 pub(crate) struct Fleet {
     api: SocketAddr,
-    /// All services in one, if that is how they run.
+    /// The only process, in the all-in-one layout.
     server: Option<Server>,
-    /// Otherwise one process each.
+    /// One process per service instance, in the split layout.
     parts: Vec<(&'static str, Part)>,
     binds: Vec<Bind>,
     watched: Vec<Watched>,
-    /// Who is to be killed before it is anybody's turn again.
+    /// Victims left in this round. Each is killed once before any is killed again.
     turns: Vec<usize>,
     killed: BTreeMap<&'static str, usize>,
     _folder: tempfile::TempDir,
@@ -59,7 +59,7 @@ impl Fleet {
         }
     }
 
-    /// Each service in processes of its own, with PostgreSQL and RabbitMQ.
+    /// Each service in separate processes, with PostgreSQL and RabbitMQ.
     pub(crate) fn many() -> Self {
         let prefix = unique_prefix();
         let (postgres, rabbit, binds) = (Postgres::shared(), Rabbit::shared(), Bind::start_many(2));
@@ -98,22 +98,22 @@ impl Fleet {
         Self { api, server: None, parts, binds, watched, turns: Vec::new(), killed, _folder: folder }
     }
 
-    /// Where changes are sent.
+    /// The API's address.
     pub(crate) const fn api(&self) -> SocketAddr {
         self.api
     }
 
-    /// Where the pool's name servers answer.
+    /// The addresses of the pool's name servers.
     pub(crate) fn nameservers(&self) -> Vec<HostPort> {
         self.binds.iter().map(at).collect()
     }
 
-    /// These and our own.
+    /// The pool's name servers and the mdns instances.
     pub(crate) fn watched(&self) -> Vec<Watched> {
         self.watched.clone()
     }
 
-    /// Kills a name server, a process of ours, or all of ours at once, and starts what was killed again after a pause.
+    /// Kills a name server, one Ordain process or all Ordain processes, and restarts them after `pause`.
     pub(crate) fn kill_one_for(&mut self, pause: Duration, random: &mut StdRng) {
         let (binds, parts) = (self.binds.len(), self.parts.len());
         if self.turns.is_empty() {
@@ -138,18 +138,18 @@ impl Fleet {
             thread::sleep(pause);
             self.server.iter_mut().for_each(Server::start_again);
             self.parts.iter_mut().for_each(|(_, part)| part.start_again());
-            "everything of ours"
+            "all Ordain processes"
         };
         *self.killed.entry(what).or_default() += 1;
     }
 
-    /// What was killed how often.
+    /// A summary of the kill count per service.
     pub(crate) fn killed(&self) -> String {
         let told: Vec<_> = self.killed.iter().map(|(what, times)| format!("{what} {times} times")).collect();
         told.join(", ")
     }
 
-    /// What everybody has logged of a zone.
+    /// The last 30 log lines of each process that mention `zone`.
     pub(crate) fn logs(&self, zone: &str) -> String {
         let (zone, mut told) = (zone.trim_end_matches('.'), String::new());
         let server = self.server.iter().map(|server| ("ordain", server.log()));
@@ -167,7 +167,7 @@ fn at(bind: &Bind) -> HostPort {
     HostPort::new("127.0.0.1", bind.dns().port())
 }
 
-/// The servers of the pool in their order, and then ours.
+/// The pool's servers in order, followed by the mdns instances.
 fn watched(binds: &[Bind], ours: Vec<HostPort>) -> Vec<Watched> {
     binds.iter().map(at).chain(ours).map(|at| Watched { at, life: Arc::default() }).collect()
 }

@@ -1,6 +1,6 @@
-//! Requests to an API that may be killed at any moment.
+//! HTTP client for an API that may be killed at any moment.
 //!
-//! Invariants: a change is sent once; a question is asked until it is answered; every wait is bounded.
+//! Invariants: writes are sent once, reads are retried until they are answered, and every wait is bounded.
 
 use std::net::{SocketAddr, TcpStream};
 use std::thread;
@@ -11,24 +11,24 @@ use tokio::time::Instant;
 
 use crate::support::part::{Answer, ask};
 
-/// Most that is waited for anything.
+/// Timeout for every wait.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(180);
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// What became of a change.
+/// The outcome of a write.
 #[derive(Debug)]
 pub(crate) enum Heard {
-    /// It was acknowledged.
+    /// Acknowledged.
     Done(Value),
-    /// It was certainly not done.
+    /// Rejected, so certainly not applied.
     Refused(u16, String),
-    /// It may have been done.
+    /// Possibly applied.
     Unclear,
 }
 
-/// Sends a change as soon as somebody listens.
+/// Waits until the API accepts connections, then sends a write once.
 pub(crate) fn send(api: SocketAddr, method: &str, path: &str, body: &Value) -> Heard {
-    until("somebody to listen", || TcpStream::connect(api).ok());
+    until("the API to listen", || TcpStream::connect(api).ok());
     let text = if body.is_null() { String::new() } else { body.to_string() };
     match ask(api, method, path, &[], &text) {
         Some(answer) if answer.status < 300 => Heard::Done(answer.json()),
@@ -37,12 +37,12 @@ pub(crate) fn send(api: SocketAddr, method: &str, path: &str, body: &Value) -> H
     }
 }
 
-/// Asks until there is an answer that is no complaint of the service about itself.
+/// Retries a GET until it gets a response other than 5xx.
 pub(crate) fn get(api: SocketAddr, path: &str) -> Answer {
     until(path, || ask(api, "GET", path, &[("Accept", "*/*")], "").filter(|answer| answer.status < 500))
 }
 
-/// Looks until there is something.
+/// Polls until the closure returns `Some`.
 #[track_caller]
 pub(crate) fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + PATIENCE;
@@ -50,7 +50,7 @@ pub(crate) fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
         if let Some(found) = look() {
             return found;
         }
-        assert!(Instant::now() < deadline, "waited in vain for {what}");
+        assert!(Instant::now() < deadline, "timed out waiting for {what}");
         thread::sleep(PAUSE);
     }
 }

@@ -1,8 +1,8 @@
-//! Random changes while the processes that carry them out are killed: in the end every name server has what the API exports,
-//! record by record, that is what clients were told, nothing is stuck, and no serial ever went back.
+//! Makes random changes while processes are killed. Afterwards every name server must match the API's export, the
+//! export must match the acknowledged changes, nothing may be stuck, and no serial may have decreased.
 //!
-//! `ORDAIN_CONVERGENCE_CHANGES` is how many changes there are, `ORDAIN_CONVERGENCE_SEED` what they and the kills are drawn from (the
-//! moments at which kills meet changes are not). `scripts/convergence` runs it for long.
+//! `ORDAIN_CONVERGENCE_CHANGES` sets the number of changes. `ORDAIN_CONVERGENCE_SEED` seeds the changes and kills, but
+//! not their relative timing. `scripts/convergence` does a long run.
 
 mod content;
 mod draw;
@@ -23,10 +23,10 @@ use fleet::Fleet;
 use operator::Operator;
 use serials::Serials;
 
-/// Who make changes at the same time, each in zones of its own.
+/// Number of concurrent clients. Each changes only its own zones.
 const OPERATORS: usize = 4;
-/// One kill for so many changes.
-const CHANGES_A_KILL: usize = 15;
+/// Number of changes between two kills.
+const CHANGES_PER_KILL: usize = 15;
 const LOOK: Duration = Duration::from_millis(2);
 
 fn number(variable: &str, otherwise: usize) -> usize {
@@ -67,8 +67,8 @@ fn converges(what: &str, mut fleet: Fleet, changes: usize) {
             .collect();
         let watcher = scope.spawn(|| serials.look_at(&watched));
         let mut random = StdRng::seed_from_u64(seed * 1000 + 999);
-        for kill in 1..=changes / CHANGES_A_KILL {
-            while done.load(Ordering::Relaxed) < kill * CHANGES_A_KILL
+        for kill in 1..=changes / CHANGES_PER_KILL {
+            while done.load(Ordering::Relaxed) < kill * CHANGES_PER_KILL
                 && !working.iter().all(ScopedJoinHandle::is_finished)
             {
                 thread::sleep(LOOK);

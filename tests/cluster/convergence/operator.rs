@@ -1,7 +1,7 @@
-//! Somebody who changes zones of its own, and knows what must be there.
+//! A client that changes its own zones and tracks their expected content.
 //!
-//! Invariants: what was acknowledged is there, what was refused is not; a zone of which that is not known, since whoever was asked
-//! was killed, is changed no more, and is in one of the two states in the end.
+//! Invariants: acknowledged changes are applied and rejected ones are not. When a kill leaves the outcome of a change
+//! unknown, the zone is not changed again and must end in the state before or after that change.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -15,28 +15,27 @@ use super::draw::{self, Sets};
 use super::http::{Heard, get, send, until};
 
 const IMPORTS: &str = "/v2/zones/tasks/imports";
-/// Zones that are changed at a time.
+/// Maximum number of zones in use at a time.
 const LIVE: usize = 5;
 
-/// A zone, and what may be in it; `None` means that it is not there.
+/// A zone and its possible states. `None` means that the zone does not exist.
 #[derive(Debug)]
 pub(crate) struct Zone {
     pub(crate) name: String,
-    /// Empty if nobody told.
+    /// Empty if the API has not returned the zone's id.
     path: String,
     pub(crate) states: Vec<Option<Sets>>,
-    /// What it was under some serials.
+    /// The zone's content at some earlier serials.
     past: Vec<(u64, Sets)>,
 }
 
-/// Whoever makes changes.
 #[derive(Debug)]
 pub(crate) struct Operator {
     number: usize,
     api: SocketAddr,
     random: StdRng,
     zones: Vec<Zone>,
-    /// Imports whose end nobody has seen yet, with what they make.
+    /// Pending imports and the zones they will create.
     imports: Vec<(String, Zone)>,
     made: usize,
     done: std::collections::BTreeMap<&'static str, usize>,
@@ -47,7 +46,7 @@ impl Zone {
         Self { name, path, states, past: Vec::new() }
     }
 
-    /// What is in it, if that is known and it is there.
+    /// The zone's recordsets, if it exists and its state is known.
     fn sets(&self) -> Option<&Sets> {
         match self.states.as_slice() {
             [Some(sets)] => Some(sets),
@@ -55,7 +54,7 @@ impl Zone {
         }
     }
 
-    /// Where the API has it.
+    /// The zone's API path.
     pub(crate) fn path(&self) -> &str {
         &self.path
     }
@@ -74,12 +73,12 @@ impl Operator {
         Self { number, api, random, zones: vec![], imports: vec![], made: 0, done: Default::default() }
     }
 
-    /// The names of its zones.
+    /// The names of this operator's zones.
     pub(crate) fn names(&self) -> impl Iterator<Item = String> {
         self.zones.iter().map(|zone| zone.name.clone())
     }
 
-    /// Makes one change of whatever kind.
+    /// Makes one random change.
     pub(crate) fn change(&mut self) {
         self.see_to_imports(false);
         let live: Vec<usize> = (0..self.zones.len()).filter(|at| self.zones[*at].sets().is_some()).collect();
@@ -98,7 +97,7 @@ impl Operator {
         *self.done.entry(what).or_default() += 1;
     }
 
-    /// A new name, or that of a zone that is gone: name servers may still know its last serial.
+    /// Returns a new name or reuses that of a deleted zone, whose last serial the name servers may still hold.
     fn free_name(&mut self) -> String {
         let gone = self.zones.iter().position(|zone| zone.states == [None]);
         if let Some(at) = gone.filter(|_| self.random.random_bool(0.5)) {
@@ -141,7 +140,7 @@ impl Operator {
         *self.done.entry("imports").or_default() += 1;
     }
 
-    /// Takes over the zones of imports that are done; each must come to that.
+    /// Adopts the zones of finished imports. Every import must succeed.
     fn see_to_imports(&mut self, wait: bool) {
         for (path, mut zone) in std::mem::take(&mut self.imports) {
             let ended = || Some(get(self.api, &path).json()).filter(|shown| shown["status"] != "PENDING");
@@ -161,7 +160,7 @@ impl Operator {
         "zones deleted"
     }
 
-    /// Changes fields of the zone, of which its recordsets know nothing.
+    /// Changes zone fields that do not affect the tracked recordsets.
     fn update(&mut self, at: usize) -> &'static str {
         let number: u32 = self.random.random_range(1..=9);
         let body = match self.random.random_range(0..3) {
@@ -174,7 +173,7 @@ impl Operator {
         "zones updated"
     }
 
-    /// Makes a zone what it was under a serial, unless its history does not go back so far.
+    /// Rolls a zone back to an earlier serial, unless that serial has left its history.
     fn roll_back(&mut self, at: usize) -> &'static str {
         let zone = &mut self.zones[at];
         let Some((serial, then)) = zone.past.choose(&mut self.random).cloned() else {
@@ -248,7 +247,7 @@ impl Operator {
         "recordsets replaced"
     }
 
-    /// Notes what a zone is under its serial, if it shows all that was changed.
+    /// Records the zone's content and serial as a rollback target, if the zone is ACTIVE.
     fn remember(&mut self, at: usize) {
         let zone = &mut self.zones[at];
         let Some(sets) = zone.sets().cloned().filter(|_| self.random.random_bool(0.5)) else { return };
@@ -258,13 +257,13 @@ impl Operator {
         }
     }
 
-    /// Its zones once nothing of them is pending, each in a state that it may be in. Nobody helps them to get there.
+    /// Waits, without intervening, until no zone is pending. Returns the zones with their remaining possible states.
     pub(crate) fn settled(&mut self) -> Vec<Zone> {
         self.see_to_imports(true);
         let api = self.api;
         for zone in &mut self.zones {
             if zone.path.is_empty() {
-                // Whether it is there shows when nothing that makes it can be under way any more.
+                // Whether the zone exists is only certain once no creation or import can be in flight.
                 nothing_is_stuck(api);
                 let found = get(api, &format!("/v2/zones?name={}", zone.name)).json();
                 match found["zones"][0]["id"].as_str() {
@@ -285,7 +284,7 @@ impl Operator {
                 }
             });
             zone.states.retain(|state| state.is_some() == is_there);
-            assert!(!zone.states.is_empty(), "{} is there: {is_there}", zone.name);
+            assert!(!zone.states.is_empty(), "{}: unexpected state (exists: {is_there})", zone.name);
         }
         std::mem::take(&mut self.zones)
     }
@@ -305,7 +304,7 @@ fn path_of(collection: &str, heard: &Heard) -> String {
     }
 }
 
-/// Waits until no zone, recordset or import is pending, or has failed.
+/// Waits until no zone, recordset or import is PENDING or in ERROR.
 pub(crate) fn nothing_is_stuck(api: SocketAddr) {
     for (path, collection) in [(IMPORTS, "imports"), ("/v2/zones", "zones"), ("/v2/recordsets", "recordsets")]
     {

@@ -1,7 +1,7 @@
-//! Looks at the serials that name servers show, all the time: none may ever go back, not even if a zone is made anew.
+//! Polls the serials on all name servers. A serial must never decrease, even when a zone is recreated.
 //!
-//! Ours may not even if they are killed. A BIND 9 that is may have lost what it had not written yet, and asks for it again: it begins
-//! anew.
+//! For mdns this also holds across kills. A killed BIND 9 may lose unwritten data and transfer it again, so its history
+//! is reset on restart.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -15,31 +15,31 @@ use ordain::domain::dns::name::Name;
 const PAUSE: Duration = Duration::from_millis(10);
 const PATIENCE: Duration = Duration::from_millis(300);
 
-/// A name server.
+/// A polled name server.
 #[derive(Debug, Clone)]
 pub(crate) struct Watched {
     pub(crate) at: HostPort,
-    /// How often it began anew.
+    /// Number of restarts that reset the server's serial history.
     pub(crate) life: Arc<AtomicUsize>,
 }
 
-/// The newest serials seen.
+/// Checks that serials never decrease.
 #[derive(Debug, Default)]
 pub(crate) struct Serials {
     names: Mutex<BTreeSet<String>>,
     wrong: Mutex<Vec<String>>,
-    /// How many were compared with one before.
+    /// Number of serials compared with an earlier one.
     compared: AtomicUsize,
     over: AtomicBool,
 }
 
 impl Serials {
-    /// Looks at these zones, too.
+    /// Adds zones to poll.
     pub(crate) fn watch(&self, names: impl Iterator<Item = String>) {
         self.names.lock().unwrap().extend(names);
     }
 
-    /// Asks each server for one zone after the other until it is to stop.
+    /// Polls every zone on every server until `stop` is called.
     pub(crate) fn look_at(&self, servers: &[Watched]) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
@@ -71,12 +71,12 @@ impl Serials {
         });
     }
 
-    /// Ends the looking.
+    /// Stops polling.
     pub(crate) fn stop(&self) {
         self.over.store(true, Ordering::Relaxed);
     }
 
-    /// That nothing was wrong, and that there was something to see.
+    /// Asserts that serials were compared and none decreased.
     pub(crate) fn never_went_back(&self) {
         assert!(self.compared.load(Ordering::Relaxed) > 0, "no name server ever answered twice");
         let wrong = self.wrong.lock().unwrap();

@@ -1,14 +1,14 @@
-//! Three producers on PostgreSQL and RabbitMQ while things go wrong: killed, stopped between looking and writing, cut off from
-//! each other, with clocks that jump and disks that are full, all restarted at once.
+//! Fault injection for three producers on PostgreSQL and RabbitMQ: kills, suspension between read and write, network
+//! partitions, clock jumps, full disks and a full restart.
 //!
-//! Whatever happens, each change of a zone bumps its serial exactly once and is served in the end, no token older than one
-//! that was seen is accepted, and every shard has exactly one owner. How long it takes is noted, and not judged here:
-//! `scripts/producers` measures it on a quiet machine.
+//! Under every fault, each change bumps its zone's serial exactly once and is eventually served, no stale fencing token
+//! is accepted, and every shard has exactly one owner. Recovery times are recorded but not asserted:
+//! `scripts/producers` measures them on an idle machine.
 //!
 //! Each fault is a test in its own module. `cut` and `disk` need root.
 //!
-//! `ORDAIN_PRODUCERS_ZONES` sets the number of zones (60) and `ORDAIN_PRODUCERS_LIMIT` the seconds that one test may take (900
-//! plus one per zone). `ORDAIN_PRODUCERS_KEEP=1` keeps the configuration and the logs.
+//! `ORDAIN_PRODUCERS_ZONES` sets the number of zones (60) and `ORDAIN_PRODUCERS_LIMIT` the seconds that one test may
+//! take (900 plus one per zone). `ORDAIN_PRODUCERS_KEEP=1` keeps the configuration and the logs.
 
 use std::time::Duration;
 
@@ -16,20 +16,20 @@ use crate::support::netns::{Way, other_time};
 use crate::support::region::{Isolation, PATIENCE, PRODUCERS, Region};
 use tokio::time::{Instant, sleep, timeout};
 
-/// Long enough for a busy machine to renew.
+/// Lease TTL, long enough for renewal on a busy machine.
 const TTL: &str = "5s";
 
 fn zones() -> usize {
     std::env::var("ORDAIN_PRODUCERS_ZONES").map_or(60, |zones| zones.parse().unwrap())
 }
 
-/// Most that all of it may take: what it takes on a busy machine, several times over.
+/// Timeout for one test: several times its duration on a busy machine.
 fn limit() -> Duration {
     let asked = std::env::var("ORDAIN_PRODUCERS_LIMIT").map(|seconds| seconds.parse().unwrap());
     Duration::from_secs(asked.unwrap_or(900 + zones() as u64))
 }
 
-/// Somebody else than this one.
+/// The index of a different producer.
 const fn other(than: usize) -> usize {
     (than + 1) % PRODUCERS
 }
@@ -43,7 +43,7 @@ macro_rules! fault_tests {
     ($($module:ident: $fault:ident, $isolation:ident;)+) => {$(
         mod $module {
             #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-            async fn whatever_happens_each_change_is_published_once() {
+            async fn each_change_is_published_once() {
                 super::run(super::Isolation::$isolation, super::$fault).await;
             }
         }
@@ -52,10 +52,10 @@ macro_rules! fault_tests {
 
 fault_tests! {
     killed: killed, None;
-    stopped: stopped_between_looking_and_writing, None;
+    stopped: suspended_between_read_and_write, None;
     cut: cut_off, NetworkNamespace;
-    time: at_another_time, None;
-    disk: without_room, SmallDisk;
+    time: wall_clock_jump, None;
+    disk: disk_full, SmallDisk;
     drained: drained, None;
     restarted: restarted, None;
 }
@@ -71,11 +71,11 @@ async fn run(isolation: Isolation, fault: impl AsyncFnOnce(&mut Region)) {
         assert!(last.epoch >= first.epoch);
         region.end();
     };
-    // What is begun is ended on the way out: a run that is ended from outside leaves servers and namespaces behind.
-    timeout(limit(), test).await.unwrap_or_else(|_| panic!("not over after {:?}", limit()));
+    // Time out here so that destructors run. A test killed from outside leaks servers and namespaces.
+    timeout(limit(), test).await.unwrap_or_else(|_| panic!("timed out after {:?}", limit()));
 }
 
-/// `kill -9` of a member, and of the leader.
+/// `kill -9` of a follower, then of the leader.
 async fn killed(region: &mut Region) {
     for leads in [false, true] {
         let leader = region.leader().await;
@@ -90,18 +90,19 @@ async fn killed(region: &mut Region) {
         region.note(&format!("{what}, until the others own its shards"), took);
         region.end_round(round).await;
         region.parts[victim].start_again();
-        let (_, took) =
-            region.settled(asked, "its return", |settled| settled.members.len() == PRODUCERS).await;
+        let (_, took) = region
+            .settled(asked, "the producer to rejoin", |settled| settled.members.len() == PRODUCERS)
+            .await;
         region.note(&format!("{what}, started again, until it has its share"), took);
     }
 }
 
-/// A producer has found zones under its tokens, and stands still before it writes, until all that it held is others'.
-async fn stopped_between_looking_and_writing(region: &mut Region) {
+/// Suspends a producer after it queries for lagging zones and before it writes, until its shards are reassigned.
+async fn suspended_between_read_and_write(region: &mut Region) {
     let leader = region.leader().await;
     let (victim, asked) = (other(leader), leader);
     let (here, there) = (region.client().await, region.client().await);
-    // Other tasks read zones, too, and write nothing then.
+    // Match only the recovery query. Other tasks also read zones but write nothing afterwards.
     let waits = |who: String| {
         format!(
             "SELECT COUNT(*) FROM pg_stat_activity WHERE application_name = '{who}' AND wait_event_type = 'Lock' \
@@ -113,14 +114,17 @@ async fn stopped_between_looking_and_writing(region: &mut Region) {
          AND datname = current_database()"
     );
     loop {
-        // Who looks for work waits for the first lock, and finds nothing. Who looks next waits for the second, and finds all.
+        // The first recovery query blocks on the first table lock and finds nothing. The next blocks on the second lock
+        // and finds every zone.
         here.batch_execute("BEGIN; LOCK TABLE zones IN ACCESS EXCLUSIVE MODE").await.unwrap();
         for n in 0..PRODUCERS {
             region
-                .until("producers to look", async |region| region.number(&waits(format!("p{n}"))).await > 0)
+                .until("the recovery queries", async |region| {
+                    region.number(&waits(format!("p{n}"))).await > 0
+                })
                 .await;
         }
-        // A worker that is still busy with a zone would stand still with that zone locked, and keep the others waiting.
+        // Retry if the victim's worker is still busy: it would be suspended holding a zone lock and block the others.
         if region.number(&waits_at_all).await == 1 {
             break;
         }
@@ -139,7 +143,7 @@ async fn stopped_between_looking_and_writing(region: &mut Region) {
     here.batch_execute("COMMIT").await.unwrap();
     let there = second.await.unwrap();
     region
-        .until("the producer to look again", async |region| {
+        .until("the next recovery query", async |region| {
             region.number(&waits(of(victim).replace(':', ""))).await > 0
         })
         .await;
@@ -147,9 +151,9 @@ async fn stopped_between_looking_and_writing(region: &mut Region) {
     let stopped = Instant::now();
     there.batch_execute("COMMIT").await.unwrap();
 
-    // What it has found it can only write under tokens that are overtaken by then.
+    // The victim can only write its results with tokens that are stale by then.
     region
-        .settled(asked, "the shards of one that stands still", |settled| {
+        .settled(asked, "the suspended producer's shards", |settled| {
             !settled.members.iter().any(|name| name.starts_with(&of(victim)))
         })
         .await;
@@ -163,7 +167,7 @@ async fn stopped_between_looking_and_writing(region: &mut Region) {
         .until("the database to refuse it", async |region| region.parts[victim].log().contains(refused))
         .await;
     let (_, _) = region
-        .settled(asked, "its return", |settled| {
+        .settled(asked, "the producer to rejoin", |settled| {
             settled.members.iter().any(|name| name.starts_with(&of(victim)))
         })
         .await;
@@ -178,11 +182,11 @@ async fn stopped_between_looking_and_writing(region: &mut Region) {
     assert_eq!(region.number(&once).await, i64::try_from(flagged).unwrap());
 }
 
-/// The zones as if the message had got lost that a change of each is to be published.
+/// Marks every zone as changed without waking a worker, as if the wake-up message had been lost.
 const FLAG: &str = "UPDATE zones SET generation = generation + 1, status = 'PENDING', action = 'UPDATE', \
                     attempts = 0, next_attempt_at = 0, version = version + 1 WHERE deleted = '0'";
 
-/// The leader hears nobody of the cluster any more, but reaches database and broker; then it reaches nobody at all.
+/// Partitions the leader first from the cluster only, then also from the database and the broker.
 async fn cut_off(region: &mut Region) {
     for ways in [&[Way::Cluster][..], &[Way::Cluster, Way::Services]] {
         let victim = region.leader().await;
@@ -203,19 +207,20 @@ async fn cut_off(region: &mut Region) {
         region.end_round(round).await;
         let namespaces = region.namespaces.as_ref().unwrap();
         ways.iter().for_each(|way| namespaces.mend(victim, *way));
-        let (_, took) =
-            region.settled(asked, "its return", |settled| settled.members.len() == PRODUCERS).await;
+        let (_, took) = region
+            .settled(asked, "the producer to rejoin", |settled| settled.members.len() == PRODUCERS)
+            .await;
         region.note(&format!("{what}, mended, until it has its share"), took);
     }
 }
 
-/// The wall clock of a producer jumps by an hour, either way, while its monotonic clock stays true.
-async fn at_another_time(region: &mut Region) {
+/// Moves a producer's wall clock an hour forward and an hour back, leaving its monotonic clock unchanged.
+async fn wall_clock_jump(region: &mut Region) {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("time");
     std::fs::write(&file, "+0\n").unwrap();
     let variables = other_time(&file);
-    // What another says may be old: it only follows.
+    // Query the leader, because a follower's status may be stale.
     let asked = region.leader().await;
     let victim = other(asked);
     let (former, _) =
@@ -230,7 +235,7 @@ async fn at_another_time(region: &mut Region) {
     for jump in ["+3600", "-3600"] {
         std::fs::write(&file, "+0\n").unwrap();
         let (before, _) = region
-            .settled(asked, "its return", |settled| {
+            .settled(asked, "the producer to rejoin", |settled| {
                 let mut others = settled.members.difference(&former.members);
                 settled.members.len() == PRODUCERS && others.any(|name| name.starts_with(&of(victim)))
             })
@@ -238,24 +243,24 @@ async fn at_another_time(region: &mut Region) {
         let round = region.begin_round().await;
         std::fs::write(&file, format!("{jump}\n")).unwrap();
         region.end_round(round).await;
-        // Another one that begins and ends in the other time.
+        // A second round that runs entirely on the shifted clock.
         let round = region.begin_round().await;
         region.end_round(round).await;
         let (after, _) = region.settled(asked, "an owner of each shard", |_| true).await;
         assert_eq!(before, after, "a lease was lost to a wall clock that jumped");
     }
     restart(region, Vec::new());
-    region.settled(asked, "its return", |settled| settled.members.len() == PRODUCERS).await;
+    region.settled(asked, "the producer to rejoin", |settled| settled.members.len() == PRODUCERS).await;
 }
 
-/// The leader's disk is full, and has room again.
-async fn without_room(region: &mut Region) {
+/// Fills the leader's disk, then frees it.
+async fn disk_full(region: &mut Region) {
     let victim = region.leader().await;
     let asked = other(victim);
     let round = region.begin_round().await;
     region.disks[victim].fill();
     let full = Instant::now();
-    // A log is made longer ahead of time, so there is room until that is used up.
+    // The Raft log is preallocated, so writes only fail once that space is used up.
     let load = region.load();
     region
         .until("another leader", async |region| {
@@ -271,11 +276,12 @@ async fn without_room(region: &mut Region) {
     region.end_round(round).await;
     region.settled(asked, "an owner of each shard", |_| true).await;
     region.disks[victim].empty();
-    let (_, took) = region.settled(asked, "its return", |settled| settled.members.len() == PRODUCERS).await;
+    let (_, took) =
+        region.settled(asked, "the producer to rejoin", |settled| settled.members.len() == PRODUCERS).await;
     region.note("room on the disk again, until it has its share", took);
 }
 
-/// SIGTERM.
+/// SIGTERM to a follower, then to the leader.
 async fn drained(region: &mut Region) {
     for leads in [false, true] {
         let leader = region.leader().await;
@@ -292,11 +298,11 @@ async fn drained(region: &mut Region) {
         assert!(region.parts[victim].until_ended().success());
         region.end_round(round).await;
         region.parts[victim].start_again();
-        region.settled(asked, "its return", |settled| settled.members.len() == PRODUCERS).await;
+        region.settled(asked, "the producer to rejoin", |settled| settled.members.len() == PRODUCERS).await;
     }
 }
 
-/// All at once: killed and started, stopped and started.
+/// Restarts all producers together, first after SIGKILL and then after SIGTERM.
 async fn restarted(region: &mut Region) {
     for gently in [false, true] {
         let (before, _) = region.settled(0, "three", |settled| settled.members.len() == PRODUCERS).await;
@@ -332,7 +338,7 @@ async fn restarted(region: &mut Region) {
         };
         let after = serving(region).await;
         region.note(&format!("{how} and started, until every shard has a living owner"), begun.elapsed());
-        assert!(after.epoch > before.epoch, "tokens begin anew");
+        assert!(after.epoch > before.epoch, "fencing tokens did not increase");
         region.end_round(round).await;
     }
 }

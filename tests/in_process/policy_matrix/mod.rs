@@ -1,11 +1,11 @@
-//! Who may do what: every operation, by every kind of caller, on his own zone, one that is shared with him, and a foreign one,
-//! against the table in `table.txt`.
+//! Authorization matrix: runs every operation as every kind of caller on an own, a shared and a foreign zone, and
+//! compares the status codes with `table.txt`.
 //!
-//! The table is the expectation, and was checked line by line: a change of it is a change of who may do what. After such a
-//! change, `ORDAIN_BLESS=1 cargo test --test in_process policy_matrix` writes it anew, for somebody to check again.
+//! Any change to the table is a change of permissions. `ORDAIN_BLESS=1 cargo test --test in_process policy_matrix`
+//! regenerates it; review the diff line by line.
 //!
-//! Besides: whatever is refused has changed nothing, a foreign zone (and what else is only its owner's) is answered exactly like
-//! one that does not exist, and no operation that is served lacks in the table.
+//! Also checks that a rejected request changes nothing, that a foreign zone (or other owner-only resource) is
+//! indistinguishable from a missing one, and that the table covers every served operation.
 
 mod scene;
 mod table;
@@ -18,7 +18,7 @@ use ordain::transport::run_threaded;
 use scene::Scene;
 use table::{Operation, Relation};
 
-/// The kinds of callers: name, roles, and what he switches on.
+/// The kinds of caller: name, roles, and token scope or privileged header.
 const CALLERS: [(&str, &str, Switch); 9] = [
     ("none", "", Switch::Nothing),
     ("reader", "reader", Switch::Nothing),
@@ -36,9 +36,9 @@ enum Switch {
     Nothing,
     AllProjects,
     Sudo,
-    /// His token is for no project.
+    /// The token has no project.
     NoProject,
-    /// His token is for the whole cloud.
+    /// The token is system-scoped.
     System,
 }
 
@@ -46,7 +46,7 @@ fn path() -> std::path::PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/in_process/policy_matrix/table.txt")
 }
 
-/// The codes of one operation, in the order of [`CALLERS`].
+/// The status codes of one operation, in the order of [`CALLERS`].
 async fn codes(scene: &mut Scene, operation: &Operation, relation: Relation) -> Vec<String> {
     let mut codes = Vec::new();
     for (_, roles, switch) in CALLERS {
@@ -56,16 +56,16 @@ async fn codes(scene: &mut Scene, operation: &Operation, relation: Relation) -> 
 }
 
 #[test]
-fn every_caller_may_do_what_the_table_says_and_nothing_else() {
-    // In real time, since the network service is a process of its own.
+fn permissions_match_table() {
+    // Runs in real time because the fake Neutron is a separate process.
     let played: Result<(), Failure> = run_threaded(async {
         let text = std::fs::read_to_string(path()).unwrap();
         let folder = tempfile::tempdir().unwrap();
         let mut scene = Scene::start(folder.path()).await;
         let mut found: BTreeMap<(usize, Relation), Vec<String>> = BTreeMap::new();
         let operations = table::parse(&text);
-        let untold: Vec<String> = scene.served().difference(&table::kinds(&operations)).cloned().collect();
-        assert!(untold.is_empty(), "operations that the table lacks:\n{}", untold.join("\n"));
+        let missing: Vec<String> = scene.served().difference(&table::kinds(&operations)).cloned().collect();
+        assert!(missing.is_empty(), "operations missing from the table:\n{}", missing.join("\n"));
         let mut wrong = Vec::new();
         for (at, operation) in operations.iter().enumerate() {
             for (&relation, expected) in &operation.expected {
@@ -77,7 +77,7 @@ fn every_caller_may_do_what_the_table_says_and_nothing_else() {
                     }
                 }
                 if got.len() != expected.len() {
-                    wrong.push(format!("{} {relation:?}: {} codes are wanted", operation.line, got.len()));
+                    wrong.push(format!("{} {relation:?}: expected {} codes", operation.line, got.len()));
                 }
                 found.insert((at, relation), got);
             }

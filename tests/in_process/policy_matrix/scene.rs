@@ -1,4 +1,4 @@
-//! What an operation is tried on: a fresh zone and recordset each time, so that nothing one caller did is seen by the next.
+//! Fixture for the matrix. Each attempt gets a fresh zone and recordset, so callers cannot affect each other.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -16,33 +16,33 @@ use crate::support::neutron::Neutron;
 
 const OWNER: &str = "owner";
 const CALLER: &str = "caller";
-/// What anybody may ask without saying who he is.
-const FOR_ANYBODY: [&str; 3] = ["/", "/healthcheck", "/openapi.json"];
-/// What is in the table only as its owner's or not at all: its foreign ones answer like unknown ones.
-const NOBODY_ELSES: [&str; 6] = ["zone", "recordset", "share", "task", "accept", "fip"];
+/// Paths that need no authentication.
+const PUBLIC_PATHS: [&str; 3] = ["/", "/healthcheck", "/openapi.json"];
+/// Owner-only resources: a foreign one must get the same response as an unknown one.
+const OWNER_ONLY: [&str; 6] = ["zone", "recordset", "share", "task", "accept", "fip"];
 
-/// A deployment whose zones stay as they are made.
+/// A deployment with a held worker, so zones do not change in the background.
 pub(crate) struct Scene {
     world: World,
     neutron: Neutron,
     made: usize,
 }
 
-/// What the operation is about.
+/// The resources an operation acts on.
 struct Props {
     zone: String,
-    /// Words in braces and what they stand for.
+    /// Placeholders in braces and their values.
     words: Vec<(String, String)>,
 }
 
 impl Props {
-    /// What the word stands for.
+    /// The value of a placeholder.
     fn word(&self, word: &str) -> Option<&str> {
         let braced = format!("{{{word}}}");
         self.words.iter().find(|(known, _)| *known == braced).map(|(_, value)| value.as_str())
     }
 
-    /// The same, but the word stands for something else.
+    /// A copy with one placeholder overridden.
     fn with(&self, word: &str, value: &str) -> Self {
         let mut words = self.words.clone();
         words.insert(0, (format!("{{{word}}}"), value.to_owned()));
@@ -65,7 +65,7 @@ impl Scene {
             config.neutron.endpoints = vec![region];
         };
         let world = World::start(Spec::held().typed().configured(roomy)).await.unwrap();
-        // The list of top-level domains is about to have entries, and then all must be below one.
+        // Some operations create TLDs, after which every zone must be below a listed one.
         for tld in ["example", "test", "arpa"] {
             let made =
                 world.api().json(Method::POST, "/v2/tlds", Some(&json!({ "name": tld }))).await.unwrap();
@@ -74,22 +74,23 @@ impl Scene {
         Self { world, neutron, made: 0 }
     }
 
-    /// The kinds of operations that are served to those who say who they are.
+    /// Method and path of each served operation that requires authentication.
     pub(crate) fn served(&self) -> BTreeSet<String> {
         let paths = self.world.api().document()["paths"].as_object().unwrap();
-        let told = paths.iter().flat_map(|(path, methods)| {
+        let documented = paths.iter().flat_map(|(path, methods)| {
             methods.as_object().unwrap().keys().map(move |method| (method.to_ascii_uppercase(), path))
         });
-        told.filter(|(_, path)| {
-            !FOR_ANYBODY
-                .iter()
-                .any(|open| path == open || path.starts_with(&format!("{open}/")) && *open != "/")
-        })
-        .map(|(method, path)| table::kind(&method, path))
-        .collect()
+        documented
+            .filter(|(_, path)| {
+                !PUBLIC_PATHS
+                    .iter()
+                    .any(|open| path == open || path.starts_with(&format!("{open}/")) && *open != "/")
+            })
+            .map(|(method, path)| table::kind(&method, path))
+            .collect()
     }
 
-    /// Does it, and says what came of it.
+    /// Runs the operation and returns its table cell.
     pub(crate) async fn play(
         &mut self,
         operation: &Operation,
@@ -110,9 +111,14 @@ impl Scene {
         let before = self.everything(&props).await;
         let (status, answer) = ask(&caller, operation, &props).await;
         if status >= 400 {
-            assert_eq!(self.everything(&props).await, before, "{} was refused and done", operation.line);
+            assert_eq!(
+                self.everything(&props).await,
+                before,
+                "{} was rejected but changed state",
+                operation.line
+            );
         }
-        let id = NOBODY_ELSES.iter().rev().find(|word| operation.path.contains(&format!("{{{word}}}")));
+        let id = OWNER_ONLY.iter().rev().find(|word| operation.path.contains(&format!("{{{word}}}")));
         if let (Relation::Foreign, Switch::Nothing, Some(word)) = (relation, switch, id) {
             let (known, unknown) = (props.word(word).unwrap().to_owned(), uuid::Uuid::new_v4().to_string());
             if *word == "zone" || status == 404 {
@@ -122,7 +128,7 @@ impl Scene {
                 assert_eq!(
                     (status, &answer),
                     (elsewhere.0, &elsewhere.1),
-                    "{}: a foreign {word} shows",
+                    "{}: a foreign {word} is distinguishable from a missing one",
                     operation.line
                 );
                 return status.to_string();
@@ -187,13 +193,13 @@ impl Scene {
         props
     }
 
-    /// Waits until a task is over.
+    /// Waits until a task has finished.
     async fn finished(&self, admin: &ApiClient, path: &str) {
         let over = async || Ok(admin.json(Method::GET, path, None).await?.1["status"] != "PENDING");
-        self.world.until("the task to be over", over).await.unwrap();
+        self.world.until("the task to finish", over).await.unwrap();
     }
 
-    /// The zone and its recordsets, as one sees them who sees everything.
+    /// The zone with its recordsets and shares, as an all-projects admin sees them.
     async fn everything(&self, props: &Props) -> Vec<Value> {
         let admin = self.world.api().clone().with("X-Auth-All-Projects", "true");
         let mut all = Vec::new();
@@ -205,7 +211,7 @@ impl Scene {
     }
 }
 
-/// Status and body, without the id of the request and what was filled in.
+/// Sends the request and returns the status and the body, with the request ID blanked.
 async fn ask(caller: &ApiClient, operation: &Operation, props: &Props) -> (u16, String) {
     let mut caller = caller.clone();
     if let Some((name, value)) = &operation.header {

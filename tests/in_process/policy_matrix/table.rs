@@ -1,21 +1,23 @@
-//! The table: an operation on a line of its own, and under it, indented, a line per relation of the caller to the zone.
+//! Parser and printer for `table.txt`: one line per operation, followed by an indented line per relation of the caller
+//! to the zone.
 //!
-//! `METHOD PATH [Header: value] [JSON]`; the words in braces are filled in. A `+` after a code says that the zone of the scene
-//! or its floating IP is in the list, `-` that it is not. A line `given NAME METHOD PATH JSON` is done before by an admin of the zone's project; `{NAME}` is
-//! then the id of what came of it, `{NAME.key}` another member.
+//! An operation is `METHOD PATH [Header: value] [JSON]`, with placeholders in braces. A `+` after a status code means
+//! that the list contains the fixture's zone or floating IP, a `-` that it does not. A line `given NAME METHOD PATH
+//! JSON` is run first by an admin of the zone's project; `{NAME}` is then the ID in its response and `{NAME.key}` the
+//! `key` field.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What the zone is to the caller.
+/// The caller's relation to the zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Relation {
-    /// It is of his project.
+    /// The caller's project owns the zone.
     Own,
-    /// It is shared with his project.
+    /// The zone is shared with the caller's project.
     Shared,
-    /// The same, and the recordset is one that his project made there.
+    /// As `Shared`, and the caller's project created the recordset.
     Guest,
-    /// It is of another project.
+    /// Another project owns the zone.
     Foreign,
 }
 
@@ -24,22 +26,20 @@ impl Relation {
         [(Self::Own, "own"), (Self::Shared, "shared"), (Self::Guest, "guest"), (Self::Foreign, "foreign")];
 }
 
-/// One operation.
 #[derive(Debug)]
 pub(crate) struct Operation {
-    /// The line as it stands.
+    /// The original line.
     pub(crate) line: String,
     pub(crate) method: String,
     pub(crate) path: String,
     pub(crate) header: Option<(String, String)>,
     pub(crate) body: Option<String>,
-    /// What is made before: a name for it, and how.
+    /// Setup requests, each with its placeholder name.
     pub(crate) given: Vec<(String, Self)>,
-    /// The codes by relation.
+    /// Expected status codes by relation.
     pub(crate) expected: BTreeMap<Relation, Vec<String>>,
 }
 
-/// Reads the table.
 pub(crate) fn parse(text: &str) -> Vec<Operation> {
     let mut operations: Vec<Operation> = Vec::new();
     for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
@@ -58,12 +58,12 @@ pub(crate) fn parse(text: &str) -> Vec<Operation> {
     operations
 }
 
-/// The kinds of operations that these are: method and path, whatever is in braces.
+/// The distinct [`kind`]s of `operations`.
 pub(crate) fn kinds(operations: &[Operation]) -> BTreeSet<String> {
     operations.iter().map(|operation| kind(&operation.method, &operation.path)).collect()
 }
 
-/// The kind of one operation.
+/// Method and path, without the query and with placeholders reduced to `{}`.
 pub(crate) fn kind(method: &str, path: &str) -> String {
     let path = path.split('?').next().unwrap();
     let steps: Vec<&str> = path.split('/').map(|step| if step.contains('{') { "{}" } else { step }).collect();
@@ -92,7 +92,7 @@ fn operation(line: &str) -> Operation {
     }
 }
 
-/// The table with what was found in place of what was expected.
+/// Renders the table with the observed codes instead of the expected ones.
 pub(crate) fn print(
     text: &str,
     operations: &[Operation],

@@ -1,8 +1,8 @@
-//! Finds the shape of a type by deserializing it from nothing: a deserializer that notes what it is asked for and answers
-//! with some value.
+//! Derives a type's wire layout with a deserializer that records each request and returns a dummy value.
 //!
-//! Invariants: every variant of every enum is seen, also inside lists and options, and by its place in the enum, which is
-//! what the encoding writes. Two types of one name in one value are an error, and so are types that ask for no fixed form.
+//! Invariants:
+//! - Every variant of every enum is visited, also inside lists and options, and recorded by index, as it is encoded.
+//! - Two types with the same name in one value are an error, as are types that need a self-describing format.
 
 use std::collections::BTreeMap;
 
@@ -12,13 +12,13 @@ use serde::de::{
     SeqAccess, VariantAccess, Visitor,
 };
 
-/// What texts and bytes are answered with: a valid domain name, and enough for a UUID.
+/// Dummy strings and bytes: a valid domain name, and enough bytes for a UUID.
 const TEXT: &str = "a.";
 const BYTES: &[u8] = &[1; 16];
-/// Deeper than any message, so deeper means endless.
+/// Deeper than any real message, so exceeding it means the type is recursive.
 const DEPTH: usize = 40;
 
-/// What is known of the named types.
+/// The named types seen so far.
 #[derive(Default)]
 struct Known {
     types: BTreeMap<&'static str, String>,
@@ -32,10 +32,10 @@ struct Variants {
     seen: BTreeMap<usize, String>,
 }
 
-/// The shape of `T`, and one line for each named type in it.
+/// Returns the layout of `T` and one line for each named type in it.
 pub(crate) fn explore<T: DeserializeOwned>() -> Result<(String, Vec<String>), String> {
     let mut known = Known::default();
-    // An enum shows one variant a visit, in turn, so what only the last variant of an outer one holds is reached, too.
+    // Each visit of an enum takes its next variant, so repeat until the variants of nested enums are covered too.
     for _ in 0..10_000 {
         let mut shape = String::new();
         T::deserialize(Explorer { known: &mut known, shape: &mut shape, depth: 0 })
@@ -44,7 +44,7 @@ pub(crate) fn explore<T: DeserializeOwned>() -> Result<(String, Vec<String>), St
             return Ok((shape, known.lines()));
         }
     }
-    Err("its enums have no end".to_owned())
+    Err("failed to visit all enum variants".to_owned())
 }
 
 impl Known {
@@ -70,7 +70,7 @@ struct Explorer<'a> {
 }
 
 impl Explorer<'_> {
-    /// An explorer for a part, which writes its shape to `shape`.
+    /// An explorer for a nested value that writes its layout to `shape`.
     fn part<'b>(&'b mut self, shape: &'b mut String) -> Explorer<'b> {
         Explorer { known: self.known, shape, depth: self.depth + 1 }
     }
@@ -130,7 +130,7 @@ impl<'de> Deserializer<'de> for Explorer<'_> {
     }
 
     fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Error> {
-        Err(Error::custom("a type that asks what comes next cannot be read from a positional encoding"))
+        Err(Error::custom("a positional encoding does not support deserialize_any"))
     }
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {

@@ -1,7 +1,7 @@
-//! The shape of every message on the wire, against `tests/golden/wire_shapes.txt`.
+//! Compares the wire layout of every message with `tests/golden/wire_shapes.txt`.
 //!
-//! The encoding is positional, so a change of shape is a change of meaning: it needs a new `schema = N` in the table and
-//! an `older` form of the one before. After that, `ORDAIN_BLESS=1 cargo test --test in_process wire_shapes` writes the file anew.
+//! The encoding is positional, so a layout change needs a new `schema = N` in the `rpcs!` table and an `older` form for
+//! the previous schema. Then regenerate the file with `ORDAIN_BLESS=1 cargo test --test in_process wire_shapes`.
 
 mod explore;
 mod trace;
@@ -24,7 +24,7 @@ fn traced() -> Shapes {
     shapes
 }
 
-/// Every service's messages: a new table goes here.
+/// Visits the messages of every service. Add new tables here.
 fn every_table<V: Visit>(visit: &mut V) {
     api::api::describe(visit);
     central::api::describe(visit);
@@ -38,7 +38,7 @@ fn golden() -> std::path::PathBuf {
 }
 
 #[test]
-fn no_shape_changed_without_a_new_schema() {
+fn wire_layouts_match_golden_file() {
     let shapes = traced();
     assert!(shapes.problems.is_empty(), "\n{}\n", shapes.problems.join("\n"));
     let now = shapes.text();
@@ -58,7 +58,7 @@ fn no_shape_changed_without_a_new_schema() {
     );
 }
 
-/// Lines that are in one text only. Every line stands for itself, so their order does not matter.
+/// Lines that occur in only one of the texts. Lines are self-contained, so order is ignored.
 fn differences(blessed: &str, now: &str) -> Vec<String> {
     let mut lines: BTreeMap<&str, (bool, bool)> = BTreeMap::new();
     for line in blessed.lines() {
@@ -72,7 +72,7 @@ fn differences(blessed: &str, now: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_changed_shape_is_seen_and_named() {
+fn layout_change_is_reported() {
     mod first {
         #[derive(Clone, serde::Serialize, serde::Deserialize)]
         pub(crate) struct Thing {
@@ -99,7 +99,7 @@ fn a_changed_shape_is_seen_and_named() {
 }
 
 #[test]
-fn every_variant_is_seen_wherever_it_is() {
+fn nested_enum_variants_are_traced() {
     #[derive(serde::Deserialize)]
     #[expect(dead_code, reason = "only its shape matters")]
     enum Outer {
@@ -125,7 +125,7 @@ fn every_variant_is_seen_wherever_it_is() {
 }
 
 #[test]
-fn what_the_encoding_cannot_carry_is_refused() {
+fn self_describing_types_are_rejected() {
     #[derive(serde::Deserialize)]
     #[serde(untagged)]
     #[expect(dead_code, reason = "only its shape matters")]
@@ -138,7 +138,7 @@ fn what_the_encoding_cannot_carry_is_refused() {
 }
 
 #[test]
-fn every_wire_name_is_used_once() {
+fn wire_names_are_unique() {
     #[derive(Default)]
     struct Names(Vec<(&'static str, &'static str)>);
     impl Visit for Names {

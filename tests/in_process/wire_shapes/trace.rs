@@ -1,6 +1,6 @@
-//! Shapes as text: one line per message with a digest of everything it holds, one line per type.
+//! Renders wire layouts as text: one line per message, with a digest of the types it contains, and one line per type.
 //!
-//! Types of one name in different messages each have a line; which is whose shows in the messages' digests.
+//! Types with the same name in different messages each get a line; the message digests distinguish them.
 
 use std::collections::BTreeSet;
 
@@ -9,12 +9,12 @@ use serde::de::DeserializeOwned;
 
 use super::explore::explore;
 
-/// What was traced so far.
+/// The layouts traced so far.
 #[derive(Default)]
 pub(crate) struct Shapes {
     messages: BTreeSet<String>,
     types: BTreeSet<String>,
-    /// What could not be traced, and what to do about it.
+    /// One error for each message that could not be traced.
     pub(crate) problems: Vec<String>,
 }
 
@@ -30,7 +30,7 @@ impl Visit for Shapes {
 }
 
 impl Shapes {
-    /// Traces something that is on the wire but is no message.
+    /// Traces a wire type that is not a message.
     pub(crate) fn part<T: DeserializeOwned>(&mut self, group: &str, name: &str, schema: u16) {
         self.add(group, name, schema, explore::<T>());
     }
@@ -46,7 +46,7 @@ impl Shapes {
         }
     }
 
-    /// All of it.
+    /// The contents of the golden file.
     pub(crate) fn text(&self) -> String {
         let lines = self.messages.iter().chain(&self.types);
         lines.fold(String::new(), |text, line| text + line + "\n")

@@ -1,7 +1,7 @@
-//! The house rules that a compiler does not check: imports go downward only, every source file says what it is for and
-//! stays short, migrations of all engines keep step.
+//! Project rules the compiler does not check: imports only go down the layers, every source file has a header and is at
+//! most 500 lines long, and all database engines have the same migrations.
 
-/// Examples have no tests of their own.
+/// Included here because Cargo does not run the tests of examples.
 #[path = "../../../tools/reliability/page.rs"]
 mod page;
 mod paths;
@@ -11,14 +11,13 @@ use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
-/// Lines a source file may have.
-const LONGEST: usize = 500;
+const MAX_LINES: usize = 500;
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// All Rust files below the folders that exist, as paths from the project's root.
+/// All Rust files below those `folders` that exist, relative to the project root.
 fn sources(folders: &[&str]) -> Vec<PathBuf> {
     let mut files = Vec::new();
     let mut open: Vec<PathBuf> =
@@ -65,7 +64,7 @@ fn imports_go_downward_only() {
         }
         for path in paths::find(&text_of(&file), &module) {
             if let Some(why) = rules::breach(&module, &path) {
-                breaches.push(format!("{} names {}: {why}", file.display(), path.join("::")));
+                breaches.push(format!("{} imports {}: {why}", file.display(), path.join("::")));
             }
         }
     }
@@ -73,7 +72,7 @@ fn imports_go_downward_only() {
 }
 
 #[test]
-fn every_file_opens_with_its_purpose_and_stays_short() {
+fn files_have_header_and_fit_line_limit() {
     let mut breaches = Vec::new();
     for file in sources(&["src", "raft", "tests", "examples", "tools", "benches"]) {
         let text = text_of(&file);
@@ -85,24 +84,24 @@ fn every_file_opens_with_its_purpose_and_stays_short() {
 fn shape(text: &str) -> Vec<String> {
     let mut wrong = Vec::new();
     if !text.starts_with("//! ") {
-        wrong.push("does not open with //! and its purpose".into());
+        wrong.push("does not start with a //! header".into());
     }
     let lines = text.lines().count();
-    if lines > LONGEST {
-        wrong.push(format!("has {lines} lines, {LONGEST} is the most: split it along its nouns"));
+    if lines > MAX_LINES {
+        wrong.push(format!("has {lines} lines, the limit is {MAX_LINES}: split it by responsibility"));
     }
     wrong
 }
 
 #[test]
-fn a_file_without_purpose_or_too_long_is_found() {
+fn missing_header_and_long_file_are_detected() {
     assert_eq!(shape("//! Purpose.\nfn f() {}\n"), Vec::<String>::new());
     assert_eq!(shape("fn f() {}\n").len(), 1);
-    assert_eq!(shape(&"\n".repeat(LONGEST + 1)).len(), 2);
+    assert_eq!(shape(&"\n".repeat(MAX_LINES + 1)).len(), 2);
 }
 
 #[test]
-fn files_become_modules() {
+fn file_paths_map_to_modules() {
     for (file, module) in
         [("src/actors/central/mod.rs", "actors::central"), ("src/lib.rs", ""), ("src/clock.rs", "clock")]
     {
@@ -111,7 +110,7 @@ fn files_become_modules() {
 }
 
 #[test]
-fn migrations_of_all_engines_keep_step() {
+fn engines_have_same_migrations() {
     let names = |engine: &str| -> Option<BTreeSet<_>> {
         let entries = std::fs::read_dir(root().join("migrations").join(engine)).ok()?;
         Some(entries.map(|entry| entry.unwrap().file_name()).collect())

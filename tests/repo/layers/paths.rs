@@ -1,11 +1,11 @@
-//! Finds which modules of this crate, and which uses of the coordinator crate, a source file names.
+//! Finds the paths into this crate and the coordinator crate that a source file references.
 //!
-//! Works on tokens, not on a full grammar: comments and literals are skipped, `use` groups are unfolded, `super` and
-//! `self` are resolved against the module the text stands in, inline modules included. Code in a module called `tests`
-//! is left out: tests may look up.
+//! Works on tokens, not on a full grammar: comments and literals are skipped, `use` groups are expanded, and `super`
+//! and `self` are resolved against the enclosing module, including inline modules. Modules named `tests` are skipped,
+//! because tests may import higher layers.
 
-/// A path, from the crate's root: `["actors", "central", "api"]`; of another crate, with that crate's name in front of
-/// an `!`: `["coordinator!", "Lease"]`.
+/// A path from the crate root, such as `["actors", "central", "api"]`. A path into another crate starts with that
+/// crate's name and `!`: `["coordinator!", "Lease"]`.
 pub(crate) type Found = Vec<String>;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,8 +18,8 @@ enum Token {
     Other,
 }
 
-/// Every path in the text that begins at the crate's root, at a parent module or at the coordinator crate. `module` is
-/// the file's own module path.
+/// Every path in `text` that starts at the crate root, a parent module or the coordinator crate. `module` is the file's
+/// own module path.
 pub(crate) fn find(text: &str, module: &[String]) -> Vec<Found> {
     let tokens = tokens(text);
     let mut found = Vec::new();
@@ -47,7 +47,7 @@ pub(crate) fn find(text: &str, module: &[String]) -> Vec<Found> {
                 {
                     unfold(&tokens, rest, &root, &mut found);
                 }
-                // Over the words joined by colons, so that `a::crate_name` is not taken for a beginning.
+                // Skip the remaining segments, so that `a::crate_name` is not mistaken for the start of a path.
                 while matches!(
                     (tokens.get(at + 1), tokens.get(at + 2)),
                     (Some(Token::Colons), Some(Token::Word(_)))
@@ -67,7 +67,7 @@ fn starts_path(tokens: &[Token], at: usize) -> bool {
     !after_colons && tokens.get(at + 1) == Some(&Token::Colons)
 }
 
-/// The module where a path begins, and the index of what follows its first `::`.
+/// The module a path starts at, and the index of the token after its first `::`.
 fn root(word: &str, tokens: &[Token], at: usize, here: &[String]) -> Option<(Vec<String>, usize)> {
     match word {
         "crate" => Some((vec![], at + 2)),
@@ -85,7 +85,7 @@ fn root(word: &str, tokens: &[Token], at: usize, here: &[String]) -> Option<(Vec
     }
 }
 
-/// Follows words and groups from `at`; returns the index behind them.
+/// Expands the segments and groups starting at `at` and returns the index after them.
 fn unfold(tokens: &[Token], mut at: usize, prefix: &[String], found: &mut Vec<Found>) -> usize {
     let mut path = prefix.to_vec();
     loop {
@@ -177,7 +177,7 @@ fn quoted(chars: &[char], quote: char) -> usize {
     at + 1
 }
 
-/// The length of a raw text that begins here, `r"…"` or `r#"…"#`.
+/// The length of the raw string literal (`r"…"` or `r#"…"#`) at the start of `chars`.
 fn raw_text(chars: &[char]) -> Option<usize> {
     let hashes = chars[1..].iter().take_while(|c| **c == '#').count();
     let open = 1 + hashes;
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn uses_are_unfolded() {
+    fn use_groups_are_expanded() {
         assert_eq!(found("use crate::clock::Clock;"), ["clock::Clock"]);
         assert_eq!(
             found(
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn comments_literals_and_tests_do_not_count() {
+    fn comments_literals_and_tests_are_ignored() {
         let text = r###"
             // use crate::http::A;
             /* use crate::http::B; /* nested */ use crate::http::C; */

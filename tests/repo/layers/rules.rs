@@ -1,14 +1,17 @@
-//! Which module may know which: imports go downward, and sideways only where a contract says so.
+//! Import rules: a module may import lower layers, and its own layer only through a contract.
 //!
-//! 5 deployment, main, testing / 4 http, actors, dns (server side) / 3 store, transport, remote, dns::client, dns::convert /
-//! 2 domain, clock, telemetry, health, config / 1 coordinator, a crate of its own.
+//! - Layer 5: deployment, main, testing
+//! - Layer 4: http, actors, dns (server side)
+//! - Layer 3: store, transport, remote, dns::client, dns::convert
+//! - Layer 2: domain, clock, telemetry, health, config
+//! - Layer 1: coordinator (a separate crate)
 
-/// Services among the actors: each has a contract in its `api` module, everything else in it is its own affair.
+/// The actors that are services. Each one's `api` module is its contract; the rest is private.
 const SERVICES: [&str; 6] = ["api", "central", "worker", "producer", "mdns", "sink"];
-/// Parts of `dns` that the actors above may use: they speak DNS and know nothing of serving what is stored.
+/// The parts of `dns` that actors may use: protocol code that is independent of serving stored zones.
 const DNS_BELOW: [&str; 4] = ["client", "convert", "fake_server", "tsig"];
 
-/// The layer of a module path; `None` if it is no module of ours but an item at the crate's root.
+/// The layer of a module path, or `None` for an item at the crate root.
 fn layer(path: &[String]) -> Option<u8> {
     Some(match path.first()?.as_str() {
         "deployment" | "main" | "testing" | "cli" => 5,
@@ -30,7 +33,7 @@ fn is_contract(path: &[String]) -> bool {
     service(path).is_some() && path.get(2).is_some_and(|part| part == "api")
 }
 
-/// Says what is wrong with `from` naming `to`, if anything is.
+/// Returns the rule that `from` violates by importing `to`, if any.
 pub(crate) fn breach(from: &[String], to: &[String]) -> Option<String> {
     let (from_layer, to_layer) = (layer(from)?, layer(to)?);
     let (upper, lower) = (from[0].as_str(), to[0].as_str());
@@ -43,10 +46,10 @@ pub(crate) fn breach(from: &[String], to: &[String]) -> Option<String> {
         && to.get(1).is_none_or(|module| module != "backoff")
         && service(from) != Some("producer")
     {
-        return Some("only the producer and the deployment know the coordinator".into());
+        return Some("only the producer and the deployment may import the coordinator".into());
     }
     if upper == "domain" && lower != "domain" {
-        return Some("domain is pure".into());
+        return Some("domain must not import other modules".into());
     }
     if from_layer != to_layer || from_layer == 5 || from_layer == 2 {
         return None;
@@ -54,13 +57,14 @@ pub(crate) fn breach(from: &[String], to: &[String]) -> Option<String> {
     if upper == "actors" && lower == "actors" {
         let (own, other) = (service(from), service(to));
         let foreign = other.is_some() && own != other;
-        return (foreign && !is_contract(to)).then(|| "an actor knows another one's api only".into());
+        return (foreign && !is_contract(to))
+            .then(|| "an actor may import only the api module of another actor".into());
     }
-    // The name server is an actor: the service drives what `dns` can do, and `dns` knows nothing of it.
+    // The mdns actor drives the `dns` server code, which does not depend on it.
     if service(from) == Some("mdns") && lower == "dns" {
         return None;
     }
-    (upper != lower && !is_contract(to)).then(|| "siblings meet in actors/*/api only".into())
+    (upper != lower && !is_contract(to)).then(|| "imports within a layer must go through actors/*/api".into())
 }
 
 #[cfg(test)]
@@ -72,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn downward_and_contracts_are_fine() {
+    fn downward_and_contract_imports_are_allowed() {
         for (from, to) in [
             ("deployment", "http::v2"),
             ("testing::world", "deployment"),
@@ -99,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn breaches_are_found() {
+    fn violations_are_detected() {
         for (from, to) in [
             ("transport::host", "actors::central::api"),
             ("transport::host", "store"),

@@ -1,4 +1,4 @@
-//! The strategy `keystone`, with a real Keystone and a real server process.
+//! The `keystone` auth strategy, with a real Keystone and a real server process.
 
 use std::path::Path;
 use std::thread;
@@ -8,11 +8,11 @@ use crate::support::keystone::{Answer, Keystone, in_project, send};
 use crate::support::server::Server;
 use serde_json::{Value, json};
 
-/// Most that is waited for anything, and between two looks.
+/// Timeout and poll interval for every wait.
 const LIMIT: Duration = Duration::from_secs(180);
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// A server that knows its callers by this Keystone.
+/// Starts a server that authenticates requests against this Keystone.
 fn serve(folder: &Path, keystone: &Keystone, more: &str) -> Server {
     let project = keystone.make_project("service");
     keystone.make_user("ordain", &project, &["service", "reader"]);
@@ -24,7 +24,7 @@ fn serve(folder: &Path, keystone: &Keystone, more: &str) -> Server {
     Server::serve_natively(folder, &settings)
 }
 
-/// Asks with a token and more headers.
+/// Sends a request with a token and extra headers.
 fn ask(
     server: &Server,
     method: &str,
@@ -41,18 +41,18 @@ fn zones(server: &Server, token: &str, more: &[(&str, &str)]) -> Answer {
     ask(server, "GET", "/v2/zones", token, more, None)
 }
 
-/// Looks again until it is so.
+/// Polls until the condition holds.
 fn until(what: &str, mut is: impl FnMut() -> bool) {
     #[expect(clippy::disallowed_methods, reason = "a real server runs in real time")]
     let begin = SystemTime::now();
     while !is() {
-        assert!(begin.elapsed().unwrap() < LIMIT, "never: {what}");
+        assert!(begin.elapsed().unwrap() < LIMIT, "timed out waiting until {what}");
         thread::sleep(PAUSE);
     }
 }
 
 #[test]
-fn a_real_keystone_says_who_is_calling() {
+fn keystone_authenticates_callers() {
     let folder = tempfile::tempdir().unwrap();
     let keystone = Keystone::start(folder.path(), 3600);
     let server = serve(
@@ -66,7 +66,7 @@ fn a_real_keystone_says_who_is_calling() {
     keystone.make_user("ben", &two, &["reader"]);
     let nova = keystone.make_user("nova", &two, &["service"]);
 
-    // Nobody, and somebody who says who he is.
+    // Requests without a token are rejected, even with forged identity headers.
     for headers in
         [&[][..], &[("X-Roles", "admin"), ("X-Auth-Project-ID", "x"), ("X-Identity-Status", "Confirmed")]]
     {
@@ -82,7 +82,7 @@ fn a_real_keystone_says_who_is_calling() {
     assert_eq!(zones(&server, "gAAAAABnonsense", &[]).status, 401);
     assert_eq!(send(server.api(), "GET", "/", &[], None).status, 200);
 
-    // A member makes a zone in the project of his token, whatever else he sends.
+    // A member's zone belongs to the token's project, regardless of other headers.
     let ada = keystone.project_token("ada", "one");
     let new = json!({"name": "example.org.", "email": "a@example.org"});
     let lies = [("X-Auth-Project-ID", two.as_str()), ("X-Tenant-Id", two.as_str()), ("X-Roles", "admin")];
@@ -90,7 +90,7 @@ fn a_real_keystone_says_who_is_calling() {
     assert_eq!((made.status, &made.json()["project_id"]), (202, &json!(one)), "{}", made.body);
     let id = made.json()["id"].as_str().unwrap().to_owned();
 
-    // A reader of another project sees nothing, may do nothing, and no switch helps him.
+    // A reader in another project cannot see the zone, create zones, or use the all-projects and sudo headers.
     let ben = keystone.project_token("ben", "two");
     assert_eq!(zones(&server, &ben, &[]).json()["zones"], json!([]));
     let foreign = ask(&server, "GET", &format!("/v2/zones/{id}"), &ben, &[], None);
@@ -102,14 +102,14 @@ fn a_real_keystone_says_who_is_calling() {
         assert!(refused.header("Content-Type").unwrap().starts_with("text/html"));
     }
 
-    // An administrator may switch.
+    // An administrator can use both headers.
     let admin = keystone.project_token("admin", "admin");
     assert_eq!(zones(&server, &admin, &[]).json()["zones"], json!([]));
     for switch in [("X-Auth-All-Projects", "true"), ("X-Auth-Sudo-Project-ID", one.as_str())] {
         assert_eq!(zones(&server, &admin, &[switch]).json()["zones"][0]["id"], id);
     }
 
-    // Tokens for something else than a project.
+    // System-scoped, domain-scoped and unscoped tokens.
     let system = keystone.token("admin", &json!({"system": {"all": true}}));
     let refused = zones(&server, &system, &[]);
     assert_eq!((refused.status, &refused.json()["type"]), (403, &json!("invalid_token_scope")));
@@ -123,25 +123,25 @@ fn a_real_keystone_says_who_is_calling() {
     assert_eq!(zones(&server, &unscoped, &[]).json()["type"], "forbidden");
     assert_eq!(ask(&server, "GET", "/v2/limits", &unscoped, &[], None).status, 200);
 
-    // Tokens of services: of one, of none, of no use.
+    // Service tokens: valid, without the service role, and invalid.
     let service = keystone.project_token("nova", "two");
     assert_eq!(zones(&server, &ada, &[("X-Service-Token", &service)]).status, 200);
-    // A token without a service's role changes nothing, as with keystonemiddleware.
+    // A token without the service role is ignored, as in keystonemiddleware.
     assert_eq!(zones(&server, &ada, &[("X-Service-Token", &ben)]).status, 200);
     assert_eq!(zones(&server, &ada, &[("X-Service-Token", "nonsense")]).status, 401);
 
-    // Revoked tokens are of no use long before they would be asked about again: one of them, and all of a user.
+    // Revocation takes effect long before the cache entry expires, for a single token and for a disabled user.
     assert_eq!(zones(&server, &ada, &[]).status, 200);
     let subject = [("X-Auth-Token", admin.as_str()), ("X-Subject-Token", ada.as_str())];
     assert_eq!(keystone.send("DELETE", "/v3/auth/tokens", &subject, None).status, 204);
-    until("the revoked token is of no use", || zones(&server, &ada, &[]).status == 401);
+    until("the revoked token is rejected", || zones(&server, &ada, &[]).status == 401);
     let ada = keystone.project_token("ada", "one");
     assert_eq!(zones(&server, &ada, &[]).status, 200);
     assert_eq!(zones(&server, &service, &[]).status, 403);
     keystone.admin("PATCH", &format!("/users/{nova}"), Some(&json!({"user": {"enabled": false}})));
-    until("the tokens of a disabled user are of no use", || zones(&server, &service, &[]).status == 401);
+    until("the disabled user's tokens are rejected", || zones(&server, &service, &[]).status == 401);
 
-    // Our own user's tokens end, or are ended, like any others.
+    // Ordain logs in again when its own token is revoked.
     let own =
         keystone.admin("GET", "/users?name=ordain", None)["users"][0]["id"].as_str().unwrap().to_owned();
     keystone.admin("PATCH", &format!("/users/{own}"), Some(&json!({"user": {"password": "secret2"}})));
@@ -150,14 +150,14 @@ fn a_real_keystone_says_who_is_calling() {
     until("we log in again", || zones(&server, &fresh, &[]).status == 200);
 
     let log = server.log();
-    assert!(log.contains("request answered") && log.contains(&one), "the log tells who asked");
+    assert!(log.contains("request answered") && log.contains(&one), "the log must name the caller's project");
     for token in [&ada, &ben, &admin, &system, &service, &fresh] {
         assert!(!log.contains(token.as_str()), "a token is in the log");
     }
 }
 
 #[test]
-fn an_application_credential_is_good_for_what_its_access_rules_say() {
+fn application_credential_access_rules_are_enforced() {
     let folder = tempfile::tempdir().unwrap();
     let keystone = Keystone::start(folder.path(), 3600);
     let server = serve(folder.path(), &keystone, "api.quotas_verify_project_id = true\n");
@@ -196,7 +196,7 @@ fn an_application_credential_is_good_for_what_its_access_rules_say() {
     assert_eq!(zones(&server, &all_below, &[]).status, 401);
     assert_eq!(zones(&server, &elsewhere, &[]).status, 401);
 
-    // Limits are set for projects that there are.
+    // Quotas can only be set for existing projects.
     let admin = keystone.project_token("admin", "admin");
     let everywhere = [("X-Auth-All-Projects", "true")];
     let set = |project: &str| {
@@ -220,7 +220,7 @@ fn an_application_credential_is_good_for_what_its_access_rules_say() {
 }
 
 #[test]
-fn while_keystone_is_away_known_tokens_work_until_they_end_and_nobody_else_gets_in() {
+fn only_cached_unexpired_tokens_work_during_keystone_outage() {
     let folder = tempfile::tempdir().unwrap();
     let mut keystone = Keystone::start(folder.path(), 60);
     let server = serve(folder.path(), &keystone, "auth.keystone.timeout = \"2s\"\nauth.cache_ttl = \"1s\"\n");
@@ -229,7 +229,7 @@ fn while_keystone_is_away_known_tokens_work_until_they_end_and_nobody_else_gets_
     let (known, other) = (keystone.project_token("ada", "one"), keystone.token("ada", &in_project("one")));
     assert_eq!(zones(&server, &known, &[]).status, 200);
 
-    // It hangs: answers are bounded in time.
+    // Keystone hangs: requests time out.
     keystone.pause();
     let refused = zones(&server, &other, &[]);
     assert_eq!((refused.status, &refused.json()["type"]), (503, &json!("identity_unavailable")));
@@ -238,14 +238,14 @@ fn while_keystone_is_away_known_tokens_work_until_they_end_and_nobody_else_gets_
     keystone.resume();
     until("keystone answers again", || zones(&server, &other, &[]).status == 200);
 
-    // It is gone.
+    // Keystone is down.
     let later = keystone.project_token("ada", "one");
     keystone.kill();
     assert_eq!(zones(&server, &known, &[]).status, 200);
     assert_eq!(zones(&server, &later, &[]).status, 503);
     assert_eq!(zones(&server, "gAAAAABnonsense", &[]).status, 503);
     assert_eq!(send(server.api(), "GET", "/v2/zones", &[], None).status, 401);
-    until("the known token ends", || match zones(&server, &known, &[]).status {
+    until("the cached token expires", || match zones(&server, &known, &[]).status {
         200 => false,
         401 => true,
         other => panic!("{other}"),
@@ -254,9 +254,9 @@ fn while_keystone_is_away_known_tokens_work_until_they_end_and_nobody_else_gets_
 
     keystone.start_again();
     let fresh = keystone.project_token("ada", "one");
-    until("keystone is asked again", || zones(&server, &fresh, &[]).status == 200);
+    until("new tokens are validated again", || zones(&server, &fresh, &[]).status == 200);
     assert_eq!(zones(&server, &known, &[]).status, 401);
-    // A service may pass on a token that ended meanwhile.
+    // An expired user token is accepted together with a service token.
     let two = keystone.make_project("two");
     keystone.make_user("nova", &two, &["service"]);
     let service = keystone.project_token("nova", "two");
