@@ -351,7 +351,7 @@ async fn from_all_old_to_all_new(fleet: Fleet) {
             }
         };
         let reason = timeout(LIMIT, reason).await.unwrap();
-        assert!(reason.contains("schema 2 of mark is not known here"), "{reason}");
+        assert!(reason.contains("unsupported schema 2 of mark"), "{reason}");
     }
     // A call to an unknown method returns a fault.
     let fault = to_old.call(&patient(), new::Added).await.unwrap_err();

@@ -188,7 +188,10 @@ async fn zone_fails_over_from_silent_master() {
     for zone in &zones {
         server.until_status(zone, "ACTIVE");
     }
-    assert!(server.log().contains("asks another master"), "no zone failed over from the silent master");
+    assert!(
+        server.log().contains("switched target to another master"),
+        "no zone failed over from the silent master"
+    );
     for (n, zone) in zones.iter().enumerate() {
         let address = create_address(&server, zone, &format!("www.zone{n}.example."), "192.0.2.1");
         server.until_status(&address, "ACTIVE");

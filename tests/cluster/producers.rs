@@ -128,7 +128,7 @@ async fn suspended_producer_detects_lost_lease_and_rejoins() {
     parts[1].signal("-CONT");
     until(&parts[0], "the producer to rejoin", |members| members.len() == 3);
     let log = parts[1].log();
-    assert!(log.contains("the seat among the producers is lost"), "{log}");
+    assert!(log.contains("lost membership in the producer group"), "{log}");
 }
 
 /// The members of a group, by session.
@@ -260,7 +260,7 @@ async fn pool_update_takes_cluster_lock() {
         std::fs::write(&file, format!("[{{ name: default, description: {text} }}]")).unwrap();
         while let Err(told) = run(&["pool", "update", "--config", &config, "--file", &file.to_string_lossy()])
         {
-            assert!(told.contains("a newer token was seen") && begun.elapsed() < LIMIT, "{told}");
+            assert!(told.contains("stale fencing token") && begun.elapsed() < LIMIT, "{told}");
         }
         let row = client.query_one("SELECT token FROM fences WHERE resource = 'pools'", &[]).await.unwrap();
         assert!(row.get::<_, i64>(0) > last, "no token, or an old one");

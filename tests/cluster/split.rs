@@ -127,9 +127,9 @@ async fn services_wait_for_dependencies_in_any_start_order() {
     // A missing dependency is logged when its state changes, not on every retry.
     for part in on_database.iter().chain(&callers) {
         let log = part.log();
-        let told = |what: &str| log.lines().filter(|line| line.contains(what)).count();
-        assert!(told("is missing") <= 12, "{log}");
-        assert_eq!(told("is still missing"), 0, "{log}");
+        let logged = |what: &str| log.lines().filter(|line| line.contains(what)).count();
+        assert!(logged("dependency unavailable") <= 12, "{log}");
+        assert_eq!(logged("dependency still unavailable"), 0, "{log}");
     }
 
     // Services recover automatically from a database outage and a broker outage.
@@ -231,24 +231,24 @@ fn health_details_appear_only_on_health_listener() {
         (answer.status, if accept == "application/json" { answer.json() } else { Value::from(answer.body) })
     };
     let (json, text) = ("application/json", "text/plain");
-    let (status, told) = get(api, "/healthcheck", text);
+    let (status, logged) = get(api, "/healthcheck", text);
     assert_eq!(status, 503);
-    assert!(told.as_str().unwrap().contains("broker is missing"), "{told}");
-    assert!(!told.as_str().unwrap().contains(&broker.to_string()), "{told}");
-    let (status, told) = get(part.health(), "/healthcheck", json);
-    assert_eq!((status, &told["detailed"]), (503, &json!(true)));
+    assert!(logged.as_str().unwrap().contains("broker is missing"), "{logged}");
+    assert!(!logged.as_str().unwrap().contains(&broker.to_string()), "{logged}");
+    let (status, logged) = get(part.health(), "/healthcheck", json);
+    assert_eq!((status, &logged["detailed"]), (503, &json!(true)));
     let broker_part =
-        told["reasons"].as_array().unwrap().iter().find(|part| part["class"] == "broker").unwrap();
+        logged["reasons"].as_array().unwrap().iter().find(|part| part["class"] == "broker").unwrap();
     assert_eq!(broker_part["reason"], "MISSING");
-    assert!(broker_part["details"].as_str().unwrap().contains(&broker.to_string()), "{told}");
+    assert!(broker_part["details"].as_str().unwrap().contains(&broker.to_string()), "{logged}");
     for at in [api, part.health()] {
         assert_eq!(get(at, "/healthcheck/live", text), (200, json!("OK")));
         assert_eq!(get(at, "/healthcheck/traffic", text), (200, json!("OK")));
     }
     std::fs::write(&disable, "").unwrap();
     assert_eq!(get(api, "/healthcheck/traffic", text), (503, json!("DISABLED BY FILE")));
-    let told = json!({"detailed": false, "reasons": ["DISABLED BY FILE"]});
-    assert_eq!(get(api, "/healthcheck/traffic", json), (503, told));
+    let logged = json!({"detailed": false, "reasons": ["DISABLED BY FILE"]});
+    assert_eq!(get(api, "/healthcheck/traffic", json), (503, logged));
     assert_eq!(ask(api, "HEAD", "/healthcheck/traffic", &[], "").unwrap().status, 503);
     assert_eq!(get(api, "/healthcheck/live", text), (200, json!("OK")));
     std::fs::remove_file(&disable).unwrap();

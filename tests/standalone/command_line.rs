@@ -22,7 +22,7 @@ fn stdout_write_failure_is_an_error() {
     let full = OpenOptions::new().write(true).open("/dev/full").unwrap();
     let (code, told) = run(&["config", "sample"], full.into());
     assert_eq!(code, Some(1), "{told}");
-    assert!(told.starts_with("ordain: cannot write to standard output: "), "{told}");
+    assert!(told.starts_with("ordain: failed to write to standard output: "), "{told}");
 }
 
 #[test]

@@ -162,7 +162,7 @@ async fn suspended_between_read_and_write(region: &mut Region) {
     region.until("the others to do its work", async |region| region.number(lagging).await == 0).await;
     region.parts[victim].signal("-CONT");
     let resumed = Instant::now();
-    let refused = "a newer token was seen for shard/";
+    let refused = "stale fencing token for shard/";
     region
         .until("the database to refuse it", async |region| region.parts[victim].log().contains(refused))
         .await;
@@ -172,7 +172,7 @@ async fn suspended_between_read_and_write(region: &mut Region) {
         })
         .await;
     region.note("SIGCONT, until it is back as a new session with its share", resumed.elapsed());
-    assert!(region.parts[victim].log().contains("the seat among the producers is lost"));
+    assert!(region.parts[victim].log().contains("lost membership in the producer group"));
     let twice = format!(
         "SELECT COUNT(*) FROM (SELECT zone FROM seen_serials WHERE place > {before} GROUP BY zone \
          HAVING COUNT(*) <> 1) AS wrong"
