@@ -105,8 +105,8 @@ fn services_start_before_broker_and_use_any_reachable_url() {
     run(async move {
         let wire = Wire::to(broker.address());
         wire.cut();
-        let (nobody, wired) = (at(free_port()), at(wire.address()));
-        let node = Node::start_early(&config(&[&nobody, &wired])).await;
+        let (closed, wired) = (at(free_port()), at(wire.address()));
+        let node = Node::start_early(&config(&[&closed, &wired])).await;
         // Mounting must end because no broker is there, not because `serve` gives up waiting after 30 s.
         let (state, _serving) = timeout(Duration::from_secs(15), node.mount(4)).await.unwrap();
         assert!(!node.amqp.is_connected());
@@ -252,8 +252,8 @@ fn full_queue_is_overloaded_and_missing_service_is_unreachable() {
     run(async move {
         let node = Node::start(&AmqpConfig { queue_length: 3, ..config(&[&broker.url()]) }).await;
         assert_eq!(node.works.call(&patient(), Twice(1)).await, Err(Fault::unreachable("works")));
-        let somebody = node.works.at(InstanceId::random());
-        assert_eq!(somebody.cast(&patient(), Note(1)).await, Err(Fault::unreachable("works")));
+        let absent = node.works.at(InstanceId::random());
+        assert_eq!(absent.cast(&patient(), Note(1)).await, Err(Fault::unreachable("works")));
 
         let (state, _serving) = node.mount(1).await;
         let first = node.twice(0);
@@ -348,8 +348,8 @@ fn mutual_tls_verifies_both_certificates() {
         assert_eq!(node.works.call(&patient(), Once(1)).await, Ok(1));
 
         let nothing_shown = AmqpConfig { cert_file: None, key_file: None, ..shown.clone() };
-        let nobody_trusted = AmqpConfig { ca_file: None, ..shown };
-        for config in [nothing_shown, nobody_trusted] {
+        let no_authority = AmqpConfig { ca_file: None, ..shown };
+        for config in [nothing_shown, no_authority] {
             let node = Node::start_early(&config).await;
             assert!(node.amqp.ready(Duration::from_secs(2)).await.is_err());
         }

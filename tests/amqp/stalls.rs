@@ -271,12 +271,12 @@ fn returned_message_is_reported_to_its_own_sender() {
         let (state, serving) = node.mount(HostConfig::default().permits).await;
         state.open(100_000);
         let here = node.works.at(serving.endpoint().instance);
-        let nobody = node.works.at(InstanceId::random());
+        let absent = node.works.at(InstanceId::random());
         for _ in 0..50 {
             let sent: FuturesUnordered<_> = (0..200)
                 .map(|number| {
                     let (there, to) =
-                        if number % 2 == 0 { (true, here.clone()) } else { (false, nobody.clone()) };
+                        if number % 2 == 0 { (true, here.clone()) } else { (false, absent.clone()) };
                     tokio::spawn(async move { (there, to.cast(&patient(), Note(number)).await) })
                 })
                 .collect();

@@ -3,4 +3,5 @@
 
 mod dependencies;
 mod layers;
+mod manual;
 mod validation_table;

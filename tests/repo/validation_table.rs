@@ -1,5 +1,4 @@
-//! Checks that every rule in `docs/validation.md` and every relevant Designate weakness in
-//! `docs/designate-compatibility.md` names a test, and that those tests exist.
+//! Checks that every validation rule and every known Designate problem in the docs names a test, and that those tests exist.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -47,28 +46,29 @@ fn read(path: &str) -> Option<String> {
 
 #[test]
 fn every_rule_names_existing_test() {
-    let document = read("docs/validation.md").unwrap();
+    let document = read("docs/reference/validation.md").unwrap();
     assert_eq!(flaws(&document, read), Vec::<String>::new());
     assert!(document.matches("::").count() > 100, "too few test references in the table");
 }
 
-/// Errors in the weakness table: missing rows, rows without a test and missing tests.
+/// The rows of the table of known problems.
+fn weaknesses(document: &str) -> impl Iterator<Item = &str> {
+    let table = document.lines().skip_while(|line| *line != "| Behaviour | Regression tests |");
+    table.skip(2).take_while(|line| line.starts_with('|'))
+}
+
+/// Errors in that table: rows without a test, and missing tests.
 fn weakness_errors(document: &str, source: impl Fn(&str) -> Option<String>) -> Vec<String> {
-    let row = |number: usize| document.lines().find(|line| line.starts_with(&format!("| W{number} |")));
     let mut flaws = Vec::new();
-    for number in 1..=57 {
-        let Some(row) = row(number) else {
-            flaws.push(format!("W{number} is missing"));
-            continue;
-        };
+    for row in weaknesses(document) {
         let tests: Vec<_> = quoted(row).into_iter().filter_map(|text| text.split_once("::")).collect();
-        if tests.is_empty() && !row.ends_with("| to come |") {
-            flaws.push(format!("W{number} names no test and is not marked 'to come'"));
+        if tests.is_empty() {
+            flaws.push(format!("no test: {row}"));
         }
         for (path, function) in tests {
             let text = source(&format!("{path}.rs"));
             if !text.is_some_and(|text| text.contains(&format!("fn {function}("))) {
-                flaws.push(format!("W{number}: {path}::{function} does not exist"));
+                flaws.push(format!("{path}::{function} does not exist"));
             }
         }
     }
@@ -76,16 +76,18 @@ fn weakness_errors(document: &str, source: impl Fn(&str) -> Option<String>) -> V
 }
 
 #[test]
-fn every_weakness_names_existing_or_planned_test() {
+fn every_weakness_names_existing_test() {
     let document = read("docs/designate-compatibility.md").unwrap();
     assert_eq!(weakness_errors(&document, read), Vec::<String>::new());
+    assert!(weaknesses(&document).count() >= 50, "rows are missing");
 }
 
 #[test]
 fn weakness_without_test_is_detected() {
-    let document = "| W1 | a | b | to come |\n| W2 | a | b | |\n| W3 | a | b | `a::there` |\n| W4 | a | b | `a::gone` |\n";
+    let document =
+        "| Behaviour | Regression tests |\n|---|---|\n| a | |\n| b | `a::there` |\n| c | `a::gone` |\n";
     let found = weakness_errors(document, |path| (path == "a.rs").then(|| "fn there() {}".to_owned()));
-    assert_eq!(found.len(), 53 + 2, "{found:?}");
+    assert_eq!(found.len(), 2, "{found:?}");
 }
 
 #[test]

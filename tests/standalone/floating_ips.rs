@@ -209,8 +209,8 @@ fn ptrs_of_moved_or_released_ips_are_removed() {
         assert_eq!(two.names(&ips[..1], &["R1"]).await, [Some("theirs.example.org.".to_owned())]);
         assert_eq!(one.names(&ips[1..], &[]).await, [None, www]);
         // The third address now belongs to a new floating IP, which is looked up by id.
-        let anew = ip("R1", 5, "203.0.113.3");
-        assert_eq!(one.names(&[anew], &["R1"]).await, [None]);
+        let reassigned = ip("R1", 5, "203.0.113.3");
+        assert_eq!(one.names(&[reassigned], &["R1"]).await, [None]);
         world
             .until("DNS to serve only the remaining records", async || {
                 let mut left = Vec::new();

@@ -229,10 +229,10 @@ fn wire_encoding_matches_golden_file() {
 
 /// A link on which every peer is unreachable.
 #[derive(Debug)]
-struct Nobody;
+struct NoPeers;
 
 #[async_trait]
-impl Link for Nobody {
+impl Link for NoPeers {
     async fn call(&self, peer: &Peer, _: Call, _: Duration) -> Result<Response, LinkError> {
         Err(LinkError::Gone { peer: peer.clone() })
     }
@@ -240,14 +240,14 @@ impl Link for Nobody {
 
 async fn open(folder: &Path) -> Arc<Node> {
     let disk = Arc::new(Folder::open(folder).unwrap());
-    Node::open(disk, peer(), Arc::new(Nobody), Timing::default()).await.unwrap()
+    Node::open(disk, peer(), Arc::new(NoPeers), Timing::default()).await.unwrap()
 }
 
 /// Writes a data directory with a snapshot, later log entries, held locks and a group member.
 async fn make(folder: &Path) {
     let timing = Timing { snapshot_after: 4, keep: 0, ..Timing::default() };
     let disk = Arc::new(Folder::open(folder).unwrap());
-    let node = Node::open(disk, peer(), Arc::new(Nobody), timing).await.unwrap();
+    let node = Node::open(disk, peer(), Arc::new(NoPeers), timing).await.unwrap();
     node.operate(Operation::Init { peers: Vec::new() }).await.unwrap();
     for command in commands().into_iter().take(4) {
         node.submit(command).await.unwrap();

@@ -1,4 +1,4 @@
-//! Request validation, following the rules in `docs/validation.md`.
+//! Request validation, following the rules in `docs/reference/validation.md`.
 
 mod queries;
 mod recordsets;
