@@ -68,10 +68,10 @@ impl Watchers {
             }),
             Event::Granted(session, token) => self.update(*session, |_| SessionStatus::Granted(*token)),
             Event::Ended(session, Ending::Closed) => {
-                self.update(*session, |_| SessionStatus::Ended(Lost::Closed))
+                self.update(*session, |_| SessionStatus::Ended(Lost::Closed));
             }
             Event::Ended(session, Ending::Expired) => {
-                self.update(*session, |_| SessionStatus::Ended(Lost::Expired))
+                self.update(*session, |_| SessionStatus::Ended(Lost::Expired));
             }
             Event::GroupChanged(group) => {
                 if let Some(sender) = self.groups.get(group) {

@@ -125,10 +125,10 @@ mod tests {
         for (text, line, expected) in [
             ("get_zone: '@'\n\nget_tld: 'role:'\n", "line 3", "get_tld"),
             ("get_tld: 'rule:absent'\n", "line 1", "absent"),
-            ("a: 'rule:b'\nb: 'rule:a'\n", "line 1", "circle"),
+            ("a: 'rule:b'\nb: 'rule:a'\n", "line 1", "cycle"),
             ("get_zone: '@'\nget_zoone: '@'\n", "line 2", "get_zoone is unknown"),
             ("get_zone: '@'\nget_zone: '@'\n", "line 2", "twice"),
-            ("get_zone: {role: admin}\n", "line 1", "text"),
+            ("get_zone: {role: admin}\n", "line 1", "quoted string"),
         ] {
             let folder = tempfile::tempdir().unwrap();
             let error = load(&with(folder.path(), &[("policy.yaml", text)])).unwrap_err();

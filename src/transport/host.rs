@@ -291,7 +291,7 @@ impl<H: Send + Sync + 'static> Core<H> {
         while let Some(delivery) = next {
             match &mut lane_guard {
                 Some(lane_guard) if self.is_batchable(&delivery) => {
-                    self.run_concurrently(delivery, lane_guard).await
+                    self.run_concurrently(delivery, lane_guard).await;
                 }
                 _ => self.execute(delivery).await,
             }

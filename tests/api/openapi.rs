@@ -144,7 +144,7 @@ fn check_refs_and_examples(document: &Value, part: &Value, examples: &mut usize)
             members.values().for_each(|value| check_refs_and_examples(document, value, examples));
         }
         Value::Array(items) => {
-            items.iter().for_each(|item| check_refs_and_examples(document, item, examples))
+            items.iter().for_each(|item| check_refs_and_examples(document, item, examples));
         }
         _ => {}
     }

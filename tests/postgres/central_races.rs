@@ -149,7 +149,7 @@ fn parent_deletion_and_subzone_creation_are_serialized() {
             let child = child.unwrap();
             match deleted {
                 Ok(_) => {
-                    assert_eq!(child.parent_id, Some(parent.id), "a zone being deleted still holds its name")
+                    assert_eq!(child.parent_id, Some(parent.id), "a zone being deleted still holds its name");
                 }
                 Err(fault) => assert_eq!(fault.kind, "zone_has_sub_zone"),
             }

@@ -52,7 +52,11 @@ impl Node {
         let Spoken { entries, states } = next;
         match self.commit(batch, Instant::now() + self.timing.limit).await {
             Ok(_) => {
-                tracing::info!(entries, states, "all members support newer format versions; cluster upgraded")
+                tracing::info!(
+                    entries,
+                    states,
+                    "all members support newer format versions; cluster upgraded"
+                );
             }
             Err(error) => tracing::debug!(%error, "failed to commit format upgrade; retrying"),
         }

@@ -117,7 +117,7 @@ impl FinalChecks<'_> {
             match (zone.existence, found) {
                 (ZoneState::Exists, None) => trace.violation("E3", format_args!("{} is lost", zone.name)),
                 (ZoneState::Deleted, Some(_)) => {
-                    trace.violation("E4", format_args!("{} is still there", zone.name))
+                    trace.violation("E4", format_args!("{} is still there", zone.name));
                 }
                 _ => {}
             }

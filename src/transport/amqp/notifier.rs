@@ -223,7 +223,7 @@ impl Notifier {
                 Ok(Ok(id)) => sent.push(id),
                 Ok(Err(error)) => failure = Some(error),
                 Err(_elapsed) => {
-                    failure = Some(String::from("timed out waiting for a publisher confirm").into())
+                    failure = Some(String::from("timed out waiting for a publisher confirm").into());
                 }
             }
         }

@@ -233,7 +233,7 @@ impl Shared {
                     return Ok(tcp);
                 }
                 Err(error) if error.kind() == std::io::ErrorKind::ConnectionRefused => {
-                    last = ConnectError::Closed
+                    last = ConnectError::Closed;
                 }
                 Err(error) => last = ConnectError::Other(error.to_string()),
             }

@@ -76,7 +76,7 @@ impl Oracle {
                     ),
                 )),
                 None if index == self.applied().0 + 1 => {
-                    self.apply(Index(index), entry, now, &mut observations)
+                    self.apply(Index(index), entry, now, &mut observations);
                 }
                 None => {
                     let applied = self.applied();

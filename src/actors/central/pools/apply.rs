@@ -205,7 +205,7 @@ async fn put(
         None => options.notices.emit_pool_event(tx, "dns.pool.create", None, &pool, now).await?,
         Some(before) if before.version == pool.version => {}
         Some(before) => {
-            options.notices.emit_pool_event(tx, "dns.pool.update", Some(&before), &pool, now).await?
+            options.notices.emit_pool_event(tx, "dns.pool.update", Some(&before), &pool, now).await?;
         }
     }
     Ok(pool)

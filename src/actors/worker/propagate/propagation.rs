@@ -74,7 +74,7 @@ pub(crate) struct Propagation {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Progress {
-    InProgress,
+    Running,
     Done,
     Failed,
 }
@@ -133,7 +133,7 @@ impl Propagation {
         };
         let mut this = Self {
             pending: PendingVersions::new(PendingVersion { generation, wanted, deadline }),
-            targets: vec![Progress::InProgress; bound_pool.targets.len()],
+            targets: vec![Progress::Running; bound_pool.targets.len()],
             servers: bound_pool.pool.nameservers.iter().map(server).collect(),
             pushes: FuturesUnordered::new(),
             polls: FuturesUnordered::new(),
@@ -256,7 +256,7 @@ impl Propagation {
     }
 
     fn push_all(&mut self, is_fresh: bool) {
-        self.targets.fill(Progress::InProgress);
+        self.targets.fill(Progress::Running);
         self.pushes.clear();
         for (at, bound) in self.bound_pool.targets.iter().enumerate() {
             let (zone, pool, ctx) = (self.zone.clone(), self.bound_pool.pool.id, Arc::clone(&self.ctx));

@@ -102,7 +102,7 @@ pub async fn all(tx: &mut dyn Tx, limit: u32) -> Result<Vec<TsigKey>, StoreError
         match read(tx.vault(), row) {
             Ok(key) => keys.push(key),
             Err(error @ StoreError::Corrupt { .. }) => {
-                tracing::error!(%error, "skipping unreadable TSIG key")
+                tracing::error!(%error, "skipping unreadable TSIG key");
             }
             Err(error) => return Err(error),
         }
