@@ -69,6 +69,7 @@ async fn services_wait_for_dependencies_in_any_start_order() {
     let database = postgres.database().await;
     postgres.stop();
     broker.stop();
+    let outage_start = Instant::now();
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     let common = common(&database, &broker.url());
@@ -129,7 +130,9 @@ async fn services_wait_for_dependencies_in_any_start_order() {
         let log = part.log();
         let logged = |what: &str| log.lines().filter(|line| line.contains(what)).count();
         assert!(logged("dependency unavailable") <= 12, "{log}");
-        assert_eq!(logged("dependency still unavailable"), 0, "{log}");
+        // The broker and the database each get one reminder per full minute.
+        let reminders = 2 * usize::try_from(outage_start.elapsed().as_secs() / 60).unwrap();
+        assert!(logged("dependency still unavailable") <= reminders, "{log}");
     }
 
     // Services recover automatically from a database outage and a broker outage.

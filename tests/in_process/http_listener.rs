@@ -135,11 +135,20 @@ fn stalled_keep_alive_connection_is_closed() {
     run_threaded(async {
         let settings = ApiSettings { keep_alive: Duration::from_millis(300), ..short_timeouts() };
         let server = listen(settings).await;
-        let mut stream = TcpStream::connect(server.at).await.unwrap();
-        stream.write_all(b"GET /v2/zones HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
-        let mut first = [0; 12];
-        timeout(STEP_TIMEOUT, stream.read_exact(&mut first)).await.unwrap().unwrap();
-        assert_eq!(&first, b"HTTP/1.1 200");
+        // On a busy machine the short request timeout can expire before the first request is read.
+        let served = async {
+            loop {
+                let mut stream = TcpStream::connect(server.at).await.unwrap();
+                stream.write_all(b"GET /v2/zones HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
+                let mut first = [0; 12];
+                stream.read_exact(&mut first).await.unwrap();
+                if &first != b"HTTP/1.1 408" {
+                    assert_eq!(&first, b"HTTP/1.1 200");
+                    return stream;
+                }
+            }
+        };
+        let mut stream = timeout(STEP_TIMEOUT, served).await.unwrap();
         stream.write_all(b"GET /v2/zones HTTP/1.1\r\nHost:").await.unwrap();
         // The server sends the rest of the first response, then closes.
         everything(&mut stream).await;

@@ -167,7 +167,8 @@ fn parent_deletion_and_subzone_creation_are_serialized() {
 fn only_conflicting_zone_creations_block() {
     let postgres = Postgres::shared();
     run_threaded(async {
-        let store = Store::open(&postgres.database().await).await.unwrap();
+        let url = postgres.database().await;
+        let store = Store::open(&url).await.unwrap();
         store.migrate().await.unwrap();
         let look = async |project: &str, zone: &str, rules: QuotaRules| {
             let mut tx = store.begin(Mode::Write).await.unwrap();
@@ -193,7 +194,8 @@ fn only_conflicting_zone_creations_block() {
             [("a", "other.test."), ("b", "x.example.org."), ("c", "example.org."), ("d", "w.x.example.org.")]
                 .map(|(project, zone)| Box::pin(hold(project, zone)));
         let mut waiting = futures::future::join_all(waiting);
-        let watcher = postgres.client("postgres").await;
+        let (watcher, connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls).await.unwrap();
+        tokio::spawn(connection);
         let sql = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted \
                    AND database = (SELECT oid FROM pg_database WHERE datname = current_database())";
         let all_wait = async {
