@@ -32,7 +32,19 @@ fn for_days(task: TaskName) -> Spec {
         let hour = Duration::from_secs(3600);
         (config.heartbeat_interval, config.mdns.follow_interval) = (hour, hour);
         config.producer.enabled_tasks = vec![task];
+        for task in [&mut config.producer.zone_purge, &mut config.producer.journal_trim] {
+            task.interval /= TIME_SCALE;
+            task.time_threshold /= TIME_SCALE;
+        }
     })
+}
+
+/// Factor by which retention tests shorten the default settings. Health probes and lease renewals run every few seconds,
+/// so a real week costs a minute of CPU time even on a paused clock.
+const TIME_SCALE: u32 = 24;
+
+fn scaled_days(days: u64) -> Duration {
+    Duration::from_secs(days * 86_400) / TIME_SCALE
 }
 
 #[test]
@@ -345,9 +357,9 @@ fn deleted_zones_are_purged_days_later() {
             Ok(gone.len())
         };
         assert_eq!(rows().await?, 1);
-        world.advance(Duration::from_secs(6 * 86_400)).await;
+        world.advance(scaled_days(6)).await;
         assert_eq!(rows().await?, 1);
-        world.advance(Duration::from_secs(2 * 86_400)).await;
+        world.advance(scaled_days(2)).await;
         assert_eq!(rows().await?, 0);
         Ok(())
     });
@@ -412,7 +424,7 @@ fn old_lines_of_the_journal_are_forgotten_and_transfers_go_on() {
             Ok(read.len())
         };
         assert!(lines().await? > 0);
-        world.advance(Duration::from_secs(8 * 86_400)).await;
+        world.advance(scaled_days(8)).await;
         assert_eq!(lines().await?, 0);
 
         world.api().create_recordset(&zone.id, "new.example.org.", "A", &["192.0.2.2"]).await?;
