@@ -42,7 +42,8 @@ stop_shared_servers() {
         # Closing the pipe is not enough while a child process still holds it open.
         kill "$pid" 2>/dev/null || true
         exec {input}>&-
-        wait "$pid" 2>/dev/null || true
+        # `wait` is unreliable for a process substitution other than the last one.
+        while kill -0 "$pid" 2>/dev/null; do sleep 0.1; done
     done
     shared_servers=()
 }
