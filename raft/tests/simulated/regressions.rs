@@ -13,7 +13,7 @@ use openraft::Vote;
 use openraft::raft::VoteRequest;
 use tokio::time::{sleep, timeout};
 
-use crate::support::{LOCK, acquire, others};
+use crate::support::{LOCK, acquire, others, token};
 
 /// Serves a node's requests, and records each vote that `candidate` announces along with the vote it holds at that moment.
 #[derive(Debug)]
@@ -60,23 +60,51 @@ async fn a_candidate_casts_its_vote_before_announcing_it() {
     assert!(votes.iter().all(|[announced, held]| held >= announced), "{votes:?}");
 }
 
+/// Serves a node's requests, but delays replication. A leader's first empty heartbeats pass immediately.
+#[derive(Debug)]
+struct SlowReplication(Arc<Node>);
+
+#[async_trait]
+impl Serve for SlowReplication {
+    fn admit(&self, cluster: Option<ClusterId>, to: Option<NodeId>) -> Result<(), Refusal> {
+        self.0.admit(cluster, to)
+    }
+
+    async fn serve(&self, call: Call) -> Response {
+        if let Request::Append(append) = &call.request
+            && (append.prev_log_id.is_some() || !append.entries.is_empty())
+        {
+            // Longer than the pause before a read is retried, shorter than the timeout of this request.
+            sleep(Timing::default().heartbeat * 3 / 4).await;
+        }
+        self.0.serve(call).await
+    }
+
+    fn closed(&self, peer: NodeId) {
+        self.0.closed(peer);
+    }
+}
+
 /// The commit index reaches the disk only with the next entry, so after a power cut the leader's own may be too low.
 #[tokio::test(start_paused = true)]
 async fn the_first_read_after_a_power_cut_sees_the_last_grant() {
     let mut machines = Machines::cluster(3).await;
     let leader = machines.led().await;
     let followers = others(&machines, leader);
+    // An earlier grant takes the commit index on disk past the first entry of the term.
+    token(machines.node(leader)).await;
     let lease = acquire(machines.node(leader)).await;
-    for number in 0..3 {
+    // The leader goes last, or the followers would elect another.
+    for number in followers.iter().copied().chain([leader]) {
         machines.kill(number, true).await;
     }
-    // A slow disk keeps entries uncommitted for a while after a quorum has confirmed the leader.
-    for machine in &machines.machines {
-        machine.disk.set_delay(Duration::from_millis(20));
-    }
-    for number in [leader].into_iter().chain(followers) {
+    // A quorum confirms the leader before the leader learns how much of its log is committed.
+    for number in followers {
         machines.start(number).await;
+        let (node, address) = (machines.node(number), machines.machines[number].peer.address.clone());
+        machines.net.attach(address, node.id(), Arc::new(SlowReplication(node.clone())));
     }
+    machines.start(leader).await;
     let first_read = async {
         loop {
             match machines.node(leader).inspect(&LOCK).await {
