@@ -12,6 +12,8 @@ tests() {
     echo 'int main(void) { return 0; }' | cc -x c - -o /dev/null >/dev/null 2>&1 || missing+=(gcc libc6-dev)
     need named bind9
     need dig bind9-dnsutils
+    need kdig knot-dnsutils
+    need pgbouncer pgbouncer
     need curl curl
     need rabbitmqctl rabbitmq-server
     need haproxy haproxy

@@ -5,7 +5,8 @@
 #
 # Prints `ready FOLDER` once it serves. Takes commands on standard input, one a line, and answers each with `done` when it
 # is over: `start`, `stop` (clients are cut off), `kill` (as a crash of the machine would). When its input ends, so does the
-# server, and the folder with it. Whoever connects locally is trusted, but for the role `locked` (password `se:cret`).
+# server, and the folder with it. Whoever connects locally is trusted, but for the role `locked` (password `se:cret`)
+# and the role `localhost` (a client certificate). With ORDAIN_POSTGRES_PRIMARY=PORT it is a standby of that server.
 set -euo pipefail
 port=$1
 shift
@@ -60,17 +61,20 @@ certificates() {
 }
 
 # Text is sorted as people do where no collation is named, so that a forgotten one shows.
-"${as[@]}" initdb -D "$folder/data" -U ordain -A trust -E UTF8 --locale=C.UTF-8 --locale-provider=icu \
-    --icu-locale=en-US --no-sync --no-instructions >"$folder/initdb.log" 2>&1 || { cat "$folder/initdb.log" >&2; exit 1; }
+create=(initdb -A trust -E UTF8 --locale=C.UTF-8 --locale-provider=icu --icu-locale=en-US --no-instructions)
+[ -z "${ORDAIN_POSTGRES_PRIMARY:-}" ] || create=(pg_basebackup -h 127.0.0.1 -p "$ORDAIN_POSTGRES_PRIMARY" -R -c fast)
+"${as[@]}" "${create[@]}" -D "$folder/data" -U ordain --no-sync >"$folder/initdb.log" 2>&1 || { cat "$folder/initdb.log" >&2; exit 1; }
 certificates 2>"$folder/openssl.log" || { cat "$folder/openssl.log" >&2; exit 1; }
 {
     printf 'host all locked all scram-sha-256\n'
+    case " $* " in *" ssl_ca_file="*) printf 'hostssl all localhost all cert\n' ;; esac
     cat "$folder/data/pg_hba.conf"
 } >hba
 cat hba >"$folder/data/pg_hba.conf"
 set -- ssl=on "ssl_cert_file=$folder/server.pem" "ssl_key_file=$folder/server.key" max_connections=200 "$@"
 serve "$@"
-psql -q -h 127.0.0.1 -p "$port" -U ordain -d postgres -c "CREATE ROLE locked SUPERUSER LOGIN PASSWORD 'se:cret'"
+[ -n "${ORDAIN_POSTGRES_PRIMARY:-}" ] ||
+    psql -q -h 127.0.0.1 -p "$port" -U ordain -d postgres -c "CREATE ROLE locked SUPERUSER LOGIN PASSWORD 'se:cret'"
 echo "ready $folder"
 while read -r command; do
     case $command in

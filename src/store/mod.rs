@@ -77,7 +77,13 @@ impl Store {
     /// # Errors
     /// [`StoreError::Url`] if it is invalid.
     pub fn check_url(url: &str) -> Result<(), StoreError> {
-        driver::PostgresDriver::check_url(url)
+        driver::PostgresDriver::check_url(url).map_err(|_| StoreError::Url)
+    }
+
+    /// Says what is wrong with a PostgreSQL URL that [`Self::check_url`] rejects.
+    #[must_use]
+    pub fn url_problem(url: &str) -> Option<String> {
+        driver::PostgresDriver::check_url(url).err()
     }
 
     /// Creates a store on the given driver.

@@ -47,8 +47,25 @@ impl Postgres {
     /// Starts a private server with these settings, for a test that stops or pauses it.
     pub(crate) fn start(settings: &[&str]) -> Self {
         // Another process may take a free port before the server binds it.
-        let started = (0..START_TRIES).find_map(|_| run(free_port().port(), settings));
+        let started = (0..START_TRIES).find_map(|_| run(free_port().port(), settings, None));
         started.unwrap_or_else(|| panic!("postgres does not start (run scripts/test once to install it)"))
+    }
+
+    /// Starts a streaming standby of this server.
+    pub(crate) fn replica(&self) -> Self {
+        (0..START_TRIES).find_map(|_| run(free_port().port(), &[], Some(self.port))).unwrap()
+    }
+
+    /// Makes this standby the primary.
+    pub(crate) async fn promote(&self) {
+        let promoted = self.client("postgres").await.query_one("SELECT pg_promote()", &[]).await.unwrap();
+        assert!(promoted.get::<_, bool>(0));
+    }
+
+    /// Restarts a stopped server as a standby that follows no other.
+    pub(crate) fn start_as_standby(&self) {
+        std::fs::write(self.folder.join("data/standby.signal"), "").unwrap();
+        self.start_again();
     }
 
     /// The URL of a new, empty database.
@@ -116,11 +133,12 @@ impl Drop for Script {
     }
 }
 
-fn run(port: u16, settings: &[&str]) -> Option<Postgres> {
+fn run(port: u16, settings: &[&str], primary: Option<u16>) -> Option<Postgres> {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/lib/postgres.sh");
     let mut script = Command::new(script)
         .arg(port.to_string())
         .args(settings)
+        .envs(primary.map(|port| ("ORDAIN_POSTGRES_PRIMARY", port.to_string())))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()

@@ -12,6 +12,7 @@ use std::thread;
 #[derive(Debug)]
 pub(crate) struct Wire {
     address: SocketAddr,
+    server: Arc<Mutex<SocketAddr>>,
     cut: Arc<AtomicBool>,
     held: Arc<(Mutex<bool>, Condvar)>,
     ends: Arc<Mutex<Vec<TcpStream>>>,
@@ -29,10 +30,17 @@ impl Wire {
         let address = listener.local_addr().unwrap();
         let (cut, ends) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::new(Vec::new())));
         let held = Arc::new((Mutex::new(false), Condvar::new()));
-        let wire = Self { address, cut: Arc::clone(&cut), held: Arc::clone(&held), ends: Arc::clone(&ends) };
+        let server = Arc::new(Mutex::new(server));
+        let wire = Self {
+            address,
+            server: Arc::clone(&server),
+            cut: Arc::clone(&cut),
+            held: Arc::clone(&held),
+            ends: Arc::clone(&ends),
+        };
         thread::spawn(move || {
             for near in listener.incoming().map_while(Result::ok) {
-                let far = TcpStream::connect(server);
+                let far = TcpStream::connect(*server.lock().unwrap());
                 if let (Ok(far), false) = (far, cut.load(Ordering::SeqCst)) {
                     let mut ends = ends.lock().unwrap();
                     for (from, to) in [(&near, &far), (&far, &near)] {
@@ -50,6 +58,11 @@ impl Wire {
     /// The listen address.
     pub(crate) fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// Sends new connections to another server. Open ones stay.
+    pub(crate) fn lead_to(&self, server: SocketAddr) {
+        *self.server.lock().unwrap() = server;
     }
 
     /// Closes all connections and drops new ones.

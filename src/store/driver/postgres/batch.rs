@@ -106,8 +106,23 @@ pub(super) enum Failed {
 }
 
 impl Failed {
+    /// True if a writer found a read-only server. A standby rejects `BEGIN READ WRITE` as an unsupported feature.
+    pub(super) fn is_read_only(&self, mode: Mode) -> bool {
+        let is = |error: &Error, code| mode == Mode::Write && error.code() == Some(&code);
+        match self {
+            Self::Begin(error) if is(error, SqlState::FEATURE_NOT_SUPPORTED) => true,
+            Self::Begin(error) | Self::Prepare(error) | Self::Step(_, error) => {
+                is(error, SqlState::READ_ONLY_SQL_TRANSACTION)
+            }
+            Self::Misfit(_) | Self::Unsettled(_) | Self::Commit(_) => false,
+        }
+    }
+
     pub(super) fn into_store_error(self, steps: &[Step], mode: Mode) -> StoreError {
         match self {
+            Self::Begin(_) if self.is_read_only(mode) => {
+                StoreError::Unavailable { reason: "the server is a read-only standby".into() }
+            }
             Self::Begin(error) | Self::Prepare(error) => failure::read(&error, mode),
             Self::Misfit(reason) => StoreError::Statement { reason },
             Self::Step(at, error) => {

@@ -3,19 +3,23 @@
 //! Invariants:
 //! - Connections run on the runtime that created the connector, because a caller's runtime may shut down earlier.
 //! - Session timeouts are set before a connection is used.
+//! - Each host has its own timeout, and the host that worked last is tried first.
 
-use std::future::Future;
-use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use deadpool_postgres::Connect;
+use futures::future::BoxFuture;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
+use tokio_postgres::config::TargetSessionAttrs;
 use tokio_postgres::{Client, Config, Error, NoTls};
 use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::task::AbortOnDropHandle;
 
+use super::expiry::Expiry;
 use super::url::Target;
 use super::{failure, tls};
 use crate::store::connections::Connections;
@@ -27,7 +31,11 @@ const KEEPALIVE: Duration = Duration::from_secs(15);
 
 #[derive(Clone)]
 pub(super) struct Connector {
-    config: Config,
+    hosts: Arc<[Config]>,
+    /// The index of the host to try first.
+    first: Arc<AtomicUsize>,
+    accepts_standby: bool,
+    pub(super) expiry: Arc<Expiry>,
     tls: Option<MakeRustlsConnect>,
     limits: Connections,
     runtime: Handle,
@@ -41,34 +49,82 @@ impl std::fmt::Debug for Connector {
 
 impl Connector {
     pub(super) fn new(target: Target, limits: Connections) -> Result<Self, StoreError> {
-        let mut config = target.config;
-        config
-            .connect_timeout(limits.connect)
-            .keepalives(true)
-            .keepalives_idle(KEEPALIVE)
-            .tcp_user_timeout(KEEPALIVE);
-        if config.get_application_name().is_none() {
-            config.application_name("ordain");
+        let tls = tls::connector(&target)?;
+        let mut hosts = target.hosts;
+        for config in &mut hosts {
+            let connect = config.get_connect_timeout().copied().unwrap_or(limits.connect);
+            config
+                .connect_timeout(connect)
+                .keepalives(true)
+                .keepalives_idle(KEEPALIVE)
+                .tcp_user_timeout(KEEPALIVE);
+            if config.get_application_name().is_none() {
+                config.application_name("ordain");
+            }
         }
         let runtime =
             Handle::try_current().map_err(|error| StoreError::Unavailable { reason: error.to_string() })?;
-        Ok(Self { config, tls: tls::connector(&target.trust)?, limits, runtime })
+        let (first, expiry, accepts_standby) = (Arc::default(), Arc::default(), target.accepts_standby);
+        Ok(Self { hosts: hosts.into(), first, accepts_standby, expiry, tls, limits, runtime })
     }
 
-    pub(super) fn config(&self) -> Config {
-        self.config.clone()
+    /// The time that one host has to accept a connection.
+    pub(super) fn timeout(&self) -> Duration {
+        self.hosts.first().and_then(Config::get_connect_timeout).copied().unwrap_or(self.limits.connect)
+    }
+
+    /// The time in which every host has been tried.
+    pub(super) fn total_timeout(&self) -> Duration {
+        let attempts = self.hosts.len() * (1 + usize::from(self.accepts_standby));
+        self.timeout().saturating_mul(u32::try_from(attempts).unwrap_or(u32::MAX))
     }
 
     /// Opens an unpooled connection. Returns the client and its I/O task; dropping either closes the connection.
     pub(super) async fn open(&self) -> Result<(Client, AbortOnDropHandle<()>), StoreError> {
-        let opened = timeout(self.limits.connect, self.start()).await;
+        let opened = timeout(self.total_timeout(), self.start()).await;
         let opened = opened.map_err(|_| StoreError::Unavailable { reason: "connection timed out".into() })?;
         let (client, task) = opened.map_err(|error| failure::read(&error, Mode::Write))?;
         Ok((client, AbortOnDropHandle::new(task)))
     }
 
+    /// Tries the hosts in turn. Never returns if all of them time out, so the caller must apply `total_timeout`.
     async fn start(&self) -> Result<(Client, JoinHandle<()>), Error> {
-        let Self { config, tls, limits, runtime } = self.clone();
+        let (count, first) = (self.hosts.len(), self.first.load(Ordering::Relaxed));
+        let (mut failure, mut answering) = (None, Vec::new());
+        for (at, config) in self.hosts.iter().enumerate().cycle().skip(first).take(count) {
+            // Also moves on if the caller gives up first.
+            let skip = SkipHost { first: &self.first, at, next: (at + 1) % count };
+            match timeout(self.timeout(), self.start_at(config.clone())).await {
+                Ok(Ok(opened)) => {
+                    std::mem::forget(skip);
+                    return Ok(opened);
+                }
+                Ok(Err(error)) => {
+                    tracing::debug!(host = ?config.get_hosts(), %error, "failed to connect to a database host");
+                    // The server's own error, such as a wrong password, says more than a refused connection.
+                    failure =
+                        failure.filter(|earlier: &Error| earlier.as_db_error().is_some()).or(Some(error));
+                    answering.push(config);
+                }
+                Err(_elapsed) => tracing::debug!(host = ?config.get_hosts(), "a database host timed out"),
+            }
+        }
+        for config in answering.into_iter().filter(|_| self.accepts_standby) {
+            let mut config = config.clone();
+            config.target_session_attrs(TargetSessionAttrs::Any);
+            if let Ok(Ok(opened)) = timeout(self.timeout(), self.start_at(config)).await {
+                self.expiry.expire_soon();
+                return Ok(opened);
+            }
+        }
+        match failure {
+            Some(error) => Err(error),
+            None => std::future::pending().await,
+        }
+    }
+
+    async fn start_at(&self, config: Config) -> Result<(Client, JoinHandle<()>), Error> {
+        let (tls, limits, runtime) = (self.tls.clone(), self.limits, self.runtime.clone());
         let opening = runtime.clone().spawn(async move {
             let (client, task) = match tls {
                 Some(tls) => {
@@ -91,11 +147,21 @@ impl Connector {
     }
 }
 
+/// When dropped, makes later connections start with the next host, unless another attempt has already moved on.
+struct SkipHost<'a> {
+    first: &'a AtomicUsize,
+    at: usize,
+    next: usize,
+}
+
+impl Drop for SkipHost<'_> {
+    fn drop(&mut self) {
+        let _moved_on = self.first.compare_exchange(self.at, self.next, Ordering::Relaxed, Ordering::Relaxed);
+    }
+}
+
 impl Connect for Connector {
-    fn connect(
-        &self,
-        _config: &Config,
-    ) -> Pin<Box<dyn Future<Output = Result<(Client, JoinHandle<()>), Error>> + Send + '_>> {
+    fn connect(&self, _config: &Config) -> BoxFuture<'_, Result<(Client, JoinHandle<()>), Error>> {
         Box::pin(self.start())
     }
 }

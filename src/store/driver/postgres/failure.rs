@@ -4,7 +4,7 @@
 //! - Only conflicts reported by the server are retryable, so a transaction with an unknown outcome is never rerun.
 //! - The error's DETAIL field is omitted because it may contain values.
 
-use deadpool_postgres::PoolError;
+use deadpool_postgres::{PoolError, TimeoutType};
 use tokio_postgres::Error;
 use tokio_postgres::error::{DbError, SqlState};
 
@@ -28,6 +28,9 @@ pub(super) fn pool(error: &PoolError) -> StoreError {
             StoreError::Statement { reason } => StoreError::Unavailable { reason },
             other => other,
         },
+        PoolError::Timeout(TimeoutType::Create) => {
+            StoreError::Unavailable { reason: "connection timed out".into() }
+        }
         PoolError::Timeout(_) => {
             StoreError::Unavailable { reason: "timed out waiting for a pooled connection".into() }
         }
@@ -43,6 +46,9 @@ fn from_db_error(error: &DbError, mode: Mode) -> StoreError {
     }
     if *code == SqlState::FOREIGN_KEY_VIOLATION {
         return StoreError::Reference;
+    }
+    if [SqlState::INVALID_SQL_STATEMENT_NAME, SqlState::DUPLICATE_PSTATEMENT].contains(code) {
+        return StoreError::Unavailable { reason: format!("{reason}; {}", super::pooler::ADVICE) };
     }
     let class = code.code().get(..2).unwrap_or_default();
     // A read-only server is a standby or a demoted primary.

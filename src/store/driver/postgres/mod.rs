@@ -10,7 +10,10 @@
 mod batch;
 mod connect;
 mod copy;
+mod expiry;
 mod failure;
+mod passfile;
+mod pooler;
 mod readers;
 mod statistics;
 mod tls;
@@ -21,9 +24,10 @@ mod value;
 use std::sync::Arc;
 
 use deadpool_postgres::{
-    Manager, ManagerConfig, Object, Pool, QueueMode, RecyclingMethod, Runtime, Timeouts,
+    Hook, HookError, Manager, ManagerConfig, Object, Pool, QueueMode, RecyclingMethod, Runtime, Timeouts,
 };
 use futures::future::BoxFuture;
+use tokio::sync::OnceCell;
 
 use self::connect::Connector;
 use self::readers::Readers;
@@ -42,6 +46,7 @@ pub struct PostgresDriver {
     readers: Arc<Readers>,
     connector: Connector,
     growth: Growth,
+    pooler_checked: OnceCell<()>,
 }
 
 impl PostgresDriver {
@@ -51,17 +56,25 @@ impl PostgresDriver {
     /// # Errors
     /// If the URL is invalid or the trusted certificates cannot be read.
     pub fn open(url: &str, connections: Connections) -> Result<Self, StoreError> {
-        let target = Target::parse(url)?;
+        let target = Target::parse(url).map_err(|_| StoreError::Url)?;
         let connector = Connector::new(target, connections)?;
         let shared = Readers::shared_count(connections.pool);
         let pool = pool(&connector, connections, connections.pool.saturating_sub(shared).max(1))?;
-        let readers = Arc::new(Readers::new(self::pool(&connector, connections, shared)?));
-        Ok(Self { pool, readers, connector, growth: Growth::default() })
+        let readers = Arc::new(Readers::new(
+            self::pool(&connector, connections, shared)?,
+            Arc::clone(&connector.expiry),
+        ));
+        Ok(Self { pool, readers, connector, growth: Growth::default(), pooler_checked: OnceCell::new() })
     }
 
-    /// Validates a URL without connecting.
-    pub(in crate::store) fn check_url(url: &str) -> Result<(), StoreError> {
+    /// Validates a URL without connecting, and says what is wrong with it.
+    pub(in crate::store) fn check_url(url: &str) -> Result<(), String> {
         Target::parse(url).map(drop)
+    }
+
+    /// Fails, until it has passed once, if a pooler in transaction mode is in the way.
+    async fn check_pooler(&self) -> Result<(), StoreError> {
+        self.pooler_checked.get_or_try_init(|| pooler::check(&self.connector)).await.copied()
     }
 
     async fn lease(&self) -> Result<Object, StoreError> {
@@ -71,14 +84,19 @@ impl PostgresDriver {
 
 fn pool(connector: &Connector, connections: Connections, size: usize) -> Result<Pool, StoreError> {
     let config = ManagerConfig { recycling_method: RecyclingMethod::Fast };
-    let manager = Manager::from_connect(connector.config(), connector.clone(), config);
+    let manager = Manager::from_connect(tokio_postgres::Config::new(), connector.clone(), config);
+    let expiry = Arc::clone(&connector.expiry);
     Pool::builder(manager)
         .max_size(size)
+        .pre_recycle(Hook::sync_fn(move |_, metrics| match expiry.has_expired(metrics.created) {
+            true => Err(HookError::message("the server is not the primary")),
+            false => Ok(()),
+        }))
         // LIFO concentrates work on the few connections whose statements are already prepared and planned.
         .queue_mode(QueueMode::Lifo)
         .timeouts(Timeouts {
             wait: Some(connections.patience),
-            create: Some(connections.connect),
+            create: Some(connector.total_timeout()),
             recycle: None,
         })
         .runtime(Runtime::Tokio1)
@@ -103,7 +121,7 @@ impl Driver for PostgresDriver {
                 Mode::Write => {
                     let connection = self.lease().await?;
                     self.growth.record_write(&self.pool);
-                    PostgresTx::writing(connection)
+                    PostgresTx::writing(connection, Arc::clone(&self.connector.expiry))
                 }
             };
             Ok(Box::new(tx) as Box<dyn Tx>)
@@ -112,6 +130,7 @@ impl Driver for PostgresDriver {
 
     fn migrate(&self, token: Option<u64>) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
+            self.check_pooler().await?;
             // Use a dedicated connection, so that closing it releases the migration lock on every exit path.
             let (mut client, _task) = self.connector.open().await?;
             migrate::postgres(&mut client, token).await
@@ -124,6 +143,7 @@ impl Driver for PostgresDriver {
 
     fn schema_version(&self) -> BoxFuture<'_, Result<Option<u32>, StoreError>> {
         Box::pin(async move {
+            self.check_pooler().await?;
             let connection = self.lease().await?;
             migrate::postgres_version(&connection).await
         })

@@ -5,7 +5,7 @@
 //!
 //! Invariants:
 //! - Only reads of a few rows by key use these connections, because a slow statement delays all those behind it.
-//! - A closed connection is replaced.
+//! - A closed or expired connection is replaced.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -14,6 +14,7 @@ use deadpool_postgres::{Object, Pool};
 use tokio::sync::Mutex;
 
 use super::connect::by_keys;
+use super::expiry::Expiry;
 use super::failure;
 use crate::store::driver::Mode;
 use crate::store::error::StoreError;
@@ -26,6 +27,7 @@ pub(super) struct Readers {
     pool: Pool,
     shared: Vec<Mutex<Option<Arc<Object>>>>,
     cursor: AtomicUsize,
+    expiry: Arc<Expiry>,
 }
 
 impl Readers {
@@ -35,9 +37,9 @@ impl Readers {
     }
 
     /// Takes exclusive use of all connections of `pool`.
-    pub(super) fn new(pool: Pool) -> Self {
+    pub(super) fn new(pool: Pool, expiry: Arc<Expiry>) -> Self {
         let shared = (0..pool.status().max_size).map(|_| Mutex::default()).collect();
-        Self { pool, shared, cursor: AtomicUsize::new(0) }
+        Self { pool, shared, cursor: AtomicUsize::new(0), expiry }
     }
 
     /// Returns the first idle connection, whose backend is likely to have a warm CPU cache. Uses round-robin if all are
@@ -51,10 +53,13 @@ impl Readers {
             return Ok(None);
         };
         let mut slot = slot.lock().await;
-        if let Some(open) = slot.as_ref().filter(|connection| !connection.is_closed()) {
+        let is_usable = |open: &&Arc<Object>| {
+            !open.is_closed() && !self.expiry.has_expired(Object::metrics(open).created)
+        };
+        if let Some(open) = slot.as_ref().filter(is_usable) {
             return Ok(Some(Arc::clone(open)));
         }
-        // The pool discards a closed connection once it is returned.
+        // The pool discards such a connection once it is returned.
         drop(slot.take());
         let opened = Arc::new(super::lease(&self.pool).await?);
         opened.batch_execute(by_keys!("SET")).await.map_err(|error| failure::read(&error, Mode::Read))?;

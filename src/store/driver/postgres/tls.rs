@@ -9,26 +9,37 @@ use std::sync::Arc;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::url::Trust;
+use super::url::{Target, Trust};
 use crate::store::error::StoreError;
 
 /// Builds the TLS connector, or returns `None` if TLS is disabled.
-pub(super) fn connector(trust: &Trust) -> Result<Option<MakeRustlsConnect>, StoreError> {
+pub(super) fn connector(target: &Target) -> Result<Option<MakeRustlsConnect>, StoreError> {
     let provider = Arc::new(ring::default_provider());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
     let builder = builder.with_safe_default_protocol_versions().map_err(|e| unusable(&e))?;
-    let config = match trust {
+    let builder = match &target.trust {
         Trust::NoTls => return Ok(None),
-        Trust::AnyCertificate => builder
-            .dangerous()
-            .with_custom_certificate_verifier(Arc::new(Unverified { provider }))
-            .with_no_client_auth(),
-        Trust::System => builder.with_root_certificates(system()?).with_no_client_auth(),
-        Trust::File(path) => builder.with_root_certificates(file(path)?).with_no_client_auth(),
+        Trust::AnyCertificate => {
+            builder.dangerous().with_custom_certificate_verifier(Arc::new(Unverified { provider }))
+        }
+        Trust::System => builder.with_root_certificates(system()?),
+        Trust::File(path) => builder.with_root_certificates(file(path)?),
+    };
+    let config = match &target.identity {
+        None => builder.with_no_client_auth(),
+        Some((cert, key)) => {
+            let chain = CertificateDer::pem_file_iter(cert).and_then(Iterator::collect);
+            let chain = chain.map_err(|e| unusable(&format!("sslcert {}: {e}", cert.display())))?;
+            let key = PrivateKeyDer::from_pem_file(key)
+                .map_err(|e| unusable(&format!("sslkey {}: {e}", key.display())))?;
+            builder
+                .with_client_auth_cert(chain, key)
+                .map_err(|e| unusable(&format!("sslcert and sslkey: {e}")))?
+        }
     };
     Ok(Some(MakeRustlsConnect::new(config)))
 }

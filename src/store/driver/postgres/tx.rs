@@ -19,6 +19,7 @@ use tokio_postgres::Error;
 use super::batch::{self, Answer, Failed, Step};
 use super::connect::by_keys;
 use super::copy;
+use super::expiry::Expiry;
 use super::readers::Readers;
 use crate::store::driver::{Dialect, Mode, Must, Tx};
 use crate::store::error::StoreError;
@@ -38,6 +39,8 @@ pub(super) struct PostgresTx {
     connection: Option<Object>,
     /// The pools that a reader acquires connections from.
     sources: Option<(Pool, Arc<Readers>)>,
+    /// Lets a writer that finds a read-only server retire all connections.
+    expiry: Option<Arc<Expiry>>,
     mode: Mode,
     begun: bool,
     /// The next statements may run without a transaction if they only read.
@@ -53,8 +56,10 @@ pub(super) struct PostgresTx {
 }
 
 impl PostgresTx {
-    pub(super) fn writing(connection: Object) -> Self {
-        Self::new(Mode::Write, Some(connection), None)
+    pub(super) fn writing(connection: Object, expiry: Arc<Expiry>) -> Self {
+        let mut tx = Self::new(Mode::Write, Some(connection), None);
+        tx.expiry = Some(expiry);
+        tx
     }
 
     pub(super) fn reading(pool: Pool, readers: Arc<Readers>) -> Self {
@@ -65,6 +70,7 @@ impl PostgresTx {
         Self {
             connection,
             sources,
+            expiry: None,
             mode,
             begun: false,
             autocommit: false,
@@ -127,11 +133,18 @@ impl PostgresTx {
         match outcome {
             Ok(mut answers) => Ok(answers.split_off(before.min(answers.len()))),
             Err(failed) => {
-                let error = failed.into_store_error(&all, self.mode);
+                let error = self.error_of(failed, &all);
                 self.doomed = Some(error.clone());
                 Err(error)
             }
         }
+    }
+
+    fn error_of(&self, failed: Failed, steps: &[Step]) -> StoreError {
+        if let Some(expiry) = self.expiry.as_ref().filter(|_| failed.is_read_only(self.mode)) {
+            expiry.expire_all();
+        }
+        failed.into_store_error(steps, self.mode)
     }
 
     /// Ends the transaction if it is still open, and releases the connection.
@@ -172,7 +185,7 @@ impl PostgresTx {
         };
         self.busy = false;
         self.begun = committed.is_err();
-        committed.map_err(|failed| failed.into_store_error(&deferred, self.mode))
+        committed.map_err(|failed| self.error_of(failed, &deferred))
     }
 }
 
@@ -272,7 +285,7 @@ impl Tx for PostgresTx {
             let copied = copy::rows_into(connection, table, columns, &rows).await;
             self.busy = false;
             copied.map_err(|failed| {
-                let error = failed.into_store_error(&[], self.mode);
+                let error = self.error_of(failed, &[]);
                 self.doom(error.clone());
                 error
             })

@@ -1,14 +1,17 @@
 //! Parses PostgreSQL connection URLs.
 //!
-//! Invariants: `sslmode` and `sslrootcert` behave as in libpq, except that `verify-ca` also checks the host name.
-//! Errors never include the URL, which may contain a password.
+//! Invariants: parameters behave as in libpq, except that `verify-ca` also checks the host name and that
+//! `target_session_attrs` defaults to `read-write`. Errors never include a value, which may be a password.
 
 use std::path::PathBuf;
 
+use percent_encoding::percent_decode_str;
 use tokio_postgres::Config;
-use tokio_postgres::config::SslMode;
+use tokio_postgres::config::{Host, SslMode, TargetSessionAttrs};
 
-use crate::store::error::StoreError;
+use super::passfile;
+
+const DEFAULT_PORT: u16 = 5432;
 
 /// Which server certificates are accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,64 +27,169 @@ pub(super) enum Trust {
 
 /// A parsed connection URL.
 pub(super) struct Target {
-    pub(super) config: Config,
+    /// One configuration per host, in the order of the URL. Never empty.
+    pub(super) hosts: Vec<Config>,
     pub(super) trust: Trust,
+    /// The client's certificate and key files.
+    pub(super) identity: Option<(PathBuf, PathBuf)>,
+    /// A standby is used if no host is the primary.
+    pub(super) accepts_standby: bool,
+}
+
+/// The parameters that tokio-postgres does not know, or knows with fewer values.
+#[derive(Default)]
+struct Own {
+    sslmode: Option<String>,
+    sslrootcert: Option<String>,
+    sslcert: Option<String>,
+    sslkey: Option<String>,
+    passfile: Option<String>,
+    session: Option<String>,
 }
 
 impl Target {
-    pub(super) fn parse(url: &str) -> Result<Self, StoreError> {
+    /// Parses a URL and reads its password file. The error says what is wrong with the URL.
+    pub(super) fn parse(url: &str) -> Result<Self, String> {
         let (base, query) = url.split_once('?').unwrap_or((url, ""));
-        let (mut mode, mut roots, mut rest) = (None, None, Vec::new());
-        for parameter in query.split('&').filter(|p| !p.is_empty()) {
-            match parameter.split_once('=') {
-                Some(("sslmode", value)) => mode = Some(value),
-                Some(("sslrootcert", value)) => roots = Some(PathBuf::from(decoded(value)?)),
-                _ => rest.push(parameter),
+        let (mut own, mut location, mut options) = (Own::default(), Vec::new(), Vec::new());
+        for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
+            let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
+            // After an unescaped `?` in a password, the name is a part of that password.
+            let shown = if base.contains('@') || !query.contains('@') { name } else { "a parameter" };
+            let text =
+                || decoded(value).map(Some).ok_or_else(|| format!("{shown} is not percent-encoded UTF-8"));
+            match (name, value.to_ascii_lowercase().as_str()) {
+                ("sslmode", _) => own.sslmode = text()?,
+                ("sslrootcert", _) => own.sslrootcert = text()?,
+                ("sslcert", _) => own.sslcert = text()?,
+                ("sslkey", _) => own.sslkey = text()?,
+                ("passfile", _) => own.passfile = text()?,
+                ("target_session_attrs", _) => own.session = text()?,
+                ("keepalives_count", _) => options.push(format!("keepalives_retries={value}")),
+                ("fallback_application_name", _) => options.insert(0, format!("application_name={value}")),
+                ("gssencmode", "disable" | "prefer")
+                | ("client_encoding", "utf8" | "utf-8" | "auto")
+                | ("sslcompression" | "sslsni", "0" | "1") => {}
+                ("gssencmode", _) => {
+                    return Err("gssencmode must be disable or prefer: GSSAPI is not supported".into());
+                }
+                ("client_encoding", _) => return Err("client_encoding must be UTF8".into()),
+                ("host" | "hostaddr" | "port", _) => location.push(parameter.to_owned()),
+                _ if parse("postgresql://", &[parameter.to_owned()]).is_some() => {
+                    options.push(parameter.to_owned())
+                }
+                _ => return Err(format!("{shown} is not supported or has an invalid value")),
             }
         }
-        let (ssl_mode, trust) = match (mode.unwrap_or("prefer"), roots) {
-            ("disable", _) => (SslMode::Disable, Trust::NoTls),
-            ("allow" | "prefer", _) => (SslMode::Prefer, Trust::AnyCertificate),
-            ("require", None) => (SslMode::Require, Trust::AnyCertificate),
-            ("require" | "verify-ca" | "verify-full", Some(file)) => (SslMode::Require, Trust::File(file)),
-            ("verify-ca" | "verify-full", None) => (SslMode::Require, Trust::System),
-            _ => return Err(StoreError::Url),
+        let whole = parse(base, &[location, options.clone()].concat());
+        let whole = whole.ok_or("expected postgresql://USER:PASSWORD@HOST:PORT/DATABASE")?;
+        let mut common = parse("postgresql://", &options).ok_or("a parameter is invalid")?;
+        let (ssl_mode, trust) = own.trust()?;
+        let (session, accepts_standby) = own.session()?;
+        common.ssl_mode(ssl_mode).target_session_attrs(session);
+        let identity = match (own.sslcert, own.sslkey) {
+            (Some(cert), Some(key)) => Some((cert.into(), key.into())),
+            (None, None) => None,
+            _ => return Err("sslcert and sslkey must be set together".into()),
         };
-        let join = if rest.is_empty() { "" } else { "?" };
-        let mut config: Config =
-            format!("{base}{join}{}", rest.join("&")).parse().map_err(|_| StoreError::Url)?;
-        if config.get_hosts().is_empty() {
-            return Err(StoreError::Url);
-        }
-        config.ssl_mode(ssl_mode);
-        Ok(Self { config, trust })
+        let read = |file| std::fs::read_to_string(&file).map_err(|error| format!("passfile {file}: {error}"));
+        let passwords = own.passfile.map(read).transpose()?.unwrap_or_default();
+        Ok(Self { hosts: split_hosts(&whole, &common, &passwords)?, trust, identity, accepts_standby })
     }
 }
 
-/// Decodes percent escapes such as `%2F`.
-fn decoded(text: &str) -> Result<String, StoreError> {
-    let mut octets = Vec::with_capacity(text.len());
-    let mut rest = text.bytes();
-    while let Some(octet) = rest.next() {
-        if octet != b'%' {
-            octets.push(octet);
-            continue;
-        }
-        let digits = [rest.next(), rest.next()];
-        let value = digits.into_iter().try_fold(0, |sum, digit| {
-            let digit = char::from(digit?).to_digit(16)?;
-            Some(sum * 16 + digit)
-        });
-        octets.push(value.and_then(|v| u8::try_from(v).ok()).ok_or(StoreError::Url)?);
+impl Own {
+    fn trust(&self) -> Result<(SslMode, Trust), &'static str> {
+        Ok(match (self.sslmode.as_deref(), self.sslrootcert.as_deref()) {
+            (None | Some("verify-full"), Some("system")) | (Some("verify-ca" | "verify-full"), None) => {
+                (SslMode::Require, Trust::System)
+            }
+            (_, Some("system")) => return Err("sslrootcert=system requires sslmode=verify-full"),
+            (Some("disable"), _) => (SslMode::Disable, Trust::NoTls),
+            (None | Some("allow" | "prefer"), _) => (SslMode::Prefer, Trust::AnyCertificate),
+            (Some("require"), None) => (SslMode::Require, Trust::AnyCertificate),
+            (Some("require" | "verify-ca" | "verify-full"), Some(file)) => {
+                (SslMode::Require, Trust::File(file.into()))
+            }
+            _ => return Err("sslmode must be disable, allow, prefer, require, verify-ca or verify-full"),
+        })
     }
-    String::from_utf8(octets).map_err(|_| StoreError::Url)
+
+    fn session(&self) -> Result<(TargetSessionAttrs, bool), &'static str> {
+        Ok(match self.session.as_deref() {
+            None | Some("read-write" | "primary") => (TargetSessionAttrs::ReadWrite, false),
+            Some("any") => (TargetSessionAttrs::ReadWrite, true),
+            Some("read-only" | "standby") => (TargetSessionAttrs::ReadOnly, false),
+            _ => return Err("target_session_attrs must be read-write, primary, any, read-only or standby"),
+        })
+    }
+}
+
+fn parse(base: &str, parameters: &[String]) -> Option<Config> {
+    let join = if parameters.is_empty() { "" } else { "?" };
+    format!("{base}{join}{}", parameters.join("&")).parse().ok()
+}
+
+/// Adds each host of `whole`, with its port and credentials, to a copy of `common`.
+fn split_hosts(whole: &Config, common: &Config, passwords: &str) -> Result<Vec<Config>, &'static str> {
+    let (hosts, addresses, ports) = (whole.get_hosts(), whole.get_hostaddrs(), whole.get_ports());
+    if hosts.is_empty() {
+        return Err("the host is missing");
+    }
+    if (ports.len() > 1 && ports.len() != hosts.len())
+        || (!addresses.is_empty() && addresses.len() != hosts.len())
+    {
+        return Err("the numbers of hosts, ports and hostaddr values do not match");
+    }
+    let one = |(at, host): (usize, &Host)| {
+        let mut config = common.clone();
+        let port = ports.get(at).or(ports.first()).copied().unwrap_or(DEFAULT_PORT);
+        let name = match host {
+            Host::Tcp(name) => {
+                config.host(name);
+                name
+            }
+            Host::Unix(path) => {
+                config.host_path(path);
+                "localhost"
+            }
+        };
+        config.port(port);
+        if let Some(address) = addresses.get(at) {
+            config.hostaddr(*address);
+        }
+        if let Some(user) = whole.get_user() {
+            config.user(user);
+        }
+        if let Some(database) = whole.get_dbname() {
+            config.dbname(database);
+        }
+        let user = whole.get_user().unwrap_or_default();
+        let listed =
+            || passfile::find(passwords, [name, &port.to_string(), whole.get_dbname().unwrap_or(user), user]);
+        let password = whole.get_password().map(<[u8]>::to_vec).or_else(|| listed().map(String::into_bytes));
+        if let Some(password) = password {
+            config.password(password);
+        }
+        config
+    };
+    Ok(hosts.iter().enumerate().map(one).collect())
+}
+
+/// Decodes percent escapes such as `%2F`. Returns `None` for an incomplete escape.
+fn decoded(text: &str) -> Option<String> {
+    let is_escape = |rest: &str| {
+        rest.get(..2).is_some_and(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()))
+    };
+    let decoded = percent_decode_str(text).decode_utf8().ok()?;
+    text.split('%').skip(1).all(is_escape).then(|| decoded.into_owned())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn trust(query: &str) -> Result<Trust, StoreError> {
+    fn trust(query: &str) -> Result<Trust, String> {
         Target::parse(&format!("postgresql://u:p@db.example:5433/ordain{query}")).map(|t| t.trust)
     }
 
@@ -94,8 +202,9 @@ mod tests {
         assert_eq!(trust("?sslmode=verify-full"), Ok(Trust::System));
         assert_eq!(trust("?sslmode=require&sslrootcert=/etc/ca%20file.pem"), Ok(file.clone()));
         assert_eq!(trust("?sslrootcert=%2fetc/ca%20file.pem&sslmode=verify-ca"), Ok(file));
-        assert_eq!(trust("?sslmode=maybe"), Err(StoreError::Url));
-        assert_eq!(trust("?sslmode=verify-ca&sslrootcert=%f"), Err(StoreError::Url));
+        assert_eq!(trust("?sslrootcert=system"), Ok(Trust::System));
+        assert!(trust("?sslmode=maybe").unwrap_err().starts_with("sslmode must be"));
+        assert!(trust("?sslmode=verify-ca&sslrootcert=%f").unwrap_err().starts_with("sslrootcert is not"));
     }
 
     #[test]
@@ -103,15 +212,40 @@ mod tests {
         let target = Target::parse(
             "postgres://u@/db?sslmode=disable&host=/run/postgresql&options=-csearch_path%3Dx&application_name=n",
         );
-        let config = target.unwrap_or_else(|_| unreachable!()).config;
+        let config = &target.unwrap().hosts[0];
         assert_eq!(config.get_options(), Some("-csearch_path=x"));
         assert_eq!((config.get_application_name(), config.get_dbname()), (Some("n"), Some("db")));
     }
 
     #[test]
-    fn rejects_missing_host_and_unknown_parameters() {
-        for url in ["postgresql:///db", "postgresql://h/db?colour=red", "postgresql://h:port/db"] {
-            assert!(matches!(Target::parse(url), Err(StoreError::Url)), "{url}");
+    fn each_host_gets_its_port_and_the_common_parameters() {
+        let libpq = "target_session_attrs=primary&gssencmode=disable&keepalives_count=4&client_encoding=UTF8";
+        let target = Target::parse(&format!("postgresql://u:p%40@a:1,[::1]:2,c/db?{libpq}")).unwrap();
+        let places: Vec<_> =
+            target.hosts.iter().map(|one| (one.get_hosts().to_vec(), one.get_ports()[0])).collect();
+        let tcp = |name: &str| vec![Host::Tcp(name.into())];
+        assert_eq!(places, [(tcp("a"), 1), (tcp("::1"), 2), (tcp("c"), 5432)]);
+        for host in &target.hosts {
+            assert_eq!((host.get_user(), host.get_password()), (Some("u"), Some(&b"p@"[..])));
+            assert_eq!((host.get_dbname(), host.get_keepalives_retries()), (Some("db"), Some(4)));
+            assert_eq!(host.get_target_session_attrs(), TargetSessionAttrs::ReadWrite);
+        }
+    }
+
+    #[test]
+    fn errors_name_the_parameter_but_no_secret() {
+        for (url, cause) in [
+            ("postgresql:///db", "the host is missing"),
+            ("postgresql://h/db?colour=red", "colour is not supported"),
+            ("postgresql://h/db?connect_timeout=soon", "connect_timeout is not supported or has an invalid"),
+            ("postgresql://h:port/db", "expected postgresql://"),
+            ("postgresql://h/db?sslcert=/c.pem", "sslcert and sslkey"),
+            ("postgresql://h/db?gssencmode=require", "gssencmode must be"),
+            ("postgresql://h/db?passfile=/missing", "passfile /missing: "),
+            ("postgresql://u:se?cret@h/db", "a parameter is not supported"),
+        ] {
+            let error = Target::parse(url).err().unwrap();
+            assert!(error.starts_with(cause), "{url}: {error}");
         }
     }
 }

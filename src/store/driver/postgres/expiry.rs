@@ -1,0 +1,38 @@
+//! Retires the connections to a server that is not the primary, so that their replacements can find the primary.
+
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+/// How long connections to a standby are used before the primary is tried again.
+const STANDBY_LIFETIME: Duration = Duration::from_secs(10);
+
+/// A point in time at which all connections opened before it expire.
+#[derive(Debug, Default)]
+pub(super) struct Expiry(Mutex<Times>);
+
+#[derive(Debug, Default)]
+struct Times {
+    passed: Option<Instant>,
+    next: Option<Instant>,
+}
+
+impl Expiry {
+    /// Expires all connections now.
+    pub(super) fn expire_all(&self) {
+        self.0.lock().passed = Some(Instant::now());
+    }
+
+    /// Notes that a connection to a standby was just opened.
+    pub(super) fn expire_soon(&self) {
+        self.0.lock().next.get_or_insert_with(|| Instant::now() + STANDBY_LIFETIME);
+    }
+
+    pub(super) fn has_expired(&self, opened: Instant) -> bool {
+        let mut times = self.0.lock();
+        if times.next.take_if(|next| *next <= Instant::now()).is_some() {
+            times.passed = Some(Instant::now());
+        }
+        times.passed.is_some_and(|passed| opened <= passed)
+    }
+}

@@ -1,0 +1,200 @@
+//! Switch-overs between real servers, URLs with several hosts, client certificates, password files and PgBouncer.
+
+use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use ordain::store::{Store, StoreError};
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use crate::support::part::Part;
+use crate::support::ports::free_port;
+use crate::support::postgres::Postgres;
+use crate::support::proxy::Wire;
+use crate::support::server::{LIMIT, Server, run};
+
+fn address(server: &Postgres) -> SocketAddr {
+    SocketAddr::from(([127, 0, 0, 1], server.port()))
+}
+
+/// Creates zones until 20 in a row succeed. Any other answer than 202 or 503 fails the test.
+async fn write_until_healed(server: &Server, label: &str) -> Vec<String> {
+    let (deadline, mut created) = (Instant::now() + LIMIT, Vec::new());
+    for n in 0.. {
+        let zone = json!({"name": format!("{label}{n}.example."), "email": "admin@example.org"});
+        match server.request("POST", "/v2/zones", Some(&zone)) {
+            (202, zone) => created.push(format!("/v2/zones/{}", zone["id"].as_str().unwrap())),
+            (503, _) => {
+                created.clear();
+                sleep(Duration::from_millis(20)).await;
+            }
+            other => panic!("{other:?}\n{}", server.log()),
+        }
+        if created.len() == 20 {
+            break;
+        }
+        assert!(Instant::now() < deadline, "writes do not recover\n{}", server.log());
+    }
+    created
+}
+
+#[tokio::test]
+async fn switch_over_gives_503_and_heals() {
+    let old = Postgres::start(&[]);
+    let new = old.replica();
+    // An address that moves, as a DNS name or a Kubernetes Service does, and a list of both hosts.
+    let moving = Wire::to(address(&old));
+    let both = format!("{},{}", address(&old), address(&new));
+    let places = [(moving.address().to_string(), ""), (moving.address().to_string(), "any"), (both, "")];
+    let mut servers = Vec::new();
+    for (hosts, session) in places {
+        let mut url = old.database().await.replace(&address(&old).to_string(), &hosts);
+        if !session.is_empty() {
+            url += &format!("&target_session_attrs={session}");
+        }
+        let folder = tempfile::tempdir().unwrap();
+        let server = Server::on_database_with(folder.path(), &url, "central.quotas.zones = -1");
+        let before = write_until_healed(&server, "before").await;
+        servers.push((server, before, folder));
+    }
+
+    old.stop();
+    new.promote().await;
+    old.start_as_standby();
+    // The address still leads to the old primary, which now accepts connections and refuses writes.
+    let zone = json!({"name": "refused.example.", "email": "admin@example.org"});
+    for (server, ..) in &servers[..2] {
+        for _ in 0..10 {
+            server.expect(503, "POST", "/v2/zones", Some(&zone));
+        }
+    }
+    let health =
+        |server: &Server| crate::support::part::ask(server.api(), "GET", "/healthcheck", &[], "").unwrap();
+    let deadline = Instant::now() + LIMIT;
+    while health(&servers[0].0).status != 503 {
+        assert!(Instant::now() < deadline, "the health check stays fine on a standby");
+        sleep(Duration::from_millis(50)).await;
+    }
+
+    moving.lead_to(address(&new));
+    for (server, before, _) in &servers {
+        let after = write_until_healed(server, "after").await;
+        for zone in before.iter().chain(&after) {
+            server.until_status(zone, "ACTIVE");
+        }
+    }
+}
+
+#[tokio::test]
+async fn mdns_alone_serves_from_a_standby() {
+    let primary = Postgres::start(&[]);
+    let (url, folder) = (primary.database().await, tempfile::tempdir().unwrap());
+    Store::open(&url).await.unwrap().migrate().await.unwrap();
+    primary.stop();
+    primary.start_as_standby();
+    let settings = format!("database.url = \"{url}\"\nmdns.listen = [\"{}\"]\n", free_port());
+    let mut mdns = Part::start(folder.path(), "mdns", "mdns", &settings);
+    // There is no central, which is all that it may miss.
+    mdns.until_wants(|wants| wants.lines().all(|line| line.contains("central")));
+    let mut central = Part::start(folder.path(), "central", "central", &settings);
+    central.until_wants(|wants| wants.contains("does not allow writes"));
+}
+
+#[tokio::test]
+async fn silent_first_host_is_passed_over_and_not_tried_again() {
+    let postgres = Postgres::shared();
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = postgres.database().await.replace('@', &format!("@{},", silent.local_addr().unwrap()));
+    let store = Store::open(&format!("{url}&connect_timeout=2")).await.unwrap();
+    store.migrate().await.unwrap();
+    store.check().await.unwrap();
+    silent.set_nonblocking(true).unwrap();
+    assert_eq!(silent.incoming().map_while(Result::ok).count(), 1);
+}
+
+#[tokio::test]
+async fn password_file_and_client_certificate_are_used() {
+    let postgres = Postgres::start(&["ssl_ca_file=../ca.pem"]);
+    let folder = tempfile::tempdir().unwrap();
+    let passfile = folder.path().join("pgpass");
+    std::fs::write(&passfile, "*:*:*:ordain:other\n127.0.0.1:*:postgres:locked:se\\:cret\n").unwrap();
+    let check = async |user: &str, query: &str| {
+        let url =
+            format!("postgresql://{user}@127.0.0.1:{}/postgres?sslmode=require{query}", postgres.port());
+        Store::open(&url).await.unwrap().check().await
+    };
+    assert!(check("locked", "").await.is_err());
+    check("locked", &format!("&passfile={}", passfile.display())).await.unwrap();
+
+    // The server's certificate is issued to "localhost", so it serves as the client certificate of that role.
+    postgres.client("postgres").await.batch_execute("CREATE ROLE localhost LOGIN").await.unwrap();
+    let file = |name| postgres.authority().with_file_name(name).display().to_string();
+    assert!(check("localhost", "").await.is_err());
+    check("localhost", &format!("&sslcert={}&sslkey={}", file("server.pem"), file("server.key")))
+        .await
+        .unwrap();
+}
+
+#[test]
+fn config_check_names_the_unsupported_parameter() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("ordain.toml");
+    std::fs::write(&file, "database.url = \"postgresql://u:hidden@db.example/dns?krbsrvname=pg\"\n").unwrap();
+    let error = run(&["config", "check", "--config", &file.to_string_lossy()]).unwrap_err();
+    assert!(
+        error.contains("database.url: krbsrvname is not supported") && !error.contains("hidden"),
+        "{error}"
+    );
+}
+
+struct PgBouncer(Child);
+
+impl PgBouncer {
+    async fn start(folder: &Path, server: &Postgres, mode: &str) -> (Self, SocketAddr) {
+        let (at, file) = (free_port(), folder.join(format!("{mode}.ini")));
+        let settings = format!(
+            "[databases]\n* = host=127.0.0.1 port={} user=ordain\n[pgbouncer]\nlisten_addr = 127.0.0.1\n\
+             listen_port = {}\nunix_socket_dir =\nauth_type = any\npool_mode = {mode}\n",
+            server.port(),
+            at.port()
+        );
+        std::fs::write(&file, settings).unwrap();
+        let mut command = Command::new("/usr/sbin/pgbouncer");
+        // It refuses to run as root.
+        if std::os::unix::fs::MetadataExt::uid(&file.metadata().unwrap()) == 0 {
+            command.args(["--user", "postgres"]);
+        }
+        let bouncer = Self(command.arg("--quiet").arg(file).stdin(Stdio::null()).spawn().unwrap());
+        let deadline = Instant::now() + LIMIT;
+        while TcpStream::connect(at).is_err() {
+            assert!(Instant::now() < deadline, "PgBouncer does not start");
+            sleep(Duration::from_millis(20)).await;
+        }
+        (bouncer, at)
+    }
+}
+
+impl Drop for PgBouncer {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[tokio::test]
+async fn pgbouncer_is_refused_in_transaction_mode_only() {
+    let (postgres, folder) = (Postgres::shared(), tempfile::tempdir().unwrap());
+    let migrate = async |mode| {
+        let (_bouncer, at) = PgBouncer::start(folder.path(), postgres, mode).await;
+        let url = postgres.database().await.replace(&address(postgres).to_string(), &at.to_string());
+        Store::open(&url).await.unwrap().migrate().await
+    };
+    assert_eq!(migrate("session").await, Ok(()));
+    let refused = migrate("transaction").await;
+    assert!(
+        matches!(&refused, Err(StoreError::Unavailable { reason }) if reason.contains("pool_mode = session")),
+        "{refused:?}"
+    );
+}
