@@ -6,10 +6,16 @@
 # "continue". At the end of its input, however it comes about, broker and port mapper are stopped and it ends.
 # Data, log, cookie and configuration lie in FOLDER; data survive "kill" and "stop". FOLDER/tls with ca.pem, cert.pem and
 # key.pem adds a TLS listener that wants client certificates, on the port that FOLDER/tls/port holds.
+# ORDAIN_RABBITMQ_PREFIX selects a RabbitMQ 4 from rabbitmq4.sh. ORDAIN_RABBITMQ_CLUSTER="NAME…" forms a cluster of those nodes,
+# which must share the port mapper and FOLDER/.erlang.cookie.
 set -euo pipefail
 PATH="$PATH:/usr/sbin:/sbin"
 [ $# -ge 5 ] || { echo "usage: $0 FOLDER NAME AMQP_PORT DISTRIBUTION_PORT EPMD_PORT [COMMAND…]" >&2; exit 2; }
 programs=/usr/lib/rabbitmq/bin
+if [ -n "${ORDAIN_RABBITMQ_PREFIX:-}" ]; then
+    programs=$ORDAIN_RABBITMQ_PREFIX/lib/rabbitmq/sbin
+    PATH="$ORDAIN_RABBITMQ_PREFIX/bin:$PATH"
+fi
 [ -x "$programs/rabbitmq-server" ] || { echo "RabbitMQ is missing: run scripts/test once, or install rabbitmq-server" >&2; exit 127; }
 mkdir -p "$1"
 folder=$(cd "$1" && pwd)
@@ -40,6 +46,16 @@ echo '[].' >"$folder/plugins"
     echo "log.file.level = info"
     echo "disk_free_limit.absolute = 16MB"
     echo "vm_memory_high_watermark.absolute = 1GB"
+    # The defaults of RabbitMQ 4.0 and 4.3.
+    echo "max_message_size = 16777216"
+    [ -z "${ORDAIN_RABBITMQ_PREFIX:-}" ] || echo "deprecated_features.permit.transient_nonexcl_queues = false"
+    if [ -n "${ORDAIN_RABBITMQ_CLUSTER:-}" ]; then
+        echo "cluster_formation.peer_discovery_backend = classic_config"
+        number=0
+        for node in $ORDAIN_RABBITMQ_CLUSTER; do
+            echo "cluster_formation.classic_config.nodes.$((++number)) = $node@localhost"
+        done
+    fi
     if [ -e "$folder/tls/port" ]; then
         echo "listeners.ssl.1 = 127.0.0.1:$(cat "$folder/tls/port")"
         echo "ssl_options.cacertfile = $folder/tls/ca.pem"

@@ -3,3 +3,4 @@
 pub(crate) mod backoff;
 pub(crate) mod batcher;
 pub(crate) mod keyed_semaphore;
+pub(crate) mod uploads;

@@ -4,6 +4,7 @@
 mod deployment;
 mod faults;
 mod instance_churn;
+mod large_messages;
 mod message_versions;
 mod mixed_transport;
 mod notifications;

@@ -33,8 +33,9 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts a cluster in `folder`. Without `wired`, services connect to the broker directly.
-    pub(crate) async fn up(folder: &Path, wired: bool) -> anyhow::Result<Self> {
+    /// Starts a cluster in `folder`. Without `wired`, services connect to the broker directly, as they must
+    /// with `three_brokers`.
+    pub(crate) async fn up(folder: &Path, wired: bool, three_brokers: bool) -> anyhow::Result<Self> {
         let mut wires = BTreeMap::new();
         for service in SERVICES.into_iter().filter(|_| wired) {
             wires.insert(service, Wire::new().await?);
@@ -42,6 +43,9 @@ impl Cluster {
         let mut cluster = Self { folder: folder.to_owned(), ports: BTreeMap::new(), wires };
         std::fs::create_dir_all(folder)?;
         // The proxies need the broker's port, so allocate the ports first.
+        if three_brokers {
+            std::fs::write(folder.join("three-brokers"), "")?;
+        }
         cluster.script(&["ports"]).await?;
         let text = std::fs::read_to_string(folder.join("ports"))?;
         for line in text.lines() {

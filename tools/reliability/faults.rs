@@ -18,6 +18,10 @@ use crate::cluster::{Cluster, SERVICES};
 const PARTITION: Duration = Duration::from_secs(30);
 const FREEZE: Duration = Duration::from_secs(60);
 const BROKER_DOWNTIME: Duration = Duration::from_secs(8);
+/// How long one node of a broker cluster stays down, and the time after which writes must succeed without it.
+pub(crate) const NODE_DOWNTIME: Duration = Duration::from_secs(30);
+pub(crate) const NODE_FAILOVER: Duration = Duration::from_secs(15);
+const NODES: [&str; 3] = ["rabbitmq", "rabbitmq2", "rabbitmq3"];
 const RESTART_LIMIT: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,6 +34,8 @@ pub(crate) enum Kind {
     Broker,
     /// SIGKILL for the broker, which returns empty.
     BrokerEmptied,
+    /// SIGKILL or SIGTERM for one node of a three-node broker.
+    Node { index: usize, graceful: bool },
     /// PostgreSQL crashes.
     Postgres,
     /// An instance is partitioned from the broker.
@@ -50,6 +56,10 @@ impl Kind {
             None if name == "broker" => Self::Broker,
             None if name == "postgres" => Self::Postgres,
             Some(("broker", "emptied")) => Self::BrokerEmptied,
+            Some((how @ ("kill" | "drain"), of @ ("node1" | "node2" | "node3"))) => Self::Node {
+                index: of.trim_start_matches("node").parse::<usize>()? - 1,
+                graceful: how == "drain",
+            },
             Some(("drain", of)) => Self::Drain(service(of)?),
             Some(("kill", of)) => Self::Kill(service(of)?),
             Some(("partition", of)) => Self::Partition(service(of)?),
@@ -71,6 +81,14 @@ impl Kind {
         all
     }
 
+    /// Each node of a three-node broker killed in turn, and then stopped in turn.
+    pub(crate) fn all_nodes() -> Vec<Self> {
+        [false, true]
+            .into_iter()
+            .flat_map(|graceful| (0..3).map(move |index| Self::Node { index, graceful }))
+            .collect()
+    }
+
     /// The fault's row title in the report.
     pub(crate) fn title(self) -> String {
         match self {
@@ -78,6 +96,12 @@ impl Kind {
             Self::Drain(name) => format!("{} ended with SIGTERM", one(name)),
             Self::Broker => String::from("RabbitMQ killed, restarted after 8 s with its data"),
             Self::BrokerEmptied => String::from("RabbitMQ killed, restarted after 8 s without its data"),
+            Self::Node { graceful: false, .. } => {
+                String::from("one of three RabbitMQ nodes killed, down for 30 s")
+            }
+            Self::Node { graceful: true, .. } => {
+                String::from("one of three RabbitMQ nodes stopped, down for 30 s")
+            }
             Self::Postgres => String::from("PostgreSQL restarted as after a crash"),
             Self::Partition(name) => format!("30 s partition between RabbitMQ and {}", one(name)),
             Self::Stop(name) => format!("{} stopped with SIGSTOP for 60 s", one(name)),
@@ -87,7 +111,7 @@ impl Kind {
     /// The quiet period after the fault.
     const fn aftermath(self) -> Duration {
         Duration::from_secs(match self {
-            Self::Kill(_) | Self::Drain(_) => 15,
+            Self::Kill(_) | Self::Drain(_) | Self::Node { .. } => 15,
             Self::Postgres => 20,
             Self::Broker | Self::BrokerEmptied | Self::Partition(_) | Self::Stop(_) => 25,
         })
@@ -106,6 +130,7 @@ impl Kind {
         let victim = match self {
             Self::Kill(name) | Self::Drain(name) | Self::Partition(name) | Self::Stop(name) => pick(name),
             Self::Broker | Self::BrokerEmptied => "rabbitmq",
+            Self::Node { index, .. } => NODES[index],
             Self::Postgres => "postgres",
         };
         match self {
@@ -119,6 +144,12 @@ impl Kind {
                 if self == Self::BrokerEmptied {
                     std::fs::remove_dir_all(cluster.folder().join("rabbitmq/data"))?;
                 }
+                cluster.script(&["start", victim]).await?;
+                await_greeting(cluster.address(victim)?).await?;
+            }
+            Self::Node { graceful, .. } => {
+                let end = [if graceful { "stop" } else { "kill" }, victim];
+                tokio::join!(cluster.script(&end), sleep(NODE_DOWNTIME)).0?;
                 cluster.script(&["start", victim]).await?;
                 await_greeting(cluster.address(victim)?).await?;
             }

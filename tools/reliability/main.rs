@@ -34,7 +34,7 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::{Cluster, SERVICES};
-use crate::faults::Kind;
+use crate::faults::{Kind, NODE_DOWNTIME, NODE_FAILOVER};
 use crate::http::Client;
 use crate::load::Load;
 use crate::oracle::Oracle;
@@ -51,6 +51,10 @@ struct Options {
     /// postgres. The default is all of them.
     #[arg(long, value_delimiter = ',')]
     faults: Vec<String>,
+    /// Use three RabbitMQ 4.2 nodes. The faults kill-node1 to kill-node3 and drain-node1 to drain-node3 need this, and
+    /// are then the default.
+    #[arg(long)]
+    three_brokers: bool,
     /// Measure throughput and propagation latency instead of injecting faults.
     #[arg(long)]
     measure: bool,
@@ -96,11 +100,13 @@ fn main() -> anyhow::Result<()> {
 
 async fn run(options: &Options, folder: &Path) -> anyhow::Result<()> {
     let faults = match &*options.faults {
+        [] if options.three_brokers => Kind::all_nodes(),
         [] => Kind::all(),
         names => names.iter().map(|name| Kind::parse(name)).collect::<Result<_, _>>()?,
     };
     log("starting the cluster");
-    let cluster = Cluster::up(folder, !options.measure).await?;
+    let cluster =
+        Cluster::up(folder, !options.measure && !options.three_brokers, options.three_brokers).await?;
     if options.measure {
         return measure::measure(&cluster).await;
     }
@@ -133,6 +139,15 @@ async fn run(options: &Options, folder: &Path) -> anyhow::Result<()> {
         let samples = load.samples.lock();
         let failed = samples.iter().filter(|s| s.at >= at && s.failure.is_some()).count();
         log(&format!("{title}: {victim}; {failed} changes failed, {} answers so far", samples.len()));
+        if matches!(kind, Kind::Node { .. }) {
+            let late = samples.iter().filter(|s| (at + NODE_FAILOVER..at + NODE_DOWNTIME).contains(&s.at));
+            let (count, failed) = (late.clone().count(), late.filter(|s| s.failure.is_some()).count());
+            if count == 0 || failed > 0 {
+                load.wrong.lock().push(format!(
+                    "{victim} was down for 15 s, and {failed} of {count} changes still failed"
+                ));
+            }
+        }
         drop(samples);
         injected.push(Injected { title, victim, at, undone, until });
     }
@@ -180,6 +195,9 @@ fn command(options: &Options) -> String {
     }
     if options.zones != 300 {
         command.push_str(&format!(" --zones {}", options.zones));
+    }
+    if options.three_brokers {
+        command.push_str(" --three-brokers");
     }
     if !options.faults.is_empty() {
         command.push_str(&format!(" --faults {}", options.faults.join(",")));

@@ -5,8 +5,8 @@
 //! - Each new connection declares exchanges and queues again.
 //! - Brokers are tried round-robin with exponential backoff.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -30,6 +30,8 @@ use crate::sync::backoff::Backoff;
 
 /// Delays between attempts, before jitter.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
+/// A connection that lasted this long resets the backoff. One that the broker closes at once must not.
+const STABLE_AFTER: Duration = Duration::from_secs(5);
 /// Timeout for a graceful close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The error for a broker that accepts the TCP connection but does not respond.
@@ -49,6 +51,8 @@ pub(super) enum Link {
 pub(super) struct Session {
     connection: Connection,
     blocked: AtomicBool,
+    /// The error that ended the connection.
+    failure: OnceLock<String>,
     condition: Condition,
     pub(super) publisher: Arc<Publisher>,
     pub(super) ended: CancellationToken,
@@ -102,6 +106,7 @@ impl Session {
         let session = Arc::new(Self {
             connection,
             blocked: AtomicBool::new(false),
+            failure: OnceLock::new(),
             condition,
             publisher: Arc::new(publisher),
             ended: ended.clone(),
@@ -116,8 +121,9 @@ impl Session {
                 futures::future::ready(())
             });
             tokio::select! {
-                () = replies::dispatch(answers, Arc::clone(&waiting)) => {}
+                biased;
                 () = listening => {}
+                () = replies::dispatch(answers, Arc::clone(&waiting)) => {}
                 () = confirms => {}
                 () = watching => {}
                 () = ended.cancelled() => {}
@@ -139,7 +145,12 @@ impl Session {
                 self.blocked.store(false, Ordering::Relaxed);
             }
             // Channel errors surface on their channel. A connection error ends the session.
-            _ if !self.connection.status().connected() => self.ended.cancel(),
+            event if !self.connection.status().connected() => {
+                if let Event::Error(error) = event {
+                    self.failure.get_or_init(|| error.to_string());
+                }
+                self.ended.cancel();
+            }
             _ => {}
         }
     }
@@ -196,7 +207,7 @@ pub(super) async fn maintain(
         match opened {
             Ok(session) => {
                 tracing::info!(broker = url.place(), "connected to broker");
-                backoff = BACKOFF;
+                let connected_at = tokio::time::Instant::now();
                 link.send_replace(Link::Up(Arc::clone(&session)));
                 condition.fine();
                 tokio::select! {
@@ -205,8 +216,12 @@ pub(super) async fn maintain(
                 }
                 link.send_replace(Link::Down);
                 session.close().await;
+                if connected_at.elapsed() >= STABLE_AFTER {
+                    backoff = BACKOFF;
+                }
                 if !stop.is_cancelled() {
-                    condition.wants(format!("{}: connection lost", url.place()));
+                    let why = session.failure.get().map(|why| format!(": {why}")).unwrap_or_default();
+                    condition.wants(format!("{}: connection lost{why}", url.place()));
                 }
             }
             Err(error) => {

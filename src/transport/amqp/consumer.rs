@@ -21,7 +21,8 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::age::AgeEstimator;
 use super::connection::{Link, Session};
 use super::handling::{DeliveryHandler, Queue};
-use super::shutdown::{Consumers, Shutdown, buffered};
+use super::presence::Presence;
+use super::shutdown::{Shutdown, buffered};
 use super::topology::Topology;
 use crate::transport::address::Endpoint;
 use crate::transport::inbox::Inbox;
@@ -30,6 +31,8 @@ use crate::transport::inbox::Inbox;
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// Interval at which exchanges and bindings are declared again.
 const REBIND_INTERVAL: Duration = Duration::from_secs(5);
+/// Timeout for declaring and binding the queues of an instance.
+const SETUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for declaring the dead-letter queue.
 const DEAD_LETTER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for a graceful shutdown.
@@ -45,6 +48,15 @@ pub(super) struct Mount {
     leaving: CancellationToken,
     up: watch::Sender<bool>,
     left: CancellationToken,
+}
+
+/// The channels and consumers of one instance on one connection.
+struct Consumers<'a> {
+    channel: Channel,
+    confirm_channel: Channel,
+    here: Presence<'a>,
+    shared: Consumer,
+    own: Consumer,
 }
 
 impl Mount {
@@ -76,14 +88,24 @@ impl Mount {
 
     async fn run(self: Arc<Self>, mut link: watch::Receiver<Link>) {
         let _left = self.left.clone().drop_guard();
-        while !self.leaving.is_cancelled() {
+        for attempt in (0..).take_while(|_| !self.leaving.is_cancelled()) {
             let session = tokio::select! {
                 session = next(&mut link) => session,
                 () = self.leaving.cancelled() => return,
             };
             let Some(session) = session else { return };
-            if let Err(error) = self.consume_on(&session).await {
-                tracing::warn!(service = self.at.service, %error, "consumer failed; declaring its queues again");
+            let service = self.at.service;
+            let consumed = match tokio::time::timeout(SETUP_TIMEOUT, self.set_up(&session, attempt)).await {
+                Ok(Ok(consumers)) => self.consume_on(&session, consumers).await,
+                Ok(Err(error)) => Err(error),
+                Err(_elapsed) => {
+                    let queue = self.topology.shared(service);
+                    tracing::warn!(service, %queue, "timed out declaring queues; a broker node may be down");
+                    Ok(())
+                }
+            };
+            if let Err(error) = consumed {
+                tracing::warn!(service, %error, "consumer failed; declaring its queues again");
             }
             self.up.send_replace(false);
             tokio::select! {
@@ -93,19 +115,24 @@ impl Mount {
         }
     }
 
-    /// Consumes on this connection until an error occurs or the instance shuts down.
-    async fn consume_on(&self, session: &Session) -> lapin::Result<()> {
-        let channel = session.channel().await?;
+    /// Declares, consumes and binds the instance's queues.
+    async fn set_up<'a>(&'a self, session: &'a Session, attempt: u64) -> lapin::Result<Consumers<'a>> {
+        let (channel, confirm_channel) = (session.channel().await?, session.confirming().await?);
         let prefetch = u16::try_from(self.inbox.permits()).unwrap_or(u16::MAX);
         channel.basic_qos(prefetch, BasicQosOptions::default()).await?;
         self.topology.declare(&channel).await?;
-        self.declare_dead_letters(session).await;
-        self.topology.declare_instance(&channel, self.at).await?;
-        let mut here = self.consume(&channel, self.topology.here(self.at.service)).await?;
-        let mut own = self.consume(&channel, self.topology.own(self.at)).await?;
-        let mut shared = self.consume(&channel, self.topology.shared(self.at.service)).await?;
-        self.topology.bind_instance(&channel, self.at).await?;
-        let confirm_channel = session.confirming().await?;
+        let here = Presence::start(session, &self.topology, self.at.service);
+        let (here, ()) = tokio::join!(here, self.declare_dead_letters(session));
+        let own_queue = self.topology.declare_instance(&channel, self.at, attempt).await?;
+        let own = self.consume(&channel, own_queue.clone()).await?;
+        let shared = self.consume(&channel, self.topology.shared(self.at.service)).await?;
+        self.topology.bind_instance(&channel, self.at, &own_queue).await?;
+        Ok(Consumers { channel, confirm_channel, here, shared, own })
+    }
+
+    /// Consumes on this connection until an error occurs or the instance shuts down.
+    async fn consume_on(&self, session: &Session, consumers: Consumers<'_>) -> lapin::Result<()> {
+        let Consumers { channel, confirm_channel, mut here, mut shared, mut own } = consumers;
         let handler = DeliveryHandler::new(
             &channel,
             &confirm_channel,
@@ -117,7 +144,8 @@ impl Mount {
         );
         self.up.send_replace(true);
         let consuming = async {
-            let mut rebinding = pin!(self.rebind_periodically(session, &channel));
+            let mut rebinding = pin!(self.rebind_periodically(session, own.queue()));
+            let mut present = pin!(here.keep());
             let mut acks = pin!(handler.run_acks());
             // Create these futures once instead of for every delivery.
             let mut leaves = pin!(self.leaving.cancelled());
@@ -132,9 +160,8 @@ impl Mount {
                     next = shared.next() => (Queue::Shared, next),
                     next = own.next() => (Queue::Own, next),
                     () = &mut acks => return Ok(false),
-                    failed = &mut rebinding => return failed.map(|()| false),
-                    // Nothing is published to the presence queue, so it must have been deleted.
-                    _ = here.next() => return Ok(false),
+                    () = &mut rebinding => return Ok(false),
+                    () = &mut present => return Ok(false),
                 };
                 match next {
                     Some(delivery) => handler.take(delivery?, queue),
@@ -170,7 +197,7 @@ impl Mount {
         };
         let graceful = async {
             handler.finish_acks().await;
-            graceful.run(Consumers { here, shared, own }).await
+            graceful.run(here, shared, own).await
         };
         match tokio::time::timeout(SHUTDOWN_TIMEOUT, graceful).await {
             Ok(done) => done,
@@ -178,12 +205,23 @@ impl Mount {
         }
     }
 
-    /// Periodically restores exchanges and bindings, whose deletion the broker does not signal.
-    async fn rebind_periodically(&self, session: &Session, channel: &Channel) -> lapin::Result<()> {
+    /// Periodically restores exchanges and bindings, whose deletion the broker does not signal. Uses a channel of its
+    /// own, because binding blocks while the brokers elect a leader. Never returns.
+    async fn rebind_periodically(&self, session: &Session, own: ShortString) {
+        let mut cached = None;
         loop {
             tokio::time::sleep(REBIND_INTERVAL).await;
-            self.topology.declare(channel).await?;
-            self.topology.bind_instance(channel, self.at).await?;
+            let rebinding = async {
+                let channel = match cached.take() {
+                    Some(channel) => channel,
+                    None => session.channel().await?,
+                };
+                self.topology.declare(&channel).await?;
+                self.topology.bind_instance(&channel, self.at, &own).await?;
+                lapin::Result::Ok(channel)
+            };
+            let rebound = rebinding.await;
+            cached = rebound.inspect_err(|error| tracing::debug!(%error, "failed to restore bindings")).ok();
             self.declare_dead_letters(session).await;
         }
     }

@@ -22,6 +22,7 @@ use tokio_util::task::TaskTracker;
 use super::acks::{AckTracker, Writing};
 use super::age::AgeEstimator;
 use super::error;
+use super::parts::{self, MAX_MESSAGE, PART_BYTES, Part, RequestParts};
 use super::properties::{self, ReturnAddress};
 use super::reply_batch::{self, Answer, ReplyBatcher};
 use super::topology::{Topology, name};
@@ -29,6 +30,7 @@ use crate::transport::address::Endpoint;
 use crate::transport::fault::{Fault, FaultCode};
 use crate::transport::frame;
 use crate::transport::inbox::{Accepted, Inbox, Refused};
+use crate::transport::message::Message as _;
 use crate::transport::payload::{Parcel, Payload};
 
 /// A message is dead-lettered after this many earlier deliveries, since it probably crashes its consumer.
@@ -51,6 +53,7 @@ pub(super) struct DeliveryHandler {
     channel: Arc<Channel>,
     ack_tracker: AckTracker,
     batcher: ReplyBatcher,
+    parts: RequestParts,
     /// Channel for publishes that need a confirm.
     confirm_channel: Channel,
     /// Serializes writes to `confirm_channel`.
@@ -82,6 +85,7 @@ impl DeliveryHandler {
             channel: Arc::new(channel.clone()),
             ack_tracker: AckTracker::new(channel, inbox.permits(), broken.clone()),
             batcher: ReplyBatcher::default(),
+            parts: RequestParts::default(),
             confirm_channel: confirm_channel.clone(),
             write_lock: tokio::sync::Mutex::default(),
             at,
@@ -118,14 +122,23 @@ impl DeliveryHandler {
 
     /// Offers a delivery to the inbox and finishes it in a separate task.
     pub(super) fn take(self: &Arc<Self>, delivery: Delivery, queue: Queue) {
-        let received = Received::new(delivery, queue, true);
+        let mut received = Received::new(delivery, queue, true);
         let age = self.ages.of(properties::stamp(&received.delivery.properties));
-        let parcel = match frame::read_request(&received.frame) {
+        let mut parcel = match frame::read_request(&received.frame) {
             Ok(parcel) => Parcel { cx: parcel.cx.older_by(age), ..parcel },
             Err(fault) => {
                 return self.spawn_tracked(|this| async move { this.dead_letter(received, &fault).await });
             }
         };
+        if parcel.method.as_str() == Part::NAME {
+            match self.parts.add(self.at.service, parcel).transpose() {
+                Some(Ok(whole)) => (received.frame, parcel) = whole,
+                Some(Err(fault)) => {
+                    return self.spawn_tracked(|this| async move { this.decline(received, &fault).await });
+                }
+                None => return self.spawn_tracked(|this| async move { this.confirm_part(received).await }),
+            }
+        }
         let rerunnable = self.inbox.may_run_again(&parcel);
         if received.delivery.redelivered && !rerunnable {
             let fault = error::interrupted();
@@ -213,7 +226,15 @@ impl DeliveryHandler {
         match (ReturnAddress::of(&received.delivery.properties), outcome) {
             (Some(address), outcome) => {
                 let tag = rerunnable.then_some(received.delivery.delivery_tag);
-                return self.reply_batched(&address, encode_reply(&received, &outcome), tag).await;
+                let mut frame = encode_reply(&received, &outcome);
+                if frame.len() > PART_BYTES {
+                    if address.reads_parts {
+                        return self.reply_in_parts(&address, frame, tag).await;
+                    }
+                    let too_large = |fault: Fault| encode_reply(&received, &Err(fault.and_maybe_done()));
+                    frame = parts::within_limit(frame).unwrap_or_else(too_large);
+                }
+                return self.reply_batched(&address, frame, tag).await;
             }
             (None, Err(fault)) if fault.code == FaultCode::UnknownSchema => {
                 self.publish_dead(&received, &fault).await?;
@@ -267,6 +288,16 @@ impl DeliveryHandler {
         self.acknowledge(&received).await
     }
 
+    /// Tells the sender of a [`Part`] where to send the next one.
+    async fn confirm_part(&self, received: Received) -> lapin::Result<()> {
+        if let Some(address) = ReturnAddress::of(&received.delivery.properties) {
+            let reply = Payload::reply::<Part>(self.at.instance, Part::SCHEMA);
+            let frame = encode_reply(&received, &Ok(reply));
+            self.answer(&address, frame).await?;
+        }
+        self.acknowledge(&received).await
+    }
+
     /// Republishes a delivery to the shared queue, so that it is not marked as redelivered.
     async fn forward(self: &Arc<Self>, received: Received) -> lapin::Result<()> {
         let queue = self.topology.shared(self.at.service);
@@ -296,7 +327,8 @@ impl DeliveryHandler {
         let request = frame::read_request(&received.frame).ok().map(|parcel| parcel.cx.request);
         let properties = properties::dead(&received.delivery.properties, request, queue.as_str(), &reason);
         let dead = self.topology.dead();
-        self.publish_confirmed(dead.clone(), dead, &received.frame, properties).await.map(drop)
+        let body = received.frame.get(..MAX_MESSAGE).unwrap_or(&received.frame);
+        self.publish_confirmed(dead.clone(), dead, body, properties).await.map(drop)
     }
 
     fn write(&self, to: &ReturnAddress, frame: Bytes) -> Writing {
@@ -330,6 +362,22 @@ impl DeliveryHandler {
         };
         let tags = answers.iter().filter_map(|answer| answer.tag).collect();
         self.ack_tracker.answer(writing, tags).await
+    }
+
+    /// Sends a large reply, and then acknowledges `tag`.
+    async fn reply_in_parts(
+        &self,
+        to: &ReturnAddress,
+        mut frame: Bytes,
+        tag: Option<u64>,
+    ) -> lapin::Result<()> {
+        let count = frame.len().div_ceil(PART_BYTES);
+        for index in 0..count {
+            let part = frame.split_to(frame.len().min(PART_BYTES));
+            self.publish(to.queue.clone(), part, to.part_properties(&self.name, index, count)).await?;
+        }
+        self.ack_tracker.acknowledge(tag.as_slice());
+        Ok(())
     }
 
     async fn answer(&self, to: &ReturnAddress, frame: Bytes) -> lapin::Result<()> {

@@ -131,9 +131,8 @@ pub(super) async fn watch(session: Arc<Session>, waiting: Arc<PendingRequests>, 
             tokio::time::sleep(CHECK_INTERVAL).await;
             let Awaited { services, instances } = waiting.with(scan);
             for service in services {
-                let Some(count) = count(&session, &mut cached_channel, &topology, service).await else {
-                    continue;
-                };
+                // A presence queue that cannot be queried says nothing about the instances.
+                let count = count(&session, &mut cached_channel, &topology, service).await.unwrap_or(1);
                 waiting.with(|state| fail_if_no_instances(state, service, count));
             }
             let mut missing = HashSet::new();
@@ -245,9 +244,14 @@ async fn is_missing(
             Some(channel) => channel,
             None => session.channel().await?,
         };
-        // The broker closes the channel if the queue is missing.
-        topology.check_own_queue(&channel, at).await?;
-        *cached_channel = Some(channel);
+        // The broker closes the channel if the exchange or queue is missing.
+        match topology.check_own_exchange(&channel, at).await {
+            Ok(()) => *cached_channel = Some(channel),
+            Err(error) if topology::is_not_found(&error) => {
+                topology.check_own_queue(&session.channel().await?, at).await?
+            }
+            Err(error) => return Err(error),
+        }
         lapin::Result::Ok(())
     };
     match tokio::time::timeout(QUERY_TIMEOUT, checking).await {

@@ -15,7 +15,10 @@ mod consumer;
 mod error;
 mod handling;
 mod liveness;
+mod notification_queue;
 mod notifier;
+mod parts;
+mod presence;
 mod properties;
 mod publisher;
 mod replies;
@@ -48,6 +51,7 @@ use replies::RequestInfo;
 use topology::{Topology, name};
 
 pub use error::AmqpError;
+pub use notification_queue::QueueKind;
 pub use notifier::{Destination, Notifier, Outgoing};
 
 /// How long `serve` waits for the actor to start, and then again for its queues.
@@ -103,6 +107,11 @@ impl Amqp {
         condition: Condition,
     ) -> Result<Self, AmqpError> {
         tls::load(&config).await?;
+        if config.urls.len() > 1 && !config.quorum_queues {
+            tracing::warn!(
+                "transport.amqp.quorum_queues is off: a service stops while the broker node with its queue is down"
+            );
+        }
         let topology = Topology::new(&config);
         let (link_sender, link) = watch::channel(Link::Starting);
         let stop = CancellationToken::new();
@@ -184,11 +193,12 @@ impl Transport for Amqp {
             let parcel = Parcel { cx: properties::shortened(&parcel.cx), ..parcel };
             let mut ceiling = self.0.ceilings.of(to.service(), parcel.method.as_str());
             let mut frame = frame::write_request(&parcel, ceiling)?;
-            let info = RequestInfo::of(to, &parcel);
             loop {
-                let (method, cx) = (parcel.method.as_str(), &parcel.cx);
+                let (to, last) =
+                    self.send_leading_parts(&session, to, (&parcel.cx, parcel.want), frame).await?;
+                let (method, cx, info) = (parcel.method.as_str(), &parcel.cx, RequestInfo::of(to, &parcel));
                 let stamp = self.0.stamper.stamp();
-                let request = Request { route: self.route(to), frame, stamp, method, cx };
+                let request = Request { route: self.route(to), frame: last, stamp, method, cx };
                 let sent = match session.publisher.send(info, request).await {
                     Err(Unanswered::Stuck(stuck)) => {
                         let route = self.to_one(to.service(), stuck.instance.as_str());

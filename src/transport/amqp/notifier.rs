@@ -3,21 +3,19 @@
 //! Invariants:
 //! - A message counts as sent only after the broker has routed and confirmed it for every topic.
 //! - A message is published only after the previous one of its lane is confirmed.
-//! - The exchange, queues and bindings are declared on every connection, so messages are retained until a listener
-//!   starts.
+//! - The exchange and bindings are declared on every connection. A message for which there is no queue stays unsent.
 //! - A failure in one priority does not block the others.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
 
-use lapin::options::{
-    BasicPublishOptions, ConfirmSelectOptions, ExchangeDeclareOptions, QueueBindOptions, QueueDeclareOptions,
-};
+use lapin::options::{BasicPublishOptions, ConfirmSelectOptions, ExchangeDeclareOptions};
 use lapin::types::{FieldTable, ShortString};
 use lapin::{BasicProperties, Channel, Confirmation, Connection, ConnectionProperties, ExchangeKind};
 use tokio::sync::Mutex;
 use uuid::Uuid;
 
+use super::notification_queue::{QueueKind, Queues};
 use super::tls;
 use crate::config::{AmqpConfig, BrokerUrl};
 
@@ -53,6 +51,9 @@ pub struct Destination {
 pub struct Notifier {
     config: AmqpConfig,
     to: Destination,
+    queues: Queues,
+    /// The messages that only some topics have accepted, with the index of each such topic.
+    partly_sent: parking_lot::Mutex<HashSet<(i64, usize)>>,
     open: Mutex<Option<Open>>,
 }
 
@@ -83,16 +84,24 @@ impl From<String> for Failure {
 }
 
 impl Notifier {
-    /// Creates a publisher for the brokers in `config`, without connecting.
+    /// Creates a publisher for the brokers in `config`, without connecting. It creates missing queues as classic queues.
     #[must_use]
     pub fn new(config: AmqpConfig, to: Destination) -> Self {
-        Self { config, to, open: Mutex::default() }
+        let queues = Queues::new(Some(QueueKind::Classic { durable: to.durable }));
+        Self { config, to, queues, partly_sent: parking_lot::Mutex::default(), open: Mutex::default() }
+    }
+
+    /// Sets the kind of the queues that are created. With `None` their listeners create them, which cannot conflict.
+    #[must_use]
+    pub fn creating(self, kind: Option<QueueKind>) -> Self {
+        Self { queues: Queues::new(kind), ..self }
     }
 
     /// Publishes messages. Returns the ids of those confirmed, and the first error if any failed.
     pub async fn publish(&self, messages: &[Outgoing]) -> (Vec<i64>, Option<String>) {
         let mut open = self.open.lock().await;
         let (mut sent, mut failure) = (Vec::with_capacity(messages.len()), None);
+        self.partly_sent.lock().retain(|(id, _)| messages.iter().any(|message| message.id == *id));
         let priorities: BTreeSet<&'static str> = messages.iter().map(|message| message.priority).collect();
         // Reverse alphabetical order sends `info` before `error`.
         for priority in priorities.into_iter().rev() {
@@ -125,7 +134,12 @@ impl Notifier {
             return Err(String::from("broker is blocking publishers").into());
         }
         if !link.declared.contains(priority) {
-            self.declare(link, priority).await?;
+            let names: Vec<_> =
+                self.to.topics.iter().map(|topic| short(&format!("{topic}.{priority}"))).collect();
+            let exchange = short(&self.to.exchange);
+            let binding = self.queues.bind(&link.connection, &exchange, &names);
+            let bound = tokio::time::timeout(CONFIRM_TIMEOUT, binding).await;
+            bound.map_err(|_| format!("timed out binding the queues {names:?}"))?.map_err(error_text)?;
             link.declared.insert(priority);
         }
         for wave in waves(messages.iter().filter(|message| message.priority == priority)) {
@@ -194,12 +208,15 @@ impl Notifier {
     async fn send(&self, channel: &Channel, wave: &[&Outgoing], sent: &mut Vec<i64>) -> Result<(), Failure> {
         let options = BasicPublishOptions { mandatory: true, ..BasicPublishOptions::default() };
         let publishing = wave.iter().map(|message| async move {
-            for topic in &self.to.topics {
+            for (at, topic) in self.to.topics.iter().enumerate() {
+                if self.partly_sent.lock().contains(&(message.id, at)) {
+                    continue;
+                }
                 let key = short(&format!("{topic}.{}", message.priority));
                 let confirm = channel
                     .basic_publish(
                         short(&self.to.exchange),
-                        key,
+                        key.clone(),
                         options,
                         message.body.as_bytes(),
                         properties(),
@@ -209,11 +226,15 @@ impl Notifier {
                 match confirm.await.map_err(error_text)? {
                     Confirmation::Ack(None) | Confirmation::NotRequested => {}
                     Confirmation::Ack(Some(_)) => {
-                        return Err(Failure::rejected("notification was unroutable: its queue is missing"));
+                        return Err(Failure::rejected(&format!(
+                            "the queue {key} does not exist: start its listener, or set notifications.quorum_queue to have it created"
+                        )));
                     }
                     Confirmation::Nack(_) => return Err(Failure::rejected("broker rejected a notification")),
                 }
+                self.partly_sent.lock().insert((message.id, at));
             }
+            self.partly_sent.lock().retain(|(id, _)| *id != message.id);
             Ok(message.id)
         });
         let publishing = publishing.map(|one| tokio::time::timeout(CONFIRM_TIMEOUT, one));
@@ -228,29 +249,6 @@ impl Notifier {
             }
         }
         failure.map_or(Ok(()), Err)
-    }
-
-    async fn declare(&self, link: &mut Open, priority: &str) -> Result<(), String> {
-        let options = QueueDeclareOptions { durable: self.to.durable, ..QueueDeclareOptions::default() };
-        for topic in &self.to.topics {
-            let queue = short(&format!("{topic}.{priority}"));
-            let declare = async |channel: &Channel, passive| {
-                let options = QueueDeclareOptions { passive, ..options };
-                channel.queue_declare(queue.clone(), options, FieldTable::default()).await
-            };
-            if let Err(refusal) = declare(&link.channel, false).await {
-                // Use an existing queue with different settings, such as a quorum queue, as it is.
-                link.channel = open(&link.connection).await?;
-                declare(&link.channel, true).await.map_err(|_| error_text(refusal))?;
-            }
-            let (exchange, key) = (short(&self.to.exchange), queue.clone());
-            let bound = link
-                .channel
-                .queue_bind(queue, exchange, key, QueueBindOptions::default(), FieldTable::default())
-                .await;
-            bound.map_err(error_text)?;
-        }
-        Ok(())
     }
 }
 

@@ -19,6 +19,8 @@ use crate::transport::payload::Want;
 pub(super) const REPLY_TO: &str = "amq.rabbitmq.reply-to";
 /// Correlation id prefix that signals support for batched replies. The id still parses as a number with it.
 const BATCH_PREFIX: char = '+';
+/// The content type of a request whose sender reads replies in parts.
+const READS_PARTS: &str = "ordain/2";
 /// Header with the reason for dead-lettering.
 pub(super) const REASON: &str = "x-ordain-reason";
 /// Header with a dead letter's original queue.
@@ -39,7 +41,7 @@ pub(super) fn request(cx: &Cx, method: &str, want: Want, id: u64, stamp: ShortSt
         .with_correlation_id(name(format!("{BATCH_PREFIX}{id}")))
         .with_type(name(method.to_owned()));
     match want {
-        Want::Reply => properties.with_reply_to(REPLY_TO.into()),
+        Want::Reply => properties.with_reply_to(REPLY_TO.into()).with_content_type(READS_PARTS.into()),
         Want::Acceptance => properties,
     }
 }
@@ -65,6 +67,8 @@ pub(super) fn number(properties: &BasicProperties) -> Option<u64> {
 pub(super) struct ReturnAddress {
     pub(super) queue: ShortString,
     correlation: ShortString,
+    /// The caller accepts a reply in parts.
+    pub(super) reads_parts: bool,
 }
 
 impl ReturnAddress {
@@ -72,12 +76,18 @@ impl ReturnAddress {
     pub(super) fn of(request: &BasicProperties) -> Option<Self> {
         let queue = request.reply_to().clone()?;
         let correlation = request.correlation_id().clone().unwrap_or_default();
-        Some(Self { queue, correlation })
+        let reads_parts = request.content_type().as_ref().is_some_and(|kind| kind.as_str() == READS_PARTS);
+        Some(Self { queue, correlation, reads_parts })
     }
 
     /// The properties of a reply from instance `by`.
     pub(super) fn properties(&self, by: &ShortString) -> BasicProperties {
         BasicProperties::default().with_correlation_id(self.correlation.clone()).with_app_id(by.clone())
+    }
+
+    /// The properties of part `index` of a reply in `count` parts.
+    pub(super) fn part_properties(&self, by: &ShortString, index: usize, count: usize) -> BasicProperties {
+        self.properties(by).with_type(name(format!("{index}/{count}")))
     }
 
     /// Returns the request number if the caller supports batched replies.
@@ -89,6 +99,12 @@ impl ReturnAddress {
 /// The properties of a reply batch from instance `by`.
 pub(super) fn several(by: &ShortString) -> BasicProperties {
     BasicProperties::default().with_correlation_id(BATCH_ID.into()).with_app_id(by.clone())
+}
+
+/// The index of a reply's part and the number of parts, or `None` for a whole reply.
+pub(super) fn part(answer: &BasicProperties) -> Option<(usize, usize)> {
+    let (index, count) = answer.kind().as_ref()?.as_str().split_once('/')?;
+    Some((index.parse().ok()?, count.parse().ok()?))
 }
 
 pub(super) fn is_batch(answer: &BasicProperties) -> bool {

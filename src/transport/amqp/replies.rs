@@ -17,6 +17,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::liveness::{Liveness, RecentReplies};
+use super::parts::ReplyParts;
 use super::slot::Slot;
 use super::{error, properties, reply_batch};
 use crate::domain::ids::InstanceId;
@@ -58,6 +59,7 @@ pub(super) struct Waiter {
     pub(super) hedged: bool,
     /// This is the second copy of a hedged call.
     hedge: bool,
+    parts: Option<Box<ReplyParts>>,
 }
 
 /// The properties of a request that matter while waiting for it.
@@ -139,7 +141,14 @@ impl PendingRequests {
         }
         state.last += 1;
         let number = state.last;
-        let waiter = Waiter { info, since: Instant::now(), slot: Arc::clone(&slot), hedged: hedge, hedge };
+        let waiter = Waiter {
+            info,
+            since: Instant::now(),
+            slot: Arc::clone(&slot),
+            hedged: hedge,
+            hedge,
+            parts: None,
+        };
         state.waiters.insert(number, waiter);
         if state.idle {
             state.idle = false;
@@ -277,7 +286,15 @@ pub(super) async fn dispatch(mut answers: Consumer, waiting: Arc<PendingRequests
                 waiting.answer(number, by, frame::read_reply(&frame));
             }
         } else if let Some(number) = properties::number(&answer.properties) {
-            waiting.answer(number, by, frame::read_reply(&body));
+            let whole = match properties::part(&answer.properties) {
+                None => Some(body),
+                Some(position) => waiting.with(|state| {
+                    state.waiters.get_mut(&number)?.parts.get_or_insert_default().add(by, position, &body)
+                }),
+            };
+            if let Some(whole) = whole {
+                waiting.answer(number, by, frame::read_reply(&whole));
+            }
         }
     }
 }

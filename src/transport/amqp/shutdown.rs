@@ -7,7 +7,7 @@
 //!   other. The shared queue's own consumer count is unusable, because it includes cancelled consumers that still have
 //!   work.
 //! - While the shared queue is unbound, the broker returns new messages, so senders get `Unreachable` immediately.
-//! - Queues are left to expire and are never deleted. On deletion the broker drops messages that are routed but not yet
+//! - The shared queue is never deleted. On deletion the broker drops messages that are routed but not yet
 //!   enqueued, and still confirms them. Such stragglers are found by the second pass here or by the next instance.
 //! - Every call gets a reply. Casts stay queued for the next instance.
 //! - A quorum queue marks messages in flight to a cancelled consumer as redelivered, which can prevent them from
@@ -24,6 +24,7 @@ use lapin::types::FieldTable;
 use lapin::{Channel, Consumer};
 
 use super::handling::DeliveryHandler;
+use super::presence::Presence;
 use super::properties::ReturnAddress;
 use super::topology::Topology;
 use crate::transport::address::Endpoint;
@@ -38,15 +39,6 @@ const QUIET_TIMEOUT: Duration = Duration::from_secs(1);
 /// Messages to process between checks for other instances.
 const BATCH_SIZE: u32 = 64;
 
-/// The consumers of one instance.
-#[derive(Debug)]
-pub(super) struct Consumers {
-    /// The presence consumer, which never receives messages.
-    pub(super) here: Consumer,
-    pub(super) shared: Consumer,
-    pub(super) own: Consumer,
-}
-
 /// The shutdown of one instance.
 pub(super) struct Shutdown<'a> {
     pub(super) at: Endpoint,
@@ -60,8 +52,12 @@ pub(super) struct Shutdown<'a> {
 
 impl Shutdown<'_> {
     /// Runs the whole shutdown sequence.
-    pub(super) async fn run(&self, consumers: Consumers) -> lapin::Result<()> {
-        let Consumers { here, mut shared, mut own } = consumers;
+    pub(super) async fn run(
+        &self,
+        here: Presence<'_>,
+        mut shared: Consumer,
+        mut own: Consumer,
+    ) -> lapin::Result<()> {
         self.topology.unbind_instance(self.channel, self.at).await?;
         let mut held = Vec::new();
         if self.topology.quorum() {
@@ -73,9 +69,8 @@ impl Shutdown<'_> {
             // A timeout loses nothing: messages that must not run twice are then rejected as maybe done.
             let _ = tokio::time::timeout(QUIET_TIMEOUT, quiet).await;
         }
-        for tag in [shared.tag(), here.tag()] {
-            self.channel.basic_cancel(tag, BasicCancelOptions::default()).await?;
-        }
+        self.channel.basic_cancel(shared.tag(), BasicCancelOptions::default()).await?;
+        here.end().await;
         held.extend(buffered(&mut shared));
         for delivery in held {
             self.handler.requeue_unstarted(delivery).await?;
@@ -101,7 +96,7 @@ impl Shutdown<'_> {
             self.handler.refuse(delivery, &away).await?;
             found = true;
         }
-        let queue = self.topology.own(self.at);
+        let queue = own.queue();
         while let Some(message) = self.channel.basic_get(queue.clone(), BasicGetOptions::default()).await? {
             self.handler.refuse(message.delivery, &away).await?;
             found = true;

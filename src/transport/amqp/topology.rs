@@ -2,22 +2,29 @@
 //!
 //! ```text
 //! any instance    PREFIX.any ─────── SERVICE ──────────> queue PREFIX.SERVICE, shared by all instances
-//! one instance    PREFIX.one ─────── SERVICE.INSTANCE ─> queue PREFIX.SERVICE.INSTANCE, auto-deleted
-//! all instances   PREFIX.all ─────── SERVICE ──────────> the same per-instance queues
+//! one instance    PREFIX.one ─────── SERVICE.INSTANCE ─> exchange PREFIX.SERVICE.INSTANCE ─> its exclusive queue
+//! all instances   PREFIX.all ─────── SERVICE ──────────> the same per-instance exchanges
 //! presence        (no messages)                          queue PREFIX.SERVICE.here, one consumer per instance
 //! dead letters    PREFIX.dead ─────────────────────────> queue PREFIX.dead
 //! ```
 //!
+//! With Khepri, the queues of a broker node that is down keep their names and bindings, and nobody can delete them. An
+//! instance that reconnects therefore declares a queue with a new name, and replaces its exchange to drop the old route.
+//!
 //! Invariants:
-//! - Queues are bounded in length and bytes, and expire when unused. Any process that needs a missing one declares it.
-//! - The shared queue outlives its last consumer for a grace period, so that unfinished work reaches the next one.
+//! - Every queue is durable or exclusive, as RabbitMQ 4.3 requires.
+//! - Queues are bounded in length and bytes. Any process that needs a missing one declares it.
+//! - A classic shared queue outlives its last consumer for a grace period, so that unfinished work reaches the next
+//!   one. A quorum queue never expires, because deleting one while a member is down can break its successor.
 //! - A queue declared with different settings is used as it is, which allows rolling configuration changes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lapin::options::{ExchangeDeclareOptions, QueueBindOptions, QueueDeclareOptions};
+use lapin::options::{
+    ExchangeBindOptions, ExchangeDeclareOptions, ExchangeDeleteOptions, QueueBindOptions, QueueDeclareOptions,
+};
 use lapin::protocol::{AMQPErrorKind, AMQPSoftError};
 use lapin::types::{AMQPValue, FieldTable, ShortString};
 use lapin::{Channel, ErrorKind, ExchangeKind};
@@ -66,7 +73,7 @@ impl Topology {
         name(format!("{}.{service}.here", self.prefix))
     }
 
-    /// The private queue of one instance.
+    /// The exchange of one instance, and the first of its private queues.
     pub(super) fn own(&self, at: Endpoint) -> ShortString {
         name(format!("{}.{}", self.prefix, Self::key(at)))
     }
@@ -105,22 +112,22 @@ impl Topology {
         Ok(())
     }
 
-    /// Declares the dead-letter queue. It lives on one broker node, so this fails and closes the channel if that node
-    /// is down.
+    /// Declares the dead-letter queue. If it is a classic queue whose node is down, this blocks or closes the channel.
     pub(super) async fn declare_dead(&self, channel: &Channel) -> lapin::Result<()> {
         let mut limits = FieldTable::default();
         limits.insert("x-max-length".into(), AMQPValue::LongLongInt(MAX_DEAD_LETTERS));
         limits.insert("x-max-length-bytes".into(), AMQPValue::LongLongInt(MAX_QUEUE_BYTES));
         limits.insert("x-message-ttl".into(), millis(DEAD_LETTER_TTL));
-        let durable = QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() };
-        channel.queue_declare(self.dead(), durable, limits).await?;
+        self.declare_common(channel, self.dead(), limits).await?;
         self.bind(channel, self.dead(), self.dead(), self.dead()).await
     }
 
     /// Declares the presence queue and returns its consumer count.
     pub(super) async fn declare_presence(&self, channel: &Channel, service: &str) -> lapin::Result<u32> {
-        let options = QueueDeclareOptions::default();
-        Ok(self.declare_common(channel, self.here(service), options, self.limits()).await?.consumer_count())
+        Ok(self
+            .declare_common(channel, self.here(service), self.limits(!self.quorum))
+            .await?
+            .consumer_count())
     }
 
     /// Declares a queue that other processes also declare. If it exists with different limits, the broker closes the
@@ -129,11 +136,13 @@ impl Topology {
         &self,
         channel: &Channel,
         queue: ShortString,
-        options: QueueDeclareOptions,
-        limits: FieldTable,
+        mut limits: FieldTable,
     ) -> lapin::Result<lapin::Queue> {
+        if self.quorum {
+            limits.insert("x-queue-type".into(), AMQPValue::LongString("quorum".into()));
+        }
         let passive = self.mismatched.lock().contains(&queue);
-        let options = QueueDeclareOptions { passive, ..options };
+        let options = QueueDeclareOptions { passive, durable: true, ..QueueDeclareOptions::default() };
         let declared = channel.queue_declare(queue.clone(), options, limits).await;
         match &declared {
             Err(error) if is(error, AMQPSoftError::PRECONDITIONFAILED) => {
@@ -148,30 +157,54 @@ impl Topology {
         declared
     }
 
-    /// Declares the presence, shared and private queues for an instance.
-    pub(super) async fn declare_instance(&self, channel: &Channel, at: Endpoint) -> lapin::Result<()> {
-        self.declare_presence(channel, at.service).await?;
-        let mut limits = self.limits();
-        if self.quorum {
-            limits.insert("x-queue-type".into(), AMQPValue::LongString("quorum".into()));
+    /// Declares the shared queue and a new private queue for an instance, and returns the name of the latter.
+    /// `attempt` counts the earlier calls for this instance.
+    pub(super) async fn declare_instance(
+        &self,
+        channel: &Channel,
+        at: Endpoint,
+        attempt: u64,
+    ) -> lapin::Result<ShortString> {
+        self.declare_common(channel, self.shared(at.service), self.limits(!self.quorum)).await?;
+        let mut own = self.own(at);
+        if attempt > 0 {
+            self.unbind_instance(channel, at).await?;
+            own = name(format!("{own}.{attempt}"));
         }
-        let durable = QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() };
-        self.declare_common(channel, self.shared(at.service), durable, limits).await?;
-        let transient = QueueDeclareOptions { auto_delete: true, ..QueueDeclareOptions::default() };
-        channel.queue_declare(self.own(at), transient, self.limits()).await.map(drop)
+        let options =
+            QueueDeclareOptions { exclusive: true, auto_delete: true, ..QueueDeclareOptions::default() };
+        channel.queue_declare(own.clone(), options, self.limits(true)).await?;
+        Ok(own)
     }
 
-    /// Fails if the instance's private queue does not exist.
+    /// Fails if the instance's exchange does not exist.
+    pub(super) async fn check_own_exchange(&self, channel: &Channel, at: Endpoint) -> lapin::Result<()> {
+        let passive = ExchangeDeclareOptions { passive: true, ..ExchangeDeclareOptions::default() };
+        channel.exchange_declare(self.own(at), ExchangeKind::Fanout, passive, FieldTable::default()).await
+    }
+
+    /// Fails if the queue of an instance from release 0.1.0, which has no exchange, does not exist.
     pub(super) async fn check_own_queue(&self, channel: &Channel, at: Endpoint) -> lapin::Result<()> {
         let passive = QueueDeclareOptions { passive: true, ..QueueDeclareOptions::default() };
         channel.queue_declare(self.own(at), passive, FieldTable::default()).await.map(drop)
     }
 
-    /// Binds the shared queue and the instance's private queue.
-    pub(super) async fn bind_instance(&self, channel: &Channel, at: Endpoint) -> lapin::Result<()> {
+    /// Binds the shared queue, and the instance's private queue `own`. Its exchange is deleted with that queue.
+    pub(super) async fn bind_instance(
+        &self,
+        channel: &Channel,
+        at: Endpoint,
+        own: &ShortString,
+    ) -> lapin::Result<()> {
         self.bind_shared(channel, at.service).await?;
-        self.bind(channel, self.own(at), self.one(), name(Self::key(at))).await?;
-        self.bind(channel, self.own(at), self.all(), name(at.service.to_owned())).await
+        let options = ExchangeDeclareOptions { auto_delete: true, ..ExchangeDeclareOptions::default() };
+        channel.exchange_declare(self.own(at), ExchangeKind::Fanout, options, FieldTable::default()).await?;
+        self.bind(channel, own.clone(), self.own(at), ShortString::default()).await?;
+        for (source, key) in [(self.one(), Self::key(at)), (self.all(), at.service.to_owned())] {
+            let options = ExchangeBindOptions::default();
+            channel.exchange_bind(self.own(at), source, name(key), options, FieldTable::default()).await?;
+        }
+        Ok(())
     }
 
     pub(super) async fn bind_shared(&self, channel: &Channel, service: &str) -> lapin::Result<()> {
@@ -183,11 +216,9 @@ impl Topology {
         channel.queue_unbind(self.shared(service), self.any(), key, FieldTable::default()).await
     }
 
-    /// Unbinds the instance's private queue.
+    /// Removes all routes to the instance's private queues.
     pub(super) async fn unbind_instance(&self, channel: &Channel, at: Endpoint) -> lapin::Result<()> {
-        let (one, all) = (name(Self::key(at)), name(at.service.to_owned()));
-        channel.queue_unbind(self.own(at), self.one(), one, FieldTable::default()).await?;
-        channel.queue_unbind(self.own(at), self.all(), all, FieldTable::default()).await
+        channel.exchange_delete(self.own(at), ExchangeDeleteOptions::default()).await
     }
 
     async fn bind(
@@ -200,12 +231,14 @@ impl Topology {
         channel.queue_bind(queue, exchange, key, QueueBindOptions::default(), FieldTable::default()).await
     }
 
-    fn limits(&self) -> FieldTable {
+    fn limits(&self, expires: bool) -> FieldTable {
         let mut limits = FieldTable::default();
         limits.insert("x-max-length".into(), AMQPValue::LongLongInt(i64::from(self.length)));
         limits.insert("x-max-length-bytes".into(), AMQPValue::LongLongInt(MAX_QUEUE_BYTES));
         limits.insert("x-overflow".into(), AMQPValue::LongString("reject-publish".into()));
-        limits.insert("x-expires".into(), millis(self.grace));
+        if expires {
+            limits.insert("x-expires".into(), millis(self.grace));
+        }
         limits
     }
 }
@@ -214,7 +247,7 @@ pub(super) fn is_not_found(error: &lapin::Error) -> bool {
     is(error, AMQPSoftError::NOTFOUND)
 }
 
-fn is(error: &lapin::Error, kind: AMQPSoftError) -> bool {
+pub(super) fn is(error: &lapin::Error, kind: AMQPSoftError) -> bool {
     matches!(error.kind(), ErrorKind::ProtocolError(error) if *error.kind() == AMQPErrorKind::from(kind))
 }
 
