@@ -24,6 +24,11 @@ pub(super) const TOKEN_FILE: &str = "tokens";
 /// # Errors
 /// If it cannot be opened. A PostgreSQL server need not be reachable yet.
 pub async fn open_store(config: &Config) -> Result<Store, StartError> {
+    open_database(config, false).await
+}
+
+/// With `only_reads`, a PostgreSQL standby is used while there is no primary, unless the URL says otherwise.
+pub(super) async fn open_database(config: &Config, only_reads: bool) -> Result<Store, StartError> {
     let url = match &config.database.url {
         DatabaseUrl::SqliteFile(path) => {
             if let Some(folder) = path.parent().filter(|folder| !folder.as_os_str().is_empty()) {
@@ -32,6 +37,10 @@ pub async fn open_store(config: &Config) -> Result<Store, StartError> {
             format!("sqlite:{}", path.display())
         }
         DatabaseUrl::SqliteMemory => String::from("sqlite::memory:"),
+        DatabaseUrl::Postgres(url) if only_reads && !url.secret().contains("target_session_attrs=") => {
+            let join = if url.secret().contains('?') { '&' } else { '?' };
+            format!("{}{join}target_session_attrs=any", url.secret())
+        }
         DatabaseUrl::Postgres(url) => url.secret().to_owned(),
     };
     let database = &config.database;

@@ -70,6 +70,12 @@ impl ServiceKind {
     /// All services.
     pub const ALL: [Self; 5] = [Self::Api, Self::Central, Self::Mdns, Self::Worker, Self::Producer];
 
+    /// True for the services that open the database. A process without any of them ignores `[database]`.
+    #[must_use]
+    pub const fn needs_database(self) -> bool {
+        matches!(self, Self::Central | Self::Mdns)
+    }
+
     /// Returns the name used on the command line and in service statuses.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
@@ -165,6 +171,10 @@ impl Deployment {
     /// # Errors
     /// Local problems that a retry cannot fix, such as an invalid file or an address that cannot be bound.
     pub async fn launch(config: Config, services: &[ServiceKind], edges: Edges) -> Result<Self, StartError> {
+        let mut config = config;
+        if !services.iter().any(|service| service.needs_database()) {
+            config.database = Config::default().database;
+        }
         check_files(&config)?;
         http::check_addresses_free(&config.health.listen)?;
         let health = Health::new();

@@ -24,6 +24,7 @@ mod answer;
 pub mod chaos;
 pub mod codec;
 mod context;
+mod direct;
 mod executor;
 #[cfg(feature = "testing")]
 pub mod fake;
@@ -54,6 +55,7 @@ pub use answer::Answer;
 #[cfg(feature = "testing")]
 pub use chaos::{Chaos, ChaosPlan};
 pub use context::{Cx, InvalidTraceParent, OnceKey, TraceParent};
+pub(crate) use direct::Direct;
 pub use executor::{NoSystem, Place};
 #[cfg(feature = "testing")]
 pub use executor::{run_paused, run_threaded};

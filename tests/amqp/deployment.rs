@@ -7,8 +7,16 @@ use std::time::Duration;
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use actix_web::http::Method;
-use ordain::config::{BrokerUrl, Config, DatabaseUrl, TransportKind};
+use ordain::config::{BrokerUrl, Config, DatabaseUrl, PostgresUrl, TransportKind};
 use ordain::deployment::{Deployment, Edges, ServiceKind};
+use ordain::dns::client::{Arrived, ArrivedSet, TransferError, TransferLimits, Transfers};
+use ordain::dns::tsig::SignedBy;
+use ordain::domain::dns::host_port::HostPort;
+use ordain::domain::dns::name::Name;
+use ordain::domain::dns::rdata::{RData, Soa};
+use ordain::domain::dns::record_type::RecordType;
+use ordain::domain::dns::serial::Serial;
+use ordain::domain::dns::ttl::Ttl;
 use ordain::http::LocalApi;
 use ordain::transport::run_threaded;
 use serde_json::{Value, json};
@@ -87,6 +95,71 @@ fn separate_api_survives_broker_restart() {
         assert_eq!(list["zones"].as_array().unwrap().len(), 2, "{list}");
         before.drain().await;
         behind.drain().await;
+    });
+}
+
+/// A master whose zones have 1000 recordsets of 1 kB and one of 3 MB, which is more than one message holds.
+#[derive(Debug)]
+struct LargeMaster;
+
+#[async_trait::async_trait]
+impl Transfers for LargeMaster {
+    async fn transfer(
+        &self,
+        _: &HostPort,
+        zone: &Name,
+        _: &TransferLimits,
+        _: Option<&SignedBy>,
+    ) -> Result<Arrived, TransferError> {
+        let (ttl, filler) = (Ttl::new(300).unwrap(), format!(" \"{}\"", "x".repeat(250)).repeat(4));
+        let set = |label: String, count| ArrivedSet {
+            name: Name::parse(&format!("{label}.{zone}")).unwrap(),
+            kind: RecordType::Txt,
+            ttl,
+            records: (0..count)
+                .map(|n| RData::parse(RecordType::Txt, &format!("\"{n}\"{filler}")).unwrap())
+                .collect(),
+        };
+        let mut sets: Vec<_> = (0..1000).map(|n| set(format!("small{n}"), 1)).collect();
+        sets.insert(500, set("large".into(), 3000));
+        let (mname, rname, serial) = (zone.clone(), Name::parse("admin.example.").unwrap(), Serial::new(7));
+        let soa = Soa { mname, rname, serial, refresh: 3600, retry: 600, expire: 86_400, minimum: 60 };
+        Ok(Arrived { soa, soa_ttl: ttl, sets })
+    }
+}
+
+#[test]
+fn worker_without_database_publishes_and_transfers_through_two_centrals() {
+    let folder = tempfile::tempdir().unwrap();
+    run_threaded(async {
+        let mut config = config(folder.path(), Rabbit::shared());
+        config.transport.amqp.exchange_prefix = unique_prefix();
+        let services = [ServiceKind::Api, ServiceKind::Central, ServiceKind::Mdns];
+        let first = Deployment::start(config.clone(), &services, Edges::real()).await.unwrap();
+        let second = Deployment::start(config.clone(), &[ServiceKind::Central], Edges::real()).await.unwrap();
+        config.database.url = DatabaseUrl::Postgres(PostgresUrl::new("postgresql:///?is=ignored".into()));
+        let edges = Edges { transfers: std::sync::Arc::new(LargeMaster), ..Edges::real() };
+        let worker = Deployment::start(config, &[ServiceKind::Worker], edges).await.unwrap();
+        assert!(worker.health().report().parts.iter().all(|(name, _)| *name != "database"));
+        let api = LocalApi::start(first.api().unwrap()).await;
+        zone(&api, "primary.example.").await;
+
+        let body = json!({"name": "secondary.example.", "type": "SECONDARY", "masters": ["192.0.2.1"]});
+        let (_, created) = send(&api, Method::POST, "/v2/zones", Some(body)).await;
+        let path = format!("/v2/zones/{}", created["id"].as_str().unwrap());
+        let deadline = Instant::now() + LIMIT;
+        while send(&api, Method::GET, &path, None).await.1["status"] != "ACTIVE" {
+            assert!(Instant::now() < deadline, "the secondary zone is not transferred");
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        let (_, all) = send(&api, Method::GET, &format!("{path}/recordsets?type=TXT&limit=1"), None).await;
+        assert_eq!(all["metadata"]["total_count"], 1001);
+        let query = format!("{path}/recordsets?name=large.secondary.example.");
+        let (_, large) = send(&api, Method::GET, &query, None).await;
+        assert_eq!(large["recordsets"][0]["records"].as_array().unwrap().len(), 3000);
+        for deployment in [worker, second, first] {
+            deployment.drain().await;
+        }
     });
 }
 

@@ -1,4 +1,4 @@
-//! The central service, which owns the business rules, quotas and nearly all writes.
+//! The central service, which owns the business rules, quotas and all writes.
 //!
 //! Invariants:
 //! - Every change commits in one transaction before any other service is notified.
@@ -19,6 +19,7 @@ mod ownership;
 mod policy;
 mod recordsets;
 mod refusals;
+mod work;
 mod zone_files;
 mod zones;
 
@@ -35,6 +36,7 @@ use tracing::Instrument as _;
 use self::batching::Queues;
 use self::notifications::Emitter;
 pub use self::policy::remote::Inquiring;
+pub(crate) use self::work::ZoneWork;
 use self::zones::wakeup::Lag;
 use crate::actors::worker::api::{PublishZone, Worker};
 use crate::clock::Clock;
@@ -67,6 +69,7 @@ pub struct CentralService {
     new_zones: Queues<zones::create_batch::CreateQueue>,
     lookups: Queues<batched_reads::LookupQueue>,
     reports: Queues<zones::status::ReportQueue>,
+    work: Arc<ZoneWork>,
 }
 
 impl CentralService {
@@ -80,6 +83,7 @@ impl CentralService {
         worker: ServiceRef<Worker>,
     ) -> Self {
         Self {
+            work: Arc::new(ZoneWork::new(store.clone(), clock)),
             store,
             clock,
             policy: policy.into(),
@@ -101,6 +105,11 @@ impl CentralService {
     pub fn notifying(self, config: &NotificationsConfig, host: &str) -> Self {
         let emitter = Emitter::new(config, host).map(Arc::new);
         Self { emitter, outbox_age: config.outbox_age, ..self }
+    }
+
+    /// Replaces the handler of the workers' messages.
+    pub(crate) fn with_work(self, work: ZoneWork) -> Self {
+        Self { work: Arc::new(work), ..self }
     }
 
     /// Wakes a worker for a change, unless a recent wake-up already covers it.

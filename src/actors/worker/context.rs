@@ -11,10 +11,8 @@ use super::secondary::Secondaries;
 use super::task_registry::TaskRegistry;
 use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
-use crate::clock::Clock;
 use crate::config::RecoveryConfig;
 use crate::domain::ids::{InstanceId, PoolId};
-use crate::store::Store;
 use crate::sync::keyed_semaphore::KeyedSemaphore;
 use crate::transport::ServiceRef;
 
@@ -22,8 +20,6 @@ use crate::transport::ServiceRef;
 pub(super) struct WorkerContext {
     /// Owner of this worker's zone claims.
     pub(super) instance: InstanceId,
-    pub(super) store: Store,
-    pub(super) clock: Clock,
     pub(super) ctx: Arc<PropagationContext>,
     pub(super) recovery: RecoveryConfig,
     pub(super) pool_cache: PoolCache,

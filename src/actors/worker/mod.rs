@@ -1,6 +1,6 @@
 //! The worker service: propagates zones to their pool's name servers and verifies that they arrive.
 //!
-//! A message only names a zone; the work to do is read from the database.
+//! A message only names a zone. The worker has no database, so it asks central what the zone needs.
 //!
 //! Invariants:
 //! - Each zone has at most one task.
@@ -9,6 +9,7 @@
 
 pub mod api;
 pub mod backends;
+mod central_client;
 mod context;
 mod propagate;
 mod publish;
@@ -27,6 +28,7 @@ use tracing::Instrument as _;
 use self::api::{PublishZone, Worker};
 use self::backends::Backends;
 use self::backends::pool_cache::PoolCache;
+use self::central_client::CentralClient;
 use self::context::WorkerContext;
 use self::propagate::context::PropagationContext;
 use self::propagate::master_health::MasterHealth;
@@ -36,7 +38,7 @@ use self::publish::throttle::Throttle;
 use self::secondary::Secondaries;
 use self::task_registry::{TaskGuard, TaskRegistry, WakeResult};
 use self::zone_task::ZoneTask;
-use crate::actors::central::api::{Central, Emitter};
+use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
 use crate::clock::Clock;
 use crate::config::{NotificationsConfig, RecoveryConfig, WorkerConfig};
@@ -49,7 +51,7 @@ use crate::transport::{Cx, Fault, Handle, RetryPolicy, Service as _, ServiceRef}
 /// Zone tasks per propagation permit. Tasks without a permit publish, then wait.
 const TASKS_PER_PERMIT: usize = 16;
 
-/// Dependencies and settings of a worker.
+/// Dependencies and settings of a worker that is given a database instead of asking central.
 #[derive(Debug)]
 pub struct WorkerParts {
     /// The worker's instance id on the transport.
@@ -78,6 +80,24 @@ pub struct WorkerParts {
     pub workers: ServiceRef<Worker>,
 }
 
+/// Dependencies and settings of a worker.
+#[derive(Debug)]
+pub(crate) struct WorkerSetup {
+    pub(crate) instance: InstanceId,
+    pub(crate) clock: Clock,
+    pub(crate) config: WorkerConfig,
+    pub(crate) recovery: RecoveryConfig,
+    pub(crate) exchange: Arc<dyn Exchange>,
+    pub(crate) transfers: Arc<dyn Transfers>,
+    pub(crate) backends: Backends,
+    /// Handles the messages of [`work`](crate::actors::central::api::work).
+    pub(crate) work: ServiceRef<Central>,
+    /// Receives propagation reports.
+    pub(crate) central: ServiceRef<Central>,
+    pub(crate) mdns: ServiceRef<Mdns>,
+    pub(crate) workers: ServiceRef<Worker>,
+}
+
 /// One instance of the worker service.
 #[derive(Debug)]
 pub struct WorkerService {
@@ -86,17 +106,15 @@ pub struct WorkerService {
 
 impl WorkerService {
     /// Creates an idle worker.
-    #[must_use]
-    pub fn new(parts: WorkerParts) -> Self {
+    pub(crate) fn with_setup(parts: WorkerSetup) -> Self {
         let limit = parts.config.max_propagations.clamp(1, Semaphore::MAX_PERMITS);
         let throttle = Throttle::new(parts.config.batch_window_max);
-        let (notifications, host) = &parts.notifications;
-        let emitter = Emitter::new(notifications, host);
-        let secondaries = Secondaries::new(parts.transfers, emitter, parts.config.xfr.max_running);
+        let secondaries = Secondaries::new(parts.transfers, parts.config.xfr.max_running);
+        let central = CentralClient::new(parts.work);
         let ctx = Arc::new(PropagationContext {
-            store: parts.store.clone(),
             exchange: parts.exchange,
-            signers: SignerCache::new(parts.store.clone(), parts.clock),
+            signers: SignerCache::new(central.clone(), parts.clock),
+            central,
             masters: MasterHealth::default(),
             config: parts.config,
             tasks: TaskTracker::new(),
@@ -104,8 +122,6 @@ impl WorkerService {
         });
         let core = WorkerContext {
             instance: parts.instance,
-            store: parts.store,
-            clock: parts.clock,
             ctx,
             recovery: parts.recovery,
             pool_cache: PoolCache::new(parts.backends),
@@ -121,7 +137,7 @@ impl WorkerService {
         Self { core: Arc::new(core) }
     }
 
-    /// Cancels all zone tasks and waits for them to exit. Their progress is in the database.
+    /// Cancels all zone tasks and waits for them to exit. Recovery resumes their work.
     pub async fn stop(&self) {
         self.core.ctx.stop.cancel();
         self.core.ctx.tasks.close();

@@ -9,73 +9,36 @@ use std::time::Duration;
 
 use super::WorkerService;
 use super::api::{RecoverShards, Recovered};
+use crate::actors::central::api::work::{FindLagging, LaggingZones, Reschedule};
 use crate::config::RecoveryConfig;
-use crate::domain::service::shard::Shard;
-use crate::domain::service::shard_lease::ShardLease;
-use crate::store::StoreError;
-use crate::store::repo::zones::{self, Lagging};
-use crate::store::repo::{fences, idempotency};
 use crate::sync::backoff::{Backoff, jitter};
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<RecoverShards> for WorkerService {
-    async fn handle(&self, _cx: &Cx, message: RecoverShards) -> Result<Recovered, Fault> {
-        let started = self.resume_due(&message).await.map_err(|error| match error {
-            StoreError::Fenced { .. } => Fault::conflict("fenced", error.to_string()),
-            error => Fault::unavailable("database_unavailable", error.to_string()),
-        })?;
-        Ok(Recovered { zones: u32::try_from(started).unwrap_or(u32::MAX) })
-    }
-}
-
-impl WorkerService {
-    /// Starts tasks for the due zones and reschedules them, fenced by the shard tokens. Returns how many were started.
-    async fn resume_due(&self, message: &RecoverShards) -> Result<usize, StoreError> {
+    /// Starts tasks for the due zones and reschedules them, fenced by the shard tokens.
+    async fn handle(&self, cx: &Cx, message: RecoverShards) -> Result<Recovered, Fault> {
         let RecoverShards { leases, limit, tick } = message;
-        let ranges: Vec<_> = leases.iter().map(ShardLease::range).collect();
-        let (core, ranges, limit) = (&self.core, &ranges, *limit);
-        let now = core.clock.now();
-        // A change is due immediately, so give its first attempt time to finish.
-        let due_by = now.minus(core.recovery.retry_first);
-        // A later due time can only come from a skewed clock.
-        let latest = now.plus(core.recovery.retry_max.saturating_mul(2));
-        let found = core
-            .store
-            .read(|tx| Box::pin(async move { zones::lagging(tx, ranges, due_by, latest, limit).await }))
-            .await?;
-        // Zones that have a task are only rescheduled, so that they do not crowd out the others.
-        let (active, mut due): (Vec<Lagging>, Vec<Lagging>) =
-            found.into_iter().partition(|lagging| core.registry.contains(lagging.zone.id));
-        // Zones rejected for lack of capacity keep their place at the head of the queue.
-        due.retain(|lagging| self.schedule_zone(lagging.zone.id).is_ok());
-        let (active, due, recovery) = (&active, &due, core.recovery);
-        if !active.is_empty() || !due.is_empty() {
-            core.store
-                .transact(|tx| {
-                    Box::pin(async move {
-                        let all = active.iter().chain(due);
-                        let shards = all.map(|lagging| Shard::of(lagging.zone.id)).collect();
-                        fences::claim_shards(tx, leases, shards).await?;
-                        if !idempotency::claim(tx, tick.as_str(), now).await? {
-                            return Ok(());
-                        }
-                        for Lagging { zone, attempts, .. } in active {
-                            zones::schedule(tx, zone.id, *attempts, due_by.plus(retry_delay(recovery, 0)))
-                                .await?;
-                        }
-                        for Lagging { zone, attempts, .. } in due {
-                            // A worker that died during an attempt reported no failure, so keep the backoff short.
-                            let has_failed = zone.progress.failed == zone.progress.generation;
-                            let failed = if has_failed { *attempts } else { (*attempts).min(2) };
-                            let next = due_by.plus(retry_delay(recovery, failed));
-                            zones::schedule(tx, zone.id, failed.saturating_add(1), next).await?;
-                        }
-                        Ok::<_, StoreError>(())
-                    })
-                })
-                .await?;
+        let (core, recovery, cx) = (&self.core, self.core.recovery, &cx.as_system());
+        let (overdue_by, max_ahead) = (recovery.retry_first, recovery.retry_max.saturating_mul(2));
+        let find = FindLagging { leases: leases.clone(), limit, overdue_by, max_ahead };
+        let LaggingZones { due_by, zones: lagging } = core.ctx.central.service.call(cx, find).await?;
+        let (mut zones, mut started) = (Vec::with_capacity(lagging.len()), 0);
+        for (zone, progress, attempts) in lagging {
+            // A zone that has a task is only rescheduled, so that it does not crowd out the others. A zone rejected for
+            // lack of capacity keeps its place at the head of the queue.
+            if core.registry.contains(zone) {
+                zones.push((zone, attempts, due_by.plus(retry_delay(recovery, 0))));
+            } else if self.schedule_zone(zone).is_ok() {
+                // A worker that died during an attempt reported no failure, so keep the backoff short.
+                let failed = if progress.failed == progress.generation { attempts } else { attempts.min(2) };
+                zones.push((zone, failed.saturating_add(1), due_by.plus(retry_delay(recovery, failed))));
+                started += 1;
+            }
         }
-        Ok(due.len())
+        if !zones.is_empty() {
+            core.ctx.central.service.call(cx, Reschedule { leases, tick, zones }).await?;
+        }
+        Ok(Recovered { zones: started })
     }
 }
 

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::api::PublishZone;
 use super::backends::ZoneSpec;
@@ -28,15 +28,15 @@ use super::publish::evaluate::{CLAIM_MARGIN, Evaluation, evaluate_zone};
 use super::publish::queue::{EvaluationResult, enqueue};
 use super::task_registry::TaskGuard;
 use crate::actors::central::api::status::ReportZone;
+use crate::actors::central::api::work::ClaimedZone;
 use crate::actors::mdns::api::ZonePublished;
 use crate::domain::ids::{InstanceId, NameserverId};
 use crate::domain::pool::threshold::Answer;
-use crate::domain::zone::Zone;
 use crate::domain::zone::status::Outcome;
 use crate::sync::backoff::{Backoff, jitter};
 use crate::transport::Cx;
 
-/// Consecutive database failures after which the zone is left to recovery.
+/// Consecutive failed evaluations after which the zone is left to recovery.
 const MAX_FAILURES: u32 = 5;
 const RETRY_FIRST_DELAY: Duration = Duration::from_millis(50);
 const RETRY_MAX_DELAY: Duration = Duration::from_secs(1);
@@ -44,6 +44,9 @@ const RETRY_MAX_DELAY: Duration = Duration::from_secs(1);
 /// block other zones.
 const PERMIT_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 const RPC_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a propagation waits for the broker to confirm the fanout to mdns. The confirm takes seconds if a queue is on
+/// an unreachable broker node, and the message is delivered to the others without it.
+const FANOUT_WAIT: Duration = Duration::from_millis(250);
 
 pub(super) struct ZoneTask {
     core: Arc<WorkerContext>,
@@ -66,9 +69,8 @@ pub(super) struct ZoneTask {
 
 /// The latest work found for the zone.
 struct PendingWork {
-    zone: Box<Zone>,
+    zone: Box<ClaimedZone>,
     bound_pool: Arc<BoundPool>,
-    soa: Option<String>,
     at: Instant,
 }
 
@@ -197,11 +199,8 @@ impl ZoneTask {
                 tracing::error!(%zone_id, "the zone's pool does not exist");
                 self.report(Report { generation, outcome: Outcome::Failed }).await;
             }
-            Ok(Evaluation::Version { zone, bound_pool, soa }) => {
-                self.accept_work(PendingWork { zone, bound_pool, soa, at: Instant::now() }).await;
-            }
-            Ok(Evaluation::Deletion { zone, bound_pool }) => {
-                self.accept_work(PendingWork { zone, bound_pool, soa: None, at: Instant::now() }).await;
+            Ok(Evaluation::Claimed { zone, bound_pool }) => {
+                self.accept_work(PendingWork { zone, bound_pool, at: Instant::now() }).await;
             }
             Err(error) => {
                 tracing::warn!(%zone_id, %error, "failed to evaluate and publish zone");
@@ -243,7 +242,9 @@ impl ZoneTask {
         let progress = &work.zone.progress;
         let generation = (!progress.is_deleting()).then_some(progress.published);
         let message = ZonePublished { zone: work.zone.id, generation };
-        if let Err(fault) = self.core.mdns.fanout(&Cx::system(RPC_TIMEOUT), message).await {
+        if let Ok(Err(fault)) =
+            timeout(FANOUT_WAIT, self.core.mdns.fanout(&Cx::system(RPC_TIMEOUT), message)).await
+        {
             tracing::debug!(%fault, "failed to notify mdns; it will pick up the change from the feed");
         }
         let pool = work.bound_pool.pool.id;
@@ -260,7 +261,7 @@ impl ZoneTask {
 
     /// Starts propagating the pending work, or adds it to the running propagation.
     fn propagate(&mut self) {
-        let Some(PendingWork { zone, bound_pool, soa, at }) = self.work.take() else { return };
+        let Some(PendingWork { zone, bound_pool, at }) = self.work.take() else { return };
         self.since.get_or_insert(at);
         let generation = zone.progress.published;
         let spec = ZoneSpec { id: zone.id, name: zone.name.clone() };
@@ -273,7 +274,7 @@ impl ZoneTask {
             return;
         }
         let version = (generation, zone.serial);
-        let soa = soa.and_then(|text| soa_record(&zone.name, &text));
+        let soa = zone.soa.as_ref().and_then(|text| soa_record(&zone.name, text));
         match &mut self.propagation {
             Some((_, propagation)) if propagation.can_join(&bound_pool) => {
                 propagation.add_version(version, soa);

@@ -136,11 +136,12 @@ impl Assembly {
         let durable = coordinator.state_path.is_some() || self.edges.coordinator.is_some();
         let uses_locks = coordinator.kind == CoordinatorKind::Raft || (producer.is_some() && durable);
         self.state.lock().uses_locks = uses_locks;
+        let mdns_started = CancellationToken::new();
         let database_services = async {
-            if central.is_none() && mdns.is_none() && worker.is_none() {
+            if central.is_none() && mdns.is_none() {
                 return Ok(());
             }
-            let store = self.store().await?;
+            let store = self.store(central.is_none()).await?;
             if let Some(condition) = &central {
                 self.central(&store).await?;
                 condition.fine();
@@ -150,15 +151,22 @@ impl Assembly {
                 self.mdns(&store, condition).await?;
                 condition.fine();
             }
-            if let Some(condition) = &worker {
-                self.worker(&store).await?;
-                condition.fine();
-            }
+            mdns_started.cancel();
             if central.is_some() {
                 let condition = self.health.condition("pools");
                 retry_with_backoff(&condition, || self.reconcile_pools()).await?;
                 condition.over();
             }
+            Ok(())
+        };
+        let worker_service = async {
+            let Some(condition) = &worker else { return Ok(()) };
+            // Name servers must find the services of this process when the worker sends them a zone.
+            if central.is_some() || mdns.is_some() {
+                mdns_started.cancelled().await;
+            }
+            self.worker().await?;
+            condition.fine();
             Ok(())
         };
         let producer_service = async {
@@ -179,13 +187,11 @@ impl Assembly {
         let needs_coordinator = producer.is_none() && self.config.coordinator.kind == CoordinatorKind::Raft;
         let leases = async {
             if needs_coordinator {
-                let condition = self.health.condition("coordinator");
-                self.coordinator(&condition).await?;
-                condition.over();
+                self.await_coordinator().await?;
             }
             Ok(())
         };
-        tokio::try_join!(database_services, producer_service, api_service, leases).map(drop)
+        tokio::try_join!(database_services, worker_service, producer_service, api_service, leases).map(drop)
     }
 
     /// Reloads the policy, provided that all configured files are valid.
@@ -213,11 +219,8 @@ impl Assembly {
         lock: &LockName,
         work: impl Fn(Option<u64>) -> W,
     ) -> Result<T, StartError> {
-        let arbiter = if self.state.lock().uses_locks {
-            Some(self.coordinator(&self.health.condition("coordinator")).await?)
-        } else {
-            None
-        };
+        let uses_locks = self.state.lock().uses_locks;
+        let arbiter = if uses_locks { Some(self.await_coordinator().await?) } else { None };
         singleton::alone(arbiter.as_deref(), lock, self.config.coordinator.lease_ttl, work).await
     }
 
@@ -228,11 +231,11 @@ impl Assembly {
     }
 
     /// Waits for the database, migrates or checks its schema, and starts the health probe.
-    async fn store(&self) -> Result<Store, StartError> {
+    async fn store(&self, only_reads: bool) -> Result<Store, StartError> {
         let condition = self.health.condition("database");
         let store = match self.edges.store.clone() {
             Some(store) => store,
-            None => connect::open_store(&self.config).await?,
+            None => connect::open_database(&self.config, only_reads).await?,
         };
         let migrate = self.config.database.migrate;
         retry_with_backoff(&condition, || async {
@@ -251,6 +254,17 @@ impl Assembly {
         let probe = self.runtime().spawn(health_probe::database(store.clone(), condition, stop.clone()));
         self.state.lock().lifecycle.task(Tier::Ground, "database watch", stop, probe);
         Ok(store)
+    }
+
+    /// Returns the coordinator. The process is unhealthy only while it waits for it.
+    async fn await_coordinator(&self) -> Result<Arc<dyn Coordinator>, StartError> {
+        if let Some(coordinator) = self.coordinator.get() {
+            return Ok(Arc::clone(coordinator));
+        }
+        let condition = self.health.condition("coordinator");
+        let coordinator = self.coordinator(&condition).await?;
+        condition.over();
+        Ok(coordinator)
     }
 
     /// Returns the coordinator, opening it on first use.

@@ -3,25 +3,24 @@
 use std::sync::Arc;
 
 use super::Assembly;
+use crate::actors::central::ZoneWork;
 use crate::actors::lifecycle::Tier;
 use crate::actors::worker::api::Worker;
-use crate::actors::worker::{self, WorkerParts, WorkerService};
+use crate::actors::worker::{self, WorkerParts, WorkerService, WorkerSetup};
 use crate::deployment::StartError;
-use crate::store::Store;
 use crate::transport::{Service, TransportExt};
 
 impl Assembly {
-    pub(super) async fn worker(&self, store: &Store) -> Result<(), StartError> {
+    pub(super) async fn worker(&self) -> Result<(), StartError> {
         let at = Worker::endpoint();
-        let service = Arc::new(WorkerService::new(WorkerParts {
+        let service = Arc::new(WorkerService::with_setup(WorkerSetup {
             instance: at.instance,
-            store: store.clone(),
             clock: self.edges.clock,
             config: self.config.worker.clone(),
             recovery: self.config.producer.recovery,
             exchange: Arc::clone(&self.edges.exchange),
             transfers: Arc::clone(&self.edges.transfers),
-            notifications: (self.config.notifications.clone(), self.config.node.host.clone()),
+            work: self.transport.service_ref(),
             backends: self.edges.backends.clone(),
             central: self.transport.service_ref(),
             mdns: self.transport.service_ref(),
@@ -31,5 +30,26 @@ impl Assembly {
         let stopped = Arc::clone(&service);
         self.on_shutdown(Tier::Worker, "worker propagations", async move { stopped.stop().await });
         self.mount(Tier::Worker, at, service, worker::api::routes()).await
+    }
+}
+
+impl WorkerService {
+    /// Creates an idle worker that runs central's handlers for workers itself, on `parts.store`.
+    #[must_use]
+    pub fn new(parts: WorkerParts) -> Self {
+        let (notifications, host) = &parts.notifications;
+        Self::with_setup(WorkerSetup {
+            instance: parts.instance,
+            clock: parts.clock,
+            config: parts.config,
+            recovery: parts.recovery,
+            exchange: parts.exchange,
+            transfers: parts.transfers,
+            backends: parts.backends,
+            work: ZoneWork::new(parts.store, parts.clock).notifying(notifications, host).into_service(),
+            central: parts.central,
+            mdns: parts.mdns,
+            workers: parts.workers,
+        })
     }
 }

@@ -28,6 +28,7 @@ fn traced() -> Shapes {
 fn every_table<V: Visit>(visit: &mut V) {
     api::api::describe(visit);
     central::api::describe(visit);
+    central::api::work::describe(visit);
     mdns::api::describe(visit);
     producer::api::describe(visit);
     worker::api::describe(visit);

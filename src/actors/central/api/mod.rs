@@ -22,11 +22,9 @@ pub mod tasks;
 pub mod tlds;
 pub mod transfers;
 pub mod tsig_keys;
+pub mod work;
 pub mod zones;
 
-/// Lets a service that changes a zone in its own transaction (a worker after an inbound transfer) write the
-/// notifications in that transaction.
-pub(in crate::actors) use super::notifications::{Emitter, Event};
 use crate::transport::{Routes, Service, Visit};
 
 /// Marker type that addresses the central service.
@@ -37,7 +35,8 @@ impl Service for Central {
     const NAME: &'static str = "central";
 }
 
-/// Generates `Handlers`, `routes` and `describe` from one list of message modules.
+/// Generates `Handlers`, `routes` and `describe` from one list of message modules. [`work`] is mounted separately,
+/// because adding it would add supertraits to the released `Handlers`.
 macro_rules! tables {
     ($first:ident $($table:ident)+) => {
         /// Implemented by types that handle all of central's messages.

@@ -13,9 +13,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::{Backend, BackendError, Backends};
+use crate::actors::central::api::work::PoolVersion;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::pool::{Pool, Target};
-use crate::domain::time::Timestamp;
 
 /// Per target. The set is cleared when it is full.
 const MAX_PUSHED_ZONES: usize = 250_000;
@@ -28,8 +28,7 @@ pub(crate) struct BoundPool {
 }
 
 impl BoundPool {
-    /// Includes the creation time, because a deleted pool's id can be reused.
-    const fn version(&self) -> (Timestamp, u64) {
+    pub(crate) const fn version(&self) -> PoolVersion {
         (self.pool.created_at, self.pool.version)
     }
 }
@@ -81,9 +80,9 @@ impl PoolCache {
         Self { backends, pools: Mutex::default() }
     }
 
-    /// Returns the pool if exactly this creation time and version are cached.
-    pub(crate) fn get(&self, pool: PoolId, version: (Timestamp, u64)) -> Option<Arc<BoundPool>> {
-        self.pools.lock().get(&pool).filter(|bound_pool| bound_pool.version() == version).cloned()
+    /// Returns the pools that are cached now.
+    pub(crate) fn snapshot(&self) -> HashMap<PoolId, Arc<BoundPool>> {
+        self.pools.lock().clone()
     }
 
     /// Binds and caches a freshly read pool, reusing the drivers of unchanged targets.

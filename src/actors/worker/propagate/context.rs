@@ -8,6 +8,7 @@ use tokio_util::task::TaskTracker;
 
 use super::master_health::MasterHealth;
 use super::tsig::SignerCache;
+use crate::actors::worker::central_client::CentralClient;
 use crate::config::WorkerConfig;
 use crate::dns::client::{
     Exchange, Notify, NotifyError, NotifyPolicy, PollAnswer, Signed, notify, poll_serial,
@@ -16,11 +17,10 @@ use crate::dns::tsig::SignedBy;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::TsigKeyId;
-use crate::store::Store;
 
 #[derive(Debug)]
 pub(crate) struct PropagationContext {
-    pub(crate) store: Store,
+    pub(crate) central: CentralClient,
     pub(crate) exchange: Arc<dyn Exchange>,
     pub(crate) signers: SignerCache,
     /// Responsiveness of the mdns servers that the pool targets transfer from.

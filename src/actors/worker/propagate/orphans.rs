@@ -3,7 +3,7 @@
 //! Another worker can take over a zone from a stalled one, delete it and confirm that it is gone everywhere. If the
 //! stalled worker then resumes, it adds the zone again, and nothing would ever remove it.
 //!
-//! Invariant: after any push that may have added a zone, even a cancelled one, the database is checked and a deleted
+//! Invariant: after any push that may have added a zone, even a cancelled one, central is asked and a deleted
 //! zone is removed again.
 
 use std::sync::Arc;

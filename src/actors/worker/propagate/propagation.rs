@@ -27,6 +27,7 @@ use super::context::PropagationContext;
 use super::notify::NotifySender;
 use super::pending::{PendingVersion, PendingVersions};
 use super::push::{PushAction, push};
+use crate::actors::central::api::work::{Found, Lookup};
 use crate::actors::worker::backends::pool_cache::{BoundPool, BoundTarget};
 use crate::actors::worker::backends::{BackendError, Effect, ZoneSpec};
 use crate::dns::client::PollAnswer;
@@ -34,8 +35,6 @@ use crate::domain::dns::serial::Serial;
 use crate::domain::pool::threshold::{Answer, Consensus, Wanted, weigh};
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::status::Outcome;
-use crate::store::StoreError;
-use crate::store::repo::versions;
 use crate::sync::backoff::Backoff;
 
 const POLL_BACKOFF_FACTOR: f64 = 1.6;
@@ -438,11 +437,9 @@ impl Propagation {
     }
 }
 
-/// Returns true if the zone was published with this serial, or if the database is unavailable.
+/// Returns true if the zone was published with this serial, or if central is unavailable.
 async fn is_own_serial(ctx: &PropagationContext, zone: &ZoneSpec, serial: Serial) -> bool {
-    let found: Result<_, StoreError> =
-        ctx.store.read(|tx| Box::pin(versions::published_at(tx, zone.id, serial))).await;
-    !matches!(found, Ok(None))
+    ctx.central.look_up(Lookup::Serial(zone.id, serial)).await != Ok(Found::Nothing)
 }
 
 fn poll_backoff(ctx: &PropagationContext) -> Backoff {

@@ -12,11 +12,10 @@ use tokio::time::{sleep, timeout};
 use super::context::PropagationContext;
 use super::orphans::OrphanGuard;
 use super::removal::Removal;
+use crate::actors::central::api::work::{Found, Lookup};
 use crate::actors::worker::backends::pool_cache::BoundTarget;
 use crate::actors::worker::backends::{BackendError, Effect, ZoneSpec};
 use crate::domain::ids::PoolId;
-use crate::store::StoreError;
-use crate::store::repo::zones;
 use crate::sync::backoff::{Backoff, jitter};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,7 +57,7 @@ pub(crate) async fn push(
     let mut attempt = 1_u32;
     let mut orphan_guard = OrphanGuard::new(&bound, &zone, pool, &ctx);
     loop {
-        // Another worker may have deleted the zone by now. If the database is unavailable, push anyway.
+        // Another worker may have deleted the zone by now. If central is unavailable, push anyway.
         if (attempt > 1 || !is_fresh)
             && action == PushAction::Ensure
             && should_serve(&ctx, &zone).await == Some(false)
@@ -73,7 +72,7 @@ pub(crate) async fn push(
                     orphan_guard.armed = !existed || attempt > 1;
                     Ok(())
                 }
-                Some(removal) => removal.attempt(&ctx.store, backend.as_ref()).await,
+                Some(removal) => removal.attempt(&ctx.central, backend.as_ref()).await,
             }
         };
         let error = match timeout(limit, call).await {
@@ -102,8 +101,7 @@ pub(crate) async fn push(
     }
 }
 
-/// Returns whether the zone exists and is not being deleted, or `None` if the database is unavailable.
+/// Returns whether the zone exists and is not being deleted, or `None` if central is unavailable.
 pub(crate) async fn should_serve(ctx: &PropagationContext, zone: &ZoneSpec) -> Option<bool> {
-    let found: Result<_, StoreError> = ctx.store.read(|tx| Box::pin(zones::get_any(tx, zone.id))).await;
-    found.ok().map(|zone| zone.is_some_and(|zone| !zone.progress.is_deleting()))
+    ctx.central.look_up(Lookup::LiveZone(zone.id)).await.ok().map(|found| found != Found::Nothing)
 }

@@ -4,13 +4,13 @@
 //! the same name can be created, and another worker can push it to the same target.
 //!
 //! Invariants:
-//! - The database is checked immediately before each removal, so a late removal is skipped.
+//! - Central is asked immediately before each removal, so a late removal is skipped.
 //! - A removal that raced with the new zone's push restores that zone before it returns.
 
+use crate::actors::central::api::work::{Found, Lookup};
 use crate::actors::worker::backends::{Backend, BackendError, ZoneSpec};
+use crate::actors::worker::central_client::CentralClient;
 use crate::domain::ids::PoolId;
-use crate::store::repo::zones;
-use crate::store::{Store, StoreError};
 
 #[derive(Debug)]
 pub(crate) struct Removal {
@@ -28,19 +28,23 @@ impl Removal {
     }
 
     /// Makes one attempt, which succeeds if the target has no zone of this name or has the successor. Cancel-safe.
-    pub(crate) async fn attempt(&mut self, store: &Store, backend: &dyn Backend) -> Result<(), BackendError> {
+    pub(crate) async fn attempt(
+        &mut self,
+        central: &CentralClient,
+        backend: &dyn Backend,
+    ) -> Result<(), BackendError> {
         loop {
-            match self.successor(store).await? {
+            match self.successor(central).await? {
                 None => {
                     self.touched = true;
                     backend.ensure_absent(&self.zone, self.hard).await?;
-                    if self.successor(store).await?.is_none() {
+                    if self.successor(central).await?.is_none() {
                         return Ok(());
                     }
                 }
                 Some(next) if self.touched => {
                     backend.ensure_zone(&next).await?;
-                    if self.successor(store).await?.is_some_and(|now| now.id == next.id) {
+                    if self.successor(central).await?.is_some_and(|now| now.id == next.id) {
                         tracing::info!(zone_id = %next.id, "restored zone after a late removal of its predecessor");
                         return Ok(());
                     }
@@ -54,14 +58,12 @@ impl Removal {
     }
 
     /// Returns the live zone in the same pool that now has this name.
-    async fn successor(&self, store: &Store) -> Result<Option<ZoneSpec>, BackendError> {
-        let name = &self.zone.name;
-        let found: Result<_, StoreError> =
-            store.read(|tx| Box::pin(async move { zones::by_name(tx, name).await })).await;
-        let zones = found.map_err(|error| BackendError::Refused { reason: error.to_string() })?;
-        let mut others = zones.into_iter().filter(|zone| zone.id != self.zone.id);
-        let next = others.find(|zone| zone.pool_id == self.pool && !zone.progress.is_deleting());
-        Ok(next.map(|zone| ZoneSpec { id: zone.id, name: zone.name }))
+    async fn successor(&self, central: &CentralClient) -> Result<Option<ZoneSpec>, BackendError> {
+        match central.look_up(Lookup::Successor(self.zone.name.clone(), self.pool, self.zone.id)).await {
+            Ok(Found::Zone(id, name, _)) => Ok(Some(ZoneSpec { id, name })),
+            Ok(_) => Ok(None),
+            Err(fault) => Err(BackendError::Refused { reason: fault.to_string() }),
+        }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Publishing: turns a zone's accepted changes into a new serial.
+//! Publishing: decides when to ask central to turn a zone's accepted changes into a new serial.
 
 pub(crate) mod evaluate;
 pub(crate) mod queue;

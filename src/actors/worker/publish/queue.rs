@@ -1,4 +1,4 @@
-//! Queue of zones waiting to be published. A task that gets a permit processes up to 32 zones in one transaction.
+//! Queue of zones waiting to be published. A task that gets a permit processes up to 32 zones in one request to central.
 //!
 //! Invariants:
 //! - A zone's wake-up flag is cleared before its row is read, so no wake-up is lost.
@@ -17,9 +17,9 @@ use super::evaluate::{Evaluation, evaluate_unlocked, evaluate_zone};
 use super::throttle::PublishPermit;
 use crate::actors::worker::context::WorkerContext;
 use crate::domain::ids::ZoneId;
-use crate::store::StoreError;
+use crate::transport::Fault;
 
-pub(crate) type EvaluationResult = Result<Evaluation, StoreError>;
+pub(crate) type EvaluationResult = Result<Evaluation, Fault>;
 
 type Entry = (ZoneId, oneshot::Sender<EvaluationResult>);
 
@@ -50,7 +50,7 @@ pub(crate) async fn enqueue(core: Arc<WorkerContext>, zone: ZoneId) -> Option<Ev
         found = &mut found => return found.ok(),
         permit = core.throttle.acquire() => {
             let tasks = core.ctx.tasks.clone();
-            tasks.spawn(run_batch(core, permit, zone));
+            tasks.spawn(core.ctx.stop.clone().run_until_cancelled_owned(run_batch(core, permit, zone)));
         }
     }
     found.await.ok()
@@ -85,8 +85,7 @@ async fn run_batch(core: Arc<WorkerContext>, permit: PublishPermit, own: ZoneId)
     }
     published += join_all(others).await.into_iter().map(u32::from).sum::<u32>();
     if published > 0 {
-        // `None` means that the worker is stopping.
-        let _: Option<()> = core.ctx.stop.run_until_cancelled(core.throttle.hold(permit, published)).await;
+        core.throttle.hold(permit, published).await;
     }
 }
 

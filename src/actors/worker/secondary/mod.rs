@@ -3,7 +3,7 @@
 //! ```text
 //!   create, new masters, tasks/xfr ──► central ──┐
 //!   SOA timers ──► producer finds due zones ─────┤
-//!   NOTIFY ──► mdns ─────────────────────────────┴─► task ─► SOA query ─► AXFR ─► store, publish, push
+//!   NOTIFY ──► mdns ─────────────────────────────┴─► task ─► SOA query ─► AXFR ─► central ─► push
 //! ```
 //!
 //! Invariants:
@@ -13,13 +13,10 @@
 //! - One project's slow masters cannot use up the capacity for other projects.
 
 mod attempt;
-mod content;
-mod due;
-mod write;
+mod upload;
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
@@ -29,26 +26,19 @@ use super::WorkerService;
 use super::api::{Recovered, RefreshShards, RefreshZone, Worker};
 use super::context::WorkerContext;
 use super::task_registry::{TaskGuard, TaskRegistry, WakeResult};
-use crate::actors::central::api::Emitter;
+use crate::actors::central::api::work::{ClaimRefreshes, Found, Lookup};
 use crate::dns::client::Transfers;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::service::shard::Shard;
-use crate::domain::service::shard_lease::ShardLease;
-use crate::store::StoreError;
-use crate::store::repo::{fences, idempotency, refreshes, zones};
 use crate::sync::keyed_semaphore::KeyedSemaphore;
 use crate::transport::{Cx, Fault, Handle, Service as _};
 
 /// Refresh tasks per concurrently running refresh.
 const TASKS_PER_PERMIT: usize = 512;
-/// How long a claimed zone may be queued here before it becomes due again.
-const QUEUE_HOLD: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
 pub(super) struct Secondaries {
     transfers: Arc<dyn Transfers>,
-    emitter: Option<Emitter>,
     registry: Arc<TaskRegistry>,
     /// Per-project limit on refresh tasks.
     project_tasks: KeyedSemaphore<Option<ProjectId>>,
@@ -61,12 +51,11 @@ pub(super) struct Secondaries {
 }
 
 impl Secondaries {
-    pub(super) fn new(transfers: Arc<dyn Transfers>, emitter: Option<Emitter>, max_running: usize) -> Self {
+    pub(super) fn new(transfers: Arc<dyn Transfers>, max_running: usize) -> Self {
         let max_running = max_running.clamp(1, Semaphore::MAX_PERMITS);
         let max_tasks = max_running.saturating_mul(TASKS_PER_PERMIT);
         Self {
             transfers,
-            emitter,
             registry: TaskRegistry::new(max_tasks),
             project_tasks: KeyedSemaphore::new(max_tasks / 4),
             permits: Semaphore::new(max_running),
@@ -94,11 +83,17 @@ impl Handle<RefreshZone> for WorkerService {
 }
 
 impl Handle<RefreshShards> for WorkerService {
-    async fn handle(&self, _cx: &Cx, message: RefreshShards) -> Result<Recovered, Fault> {
-        let started = self.refresh_due(&message).await.map_err(|error| match error {
-            StoreError::Fenced { .. } => Fault::conflict("fenced", error.to_string()),
-            error => Fault::unavailable("database_unavailable", error.to_string()),
-        })?;
+    async fn handle(&self, cx: &Cx, message: RefreshShards) -> Result<Recovered, Fault> {
+        let RefreshShards { leases, limit, tick } = message;
+        let due = self
+            .core
+            .ctx
+            .central
+            .service
+            .call(&cx.as_system(), ClaimRefreshes { leases, limit, tick })
+            .await?;
+        // Zones rejected for lack of capacity become due again soon.
+        let started = due.into_iter().filter(|zone| self.schedule_refresh(*zone).is_ok()).count();
         Ok(Recovered { zones: u32::try_from(started).unwrap_or(u32::MAX) })
     }
 }
@@ -113,41 +108,6 @@ impl WorkerService {
             WakeResult::Notified | WakeResult::Queued => Ok(()),
             WakeResult::Full => Err(Fault::overloaded(Worker::NAME)),
         }
-    }
-
-    /// Claims the due zones, fenced by the shard tokens, and starts their refreshes. Returns how many were started.
-    async fn refresh_due(&self, message: &RefreshShards) -> Result<usize, StoreError> {
-        let RefreshShards { leases, limit, tick } = message;
-        let ranges: Vec<_> = leases.iter().map(ShardLease::range).collect();
-        let (core, ranges, limit) = (&self.core, &ranges, *limit);
-        let now = core.clock.now();
-        let found = core
-            .store
-            .read(|tx| Box::pin(async move { refreshes::due(tx, ranges, now, limit).await }))
-            .await?;
-        if found.is_empty() {
-            return Ok(0);
-        }
-        let due = &found;
-        let is_ours = core
-            .store
-            .transact(|tx| {
-                Box::pin(async move {
-                    let shards = due.iter().map(|zone| Shard::of(*zone)).collect();
-                    fences::claim_shards(tx, leases, shards).await?;
-                    if !idempotency::claim(tx, tick.as_str(), now).await? {
-                        return Ok(false);
-                    }
-                    refreshes::hold(tx, due, now.plus(QUEUE_HOLD)).await?;
-                    Ok::<_, StoreError>(true)
-                })
-            })
-            .await?;
-        if !is_ours {
-            return Ok(0);
-        }
-        // Zones rejected for lack of capacity become due again soon.
-        Ok(found.iter().filter(|zone| self.schedule_refresh(**zone).is_ok()).count())
     }
 }
 
@@ -169,8 +129,10 @@ async fn refresh_while_woken(core: &Arc<WorkerContext>, guard: TaskGuard) {
     loop {
         {
             let zone = guard.zone();
-            let found: Result<_, StoreError> = core.store.read(|tx| Box::pin(zones::get_any(tx, zone))).await;
-            let project = found.ok().flatten().and_then(|zone| zone.project_id);
+            let project = match core.ctx.central.look_up(Lookup::LiveZone(zone)).await {
+                Ok(Found::Zone(_, _, project)) => project,
+                _ => None,
+            };
             // If the project is at its limit, the zone is retried when it is next due.
             let Some(_task_slot) = core.secondaries.project_tasks.try_acquire(project.clone()) else {
                 return;

@@ -9,6 +9,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::*;
+use crate::actors::worker::central_client::CentralClient;
 use crate::actors::worker::propagate::tsig::SignerCache;
 use crate::clock::Clock;
 use crate::config::Config;
@@ -30,9 +31,9 @@ async fn master_is_unresponsive_until_it_answers_again() {
     let net = FakeNet::new(Arc::new(NoZones));
     let store = Store::open("sqlite::memory:").await.unwrap();
     let ctx = PropagationContext {
-        signers: SignerCache::new(store.clone(), Clock::system()),
+        signers: SignerCache::new(CentralClient::over(&store), Clock::system()),
         masters: MasterHealth::default(),
-        store,
+        central: CentralClient::over(&store),
         exchange: Arc::new(net.clone()),
         config: Config::default().worker,
         tasks: TaskTracker::new(),

@@ -12,6 +12,7 @@ use tokio_util::task::TaskTracker;
 use super::*;
 use crate::actors::worker::backends::pool_cache::PoolCache;
 use crate::actors::worker::backends::{Backends, FakeBackend, Script};
+use crate::actors::worker::central_client::CentralClient;
 use crate::actors::worker::propagate::master_health::MasterHealth;
 use crate::actors::worker::propagate::tsig::SignerCache;
 use crate::clock::Clock;
@@ -22,7 +23,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::ids::{AlsoNotifyId, NameserverId, PoolId, TargetId};
 use crate::domain::pool::{AlsoNotify, Nameserver, Pool, Target};
 use crate::domain::time::Timestamp;
-use crate::store::repo::zones;
+use crate::store::repo::{versions, zones};
 use crate::store::suite::fixtures;
 use crate::store::{Store, StoreError};
 
@@ -44,6 +45,7 @@ impl TransferSource for Primary {
 struct Fixture {
     primary: Arc<Primary>,
     net: FakeNet,
+    store: Store,
     ctx: Arc<PropagationContext>,
     pool_cache: PoolCache,
     pool: Pool,
@@ -63,9 +65,9 @@ impl Fixture {
         let store = Store::open("sqlite::memory:").await.unwrap();
         store.migrate().await.unwrap();
         let ctx = Arc::new(PropagationContext {
-            signers: SignerCache::new(store.clone(), Clock::system()),
+            signers: SignerCache::new(CentralClient::over(&store), Clock::system()),
             masters: MasterHealth::default(),
-            store,
+            central: CentralClient::over(&store),
             exchange: Arc::new(net.clone()),
             config,
             tasks: TaskTracker::new(),
@@ -97,10 +99,10 @@ impl Fixture {
         };
         let pool_cache = PoolCache::new(Backends::default().with_fake_net(net.clone()));
         let stored = &fixtures::zone("example.org.");
-        let storing = ctx.store.transact(|tx| Box::pin(zones::insert(tx, stored, Timestamp::default())));
+        let storing = store.transact(|tx| Box::pin(zones::insert(tx, stored, Timestamp::default())));
         Result::<(), StoreError>::unwrap(storing.await);
         let zone = ZoneSpec { id: stored.id, name: stored.name.clone() };
-        Self { primary, net, ctx, pool_cache, pool, zone }
+        Self { primary, net, store, ctx, pool_cache, pool, zone }
     }
 
     fn server(&self, number: usize) -> FakeServer {
@@ -130,7 +132,7 @@ impl Fixture {
     /// Marks the zone as deleted in the database.
     async fn forget_zone(&self) {
         let (id, now) = (self.zone.id, Timestamp::default());
-        let removing = self.ctx.store.transact(|tx| {
+        let removing = self.store.transact(|tx| {
             Box::pin(async move {
                 let zone = zones::get_any(tx, id).await?.unwrap();
                 zones::mark_gone(tx, &zone, now).await
@@ -271,7 +273,7 @@ async fn deletion_ignores_unmanaged_zone_of_same_name() {
     // A server that returns one of our serials has our zone.
     let (id, at) = (fx.zone.id, Timestamp::default());
     let shown = (Serial::new(10), Generation::FIRST);
-    let storing = fx.ctx.store.transact(|tx| Box::pin(versions::record(tx, id, shown.0, shown.1, at)));
+    let storing = fx.store.transact(|tx| Box::pin(versions::record(tx, id, shown.0, shown.1, at)));
     Result::<(), StoreError>::unwrap(storing.await);
     assert_eq!(all(&mut fx.begin_deletion(2)).await, [(2, Outcome::Failed)]);
 }
@@ -400,7 +402,7 @@ async fn thousand_zones_propagate_concurrently() {
     fx.server(1).lag(Duration::from_secs(2));
     let bound_pool = fx.bound_pool();
     let stored: Vec<_> = (0..1000).map(|n| fixtures::zone(&format!("zone{n}.example."))).collect();
-    let storing = fx.ctx.store.transact(|tx| {
+    let storing = fx.store.transact(|tx| {
         let stored = &stored;
         Box::pin(async move {
             for zone in stored {

@@ -13,6 +13,8 @@ use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::status::Progress;
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
+use crate::store::repo::zones;
+use crate::store::{Store, StoreError};
 
 async fn store() -> Store {
     let store = Store::open("sqlite::memory:").await.unwrap();
@@ -61,21 +63,23 @@ async fn create(store: &Store, pool_id: PoolId, progress: Progress) -> ZoneSpec 
 #[tokio::test]
 async fn removes_zone_without_successor() {
     let (store, backend, zone) = (store().await, FakeBackend::default(), spec());
+    let central = CentralClient::over(&store);
     backend.ensure_zone(&zone).await.unwrap();
     create(&store, PoolId::random(), Progress::created()).await;
     create(&store, PoolId::DEFAULT, Progress::created().deleting()).await;
     let mut removal = Removal::new(zone.clone(), PoolId::DEFAULT, false);
-    assert_eq!(removal.attempt(&store, &backend).await, Ok(()));
+    assert_eq!(removal.attempt(&central, &backend).await, Ok(()));
     assert!(!backend.has(&zone.name), "zones in other pools or being deleted are not successors");
 }
 
 #[tokio::test]
 async fn late_removal_is_skipped() {
     let (store, backend, zone) = (store().await, FakeBackend::default(), spec());
+    let central = CentralClient::over(&store);
     backend.ensure_zone(&zone).await.unwrap();
     create(&store, PoolId::DEFAULT, Progress::created()).await;
     let mut removal = Removal::new(zone.clone(), PoolId::DEFAULT, false);
-    assert_eq!(removal.attempt(&store, &backend).await, Ok(()));
+    assert_eq!(removal.attempt(&central, &backend).await, Ok(()));
     assert!(backend.has(&zone.name));
     assert_eq!(backend.calls(), 1);
 }
@@ -83,10 +87,11 @@ async fn late_removal_is_skipped() {
 #[tokio::test]
 async fn racing_removal_restores_the_successor() {
     let (store, backend, zone) = (store().await, FakeBackend::default(), spec());
+    let central = CentralClient::over(&store);
     backend.ensure_zone(&zone).await.unwrap();
     backend.follow(Script::Hang);
     let mut removal = Removal::new(zone.clone(), PoolId::DEFAULT, false);
-    let mut attempt = Box::pin(removal.attempt(&store, &backend));
+    let mut attempt = Box::pin(removal.attempt(&central, &backend));
     while backend.calls() < 2 {
         assert!((&mut attempt).now_or_never().is_none());
         tokio::task::yield_now().await;
@@ -100,11 +105,12 @@ async fn racing_removal_restores_the_successor() {
 #[tokio::test]
 async fn retry_after_failed_attempt_restores_the_successor() {
     let (store, backend, zone) = (store().await, FakeBackend::default(), spec());
+    let central = CentralClient::over(&store);
     backend.follow(Script::Fail(BackendError::Unreachable { reason: "silence".to_owned() }));
     let mut removal = Removal::new(zone.clone(), PoolId::DEFAULT, false);
-    assert!(removal.attempt(&store, &backend).await.is_err());
+    assert!(removal.attempt(&central, &backend).await.is_err());
     create(&store, PoolId::DEFAULT, Progress::created()).await;
     backend.follow(Script::Obey);
-    assert_eq!(removal.attempt(&store, &backend).await, Ok(()));
+    assert_eq!(removal.attempt(&central, &backend).await, Ok(()));
     assert!(backend.has(&zone.name));
 }

@@ -1,15 +1,12 @@
-//! Converts a transferred zone to recordsets and diffs it against the stored ones.
+//! Compares a transferred zone with its stored recordsets.
 //!
 //! Invariant: a recordset with the same records in a different order is unchanged.
 
 use std::collections::HashMap;
 
-use crate::dns::client::{Arrived, ArrivedSet};
+use crate::actors::central::api::work::{TransferredSet as Set, TransferredSoa};
 use crate::domain::dns::name::Name;
-use crate::domain::dns::rdata::Soa;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::to_stored;
 use crate::domain::ids::RecordsetId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
@@ -21,18 +18,9 @@ use crate::domain::zone::status::{Action, Status};
 /// The transferred content of a zone.
 #[derive(Debug)]
 pub(super) struct Content {
-    pub(super) soa: Soa,
-    pub(super) soa_ttl: Ttl,
+    pub(super) soa: TransferredSoa,
     sets: Vec<Set>,
     index: HashMap<(String, RecordType), usize>,
-}
-
-#[derive(Debug)]
-struct Set {
-    name: Name,
-    kind: RecordType,
-    ttl: Ttl,
-    records: Vec<String>,
 }
 
 /// Changes to a zone's recordsets, excluding the SOA.
@@ -45,16 +33,17 @@ pub(super) struct Difference {
 }
 
 impl Content {
-    pub(super) fn of(arrived: Arrived) -> Self {
-        let set = |ArrivedSet { name, kind, ttl, records }| Set {
-            name,
-            kind,
-            ttl,
-            records: records.iter().map(to_stored).collect(),
-        };
-        let sets: Vec<Set> = arrived.sets.into_iter().map(set).collect();
-        let index = sets.iter().enumerate().map(|(at, set)| ((set.name.key(), set.kind), at)).collect();
-        Self { soa: arrived.soa, soa_ttl: arrived.soa_ttl, sets, index }
+    /// Joins the pieces of recordsets that were spread over several parts.
+    pub(super) fn new(soa: TransferredSoa, pieces: impl Iterator<Item = Set>) -> Self {
+        let (mut sets, mut index) = (Vec::<Set>::new(), HashMap::new());
+        for piece in pieces {
+            let at = *index.entry((piece.name.key(), piece.kind)).or_insert(sets.len());
+            match sets.get_mut(at) {
+                Some(set) => set.records.extend(piece.records),
+                None => sets.push(piece),
+            }
+        }
+        Self { soa, sets, index }
     }
 
     /// Number of recordsets, including the SOA.

@@ -5,19 +5,17 @@
 //! - The zone keeps the master's serial. A version that is not newer is ignored unless the refresh was forced.
 //! - A due time set by another request during the refresh is preserved.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use super::attempt::next_due;
 use super::content::Content;
-use super::due;
-use crate::actors::central::api::Event;
-use crate::actors::worker::context::WorkerContext;
+use super::{ZoneWork, due};
+use crate::actors::central::api::work::RefreshOutcome;
+use crate::actors::central::notifications::Event;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
+use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::recordsets::Place;
 use crate::store::repo::refreshes::{self, Refresh};
 use crate::store::repo::{journal, recordsets, versions, zones};
@@ -27,35 +25,29 @@ use crate::transport::Cx;
 const PAGE_SIZE: u32 = 2000;
 const MAX_EMAIL_LEN: usize = 255;
 
-/// What changed, and so what the caller must do next.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum WriteOutcome {
-    /// The content changed and must be propagated.
-    Changed,
-    /// The content is unchanged, but the zone expired or became servable again.
-    AvailabilityChanged,
-    /// Only the refresh state changed.
-    Unchanged,
+/// The end of one refresh.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Finish<'a> {
+    pub(super) work: &'a ZoneWork,
+    pub(super) id: ZoneId,
+    /// The due time that the refresh last set.
+    pub(super) held: Timestamp,
+    pub(super) min_interval: Duration,
 }
 
-/// Replaces the zone with the transferred content.
-pub(super) async fn content(
-    core: &Arc<WorkerContext>,
-    id: ZoneId,
-    content: &Content,
-    forced: bool,
-    held: Timestamp,
-) -> Result<WriteOutcome, StoreError> {
-    core.store
-        .transact(|tx| {
+impl Finish<'_> {
+    /// Replaces the zone with the transferred content.
+    pub(super) async fn content(self, content: &Content, forced: bool) -> Result<RefreshOutcome, StoreError> {
+        let Self { work, id, held, min_interval } = self;
+        let written = work.store.transact(|tx| {
             Box::pin(async move {
-                let now = core.clock.now();
+                let now = work.clock.now();
                 let Some((mut zone, stored)) = lock_secondary(tx, id).await? else {
-                    return Ok(WriteOutcome::Unchanged);
+                    return Ok(RefreshOutcome::Unchanged);
                 };
                 let is_first = zone.transferred_at.is_none();
                 if !is_first && !forced && !content.soa.serial.is_newer_than(zone.serial) {
-                    return record_contact(core, tx, zone, stored, held, false).await;
+                    return self.record_contact(tx, zone, stored, false).await;
                 }
                 let before = zone.clone();
                 let changed = replace(tx, &mut zone, content, now).await?;
@@ -66,59 +58,50 @@ pub(super) async fn content(
                 if is_first || stored.expired {
                     zones::tell_feed(tx, id, now).await?;
                 }
-                let next = Refresh { due_at: next_due(core, &zone, now), ..checked_state(now) };
+                let next = checked_state(now, due::refresh(zone.timers, min_interval));
                 refreshes::put(tx, id, &merge_state(next, stored, held, forced)).await?;
-                if changed && let Some(emitter) = &core.secondaries.emitter {
+                if changed && let Some(emitter) = &work.emitter {
                     let cx = Cx::system(Duration::ZERO);
                     emitter.emit(tx, &cx, Event::ZoneUpdated(&before, &zone), now).await?;
                 }
                 Ok(match (changed, stored.expired) {
-                    (true, _) => WriteOutcome::Changed,
-                    (false, true) => WriteOutcome::AvailabilityChanged,
-                    (false, false) => WriteOutcome::Unchanged,
+                    (true, _) => RefreshOutcome::Changed,
+                    (false, true) => RefreshOutcome::AvailabilityChanged,
+                    (false, false) => RefreshOutcome::Unchanged,
                 })
             })
-        })
-        .await
-}
+        });
+        written.await
+    }
 
-/// Records that a master has nothing newer. If `behind`, another master does, so the retry interval applies.
-pub(super) async fn unchanged(
-    core: &Arc<WorkerContext>,
-    id: ZoneId,
-    held: Timestamp,
-    behind: bool,
-) -> Result<WriteOutcome, StoreError> {
-    core.store
-        .transact(|tx| {
+    /// Records that a master has nothing newer. If `behind`, another master does, so the retry interval applies.
+    pub(super) async fn unchanged(self, behind: bool) -> Result<RefreshOutcome, StoreError> {
+        let written = self.work.store.transact(|tx| {
             Box::pin(async move {
-                match lock_secondary(tx, id).await? {
-                    Some((zone, stored)) => record_contact(core, tx, zone, stored, held, behind).await,
-                    None => Ok(WriteOutcome::Unchanged),
+                match lock_secondary(tx, self.id).await? {
+                    Some((zone, stored)) => self.record_contact(tx, zone, stored, behind).await,
+                    None => Ok(RefreshOutcome::Unchanged),
                 }
             })
-        })
-        .await
-}
+        });
+        written.await
+    }
 
-/// Records a failed refresh, and expires the zone if no master has responded within its expire time.
-pub(super) async fn failure(
-    core: &Arc<WorkerContext>,
-    id: ZoneId,
-    held: Timestamp,
-) -> Result<WriteOutcome, StoreError> {
-    core.store
-        .transact(|tx| {
+    /// Records a failed refresh, and expires the zone if no master has responded within its expire time.
+    pub(super) async fn failure(self) -> Result<RefreshOutcome, StoreError> {
+        let Self { work, id, held, min_interval } = self;
+        let written = work.store.transact(|tx| {
             Box::pin(async move {
-                let now = core.clock.now();
-                let min_interval = core.ctx.config.xfr.min_interval;
-                let Some((mut zone, stored)) = lock_secondary(tx, id).await? else { return Ok(WriteOutcome::Unchanged) };
+                let now = work.clock.now();
+                let Some((mut zone, stored)) = lock_secondary(tx, id).await? else {
+                    return Ok(RefreshOutcome::Unchanged);
+                };
                 let attempts = stored.attempts.saturating_add(1);
                 let Some(transferred_at) = zone.transferred_at else {
                     let due_at = now.plus(due::retry_first(attempts, min_interval));
                     let next = Refresh { due_at, attempts, ..stored };
                     refreshes::put(tx, id, &merge_state(next, stored, held, false)).await?;
-                    return Ok(WriteOutcome::Unchanged);
+                    return Ok(RefreshOutcome::Unchanged);
                 };
                 let last_contact = stored.checked_at.unwrap_or(transferred_at);
                 let end = last_contact.plus(due::expire(zone.timers, min_interval));
@@ -128,20 +111,45 @@ pub(super) async fn failure(
                 let next = Refresh { due_at, attempts, expired, ..stored };
                 refreshes::put(tx, id, &merge_state(next, stored, held, false)).await?;
                 if !expired || stored.expired {
-                    return Ok(WriteOutcome::Unchanged);
+                    return Ok(RefreshOutcome::Unchanged);
                 }
                 tracing::error!(zone = %zone.name, "secondary zone expired: no master responded within the SOA expire time");
                 zone.progress = zone.progress.expired();
                 zones::advance(tx, &mut zone, now).await?;
                 zones::tell_feed(tx, id, now).await?;
-                Ok(WriteOutcome::AvailabilityChanged)
+                Ok(RefreshOutcome::AvailabilityChanged)
             })
-        })
-        .await
+        });
+        written.await
+    }
+
+    /// Records a successful contact with a master that left the zone unchanged.
+    async fn record_contact(
+        self,
+        tx: &mut dyn Tx,
+        mut zone: Zone,
+        stored: Refresh,
+        behind: bool,
+    ) -> Result<RefreshOutcome, StoreError> {
+        let now = self.work.clock.now();
+        let interval = if behind { due::retry } else { due::refresh };
+        let next = checked_state(now, interval(zone.timers, self.min_interval));
+        refreshes::put(tx, zone.id, &merge_state(next, stored, self.held, false)).await?;
+        if !stored.expired {
+            return Ok(RefreshOutcome::Unchanged);
+        }
+        zone.progress = zone.progress.heard_of_again();
+        zones::advance(tx, &mut zone, now).await?;
+        zones::tell_feed(tx, zone.id, now).await?;
+        Ok(RefreshOutcome::AvailabilityChanged)
+    }
 }
 
 /// Locks the zone and returns it with its refresh state, or `None` if it is no longer a live secondary zone.
-async fn lock_secondary(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<(Zone, Refresh)>, StoreError> {
+pub(super) async fn lock_secondary(
+    tx: &mut dyn Tx,
+    id: ZoneId,
+) -> Result<Option<(Zone, Refresh)>, StoreError> {
     let Some(zone) = zones::lock(tx, id).await? else { return Ok(None) };
     if zone.kind != ZoneKind::Secondary || zone.progress.is_deleting() {
         return Ok(None);
@@ -149,33 +157,8 @@ async fn lock_secondary(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<(Zone, Ref
     Ok(refreshes::get(tx, id).await?.map(|stored| (zone, stored)))
 }
 
-/// Records a successful contact with a master that left the zone unchanged.
-async fn record_contact(
-    core: &WorkerContext,
-    tx: &mut dyn Tx,
-    mut zone: Zone,
-    stored: Refresh,
-    held: Timestamp,
-    behind: bool,
-) -> Result<WriteOutcome, StoreError> {
-    let now = core.clock.now();
-    let due_at = match behind {
-        true => now.plus(due::retry(zone.timers, core.ctx.config.xfr.min_interval)),
-        false => next_due(core, &zone, now),
-    };
-    let next = Refresh { due_at, ..checked_state(now) };
-    refreshes::put(tx, zone.id, &merge_state(next, stored, held, false)).await?;
-    if !stored.expired {
-        return Ok(WriteOutcome::Unchanged);
-    }
-    zone.progress = zone.progress.heard_of_again();
-    zones::advance(tx, &mut zone, now).await?;
-    zones::tell_feed(tx, zone.id, now).await?;
-    Ok(WriteOutcome::AvailabilityChanged)
-}
-
-const fn checked_state(now: Timestamp) -> Refresh {
-    Refresh { due_at: now, forced: false, attempts: 0, checked_at: Some(now), expired: false }
+fn checked_state(now: Timestamp, interval: Duration) -> Refresh {
+    Refresh { due_at: now.plus(interval), forced: false, attempts: 0, checked_at: Some(now), expired: false }
 }
 
 /// Merges the next refresh state with the stored one, preserving a request made since `held` was set and a forced
@@ -201,20 +184,14 @@ async fn replace(
     let rows = all_rows(tx, zone).await?;
     let soa = rows.iter().find(|row| row.kind == RecordType::Soa && row.name == zone.name).cloned();
     let difference = content.difference(zone, rows, generation, now);
-    let shows_same_ttl = zone.ttl == content.soa_ttl;
-    let timers = SoaTimers {
-        refresh: content.soa.refresh,
-        retry: content.soa.retry,
-        expire: content.soa.expire,
-        minimum: content.soa.minimum,
-    };
-    if let Some(email) = content.soa.email().filter(|email| email.len() <= MAX_EMAIL_LEN) {
+    let shows_same_ttl = zone.ttl == content.soa.ttl;
+    if let Some(email) = content.soa.email.clone().filter(|email| email.len() <= MAX_EMAIL_LEN) {
         zone.email = email;
     }
-    zone.ttl = content.soa_ttl;
-    zone.timers = timers;
+    zone.ttl = content.soa.ttl;
+    zone.timers = content.soa.timers;
     zone.transferred_at = Some(now);
-    let text = vec![content.soa.to_string()];
+    let text = vec![content.soa.text.clone()];
     let soa = recordsets::set_generated_over(tx, zone, soa, RecordType::Soa, text, generation, now).await?;
     if soa.is_none() && difference.is_empty() && shows_same_ttl && !is_first {
         return Ok(false);

@@ -1,0 +1,86 @@
+//! Central's side of the workers' jobs: publishing, recovery, and the state of secondary zones.
+
+mod content;
+mod due;
+mod lookup;
+mod publish;
+mod recovery;
+mod refresh;
+mod refresh_write;
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use super::CentralService;
+use super::api::Central;
+use super::api::work::{self, TransferredSet};
+use super::error::CentralError;
+use super::notifications::Emitter;
+use crate::clock::Clock;
+use crate::config::NotificationsConfig;
+use crate::domain::ids::{InstanceId, PoolId};
+use crate::domain::pool::Pool;
+use crate::store::{Store, StoreError};
+use crate::sync::uploads::Uploads;
+use crate::transport::{Cx, Direct, Fault, Handle, Message, ServiceRef};
+
+/// Memory for one transferred zone that is arriving in parts. Workers limit it with `worker.xfr.max_size`.
+const MAX_UPLOAD_BYTES: usize = 2 << 30;
+/// Memory for all of them, beyond which only the oldest continues.
+const MAX_TOTAL_UPLOAD_BYTES: usize = 512 << 20;
+
+/// Handles the messages of [`work`].
+#[derive(Debug)]
+pub(crate) struct ZoneWork {
+    store: Store,
+    clock: Clock,
+    emitter: Option<Emitter>,
+    /// The instance to which the parts of an upload must be addressed.
+    instance: Option<InstanceId>,
+    /// The version of each pool that was read last.
+    pools: Mutex<HashMap<PoolId, Arc<Pool>>>,
+    uploads: Uploads<Vec<TransferredSet>>,
+}
+
+impl ZoneWork {
+    pub(crate) fn new(store: Store, clock: Clock) -> Self {
+        let uploads = Uploads::new(MAX_UPLOAD_BYTES, MAX_TOTAL_UPLOAD_BYTES);
+        Self { store, clock, emitter: None, instance: None, pools: Mutex::default(), uploads }
+    }
+
+    /// Enables notifications about transferred zones.
+    pub(crate) fn notifying(self, config: &NotificationsConfig, host: &str) -> Self {
+        Self { emitter: Emitter::new(config, host), ..self }
+    }
+
+    pub(crate) fn mounted_as(self, instance: InstanceId) -> Self {
+        Self { instance: Some(instance), ..self }
+    }
+
+    /// Returns a client that runs the handlers in the caller's task.
+    pub(crate) fn into_service(self) -> ServiceRef<Central> {
+        ServiceRef::new(Arc::new(Direct { state: Arc::new(self), routes: work::routes() }))
+    }
+}
+
+fn fault(error: StoreError) -> Fault {
+    CentralError::Store(error).into()
+}
+
+/// Passes the messages on to [`ZoneWork`]. No policy rule can grant them to a user, because they return secrets.
+macro_rules! delegate {
+    ($($message:ident)+) => {$(
+        impl Handle<work::$message> for CentralService {
+            async fn handle(&self, cx: &Cx, m: work::$message) -> Result<<work::$message as Message>::Reply, Fault> {
+                if !cx.caller.system {
+                    return Err(Fault::forbidden("forbidden", "Only workers may send this message"));
+                }
+                self.work.handle(cx, m).await
+            }
+        }
+    )+};
+}
+
+delegate!(PublishZones LookUp FindLagging Reschedule ClaimRefreshes BeginRefresh ExtendRefresh AddZonePart FinishRefresh);

@@ -1,0 +1,199 @@
+//! Decides what zones need from a worker, publishes their pending changes and records the worker's claim.
+//!
+//! Publishing assigns one new serial to all changes accepted so far, which makes them visible to transfers.
+//!
+//! Invariants:
+//! - A request is one transaction. Repeating it publishes nothing twice, and returns the claimed zones again.
+//! - A serial never decreases (RFC 1982) and never identifies two versions.
+//! - A zone is not published for one worker while another has claimed it.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::{ZoneWork, fault};
+use crate::actors::central::api::work::{
+    ClaimedZone, PoolVersion, PublishZones, Published, Selection, ZoneState,
+};
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::soa;
+use crate::domain::ids::{PoolId, ZoneId};
+use crate::domain::pool::Pool;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::recordset::Recordset;
+use crate::domain::zone::{Zone, ZoneKind};
+use crate::store::repo::publishing::{self, Sight};
+use crate::store::repo::{claims, journal, pools, recordsets, versions, zones};
+use crate::store::{StoreError, Tx};
+use crate::transport::{Cx, Fault, Handle};
+
+/// The pool cache is cleared when it is full.
+const MAX_CACHED_POOLS: usize = 1024;
+
+/// The pools of the zones that one request claims.
+type UsedPools = HashMap<PoolId, Arc<Pool>>;
+
+impl Handle<PublishZones> for ZoneWork {
+    async fn handle(&self, _cx: &Cx, m: PublishZones) -> Result<Published, Fault> {
+        let m = &m;
+        let published = self.store.transact(|tx| Box::pin(self.publish_selection(tx, m)));
+        published.await.map_err(fault)
+    }
+}
+
+impl ZoneWork {
+    async fn publish_selection(&self, tx: &mut dyn Tx, m: &PublishZones) -> Result<Published, StoreError> {
+        let now = self.clock.now();
+        let sights = match &m.selection {
+            Selection::Unlocked(ids) => publishing::free_sights(tx, ids, now).await?,
+            Selection::One(id) | Selection::TakeOver(id) => {
+                Vec::from_iter(publishing::sight(tx, *id, now).await?)
+            }
+        };
+        let (mut zones, mut used) = (Vec::with_capacity(sights.len()), UsedPools::new());
+        for sight in sights {
+            zones.push((sight.zone.id, self.evaluate(tx, m, sight, &mut used, now).await?));
+        }
+        let claimed = zones.iter().filter(|(_, state)| matches!(state, ZoneState::Claimed(_)));
+        let claimed: Vec<ZoneId> = claimed.map(|(id, _)| *id).collect();
+        let until = now.plus(m.claim_for);
+        match m.selection {
+            _ if claimed.is_empty() => {}
+            Selection::TakeOver(id) => claims::seize(tx, id, m.worker, until).await.map(drop)?,
+            _ => claims::hold(tx, &claimed, m.worker, now, until).await?,
+        }
+        used.retain(|id, pool| !m.cached_pools.contains(&(*id, version_of(pool))));
+        Ok(Published { zones, pools: used.into_values().map(Arc::unwrap_or_clone).collect() })
+    }
+
+    /// Evaluates a locked zone and publishes it if due.
+    async fn evaluate(
+        &self,
+        tx: &mut dyn Tx,
+        m: &PublishZones,
+        sight: Sight,
+        used: &mut UsedPools,
+        now: Timestamp,
+    ) -> Result<ZoneState, StoreError> {
+        let Sight { mut zone, holder, pool: version, soa } = sight;
+        if zone.progress.propagated == zone.progress.generation || awaits_first_transfer(&zone) {
+            return Ok(ZoneState::Settled);
+        }
+        let publishes = zone.progress.is_unpublished() && !zone.progress.is_deleting();
+        let remaining = remaining_window(zone.published_at, now, m.batch_window);
+        if publishes && !remaining.is_zero() {
+            return Ok(ZoneState::TooSoon(remaining));
+        }
+        let takes_over = matches!(m.selection, Selection::TakeOver(_));
+        if let Some(holder) = holder.filter(|holder| *holder != m.worker && !takes_over) {
+            return Ok(ZoneState::HeldBy(holder));
+        }
+        let Some(pool) = self.pool(tx, zone.pool_id, version).await? else {
+            return Ok(ZoneState::NoPool(zone.progress.generation));
+        };
+        let changes = zone.progress.generation.number().saturating_sub(zone.progress.published.number());
+        // A new zone is published on creation, so it says nothing about the change rate.
+        let since_last_publish = zone.published_at.filter(|_| publishes).map(|at| now.since(at));
+        let stored_soa = soa.as_ref().filter(|_| zone.kind == ZoneKind::Secondary);
+        let stored_soa = stored_soa.and_then(|set| set.records.first().cloned());
+        if publishes {
+            publish(tx, &mut zone, soa, &pool, now).await?;
+        }
+        let soa = soa_text(&zone, &pool).or(stored_soa).filter(|_| !zone.progress.is_deleting());
+        used.insert(pool.id, pool);
+        let Zone { id, name, pool_id, serial, progress, hard_delete, .. } = zone;
+        let claimed = ClaimedZone {
+            id,
+            name,
+            pool_id,
+            serial,
+            progress,
+            hard_delete,
+            soa,
+            changes,
+            since_last_publish,
+        };
+        Ok(ZoneState::Claimed(Box::new(claimed)))
+    }
+
+    /// Returns a pool, from the cache if that has the given version.
+    async fn pool(
+        &self,
+        tx: &mut dyn Tx,
+        id: PoolId,
+        version: Option<PoolVersion>,
+    ) -> Result<Option<Arc<Pool>>, StoreError> {
+        let cached = self.pools.lock().get(&id).filter(|pool| Some(version_of(pool)) == version).cloned();
+        if cached.is_some() {
+            return Ok(cached);
+        }
+        let Some(pool) = pools::get(tx, id).await?.map(Arc::new) else { return Ok(None) };
+        let mut cache = self.pools.lock();
+        if cache.len() >= MAX_CACHED_POOLS {
+            cache.clear();
+        }
+        cache.insert(id, Arc::clone(&pool));
+        Ok(Some(pool))
+    }
+}
+
+const fn version_of(pool: &Pool) -> PoolVersion {
+    (pool.created_at, pool.version)
+}
+
+/// Returns true for a secondary zone that has no content yet.
+fn awaits_first_transfer(zone: &Zone) -> bool {
+    zone.kind == ZoneKind::Secondary && zone.transferred_at.is_none() && !zone.progress.is_deleting()
+}
+
+/// Returns the remaining time of the batch window that the last publish opened.
+fn remaining_window(published_at: Option<Timestamp>, now: Timestamp, window: Duration) -> Duration {
+    match published_at {
+        // Do not wait if the clock was set back.
+        Some(at) if at <= now => window.saturating_sub(now.since(at)),
+        _ => Duration::ZERO,
+    }
+}
+
+async fn publish(
+    tx: &mut dyn Tx,
+    zone: &mut Zone,
+    soa: Option<Recordset>,
+    pool: &Pool,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    let generation = zone.progress.generation;
+    if zone.kind != ZoneKind::Secondary {
+        zone.serial = zone.serial.next(now.seconds());
+    }
+    if let Some(text) = soa_text(zone, pool) {
+        let kind = RecordType::Soa;
+        let set = recordsets::set_generated_over(tx, zone, soa, kind, vec![text], generation, now);
+        let line = set.await?.map(|made| made.line);
+        journal::append(tx, zone.id, line.as_slice(), now).await?;
+    }
+    versions::record(tx, zone.id, zone.serial, generation, now).await?;
+    zone.progress = zone.progress.published();
+    zones::publish(tx, zone, now).await
+}
+
+/// Builds the SOA of a primary zone. A secondary zone uses its master's, and the name server generates a catalog's.
+fn soa_text(zone: &Zone, pool: &Pool) -> Option<String> {
+    let first = pool.ns_in_order().first().map(|ns| ns.hostname.clone())?;
+    (zone.kind == ZoneKind::Primary).then(|| soa::text(&first, &zone.email, zone.serial, zone.timers))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_wait_for_the_end_of_the_batch_window() {
+        let at = |millis: i64| Timestamp::from_micros(millis * 1000);
+        let window = Duration::from_millis(100);
+        assert_eq!(remaining_window(None, at(1000), window), Duration::ZERO);
+        assert_eq!(remaining_window(Some(at(1000)), at(1030), window), Duration::from_millis(70));
+        assert_eq!(remaining_window(Some(at(1000)), at(1100), window), Duration::ZERO);
+        assert_eq!(remaining_window(Some(at(9000)), at(1000), window), Duration::ZERO);
+    }
+}

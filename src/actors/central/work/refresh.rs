@@ -1,0 +1,123 @@
+//! Hands out refreshes of secondary zones and collects their results.
+//!
+//! Invariants:
+//! - During a refresh the due time is kept slightly ahead, so another worker takes over if the first one dies.
+//! - A zone that arrives in parts is stored whole or not at all.
+
+use std::time::Duration;
+
+use super::content::Content;
+use super::refresh_write::{Finish, lock_secondary};
+use super::{ZoneWork, fault};
+use crate::actors::central::api::Central;
+use crate::actors::central::api::work::{
+    AddZonePart, BeginRefresh, ClaimRefreshes, ExtendRefresh, FinishRefresh, RefreshJob, RefreshOutcome,
+    RefreshResult, Transferred, TransferredSet,
+};
+use crate::domain::ids::{InstanceId, ZoneId};
+use crate::domain::service::shard::Shard;
+use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::time::Timestamp;
+use crate::store::repo::{fences, idempotency, refreshes};
+use crate::sync::uploads::UploadError;
+use crate::transport::{Cx, Fault, Handle, Service as _};
+
+/// How long a claimed zone may be queued in a worker before it becomes due again.
+const QUEUE_HOLD: Duration = Duration::from_secs(60);
+/// How far the due time is moved ahead during a refresh.
+const REFRESH_HOLD: Duration = Duration::from_secs(15);
+
+impl Handle<ClaimRefreshes> for ZoneWork {
+    async fn handle(&self, _cx: &Cx, m: ClaimRefreshes) -> Result<Vec<ZoneId>, Fault> {
+        let ranges = &m.leases.iter().map(ShardLease::range).collect::<Vec<_>>();
+        let (m, now) = (&m, self.clock.now());
+        let due = self.store.read(|tx| Box::pin(refreshes::due(tx, ranges, now, m.limit)));
+        let due = &due.await.map_err(fault)?;
+        if due.is_empty() {
+            return Ok(Vec::new());
+        }
+        let claimed = self.store.transact(|tx| {
+            Box::pin(async move {
+                fences::claim_shards(tx, &m.leases, due.iter().map(|zone| Shard::of(*zone)).collect())
+                    .await?;
+                if !idempotency::claim(tx, m.tick.as_str(), now).await? {
+                    return Ok(Vec::new());
+                }
+                refreshes::hold(tx, due, now.plus(QUEUE_HOLD)).await?;
+                Ok(due.clone())
+            })
+        });
+        claimed.await.map_err(fault)
+    }
+}
+
+impl Handle<BeginRefresh> for ZoneWork {
+    async fn handle(&self, _cx: &Cx, BeginRefresh(id): BeginRefresh) -> Result<Option<RefreshJob>, Fault> {
+        let held = self.clock.now().plus(REFRESH_HOLD);
+        let job = self.store.transact(|tx| {
+            Box::pin(async move {
+                let Some((zone, refresh)) = lock_secondary(tx, id).await? else { return Ok(None) };
+                refreshes::hold(tx, &[id], held).await?;
+                let serial = zone.transferred_at.map(|_| zone.serial);
+                Ok(Some(RefreshJob {
+                    name: zone.name,
+                    masters: zone.masters,
+                    serial,
+                    forced: refresh.forced,
+                    held,
+                }))
+            })
+        });
+        job.await.map_err(fault)
+    }
+}
+
+impl Handle<ExtendRefresh> for ZoneWork {
+    async fn handle(&self, _cx: &Cx, m: ExtendRefresh) -> Result<Option<Timestamp>, Fault> {
+        let until = self.clock.now().plus(REFRESH_HOLD);
+        let extended = self.store.transact(|tx| Box::pin(refreshes::hold_on(tx, m.zone, m.held, until)));
+        Ok(extended.await.map_err(fault)?.then_some(until))
+    }
+}
+
+impl Handle<AddZonePart> for ZoneWork {
+    async fn handle(&self, _cx: &Cx, m: AddZonePart) -> Result<Option<InstanceId>, Fault> {
+        let size = |set: &TransferredSet| {
+            set.name.as_str().len() + set.records.iter().map(String::len).sum::<usize>()
+        };
+        let bytes = m.sets.iter().map(size).sum();
+        self.uploads.add(m.upload, m.index, m.sets, bytes).map_err(upload_fault)?;
+        Ok(self.instance)
+    }
+}
+
+impl Handle<FinishRefresh> for ZoneWork {
+    async fn handle(&self, _cx: &Cx, m: FinishRefresh) -> Result<RefreshOutcome, Fault> {
+        let finish = Finish { work: self, id: m.zone, held: m.held, min_interval: m.min_interval };
+        let outcome = match m.result {
+            RefreshResult::Transferred(transferred) => {
+                let Transferred { soa, forced, earlier_parts: (upload, count), last_part } = *transferred;
+                let parts = self.uploads.take(upload, count).map_err(upload_fault)?;
+                // Indexing a large zone is CPU-bound.
+                let index = move || Content::new(soa, parts.into_iter().flatten().chain(last_part));
+                let content = tokio::task::spawn_blocking(index).await;
+                let content = content.map_err(|error| Fault::internal("unknown", error.to_string()))?;
+                finish.content(&content, forced).await
+            }
+            RefreshResult::UpToDate => finish.unchanged(false).await,
+            RefreshResult::Behind => finish.unchanged(true).await,
+            RefreshResult::Failed => finish.failure().await,
+        };
+        outcome.map_err(fault)
+    }
+}
+
+fn upload_fault(error: UploadError) -> Fault {
+    match error {
+        UploadError::Missing => {
+            Fault::conflict("parts_missing", "earlier parts of the transferred zone were lost")
+        }
+        UploadError::TooLarge => Fault::too_large("message_too_long", "the transferred zone exceeds 2 GiB"),
+        UploadError::Busy => Fault::overloaded(Central::NAME),
+    }
+}
