@@ -92,11 +92,13 @@ impl CommitOracle {
         Ok(stored_tokens)
     }
 
-    /// Checks a commit: the resulting zones, the fencing tokens it presented (`claims`) and the tokens stored for them.
+    /// Checks a commit: the resulting zones, its claims on zones, the fencing tokens it presented (`claims`) and the tokens
+    /// stored for them.
     pub(super) fn committed(
         &self,
         writer: &Writer,
         seen: Option<BTreeMap<ZoneId, ZoneRow>>,
+        zone_claims: &[Value],
         claims: &[(String, i64)],
         stored_tokens: &[Option<i64>],
     ) {
@@ -123,7 +125,7 @@ impl CommitOracle {
         let Some(seen) = seen else { return };
         for (id, now) in &seen {
             match known.zones.get(id) {
-                Some(before) if before != now => self.compare(writer, before, now),
+                Some(before) if before != now => self.compare(writer, zone_claims, before, now),
                 Some(_) => {}
                 None => self.trace.note(format_args!("{}: {} {id} is new", writer.name, now.name)),
             }
@@ -135,7 +137,7 @@ impl CommitOracle {
         known.zones = seen;
     }
 
-    fn compare(&self, writer: &Writer, before: &ZoneRow, now: &ZoneRow) {
+    fn compare(&self, writer: &Writer, zone_claims: &[Value], before: &ZoneRow, now: &ZoneRow) {
         let (name, trace) = (&now.name, &self.trace);
         let by = &writer.name;
         if !Serial::new(now.serial).is_at_least(Serial::new(before.serial)) {
@@ -151,9 +153,10 @@ impl CommitOracle {
             if now.serial == before.serial {
                 trace.violation("S3", format_args!("{by}: serial {} of {name} was reused", now.serial));
             }
+            // The worker for which central publishes must hold the claim afterwards.
             let time = writer.clock.now();
             let holds = now.claim.is_some_and(|(worker, until)| {
-                writer.instances.lock().contains(&worker) && Timestamp::from_micros(until) > time
+                zone_claims.contains(&Value::from(worker)) && Timestamp::from_micros(until) > time
             });
             if !holds {
                 trace.violation("W1", format_args!("{by} published {name}, claimed by {:?}", now.claim));

@@ -65,6 +65,8 @@ struct ObservedTx {
     mutant: Option<Mutant>,
     /// The fencing tokens that the transaction presented.
     claims: Vec<(String, i64)>,
+    /// The arguments of the statements that claimed zones, which name the worker.
+    zone_claims: Vec<Value>,
     wrote: bool,
     /// `Some` if the COMMIT response will be lost. The value is whether the commit takes effect.
     lost_commit: Option<bool>,
@@ -138,6 +140,7 @@ impl Driver for Database {
                 oracle: Arc::clone(&self.oracle),
                 mutant: self.mutant,
                 claims: Vec::new(),
+                zone_claims: Vec::new(),
                 wrote: false,
                 lost_commit,
                 pause: self.pause(),
@@ -166,6 +169,12 @@ impl ObservedTx {
         }
         self.life.hang_if_dead().await;
         self.inner.as_mut().ok_or_else(|| StoreError::Unavailable { reason: "the process is dead".into() })
+    }
+
+    fn note_zone_claim(&mut self, sql: &str, args: &[Value]) {
+        if sql.starts_with("INSERT INTO zone_claims") {
+            self.zone_claims.extend_from_slice(args);
+        }
     }
 
     /// Whether the active mutant fakes this statement's result instead of running it.
@@ -201,6 +210,7 @@ impl Tx for ObservedTx {
         args: Vec<Value>,
     ) -> BoxFuture<'_, Result<Vec<Row>, StoreError>> {
         Box::pin(async move {
+            self.note_zone_claim(&sql, &args);
             if self.is_faked(&sql) {
                 return Ok(Vec::new());
             }
@@ -220,6 +230,7 @@ impl Tx for ObservedTx {
             {
                 self.claims.push((resource.clone(), *token));
             }
+            self.note_zone_claim(&sql, &args);
             if self.is_faked(&sql) {
                 return Ok(1);
             }
@@ -288,7 +299,7 @@ impl Tx for ObservedTx {
                 Vec::new()
             };
             run_sync(inner.commit())?;
-            self.oracle.committed(&self.writer, seen, &self.claims, &stored_tokens);
+            self.oracle.committed(&self.writer, seen, &self.zone_claims, &self.claims, &stored_tokens);
             if !self.pause.is_zero() {
                 sleep(self.pause).await;
             }

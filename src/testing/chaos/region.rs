@@ -189,7 +189,11 @@ impl Region {
             transfers: Arc::new(self.net.clone()),
             backends: Backends::standard(writer.clock).with("fake", fake),
             coordinator: Some(Arc::new(Client::new(Arc::new(coordinator_link)))),
-            store: Some(Store::new(self.database(life, writer, &node.db_faults))),
+            store: node
+                .services
+                .iter()
+                .any(|service| service.needs_database())
+                .then(|| Store::new(self.database(life, writer, &node.db_faults))),
             transport: Some(Arc::clone(chaos) as _),
         }
     }
