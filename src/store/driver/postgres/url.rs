@@ -50,12 +50,16 @@ struct Own {
 impl Target {
     /// Parses a URL and reads its password file. The error says what is wrong with the URL.
     pub(super) fn parse(url: &str) -> Result<Self, String> {
-        let (base, query) = url.split_once('?').unwrap_or((url, ""));
+        // tokio-postgres takes everything before the first `@` as user and password, even a `?`.
+        let credentials = url.find('@').unwrap_or(0);
+        let mark = url.match_indices('?').map(|(at, _)| at).find(|at| *at >= credentials);
+        let (base, query) = url.split_at(mark.unwrap_or(url.len()));
+        let query = query.trim_start_matches('?');
         let (mut own, mut location, mut options) = (Own::default(), Vec::new(), Vec::new());
         for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
             let (name, value) = parameter.split_once('=').unwrap_or((parameter, ""));
-            // After an unescaped `?` in a password, the name is a part of that password.
-            let shown = if base.contains('@') || !query.contains('@') { name } else { "a parameter" };
+            // After an unescaped `@` and `?` in a password, the name is a part of that password.
+            let shown = if query.contains('@') { "a parameter" } else { name };
             let text =
                 || decoded(value).map(Some).ok_or_else(|| format!("{shown} is not percent-encoded UTF-8"));
             match (name, value.to_ascii_lowercase().as_str()) {
@@ -127,7 +131,7 @@ impl Own {
 
 fn parse(base: &str, parameters: &[String]) -> Option<Config> {
     let join = if parameters.is_empty() { "" } else { "?" };
-    format!("{base}{join}{}", parameters.join("&")).parse().ok()
+    format!("{base}{join}{}", parameters.join("&").replace('@', "%40")).parse().ok()
 }
 
 /// Adds each host of `whole`, with its port and credentials, to a copy of `common`.
@@ -220,13 +224,13 @@ mod tests {
     #[test]
     fn each_host_gets_its_port_and_the_common_parameters() {
         let libpq = "target_session_attrs=primary&gssencmode=disable&keepalives_count=4&client_encoding=UTF8";
-        let target = Target::parse(&format!("postgresql://u:p%40@a:1,[::1]:2,c/db?{libpq}")).unwrap();
+        let target = Target::parse(&format!("postgresql://u:p?%40@a:1,[::1]:2,c/db?{libpq}")).unwrap();
         let places: Vec<_> =
             target.hosts.iter().map(|one| (one.get_hosts().to_vec(), one.get_ports()[0])).collect();
         let tcp = |name: &str| vec![Host::Tcp(name.into())];
         assert_eq!(places, [(tcp("a"), 1), (tcp("::1"), 2), (tcp("c"), 5432)]);
         for host in &target.hosts {
-            assert_eq!((host.get_user(), host.get_password()), (Some("u"), Some(&b"p@"[..])));
+            assert_eq!((host.get_user(), host.get_password()), (Some("u"), Some(&b"p?@"[..])));
             assert_eq!((host.get_dbname(), host.get_keepalives_retries()), (Some("db"), Some(4)));
             assert_eq!(host.get_target_session_attrs(), TargetSessionAttrs::ReadWrite);
         }
@@ -242,7 +246,7 @@ mod tests {
             ("postgresql://h/db?sslcert=/c.pem", "sslcert and sslkey"),
             ("postgresql://h/db?gssencmode=require", "gssencmode must be"),
             ("postgresql://h/db?passfile=/missing", "passfile /missing: "),
-            ("postgresql://u:se?cret@h/db", "a parameter is not supported"),
+            ("postgresql://u:s@e?cret@h/db", "a parameter is not supported"),
         ] {
             let error = Target::parse(url).err().unwrap();
             assert!(error.starts_with(cause), "{url}: {error}");
