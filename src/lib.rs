@@ -10,6 +10,7 @@
 //! | run services inside your program | [`deployment`], [`config`] |
 //! | call a service, or define your own | [`transport`] and the messages in the `api` module of each of the [`actors`] |
 //! | add a name server driver | [`actors::worker::backends::Backend`] |
+//! | turn other notifications into records | [`actors::sink::Handler`] |
 //! | add a database engine | [`store::Driver`] |
 //! | replace the message transport | [`transport::Transport`] |
 //! | replace the lock manager | [`coordinator::Coordinator`] |

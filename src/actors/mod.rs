@@ -12,4 +12,5 @@ pub mod mdns;
 pub mod producer;
 #[doc(hidden)]
 pub mod reconcile;
+pub mod sink;
 pub mod worker;

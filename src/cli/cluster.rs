@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use clap::{Args, Subcommand};
+use ordain::config::designate::Needs;
 use ordain::deployment::operator::{GroupLine, Operated, Operation, Operator, Overview};
 use serde::Serialize;
 
@@ -117,7 +118,7 @@ impl ClusterCommand {
     }
 
     pub(super) fn run(self) -> anyhow::Result<()> {
-        let config = self.common().from.load()?;
+        let config = self.common().from.settings(Needs::CLUSTER)?;
         super::run_in_system(async move {
             let common = self.common();
             let operator = Operator::new(&config, common.at.clone()).await?;

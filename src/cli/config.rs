@@ -1,8 +1,10 @@
-//! `ordain config`: validates and prints the configuration.
+//! `ordain config`: validates, prints and converts the configuration.
 
 use clap::Subcommand;
+use ordain::actors::sink::Handlers;
 use ordain::config::Config;
-use ordain::deployment::check_files;
+use ordain::config::designate::Needs;
+use ordain::deployment::{SinkOptions, check_files};
 
 use super::Configured;
 
@@ -14,16 +16,23 @@ pub(super) enum ConfigCommand {
     Show(Configured),
     /// Print a sample file with every key commented out at its default value.
     Sample,
+    /// Print the TOML equivalent of Designate's configuration files, including passwords.
+    Convert(Configured),
 }
 
 impl ConfigCommand {
     pub(super) fn run(self) -> anyhow::Result<()> {
         match self {
             Self::Check(from) => {
-                check_files(&from.load()?).map_err(super::InvalidConfigFile)?;
+                let settings = from.settings(Needs::CHECK)?;
+                check_files(&settings).map_err(super::InvalidConfigFile)?;
+                SinkOptions::new(Handlers::standard())
+                    .planner(&settings)
+                    .map_err(super::InvalidConfigFile)?;
                 super::print_stdout("the configuration is valid\n")
             }
-            Self::Show(from) => super::print_stdout(from.sources().show()?),
+            Self::Show(from) => super::print_stdout(from.show()?),
+            Self::Convert(from) => super::print_stdout(from.convert()?),
             Self::Sample => super::print_stdout(Config::sample()),
         }
     }

@@ -5,8 +5,9 @@ use std::path::PathBuf;
 
 use anyhow::Context;
 use clap::Args;
+use ordain::actors::sink::Handlers;
 use ordain::config::load::Sources;
-use ordain::deployment::{Deployment, Edges, ServiceKind};
+use ordain::deployment::{Deployment, Edges, ServiceKind, Services, SinkOptions};
 use ordain::telemetry;
 
 use super::serve::run_until_stopped;
@@ -31,13 +32,22 @@ impl Dev {
     pub(super) fn run(self) -> anyhow::Result<()> {
         std::fs::create_dir_all(&self.data_dir)
             .with_context(|| format!("failed to create directory {}", self.data_dir.display()))?;
-        let mut config = Sources::dev(&self.data_dir).load()?;
-        config.api.listen = self.api.map_or(config.api.listen, |address| vec![address]);
-        config.mdns.listen = self.dns.map_or(config.mdns.listen, |address| vec![address]);
+        let mut config = Sources::dev(&self.data_dir).load_settings()?;
+        if let Some(address) = self.api {
+            config.api.listen = vec![address];
+        }
+        if let Some(address) = self.dns {
+            config.mdns.listen = vec![address];
+        }
         let _logging = telemetry::init(&config.log)?;
         super::run_in_system(async move {
             let signals = Signals::new()?;
-            let deployment = Deployment::start(config, &ServiceKind::ALL, Edges::real()).await?;
+            let mut services = Services::new(&ServiceKind::ALL);
+            if !config.sink.handlers.is_empty() {
+                services = services.with_sink(SinkOptions::new(Handlers::standard()));
+            }
+            let mut deployment = Deployment::launch_with(config, &services, Edges::real()).await?;
+            deployment.ready().await?;
             self.print_greeting(&deployment);
             run_until_stopped(deployment, signals).await
         })

@@ -6,27 +6,31 @@
 
 mod cluster;
 mod config;
+mod configured;
 mod db;
 mod dev;
 mod policy;
 mod pool;
 mod serve;
 mod service;
+mod sink;
 mod stop;
 mod token;
 
 use std::fmt::Display;
 use std::io::{self, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 
 use actix_rt::System;
 use anyhow::Context;
-use clap::{Args, Parser, Subcommand};
+use clap::{Parser, Subcommand};
 use ordain::config::Config;
-use ordain::config::load::{ConfigError, Sources};
+use ordain::config::load::ConfigError;
 use ordain::deployment::{StartError, singleton};
 use ordain::store::Store;
+
+use self::configured::Configured;
 
 /// DNS as a service: an OpenStack Designate compatible API, and the name servers behind it.
 #[derive(Debug, Parser)]
@@ -45,7 +49,7 @@ enum Command {
     /// Manage the database schema and stored secrets.
     #[command(subcommand)]
     Db(db::Db),
-    /// Validate or print the configuration.
+    /// Validate, print or convert the configuration.
     #[command(subcommand)]
     Config(config::ConfigCommand),
     /// Manage name server pools.
@@ -63,24 +67,9 @@ enum Command {
     /// List and manage running service instances.
     #[command(subcommand)]
     Service(service::ServiceCommand),
-}
-
-/// Location of the configuration.
-#[derive(Debug, Args)]
-struct Configured {
-    /// Configuration file (TOML); every key can also be set as `ORDAIN__SECTION__KEY`.
-    #[arg(long, env = "ORDAIN_CONFIG", value_name = "FILE")]
-    config: Option<PathBuf>,
-}
-
-impl Configured {
-    fn sources(&self) -> Sources {
-        Sources::of_process(self.config.as_deref())
-    }
-
-    fn load(&self) -> Result<Config, ConfigError> {
-        self.sources().load()
-    }
+    /// Try the sink's notification handlers.
+    #[command(subcommand)]
+    Sink(sink::SinkCommand),
 }
 
 /// A file referenced by the configuration is unreadable or invalid.
@@ -100,6 +89,7 @@ pub(crate) fn run() -> ExitCode {
         Command::Policy(policy) => policy.run(),
         Command::Cluster(cluster) => cluster.run().map(success),
         Command::Service(service) => service.run().map(success),
+        Command::Sink(sink) => sink.run(),
         Command::Token(token) => token.run().map(success),
     };
     match outcome {
@@ -147,6 +137,11 @@ async fn migrate(config: &Config, store: &Store) -> Result<(), StartError> {
     let (arbiter, ttl) = (singleton::arbiter(config).await?, config.coordinator.lease_ttl);
     let migrate = |token| singleton::migrate(store, token);
     singleton::alone(arbiter.as_deref(), &singleton::SCHEMA, ttl, migrate).await
+}
+
+/// Writes a warning to stderr.
+fn warn(text: impl Display) {
+    drop(writeln!(io::stderr(), "ordain: warning: {text}"));
 }
 
 /// Writes to stdout, ignoring a broken pipe.

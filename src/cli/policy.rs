@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
+use ordain::config::designate::Needs;
 use ordain::deployment::policy::load_with_origins;
 use ordain::domain::auth::identity::{CallerFlags, Identity, TokenScope};
 use ordain::domain::auth::policy::{Decision, PolicyInForce, Rule, Target};
@@ -64,7 +65,8 @@ impl PolicyCommand {
 }
 
 fn list(from: &Configured, changed: bool) -> anyhow::Result<()> {
-    let (policy, origins) = load_with_origins(&from.load()?).map_err(super::InvalidConfigFile)?;
+    let (policy, origins) =
+        load_with_origins(&from.settings(Needs::NOTHING)?.config).map_err(super::InvalidConfigFile)?;
     let lines = policy.texts().filter_map(|(name, text)| match origins.get(name) {
         Some(origin) => Some(format!("{name}\t{}\t{origin}\n", text.trim())),
         None if changed => None,
@@ -74,7 +76,7 @@ fn list(from: &Configured, changed: bool) -> anyhow::Result<()> {
 }
 
 fn check(args: &Question) -> anyhow::Result<ExitCode> {
-    let config = args.from.load()?;
+    let config = args.from.settings(Needs::NOTHING)?;
     let (policy, _) = load_with_origins(&config).map_err(super::InvalidConfigFile)?;
     let caller = Identity {
         user: args.user.clone(),

@@ -1,7 +1,10 @@
 //! `ordain serve`: runs all or some of the services in this process.
 
 use clap::Args;
-use ordain::deployment::{Deployment, Edges, ServiceKind, check_files};
+use ordain::actors::sink::Handlers;
+use ordain::config::Config;
+use ordain::config::designate::Needs;
+use ordain::deployment::{Deployment, Edges, ServiceKind, Services, SinkOptions, check_files};
 use ordain::telemetry;
 
 use super::Configured;
@@ -12,20 +15,43 @@ use super::stop::{SignalAction, Signals};
 pub(super) struct Serve {
     #[command(flatten)]
     from: Configured,
-    /// Services to run in this process. Defaults to all.
-    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
-    services: Vec<ServiceKind>,
+    /// Services to run in this process: api, central, mdns, worker, producer, sink. Defaults to all, the sink only if a
+    /// notification handler is enabled.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = service_name)]
+    services: Vec<&'static str>,
+}
+
+const SINK: &str = "sink";
+
+fn service_name(name: &str) -> Result<&'static str, String> {
+    let known = [ServiceKind::ALL.map(ServiceKind::as_str).as_slice(), &[SINK]].concat();
+    let found = known.iter().copied().find(|known| *known == name);
+    found.ok_or_else(|| format!("unknown service {name}; known: {}", known.join(", ")))
 }
 
 impl Serve {
     pub(super) fn run(self) -> anyhow::Result<()> {
-        let config = self.from.load()?;
-        let _logging = telemetry::init(&config.log)?;
-        check_files(&config).map_err(super::InvalidConfigFile)?;
-        let services = if self.services.is_empty() { ServiceKind::ALL.to_vec() } else { self.services };
+        let all = self.services.is_empty();
+        let names = if all { ServiceKind::ALL.map(ServiceKind::as_str).to_vec() } else { self.services };
+        let (mut settings, warnings) = self.from.settings_and_warnings(Needs::of_services(&names))?;
+        let _logging = telemetry::init(&settings.log)?;
+        for warning in warnings {
+            tracing::warn!(warning, "Designate option not applied as written");
+        }
+        let kinds: Vec<ServiceKind> = names.iter().filter_map(|name| name.parse().ok()).collect();
+        if !kinds.iter().any(|kind| kind.needs_database()) {
+            settings.database = Config::default().database;
+        }
+        check_files(&settings).map_err(super::InvalidConfigFile)?;
+        let mut services = Services::new(&kinds);
+        if names.contains(&SINK) || (all && !settings.sink.handlers.is_empty()) {
+            let sink = SinkOptions::new(Handlers::standard());
+            sink.planner(&settings).map_err(super::InvalidConfigFile)?;
+            services = services.with_sink(sink);
+        }
         super::run_in_system(async move {
             let signals = Signals::new()?;
-            let deployment = Deployment::launch(config, &services, Edges::real()).await?;
+            let deployment = Deployment::launch_with(settings, &services, Edges::real()).await?;
             run_until_stopped(deployment, signals).await
         })
     }

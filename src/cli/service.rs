@@ -8,6 +8,7 @@ use clap::{Args, Subcommand};
 use ordain::actors::api::api::{Api, Readmit, Traffic, Withdraw};
 use ordain::clock::Clock;
 use ordain::config::TransportKind;
+use ordain::config::designate::Needs;
 use ordain::deployment::open_store;
 use ordain::domain::ids::InstanceId;
 use ordain::domain::page::{Direction, PageRequest, ServiceFilter, ServiceSortKey};
@@ -60,7 +61,7 @@ fn call_api<M: Message<To = Api, Reply = Traffic>>(
     Addressed { instance, from }: &Addressed,
     message: M,
 ) -> anyhow::Result<()> {
-    let config = from.load()?;
+    let config = from.settings(Needs::NOTHING)?.config;
     anyhow::ensure!(
         config.transport.kind == TransportKind::Amqp,
         "this command needs a broker to reach the service: [transport] kind is not \"amqp\""

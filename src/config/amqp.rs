@@ -5,25 +5,52 @@
 
 use std::fmt;
 use std::path::PathBuf;
-use std::str::FromStr as _;
 use std::time::Duration;
 
 use lapin::uri::{AMQPScheme, AMQPUri};
 use serde_json::Value;
 
+use super::parse::broker_url;
 use super::parse::reader::Section;
 use super::parse::setting::Setting;
+use crate::domain::url::encode;
 
 /// A broker's address and credentials.
 #[derive(Clone, PartialEq, Eq)]
 pub struct BrokerUrl(AMQPUri);
 
 impl BrokerUrl {
-    /// Parses a percent-encoded `amqp://USER:PASSWORD@HOST:PORT/VHOST` or `amqps://…` URL.
+    /// Parses a percent-encoded `amqp://USER:PASSWORD@HOST:PORT/VHOST`, `amqps://…` or `rabbit://…` URL with one host.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
-        let uri = AMQPUri::from_str(text).ok()?;
-        (!uri.authority.host.is_empty()).then_some(Self(uri))
+        let [url] = Self::parse_list(text).ok()?.try_into().ok()?;
+        Some(url)
+    }
+
+    /// Parses a URL that may list several hosts, each with its own credentials, as OpenStack's `transport_url` does.
+    ///
+    /// # Errors
+    /// The cause, without any part of the URL.
+    pub fn parse_list(text: &str) -> Result<Vec<Self>, String> {
+        Ok(broker_url::parse(text)?.into_iter().map(Self).collect())
+    }
+
+    /// The URL including the password, but without parameters.
+    pub(super) fn secret(&self) -> String {
+        self.with_password(encode(&self.0.authority.userinfo.password))
+    }
+
+    fn with_password(&self, password: impl fmt::Display) -> String {
+        let scheme = match self.0.scheme {
+            AMQPScheme::AMQP => "amqp",
+            AMQPScheme::AMQPS => "amqps",
+        };
+        let vhost = encode(&self.0.vhost).to_string().replace("%2F", "%2f");
+        format!(
+            "{scheme}://{}:{password}@{}/{vhost}",
+            encode(&self.0.authority.userinfo.username),
+            self.place()
+        )
     }
 
     /// The parsed URI, including the password.
@@ -35,18 +62,14 @@ impl BrokerUrl {
     /// The broker's `host:port`, which is safe to log.
     #[must_use]
     pub fn place(&self) -> String {
-        format!("{}:{}", self.0.authority.host, self.0.authority.port)
+        let (host, port) = (&self.0.authority.host, self.0.authority.port);
+        if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
     }
 }
 
 impl fmt::Display for BrokerUrl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let scheme = match self.0.scheme {
-            AMQPScheme::AMQP => "amqp",
-            AMQPScheme::AMQPS => "amqps",
-        };
-        let vhost = self.0.vhost.replace('%', "%25").replace('/', "%2f");
-        write!(f, "{scheme}://{}:***@{}/{vhost}", self.0.authority.userinfo.username, self.place())
+        f.write_str(&self.with_password("***"))
     }
 }
 
@@ -63,6 +86,29 @@ impl Setting for BrokerUrl {
             .as_str()
             .and_then(Self::parse)
             .ok_or_else(|| String::from("expected a URL such as \"amqp://user:password@host:5672/%2f\""))
+    }
+
+    /// In a string, a comma starts a new URL only if a scheme follows. Other commas separate the hosts of one URL.
+    fn read_list(value: &Value) -> Result<Vec<Self>, String> {
+        let not_urls = || String::from("expected a list of URLs");
+        let mut texts: Vec<String> = Vec::new();
+        match value {
+            Value::Array(items) => {
+                for item in items {
+                    texts.push(item.as_str().ok_or_else(not_urls)?.to_owned());
+                }
+            }
+            Value::String(text) => {
+                for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
+                    match texts.last_mut().filter(|_| !part.contains("://")) {
+                        Some(url) => *url = format!("{url},{part}"),
+                        None => texts.push(part.to_owned()),
+                    }
+                }
+            }
+            _ => return Err(not_urls()),
+        }
+        Ok(texts.iter().map(|text| Self::parse_list(text)).collect::<Result<Vec<_>, _>>()?.concat())
     }
 
     /// Masks the password, except in the default URL, which uses the broker's default credentials.
@@ -118,8 +164,8 @@ impl AmqpConfig {
             urls: s.get(
                 "urls",
                 vec![BrokerUrl::local()],
-                "URLs of the brokers of one RabbitMQ cluster, tried in order. Use amqps:// for TLS. \
-                 Passwords must be percent-encoded and are redacted in output.",
+                "URLs of the brokers of one RabbitMQ cluster, tried in order. Use amqps:// for TLS. A URL \
+                 may list several hosts, and OpenStack's rabbit:// form is accepted. Passwords must be percent-encoded and are redacted in output.",
             ),
             exchange_prefix: s.get(
                 "exchange_prefix",
@@ -212,6 +258,18 @@ mod tests {
         assert!(!format!("{url:?}").contains("s3cr"));
         let error = BrokerUrl::read(&json!("http://ordain:s3cret@mq.example")).unwrap_err();
         assert!(!error.contains("s3cret"));
+    }
+
+    #[test]
+    fn a_string_may_hold_several_urls_and_host_lists() {
+        let urls =
+            Vec::<BrokerUrl>::read(&json!("rabbit://a:1@mq1,b:2@[::1]:99//, amqps://c:3%40@mq3/v")).unwrap();
+        assert_eq!(
+            urls.iter().map(BrokerUrl::secret).collect::<Vec<_>>(),
+            ["amqp://a:1@mq1:5672/%2f", "amqp://b:2@[::1]:99/%2f", "amqps://c:3%40@mq3:5671/v"]
+        );
+        assert!(urls.iter().all(|url| BrokerUrl::parse(&url.secret()).as_ref() == Some(url)));
+        assert_eq!(BrokerUrl::parse("amqp://a:1@mq1,b:2@mq2"), None);
     }
 
     #[test]

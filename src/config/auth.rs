@@ -42,7 +42,8 @@ pub struct AuthConfig {
 }
 
 impl AuthConfig {
-    pub(super) fn read(s: &mut Section<'_>) -> Self {
+    pub(super) fn read(s: &mut Section<'_>) -> (Self, KeystoneOptions) {
+        let options;
         let strategy = s.get(
             "strategy",
             AuthStrategy::None,
@@ -74,17 +75,23 @@ impl AuthConfig {
                 "How long after its last validation a cached token is accepted while token validation is \
                  unavailable. Expired tokens are never accepted, and requests with other tokens get 503.",
             ),
-            keystone: s.section(
-                "keystone",
-                "Keystone client settings, used by the keystone strategy.",
-                |s| KeystoneConfig::read(s, strategy),
-            ),
+            keystone: {
+                let about = "Keystone client settings, used by the keystone strategy.";
+                let keystone;
+                (keystone, options) = s.section("keystone", about, |s| {
+                    let config = KeystoneConfig::read(s);
+                    let options = KeystoneOptions::read(s);
+                    options.check_secret(s, &config, strategy);
+                    (config, options)
+                });
+                keystone
+            },
         };
         let short = config.cache_ttl <= Duration::from_secs(3600);
         s.check("cache_ttl", short, || String::from("must be at most 1h"));
         let short = config.cache_negative_ttl <= Duration::from_secs(300);
         s.check("cache_negative_ttl", short, || String::from("must be at most 5m"));
-        config
+        (config, options)
     }
 }
 
@@ -120,7 +127,7 @@ pub struct KeystoneConfig {
 }
 
 impl KeystoneConfig {
-    fn read(s: &mut Section<'_>, strategy: AuthStrategy) -> Self {
+    fn read(s: &mut Section<'_>) -> Self {
         let config = Self {
             auth_url: s.get(
                 "auth_url",
@@ -140,7 +147,8 @@ impl KeystoneConfig {
             password: s.get(
                 "password",
                 Password::default(),
-                "Password of the service user. Required by the keystone strategy.",
+                "Password of the service user. Required by the keystone strategy, unless an application \
+                 credential is set.",
             ),
             user_domain_name: s.get(
                 "user_domain_name",
@@ -204,8 +212,6 @@ impl KeystoneConfig {
             String::from("must begin with http:// or https://")
         });
         s.check("timeout", !config.timeout.is_zero(), || String::from("must not be zero"));
-        let has_password = strategy != AuthStrategy::Keystone || !config.password.secret().is_empty();
-        s.check("password", has_password, || String::from("must be set"));
         config
     }
 
@@ -220,6 +226,104 @@ impl KeystoneConfig {
     #[must_use]
     pub fn challenge(&self) -> String {
         format!("Keystone uri=\"{}\"", self.www_authenticate_uri.as_deref().unwrap_or(&self.auth_url))
+    }
+}
+
+/// The keys of `[auth.keystone]` that [`KeystoneConfig`] has no field for.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct KeystoneOptions {
+    /// ID of the service user, instead of its name and domain.
+    pub user_id: Option<String>,
+    /// ID of the service user's domain, instead of its name.
+    pub user_domain_id: Option<String>,
+    /// ID of the service project, instead of its name and domain.
+    pub project_id: Option<String>,
+    /// ID of the service project's domain, instead of its name.
+    pub project_domain_id: Option<String>,
+    /// ID of an application credential to log in with, instead of the password.
+    pub application_credential_id: Option<String>,
+    /// Name of an application credential of the service user, instead of its ID.
+    pub application_credential_name: Option<String>,
+    /// Secret of the application credential.
+    pub application_credential_secret: Password,
+    /// PEM client certificate presented to Keystone.
+    pub cert_file: Option<PathBuf>,
+    /// PEM private key for `cert_file`, unless that file contains it.
+    pub key_file: Option<PathBuf>,
+    /// Reject requests whose service token has none of the service roles.
+    pub service_token_roles_required: bool,
+}
+
+impl KeystoneOptions {
+    fn read(s: &mut Section<'_>) -> Self {
+        let mut text = |key, example: &str, about| s.optional(key, &example.to_owned(), about);
+        let id = "0123456789abcdef0123456789abcdef";
+        let options = Self {
+            user_id: text("user_id", id, "ID of the service user, instead of username and its domain."),
+            user_domain_id: text(
+                "user_domain_id",
+                "default",
+                "ID of the user's domain, instead of user_domain_name.",
+            ),
+            project_id: text("project_id", id, "ID of the project, instead of project_name and its domain."),
+            project_domain_id: text(
+                "project_domain_id",
+                "default",
+                "ID of the project's domain, instead of project_domain_name.",
+            ),
+            application_credential_id: text(
+                "application_credential_id",
+                id,
+                "ID of an application credential to log in with, instead of password and project.",
+            ),
+            application_credential_name: text(
+                "application_credential_name",
+                "dns",
+                "Name of an application credential of the service user, instead of its ID.",
+            ),
+            application_credential_secret: s.get(
+                "application_credential_secret",
+                Password::default(),
+                "Secret of the application credential.",
+            ),
+            cert_file: s.optional(
+                "cert_file",
+                &PathBuf::from("/etc/ordain/keystone-client.pem"),
+                "PEM client certificate presented to Keystone.",
+            ),
+            key_file: s.optional(
+                "key_file",
+                &PathBuf::from("/etc/ordain/keystone-client-key.pem"),
+                "PEM private key for cert_file, unless that file contains it.",
+            ),
+            service_token_roles_required: s.get(
+                "service_token_roles_required",
+                false,
+                "Respond 401 if the token in X-Service-Token has none of service_token_roles. If false, \
+                 such a token is ignored.",
+            ),
+        };
+        s.check("key_file", options.key_file.is_none() || options.cert_file.is_some(), || {
+            String::from("requires cert_file")
+        });
+        options
+    }
+
+    fn check_secret(&self, s: &mut Section<'_>, config: &KeystoneConfig, strategy: AuthStrategy) {
+        let (key, secret) = match self.has_application_credential() {
+            true => ("application_credential_secret", &self.application_credential_secret),
+            false => ("password", &config.password),
+        };
+        s.check(key, strategy != AuthStrategy::Keystone || !secret.secret().is_empty(), || {
+            String::from("must be set")
+        });
+    }
+
+    /// Whether the service user logs in with an application credential.
+    #[must_use]
+    pub const fn has_application_credential(&self) -> bool {
+        self.application_credential_id.is_some() || self.application_credential_name.is_some()
     }
 }
 

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use ::config::{Config as Layers, Environment, File, FileFormat};
 use serde_json::Value;
 
-use crate::config::{Config, Mistake, format_errors};
+use crate::config::{Config, Mistake, Settings, format_errors};
 
 /// A failure to load the configuration.
 #[derive(Debug, thiserror::Error)]
@@ -76,7 +76,15 @@ impl Sources {
     /// # Errors
     /// See [`ConfigError`].
     pub fn load(&self) -> Result<Config, ConfigError> {
-        Config::from_tree(self.tree()?).map_err(|mistakes| ConfigError::Mistakes { mistakes })
+        self.load_settings().map(|settings| settings.config)
+    }
+
+    /// Like [`Self::load`], but also returns the keys that [`Config`] has no field for.
+    ///
+    /// # Errors
+    /// See [`ConfigError`].
+    pub fn load_settings(&self) -> Result<Settings, ConfigError> {
+        Settings::from_tree(self.tree()?).map_err(|mistakes| ConfigError::Mistakes { mistakes })
     }
 
     /// Renders the effective configuration as TOML, for `config show`.
@@ -89,8 +97,13 @@ impl Sources {
     }
 
     fn tree(&self) -> Result<Value, ConfigError> {
+        self.tree_on(host_name())
+    }
+
+    /// Merges the layers, with `host` as the default of `node.host`.
+    pub(super) fn tree_on(&self, host: Option<String>) -> Result<Value, ConfigError> {
         let mut layers = Layers::builder();
-        if let Some(host) = host_name() {
+        if let Some(host) = host {
             layers = layers.set_default("node.host", host).map_err(syntax)?;
         }
         for (key, value) in &self.presets {
@@ -121,7 +134,7 @@ fn syntax(error: ::config::ConfigError) -> ConfigError {
     ConfigError::Syntax { message: other_lines.join(", ") }
 }
 
-fn host_name() -> Option<String> {
+pub(super) fn host_name() -> Option<String> {
     let name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok()?;
     let name = name.trim();
     (!name.is_empty()).then(|| name.to_owned())

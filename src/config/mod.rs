@@ -10,6 +10,7 @@ mod central;
 mod coordinator;
 mod cors;
 mod database;
+pub mod designate;
 pub mod files;
 mod health;
 pub mod load;
@@ -22,6 +23,8 @@ mod process;
 mod producer;
 mod schema_ceiling;
 mod secrets;
+mod settings;
+mod sink;
 mod worker;
 
 // Module paths of release 0.1.0.
@@ -36,7 +39,7 @@ use serde_json::Value;
 pub use self::coordinator::{CoordinatorConfig, CoordinatorKind, RaftConfig, SharedSecret};
 pub use amqp::{AmqpConfig, BrokerUrl};
 pub use api::{AdminExtension, ApiConfig};
-pub use auth::{AuthConfig, AuthStrategy, KeystoneConfig, Password};
+pub use auth::{AuthConfig, AuthStrategy, KeystoneConfig, KeystoneOptions, Password};
 pub use central::{CentralConfig, QuotaDriver, SchedulerFilter, SoaConfig};
 pub use cors::CorsConfig;
 pub use database::{DatabaseConfig, DatabaseUrl, PostgresUrl};
@@ -54,11 +57,13 @@ pub use producer::{
 };
 pub use schema_ceiling::SchemaCeiling;
 pub use secrets::{SecretKey, SecretsConfig};
+pub use settings::Settings;
+pub use sink::{DeclareExchanges, HandlerConfig, SinkConfig};
 pub use worker::{WorkerConfig, XfrConfig};
 
 use parse::reader::{Line, Section};
 
-/// The complete configuration.
+/// The configuration keys of release 0.1.0. [`Settings`] has all keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
     /// Process identity and shutdown.
@@ -103,7 +108,7 @@ pub struct Config {
 
 impl Default for Config {
     fn default() -> Self {
-        parse::reader::read_tree(Value::Object(serde_json::Map::new()), Self::read).0
+        Settings::default().config
     }
 }
 
@@ -113,8 +118,7 @@ impl Config {
     /// # Errors
     /// Returns all validation errors.
     pub fn from_tree(tree: Value) -> Result<Self, Vec<Mistake>> {
-        let (config, findings) = parse::reader::read_tree(tree, Self::read);
-        if findings.mistakes.is_empty() { Ok(config) } else { Err(findings.mistakes) }
+        Settings::from_tree(tree).map(|settings| settings.config)
     }
 
     /// Renders a sample file with every key described and commented out at its default.
@@ -129,13 +133,18 @@ impl Config {
         parse::print::show(&lines(tree))
     }
 
-    fn read(root: &mut Section<'_>) -> Self {
-        Self {
+    fn read(root: &mut Section<'_>) -> Settings {
+        let keystone;
+        let config = Self {
             node: root.section("node", "Process identity and shutdown.", NodeConfig::read),
             api: root.section("api", "REST API.", ApiConfig::read),
             cors: root.section("cors", "Cross-origin (CORS) access to the API.", CorsConfig::read),
             health: root.section("health", "The /healthcheck endpoint.", HealthConfig::read),
-            auth: root.section("auth", "API authentication.", AuthConfig::read),
+            auth: {
+                let auth;
+                (auth, keystone) = root.section("auth", "API authentication.", AuthConfig::read);
+                auth
+            },
             policy: root.section("policy", "API authorization.", PolicyConfig::read),
             central: root.section("central", "Zone defaults, limits and quotas.", CentralConfig::read),
             neutron: root.section(
@@ -173,7 +182,10 @@ impl Config {
                      `ordain pool update`.",
                 )
             }),
-        }
+        };
+        let sink =
+            root.section("sink", "Records from the notifications of Nova and Neutron.", SinkConfig::read);
+        Settings { config, keystone, sink }
     }
 }
 

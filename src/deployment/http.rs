@@ -24,7 +24,7 @@ impl Assembly {
     pub(super) fn make_api(&self) -> Result<Arc<Api>, StartError> {
         let auth = self.authentication()?;
         let neutron = Neutron::new(self.config.neutron.clone(), self.runtime().clone())?;
-        let settings = ApiSettings::from(&self.config);
+        let settings = ApiSettings::from(&*self.config);
         let check = self.health_check(self.config.health.detailed);
         Ok(Api::new(self.transport.service_ref(), self.referee.clone(), auth, neutron, settings, check))
     }
@@ -34,7 +34,9 @@ impl Assembly {
         let (config, clock, runtime) = (&self.config.auth, self.edges.clock, self.runtime().clone());
         let auth = match config.strategy {
             AuthStrategy::None => Authentication::none(),
-            AuthStrategy::Keystone => Authentication::keystone(config, clock, runtime)?,
+            AuthStrategy::Keystone => {
+                Authentication::keystone_with(config, &self.config.keystone, clock, runtime)?
+            }
             AuthStrategy::Token => {
                 Authentication::tokens(config, self.transport.service_ref(), clock, runtime)
             }

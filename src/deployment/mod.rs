@@ -38,9 +38,12 @@ pub use self::connect::open_store;
 pub use self::error::StartError;
 pub use self::pools::read as read_pools;
 use self::services::Assembly;
+#[doc(hidden)]
+pub use self::services::central::local_central;
+pub use self::services::sink::SinkOptions;
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
-use crate::config::{Config, DatabaseUrl};
+use crate::config::{Config, DatabaseUrl, Settings};
 use crate::dns::client::{Exchange, SocketExchange, Transfers};
 use crate::dns::server::Responder;
 use crate::health::Health;
@@ -51,7 +54,7 @@ use crate::transport::Transport;
 /// How long [`Deployment::launch`] waits for readiness before it opens the API listener anyway.
 const API_LISTEN_DELAY: Duration = Duration::from_secs(2);
 
-/// A service that a process can run.
+/// A service that a process can run. [`Services::with_sink`] adds the sink.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ServiceKind {
     /// The REST API.
@@ -67,7 +70,7 @@ pub enum ServiceKind {
 }
 
 impl ServiceKind {
-    /// All services.
+    /// All services except the sink.
     pub const ALL: [Self; 5] = [Self::Api, Self::Central, Self::Mdns, Self::Worker, Self::Producer];
 
     /// True for the services that open the database. A process without any of them ignores `[database]`.
@@ -86,6 +89,27 @@ impl ServiceKind {
             Self::Worker => "worker",
             Self::Producer => "producer",
         }
+    }
+}
+
+/// The services of one process.
+#[derive(Debug, Clone)]
+pub struct Services {
+    kinds: Vec<ServiceKind>,
+    sink: Option<SinkOptions>,
+}
+
+impl Services {
+    /// These services, without the sink.
+    #[must_use]
+    pub fn new(kinds: &[ServiceKind]) -> Self {
+        Self { kinds: kinds.to_vec(), sink: None }
+    }
+
+    /// Adds the sink.
+    #[must_use]
+    pub fn with_sink(self, options: SinkOptions) -> Self {
+        Self { sink: Some(options), ..self }
     }
 }
 
@@ -171,6 +195,19 @@ impl Deployment {
     /// # Errors
     /// Local problems that a retry cannot fix, such as an invalid file or an address that cannot be bound.
     pub async fn launch(config: Config, services: &[ServiceKind], edges: Edges) -> Result<Self, StartError> {
+        Self::launch_with(config.into(), &Services::new(services), edges).await
+    }
+
+    /// Like [`Self::launch`], with the complete configuration and optionally the sink.
+    ///
+    /// # Errors
+    /// See [`Self::launch`].
+    pub async fn launch_with(
+        config: Settings,
+        services: &Services,
+        edges: Edges,
+    ) -> Result<Self, StartError> {
+        let (sink, services) = (services.sink.clone(), &services.kinds);
         let mut config = config;
         if !services.iter().any(|service| service.needs_database()) {
             config.database = Config::default().database;
@@ -187,9 +224,16 @@ impl Deployment {
         for service in services {
             let _registered = assembly.health().condition(service.as_str());
         }
+        let _registered = sink.as_ref().map(|_| assembly.health().condition("sink"));
         let health_addresses = assembly.serve_health()?;
         let api = services.contains(&ServiceKind::Api).then(|| assembly.make_api()).transpose()?;
-        let starting = assembly.runtime().spawn(Arc::clone(&assembly).start(services.to_vec(), api.clone()));
+        let (others, shared) =
+            (Arc::clone(&assembly).start(services.clone(), api.clone()), Arc::clone(&assembly));
+        let starting = assembly.runtime().spawn(async move {
+            let Some(sink) = sink else { return others.await };
+            // In order: the other services record first whether central is local.
+            tokio::try_join!(biased; others, shared.sink(&sink)).map(drop)
+        });
         let mut deployment = Self {
             assembly,
             starting: Some(AbortOnDropHandle::new(starting)),

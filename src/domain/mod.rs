@@ -9,6 +9,7 @@ pub mod page;
 pub mod pool;
 pub mod rng;
 pub mod service;
+pub mod sink;
 pub mod tenancy;
 pub mod time;
 pub(crate) mod url;

@@ -16,8 +16,8 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
-use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
 
 const MAX_RESPONSE_BYTES: usize = 4 * 1024 * 1024;
@@ -84,9 +84,9 @@ pub enum HttpError {
     Address,
 }
 
-/// CA certificates could not be loaded.
+/// Certificates or a key could not be loaded.
 #[derive(Debug, thiserror::Error)]
-#[error("failed to load CA certificates from {file}: {reason}")]
+#[error("failed to load certificates from {file}: {reason}")]
 pub struct TrustError {
     pub file: String,
     pub reason: String,
@@ -98,11 +98,20 @@ impl HttpClient {
     /// # Errors
     /// If the CA file cannot be loaded.
     pub fn new(authorities: Option<&Path>, timeout: Duration) -> Result<Self, TrustError> {
+        Self::with_identity(authorities, None, timeout)
+    }
+
+    /// Like [`Self::new`], and presents the client certificate and key in the files `identity`.
+    pub(super) fn with_identity(
+        authorities: Option<&Path>,
+        identity: Option<(&Path, &Path)>,
+        timeout: Duration,
+    ) -> Result<Self, TrustError> {
         let mut plain = HttpConnector::new();
         plain.enforce_http(false);
         plain.set_nodelay(true);
         plain.set_connect_timeout(Some(timeout));
-        let tls = HttpsConnectorBuilder::new().with_tls_config(tls(authorities)?);
+        let tls = HttpsConnectorBuilder::new().with_tls_config(tls(authorities, identity)?);
         let connector = tls.https_or_http().enable_http1().wrap_connector(plain);
         let client = Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
@@ -156,7 +165,7 @@ fn failed(error: &dyn std::error::Error) -> HttpError {
     HttpError::Failed { reason }
 }
 
-fn tls(authorities: Option<&Path>) -> Result<ClientConfig, TrustError> {
+fn tls(authorities: Option<&Path>, identity: Option<(&Path, &Path)>) -> Result<ClientConfig, TrustError> {
     let file =
         authorities.map_or_else(|| String::from("the system store"), |path| path.display().to_string());
     let unusable = |reason: String| TrustError { file: file.clone(), reason };
@@ -177,7 +186,13 @@ fn tls(authorities: Option<&Path>) -> Result<ClientConfig, TrustError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let builder = builder.map_err(|e| unusable(e.to_string()))?;
-    Ok(builder.with_root_certificates(roots).with_no_client_auth())
+    let builder = builder.with_root_certificates(roots);
+    let Some((cert, key)) = identity else { return Ok(builder.with_no_client_auth()) };
+    let unusable = |path: &Path, reason: String| TrustError { file: path.display().to_string(), reason };
+    let chain = CertificateDer::pem_file_iter(cert).and_then(Iterator::collect);
+    let chain = chain.map_err(|e| unusable(cert, e.to_string()))?;
+    let key = PrivateKeyDer::from_pem_file(key).map_err(|e| unusable(key, format!("no private key: {e}")))?;
+    builder.with_client_auth_cert(chain, key).map_err(|e| unusable(cert, e.to_string()))
 }
 
 #[cfg(test)]

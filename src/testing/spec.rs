@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use super::Wire;
-use crate::config::{Config, DatabaseUrl, TransportKind};
+use crate::actors::sink::Handlers;
+use crate::config::{Config, DatabaseUrl, SinkConfig, TransportKind};
 use crate::deployment::ServiceKind;
 use crate::domain::time::Timestamp;
 
@@ -18,6 +19,7 @@ const BROKER_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct Spec {
     pub(super) config: Config,
     pub(super) services: Vec<ServiceKind>,
+    pub(super) sink: Option<(Handlers, SinkConfig)>,
     pub(super) nameservers: usize,
     pub(super) ns_records: Vec<String>,
     pub(super) held: bool,
@@ -25,7 +27,8 @@ pub struct Spec {
 }
 
 impl Spec {
-    /// Runs all services, with the deployment's mdns as the pool's only name server.
+    /// Runs all services, with the deployment's mdns as the pool's only name server. [`super::World::with_sink`] adds
+    /// the sink.
     #[must_use]
     pub fn all_in_one() -> Self {
         let mut config = Config::default();
@@ -38,6 +41,7 @@ impl Spec {
         Self {
             config,
             services: ServiceKind::ALL.to_vec(),
+            sink: None,
             nameservers: 0,
             ns_records: Vec::new(),
             held: false,

@@ -15,18 +15,20 @@ use super::masters::{FakeMaster, Masters};
 use super::net::{MDNS_HOST, MdnsHandle, WorldNet, question};
 use super::{Failure, Spec, held, wire};
 use crate::actors::central::pools::apply::{self, Options};
+use crate::actors::sink::Handlers;
+use crate::actors::sink::api::{Inject, Report, Sink};
 use crate::actors::worker::backends::Backends;
 use crate::clock::{Clock, Hand};
-use crate::config::TransportKind;
 use crate::config::files::pool_file::{NameserverSpec, NsRecordSpec, PoolSpec, TargetSpec};
-use crate::deployment::{Deployment, Edges, ServiceKind};
+use crate::config::{HandlerConfig, Settings, TransportKind};
+use crate::deployment::{Deployment, Edges, ServiceKind, Services, SinkOptions};
 use crate::dns::authority::{Carrier, Peer};
 use crate::dns::fake_server::{FakeNet, FakeServer};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::http::LocalApi;
 use crate::store::Store;
-use crate::transport::{Faked, Service, ServiceRef, TransportExt as _};
+use crate::transport::{Cx, Faked, Service, ServiceRef, TransportExt as _};
 
 /// Timeout of [`World::until`] in simulated time.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(3600);
@@ -92,6 +94,33 @@ impl World {
         Self::begin(spec, time, net, store).await
     }
 
+    /// Restarts the services with a sink that runs the handlers in `enabled`, whose zones exist by now. The sink gets
+    /// its notifications from [`Self::inject`], never from a broker.
+    ///
+    /// # Errors
+    /// If an enabled handler is not in `handlers`, or the restart fails.
+    pub async fn with_sink(self, handlers: Handlers, enabled: Vec<HandlerConfig>) -> Result<Self, Failure> {
+        let Self { mut spec, time, net, store, deployment, worker, .. } = self;
+        deployment.drain().await;
+        if let Some(worker) = worker {
+            worker.leave().await;
+        }
+        let mut config = Settings::default().sink;
+        config.handlers = enabled;
+        spec.sink = Some((handlers, config));
+        Self::begin(spec, time, net, store).await
+    }
+
+    /// Gives the sink a notification, with or without the envelope, and returns once central has committed its changes.
+    ///
+    /// # Errors
+    /// If the world has no sink, or central is unavailable. A rejected notification is not an error: see
+    /// [`Report::problems`].
+    pub async fn inject(&self, notification: &serde_json::Value) -> Result<Report, Failure> {
+        let message = Inject { body: notification.to_string() };
+        Ok(self.service::<Sink>().call(&Cx::system(REAL_WAIT_TIMEOUT), message).await?)
+    }
+
     async fn begin(spec: Spec, time: Time, net: WorldNet, store: Store) -> Result<Self, Failure> {
         let clock = time.clock;
         let edges = Edges {
@@ -103,7 +132,14 @@ impl World {
             store: Some(store.clone()),
             transport: None,
         };
-        let deployment = Deployment::start(spec.config.clone(), &spec.services, edges).await?;
+        let (mut settings, mut services) =
+            (Settings::from(spec.config.clone()), Services::new(&spec.services));
+        if let Some((handlers, config)) = spec.sink.clone() {
+            settings.sink = config;
+            services = services.with_sink(SinkOptions { handlers, listen: false });
+        }
+        let mut deployment = Deployment::launch_with(settings, &services, edges).await?;
+        deployment.ready().await?;
         net.own.put(deployment.responder());
         apply::apply(&store, clock, &[pool(&spec)?], Options::default()).await?;
         let api = deployment.api().ok_or("a world requires the API service")?;

@@ -8,6 +8,7 @@ mod large_messages;
 mod message_versions;
 mod mixed_transport;
 mod notifications;
+mod sink;
 mod stalls;
 #[path = "../support/mod.rs"]
 mod support;

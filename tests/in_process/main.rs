@@ -8,6 +8,7 @@ mod policy_matrix;
 mod pools;
 mod secondary;
 mod services;
+mod sink;
 mod store_sqlite;
 #[path = "../support/mod.rs"]
 mod support;

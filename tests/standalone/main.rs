@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
 
 mod command_line;
+mod designate_conf;
 mod dev;
 mod floating_ips;
 mod policy_servers;

@@ -11,6 +11,7 @@ pub(crate) mod asking;
 pub(crate) mod bind;
 pub(crate) mod central;
 pub(crate) mod dns;
+pub(crate) mod events;
 pub(crate) mod haproxy;
 pub(crate) mod keystone;
 pub(crate) mod netns;

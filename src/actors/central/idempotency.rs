@@ -14,6 +14,7 @@ use super::api::inbox::ForgetOutcomes;
 use super::error::CentralError;
 use crate::domain::auth::policy::{Rule, Target};
 use crate::domain::time::Timestamp;
+use crate::store::repo::recordsets::sink;
 use crate::store::repo::{fences, idempotency};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Message};
@@ -119,13 +120,15 @@ fn decode_fault(error: &serde_json::Error) -> Fault {
 impl Handle<ForgetOutcomes> for CentralService {
     async fn handle(&self, cx: &Cx, m: ForgetOutcomes) -> Result<u64, Fault> {
         self.allow(cx, Rule::PurgeZones, &Target::default())?;
-        let before = self.clock.now().minus(std::time::Duration::from_secs(m.older_than));
+        let now = self.clock.now();
+        let before = now.minus(std::time::Duration::from_secs(m.older_than));
         let forgotten = self
             .store
             .transact(|tx| {
                 Box::pin(async move {
                     fences::claim(tx, "inbox", m.token).await?;
-                    Ok::<_, CentralError>(idempotency::forget(tx, before, m.limit).await?)
+                    let tombstones = sink::purge_tombstones(tx, now, m.limit).await?;
+                    Ok::<_, CentralError>(tombstones + idempotency::forget(tx, before, m.limit).await?)
                 })
             })
             .await?;

@@ -141,6 +141,25 @@ impl<'f> Section<'f> {
         read_section(path, value, self.findings, read)
     }
 
+    /// Reads all keys that have not been read yet as subsections with arbitrary names.
+    pub(crate) fn other_sections<T>(
+        &mut self,
+        about: &'static str,
+        mut read: impl FnMut(&mut Section<'_>, &str) -> T,
+    ) -> Vec<T> {
+        let read_one = |(name, value): (String, Value)| {
+            let path = join(&self.path, &name);
+            self.findings.lines.push(Line::Section { path: path.clone(), about });
+            read_section(path, value, self.findings, |s| read(s, &name))
+        };
+        std::mem::take(&mut self.unread).into_iter().map(read_one).collect()
+    }
+
+    /// Whether a key that has not been read yet is set.
+    pub(crate) fn has(&self, key: &str) -> bool {
+        self.unread.get(key).is_some_and(|value| !value.is_null())
+    }
+
     /// Reads a key that has a default.
     pub(crate) fn get<T: Setting>(&mut self, key: &'static str, default: T, about: &'static str) -> T {
         let given = self.given(key);
@@ -204,8 +223,7 @@ impl<'f> Section<'f> {
 
     /// Reads a required key. If it returns `None`, an error has been recorded.
     pub(crate) fn required<T: Setting>(&mut self, key: &'static str) -> Option<T> {
-        let present = self.unread.get(key).is_some_and(|value| !value.is_null());
-        self.check(key, present, || String::from("is missing"));
+        self.check(key, self.has(key), || String::from("is missing"));
         self.given(key)
     }
 

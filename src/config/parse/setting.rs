@@ -15,7 +15,7 @@ use super::duration;
 use crate::domain::dns::hostname::parse_domain;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{PoolId, TsigKeyId};
+use crate::domain::ids::{PoolId, TsigKeyId, ZoneId};
 
 /// A type that can be used as a configuration value.
 pub(crate) trait Setting: Sized {
@@ -24,6 +24,21 @@ pub(crate) trait Setting: Sized {
     /// # Errors
     /// Returns a user-facing message stating what was expected and what was found.
     fn read(value: &Value) -> Result<Self, String>;
+
+    /// Parses a list or a comma-separated string.
+    ///
+    /// # Errors
+    /// See [`Self::read`].
+    fn read_list(value: &Value) -> Result<Vec<Self>, String> {
+        match value {
+            Value::Array(items) => items.iter().map(Self::read).collect(),
+            Value::String(text) => {
+                let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
+                items.map(|item| Self::read(&Value::from(item))).collect()
+            }
+            _ => Err(expected("a list", value)),
+        }
+    }
 
     /// Formats the value as TOML.
     fn print(&self) -> String;
@@ -137,7 +152,7 @@ macro_rules! uuids {
     )+};
 }
 
-uuids! { PoolId TsigKeyId }
+uuids! { PoolId TsigKeyId ZoneId }
 
 impl Setting for RecordType {
     fn read(value: &Value) -> Result<Self, String> {
@@ -170,16 +185,8 @@ impl Setting for Name {
 }
 
 impl<T: Setting> Setting for Vec<T> {
-    /// Accepts a list or a comma-separated string.
     fn read(value: &Value) -> Result<Self, String> {
-        match value {
-            Value::Array(items) => items.iter().map(T::read).collect(),
-            Value::String(text) => {
-                let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
-                items.map(|item| T::read(&Value::from(item))).collect()
-            }
-            _ => Err(expected("a list", value)),
-        }
+        T::read_list(value)
     }
 
     fn print(&self) -> String {

@@ -6,9 +6,14 @@ use super::Assembly;
 use crate::actors::central::api::Central;
 use crate::actors::central::{self, CentralService, Inquiring, ZoneWork};
 use crate::actors::lifecycle::Tier;
-use crate::deployment::StartError;
+use crate::clock::Clock;
+use crate::config::Config;
+use crate::deployment::{StartError, open_store, policy};
+use crate::domain::auth::policy::PolicyInForce;
 use crate::store::Store;
-use crate::transport::{Service, TransportExt};
+use crate::transport::{
+    Host, HostConfig, InProcess, Place, Routes, Service, ServiceRef, Serving, Transport, TransportExt,
+};
 
 impl Assembly {
     pub(super) async fn central(&self, store: &Store) -> Result<(), StartError> {
@@ -24,6 +29,27 @@ impl Assembly {
         .notifying(&self.config.notifications, host)
         .with_work(work.mounted_as(at.instance));
         let service = Arc::new(Inquiring::from(service));
-        self.mount(Tier::Central, at, service, central::api::routes().and(central::api::work::routes())).await
+        self.mount(Tier::Central, at, service, routes()).await
     }
+}
+
+fn routes() -> Routes<Inquiring> {
+    central::api::routes().and(central::api::work::routes()).and(central::api::sink::routes())
+}
+
+/// Runs a central on the configured database for one command. It sends no heartbeats and reaches no worker.
+///
+/// # Errors
+/// If the database is unavailable or has another schema version, or a policy file is invalid.
+pub async fn local_central(config: &Config) -> Result<(ServiceRef<Central>, Serving), StartError> {
+    let store = open_store(config).await?;
+    store.expect_schema().await?;
+    let (transport, executor): (Arc<dyn Transport>, _) = (Arc::new(InProcess::typed()), Place::current()?);
+    let policy = PolicyInForce::new(policy::load(config)?);
+    let service =
+        CentralService::new(store, Clock::system(), policy, config.central.clone(), transport.service_ref());
+    let inbox = Host::start(Arc::new(Inquiring::from(service)), routes(), HostConfig::default(), &executor);
+    let serving = transport.serve(Central::endpoint(), inbox).await;
+    let serving = serving.map_err(|fault| StartError::Service { service: Central::NAME, fault })?;
+    Ok((transport.service_ref(), serving))
 }

@@ -5,10 +5,11 @@
 //! - Every task is registered with the lifecycle, so none outlives a drain.
 
 mod api;
-mod central;
+pub(super) mod central;
 mod heartbeat;
 mod mdns;
 mod producer;
+pub(super) mod sink;
 mod worker;
 
 use std::net::SocketAddr;
@@ -24,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 use super::startup_retry::retry_with_backoff;
 use super::{Edges, ServiceKind, StartError, connect, health_probe, pools, singleton, token_floor};
 use crate::actors::lifecycle::{Ended, Lifecycle, Tier};
-use crate::config::{Config, CoordinatorKind};
+use crate::config::{CoordinatorKind, Settings};
 use crate::dns::server::Responder;
 use crate::domain::auth::policy::PolicyInForce;
 use crate::health::{Condition, Health};
@@ -36,7 +37,7 @@ use crate::transport::{Endpoint, Host, HostConfig, Place, QueueLimits, Routes, T
 /// State shared by the services of a deployment, filled in as they start.
 #[derive(Debug)]
 pub(super) struct Assembly {
-    pub(super) config: Config,
+    pub(super) config: Settings,
     pub(super) transport: Arc<dyn Transport>,
     pub(super) edges: Edges,
     policy: PolicyInForce,
@@ -67,7 +68,7 @@ pub(super) struct State {
 
 impl Assembly {
     pub(super) fn new(
-        config: Config,
+        config: Settings,
         transport: Arc<dyn Transport>,
         edges: Edges,
         health: Health,
@@ -98,7 +99,7 @@ impl Assembly {
         &self.health
     }
 
-    pub(super) const fn drain_delay(&self) -> Duration {
+    pub(super) fn drain_delay(&self) -> Duration {
         self.config.api.drain_delay
     }
 

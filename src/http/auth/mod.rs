@@ -25,7 +25,7 @@ use self::static_tokens::StaticTokens;
 use super::error::ApiError;
 use crate::actors::central::api::Central;
 use crate::clock::Clock;
-use crate::config::{AuthConfig, AuthStrategy};
+use crate::config::{AuthConfig, AuthStrategy, KeystoneOptions};
 use crate::domain::auth::credentials::{Catalogue, Verified};
 use crate::domain::auth::identity::Identity;
 use crate::domain::ids::ProjectId;
@@ -57,6 +57,8 @@ struct TokenAuth {
     cache: TokenCache,
     challenge: HeaderValue,
     service_roles: Arc<[String]>,
+    /// Reject a service token that has none of `service_roles`.
+    service_role_required: bool,
     /// This service's type, as named in application credential access rules.
     service: Arc<str>,
     keystone: Option<Arc<Keystone>>,
@@ -85,7 +87,16 @@ impl Authentication {
     /// # Errors
     /// If the CA file cannot be loaded.
     pub fn keystone(config: &AuthConfig, clock: Clock, runtime: Handle) -> Result<Self, TrustError> {
-        let keystone = Arc::new(Keystone::new(config.keystone.clone(), clock)?);
+        Self::keystone_with(config, &KeystoneOptions::default(), clock, runtime)
+    }
+
+    pub(crate) fn keystone_with(
+        config: &AuthConfig,
+        options: &KeystoneOptions,
+        clock: Clock,
+        runtime: Handle,
+    ) -> Result<Self, TrustError> {
+        let keystone = Arc::new(Keystone::with_options(config.keystone.clone(), options.clone(), clock)?);
         let source: Arc<dyn TokenSource> = Arc::clone(&keystone) as _;
         let (max_in_flight, request_timeout) = (config.keystone.max_requests, config.keystone.timeout);
         Ok(Self(Kind::Tokens(TokenAuth {
@@ -97,6 +108,7 @@ impl Authentication {
             ),
             challenge: challenge(&config.keystone.challenge()),
             service_roles: config.keystone.service_token_roles.clone().into(),
+            service_role_required: options.service_token_roles_required,
             service: config.keystone.service_type.as_str().into(),
             keystone: Some(keystone),
             runtime,
@@ -114,6 +126,7 @@ impl Authentication {
             cache: TokenCache::new(source, limits, clock, runtime.clone()),
             challenge: HeaderValue::from_static("X-Auth-Token realm=\"ordain\""),
             service_roles: Arc::default(),
+            service_role_required: false,
             service: Arc::default(),
             keystone: None,
             runtime,
@@ -167,8 +180,11 @@ impl TokenAuth {
         let via_service = match headers.contains_key("x-service-token") {
             true => {
                 let service = self.verified(headers, "x-service-token", false).await?;
-                // A service token without a service role is accepted but has no effect. Some services send such tokens.
-                self.service_roles.iter().any(|role| service.identity.has_role(role))
+                let is_service = self.service_roles.iter().any(|role| service.identity.has_role(role));
+                if self.service_role_required && !is_service {
+                    return Err(self.unauthorized());
+                }
+                is_service
             }
             false => false,
         };

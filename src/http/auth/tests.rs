@@ -79,7 +79,15 @@ fn fixture(valid: &[(&'static str, u64)]) -> Fixture {
     let challenge = HeaderValue::from_static("Keystone uri=\"u\"");
     let (service_roles, runtime) = (vec!["service".to_owned()].into(), Handle::current());
     let service = "dns".into();
-    let token_auth = TokenAuth { cache, challenge, service_roles, service, keystone: None, runtime };
+    let token_auth = TokenAuth {
+        cache,
+        challenge,
+        service_roles,
+        service_role_required: false,
+        service,
+        keystone: None,
+        runtime,
+    };
     Fixture { source, token_auth }
 }
 
@@ -318,4 +326,13 @@ async fn service_token_must_be_valid_but_needs_no_role() {
     assert_eq!(fixture.get_with(&with("stranger")).await, 200);
     assert_eq!(fixture.get_with(&with("bad")).await, 401);
     assert_eq!(fixture.get_with(&with("")).await, 401);
+}
+
+#[tokio::test(start_paused = true)]
+async fn service_role_can_be_required() {
+    let mut fixture = fixture(&[("good", 1000), ("service", 1000), ("stranger", 1000)]);
+    fixture.token_auth.service_role_required = true;
+    let with = |service| [("X-Auth-Token", "good"), ("X-Service-Token", service)];
+    assert_eq!(fixture.get_with(&with("service")).await, 200);
+    assert_eq!(fixture.get_with(&with("stranger")).await, 401);
 }

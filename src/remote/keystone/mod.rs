@@ -1,6 +1,7 @@
 //! Keystone v3 client for token validation.
 //!
-//! Requests use the service user's token, obtained by password and renewed before it expires or when it is rejected.
+//! Requests use the service user's token, obtained by password or application credential, and renewed before it
+//! expires or when it is rejected.
 //!
 //! Invariants:
 //! - Only a fully parsed 200 makes a token valid, and only 400 or 404 makes it invalid. Anything else is an error.
@@ -12,13 +13,13 @@ use std::time::Duration;
 
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, StatusCode};
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::http::{Answer, Ask, HttpClient, HttpError, Token, TrustError, encoded};
 use crate::clock::Clock;
-use crate::config::KeystoneConfig;
+use crate::config::{KeystoneConfig, KeystoneOptions};
 use crate::domain::auth::credentials::{Revocation, Verified};
 use crate::domain::ids::ProjectId;
 use crate::domain::time::Timestamp;
@@ -66,6 +67,7 @@ pub struct Keystone {
     http: HttpClient,
     clock: Clock,
     config: KeystoneConfig,
+    options: KeystoneOptions,
     base: String,
     session: Mutex<Session>,
 }
@@ -95,9 +97,23 @@ impl Keystone {
     /// # Errors
     /// If the CA file cannot be loaded.
     pub fn new(config: KeystoneConfig, clock: Clock) -> Result<Self, TrustError> {
-        let http = HttpClient::new(config.ca_file.as_deref(), config.timeout)?;
+        Self::with_options(config, KeystoneOptions::default(), clock)
+    }
+
+    /// Like [`Self::new`], with further ways to log in.
+    ///
+    /// # Errors
+    /// If the CA file or the client certificate cannot be loaded.
+    pub fn with_options(
+        config: KeystoneConfig,
+        options: KeystoneOptions,
+        clock: Clock,
+    ) -> Result<Self, TrustError> {
+        let identity =
+            options.cert_file.as_deref().map(|cert| (cert, options.key_file.as_deref().unwrap_or(cert)));
+        let http = HttpClient::with_identity(config.ca_file.as_deref(), identity, config.timeout)?;
         let base = config.base();
-        Ok(Self { http, clock, config, base, session: Mutex::default() })
+        Ok(Self { http, clock, config, options, base, session: Mutex::default() })
     }
 
     /// Validates a token and returns `None` if it is invalid. With `allow_expired`, an expired token is accepted for as
@@ -205,16 +221,7 @@ impl Keystone {
 
     async fn log_in(&self) -> Result<ServiceToken, KeystoneError> {
         const OPERATION: &str = "service login";
-        let config = &self.config;
-        let domain = |name: &str| json!({ "name": name });
-        let user = json!({
-            "name": config.username, "domain": domain(&config.user_domain_name), "password": config.password.secret(),
-        });
-        let project = json!({ "name": config.project_name, "domain": domain(&config.project_domain_name) });
-        let body = json!({ "auth": {
-            "identity": { "methods": ["password"], "password": { "user": user } },
-            "scope": { "project": project },
-        }});
+        let body = login_request(&self.config, &self.options);
         let url = format!("{}/auth/tokens", self.base);
         let body = Some(body.to_string().into());
         let response = self.http.send(Ask { method: Method::POST, url, headers: Vec::new(), body }).await?;
@@ -232,4 +239,36 @@ impl Keystone {
             status => Err(KeystoneError::Unexpected { status: status.as_u16(), asked: OPERATION }),
         }
     }
+}
+
+/// The body of the service user's token request. An ID takes precedence over a name.
+fn login_request(config: &KeystoneConfig, options: &KeystoneOptions) -> Value {
+    let reference = |id: &Option<String>, name: &str, domain_id: &Option<String>, domain_name: &str| match (
+        id, domain_id,
+    ) {
+        (Some(id), _) => json!({ "id": id }),
+        (None, Some(domain)) => json!({ "name": name, "domain": { "id": domain } }),
+        (None, None) => json!({ "name": name, "domain": { "name": domain_name } }),
+    };
+    let mut user =
+        reference(&options.user_id, &config.username, &options.user_domain_id, &config.user_domain_name);
+    let secret = options.application_credential_secret.secret();
+    let credential = match (&options.application_credential_id, &options.application_credential_name) {
+        (Some(id), _) => json!({ "id": id, "secret": secret }),
+        (None, Some(name)) => json!({ "name": name, "user": user, "secret": secret }),
+        (None, None) => {
+            if let Some(user) = user.as_object_mut() {
+                user.insert(String::from("password"), config.password.secret().into());
+            }
+            let KeystoneOptions { project_id, project_domain_id, .. } = options;
+            let project =
+                reference(project_id, &config.project_name, project_domain_id, &config.project_domain_name);
+            return json!({ "auth": {
+                "identity": { "methods": ["password"], "password": { "user": user } },
+                "scope": { "project": project },
+            }});
+        }
+    };
+    // An application credential has its own scope, and Keystone refuses a request that names one.
+    json!({ "auth": { "identity": { "methods": ["application_credential"], "application_credential": credential } } })
 }

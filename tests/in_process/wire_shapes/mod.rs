@@ -28,9 +28,11 @@ fn traced() -> Shapes {
 fn every_table<V: Visit>(visit: &mut V) {
     api::api::describe(visit);
     central::api::describe(visit);
+    central::api::sink::describe(visit);
     central::api::work::describe(visit);
     mdns::api::describe(visit);
     producer::api::describe(visit);
+    ordain::actors::sink::api::describe(visit);
     worker::api::describe(visit);
 }
 

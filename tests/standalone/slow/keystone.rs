@@ -126,7 +126,7 @@ fn keystone_authenticates_callers() {
     // Service tokens: valid, without the service role, and invalid.
     let service = keystone.project_token("nova", "two");
     assert_eq!(zones(&server, &ada, &[("X-Service-Token", &service)]).status, 200);
-    // A token without the service role is ignored, as in keystonemiddleware.
+    // A token without the service role is ignored by default.
     assert_eq!(zones(&server, &ada, &[("X-Service-Token", &ben)]).status, 200);
     assert_eq!(zones(&server, &ada, &[("X-Service-Token", "nonsense")]).status, 401);
 
@@ -262,4 +262,32 @@ fn only_cached_unexpired_tokens_work_during_keystone_outage() {
     let service = keystone.project_token("nova", "two");
     assert_eq!(zones(&server, &known, &[("X-Service-Token", &service)]).status, 200);
     assert_eq!(zones(&server, &known, &[]).status, 401);
+}
+
+#[test]
+fn service_user_logs_in_by_ids_or_application_credential() {
+    let folder = tempfile::tempdir().unwrap();
+    let keystone = Keystone::start(folder.path(), 3600);
+    let project = keystone.make_project("service");
+    let user = keystone.make_user("ordain", &project, &["service", "reader"]);
+    let (token, path) =
+        (keystone.project_token("ordain", "service"), format!("/users/{user}/application_credentials"));
+    let request = json!({"application_credential": {"name": "dns", "secret": "other"}});
+    let created = keystone.send("POST", &path, &[("X-Auth-Token", &token)], Some(&request)).json();
+    let credential = created["application_credential"]["id"].as_str().unwrap();
+    for login in [
+        String::from("password = 'secret'\nuser_domain_id = 'default'\nproject_domain_id = 'default'"),
+        format!("password = 'secret'\nuser_id = '{user}'\nproject_id = '{project}'"),
+        format!("application_credential_id = '{credential}'"),
+        String::from("application_credential_name = 'dns'\nuser_domain_id = 'default'"),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let settings = format!(
+            "auth.strategy = 'keystone'\n[auth.keystone]\nauth_url = '{}'\nuser_domain_name = 'none'\n\
+             project_domain_name = 'none'\napplication_credential_secret = 'other'\n{login}\n",
+            keystone.url()
+        );
+        let server = Server::serve_natively(folder.path(), &settings);
+        assert_eq!(zones(&server, &token, &[]).status, 200, "{login}\n{}", server.log());
+    }
 }

@@ -9,7 +9,7 @@ rpcs! { Central;
     "forget_outcomes" ForgetOutcomes => u64, repeatable;
 }
 
-/// Deletes expired results and returns the count. The producer repeats it until that is 0.
+/// Deletes expired results and sink tombstones, and returns the count. The producer repeats it until that is 0.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForgetOutcomes {
     /// Fencing token of the first shard, checked in the transaction.

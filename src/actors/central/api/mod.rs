@@ -16,6 +16,7 @@ pub mod recordsets;
 pub mod reports;
 pub mod services;
 pub mod shares;
+pub mod sink;
 pub mod static_tokens;
 pub mod status;
 pub mod tasks;

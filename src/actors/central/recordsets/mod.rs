@@ -1,4 +1,4 @@
-//! Recordsets: single changes, change sets, history, rollback and floating IP PTR records.
+//! Recordsets: single changes, change sets, history, rollback, floating IP PTR records and the sink's records.
 
 pub(crate) mod batch;
 pub(crate) mod changeset;
@@ -7,5 +7,6 @@ pub(crate) mod handlers;
 pub(crate) mod history;
 pub(crate) mod placement;
 pub(crate) mod rollback;
+mod sink;
 pub(crate) mod write_set;
 pub(crate) mod writes;

@@ -18,7 +18,7 @@ use crate::store::sql::Query;
 use crate::store::value::args;
 
 /// Value of the `resource_type` column.
-const FLOATING_IP: &str = "ptr:floatingip";
+pub(crate) const FLOATING_IP: &str = "ptr:floatingip";
 /// Value of the `plugin` column.
 const PLUGIN: &str = "floatingip";
 /// Maximum names per query.

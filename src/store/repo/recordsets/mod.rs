@@ -13,6 +13,7 @@ mod located;
 pub mod managed;
 mod past;
 mod row;
+pub(crate) mod sink;
 
 pub use self::change_context::{Ground, Subject, free_grounds, ground, grounds};
 pub use self::changeset_context::{Spread, spread};

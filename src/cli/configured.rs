@@ -1,0 +1,104 @@
+//! The options that locate the configuration: Ordain's TOML file, and Designate's files and directories.
+
+use std::path::PathBuf;
+
+use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
+use ordain::config::designate::{Files, Input, Loaded, Needs};
+use ordain::config::load::{ConfigError, Sources};
+use ordain::config::{Config, Settings};
+
+/// Location of the configuration.
+#[derive(Debug, Args)]
+pub(super) struct Configured {
+    /// Configuration file (TOML); every key can also be set as `ORDAIN__SECTION__KEY`.
+    #[arg(long, env = "ORDAIN_CONFIG", value_name = "FILE")]
+    config: Option<PathBuf>,
+    #[command(flatten)]
+    designate: DesignateInputs,
+}
+
+impl Configured {
+    /// Loads the configuration for a command that opens the database.
+    pub(super) fn load(&self) -> Result<Config, ConfigError> {
+        self.settings(Needs::DATABASE).map(|settings| settings.config)
+    }
+
+    /// Loads the configuration and prints its warnings.
+    pub(super) fn settings(&self, needs: Needs) -> Result<Settings, ConfigError> {
+        let (settings, warnings) = self.settings_and_warnings(needs)?;
+        warnings.iter().for_each(super::warn);
+        Ok(settings)
+    }
+
+    pub(super) fn settings_and_warnings(&self, needs: Needs) -> Result<(Settings, Vec<String>), ConfigError> {
+        match self.designate(needs)? {
+            Some(loaded) => Ok((loaded.settings, loaded.warnings)),
+            None => Ok((self.sources().load_settings()?, Vec::new())),
+        }
+    }
+
+    pub(super) fn show(&self) -> Result<String, ConfigError> {
+        let Some(loaded) = self.designate(Needs::PRINT)? else { return self.sources().show() };
+        loaded.warnings.iter().for_each(super::warn);
+        Ok(loaded.show())
+    }
+
+    pub(super) fn convert(&self) -> anyhow::Result<String> {
+        let Some(loaded) = self.designate(Needs::PRINT)? else {
+            anyhow::bail!("name the files to convert with --config-file or --config-dir");
+        };
+        loaded.warnings.iter().for_each(super::warn);
+        Ok(loaded.to_toml())
+    }
+
+    fn sources(&self) -> Sources {
+        Sources::of_process(self.config.as_deref())
+    }
+
+    fn designate(&self, needs: Needs) -> Result<Option<Loaded>, ConfigError> {
+        let inputs = &self.designate.0;
+        (!inputs.is_empty()).then(|| Files::new(inputs.clone()).load(&self.sources(), needs)).transpose()
+    }
+}
+
+/// `--config-file` and `--config-dir` in the order given, which a derived parser would lose.
+#[derive(Debug)]
+struct DesignateInputs(Vec<Input>);
+
+impl Args for DesignateInputs {
+    fn augment_args(command: Command) -> Command {
+        let path = |name: &'static str, value: &'static str, help: &'static str| {
+            let argument = Arg::new(name).long(name).value_name(value).help(help);
+            argument.action(ArgAction::Append).value_parser(value_parser!(PathBuf))
+        };
+        command
+            .arg(path(
+                "config-file",
+                "FILE",
+                "Designate configuration file (INI); repeatable. --config overrides it",
+            ))
+            .arg(path("config-dir", "DIR", "Directory of Designate *.conf files; repeatable"))
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl FromArgMatches for DesignateInputs {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let given = |name, input: fn(PathBuf) -> Input| {
+            let paths = matches.get_many::<PathBuf>(name).into_iter().flatten().cloned();
+            matches.indices_of(name).into_iter().flatten().zip(paths.map(input))
+        };
+        let mut inputs: Vec<_> =
+            given("config-file", Input::File).chain(given("config-dir", Input::Directory)).collect();
+        inputs.sort_by_key(|(position, _)| *position);
+        Ok(Self(inputs.into_iter().map(|(_, input)| input).collect()))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}

@@ -1,0 +1,61 @@
+//! The whole configuration, including the keys that [`Config`] has no field for.
+//!
+//! Programs can build [`Config`] and its sections with struct literals, so those cannot gain fields. New keys go into
+//! the `non_exhaustive` structs of [`Settings`].
+
+use std::ops::{Deref, DerefMut};
+
+use serde_json::{Map, Value};
+
+use super::parse::reader::read_tree;
+use super::{Config, KeystoneOptions, Mistake, SinkConfig};
+
+/// The complete configuration. Dereferences to [`Config`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Settings {
+    /// The keys of release 0.1.0.
+    pub config: Config,
+    /// The further keys of `[auth.keystone]`.
+    pub keystone: KeystoneOptions,
+    /// Records from the notifications of other services.
+    pub sink: SinkConfig,
+}
+
+impl Settings {
+    /// Parses and validates a tree of sections and keys.
+    ///
+    /// # Errors
+    /// Returns all validation errors.
+    pub fn from_tree(tree: Value) -> Result<Self, Vec<Mistake>> {
+        let (settings, findings) = read_tree(tree, Config::read);
+        if findings.mistakes.is_empty() { Ok(settings) } else { Err(findings.mistakes) }
+    }
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        read_tree(Value::Object(Map::new()), Config::read).0
+    }
+}
+
+/// Leaves all other keys at their defaults.
+impl From<Config> for Settings {
+    fn from(config: Config) -> Self {
+        Self { config, ..Self::default() }
+    }
+}
+
+impl Deref for Settings {
+    type Target = Config;
+
+    fn deref(&self) -> &Config {
+        &self.config
+    }
+}
+
+impl DerefMut for Settings {
+    fn deref_mut(&mut self) -> &mut Config {
+        &mut self.config
+    }
+}

@@ -1,0 +1,71 @@
+//! Start-up of the sink service.
+
+use std::sync::Arc;
+
+use super::Assembly;
+use crate::actors::heartbeat::Tell;
+use crate::actors::lifecycle::Tier;
+use crate::actors::sink::api::Sink;
+use crate::actors::sink::{self, Handlers, Planner, SinkService};
+use crate::config::Settings;
+use crate::deployment::StartError;
+use crate::transport::amqp::listener::Listener;
+use crate::transport::{Fault, Service, TransportExt};
+
+/// How a process runs the sink.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct SinkOptions {
+    /// The handlers that the configuration can enable.
+    pub handlers: Handlers,
+    /// Whether to consume from the broker. If false, the sink gets only injected notifications.
+    pub listen: bool,
+}
+
+impl SinkOptions {
+    /// A sink that consumes from the broker.
+    #[must_use]
+    pub const fn new(handlers: Handlers) -> Self {
+        Self { handlers, listen: true }
+    }
+
+    /// Looks up the enabled handlers.
+    ///
+    /// # Errors
+    /// If one does not exist.
+    pub fn planner(&self, settings: &Settings) -> Result<Planner, StartError> {
+        let fault = |problem| Fault::invalid("unknown_handler", problem);
+        let planner = Planner::new(&settings.sink, &self.handlers);
+        planner.map_err(|problem| StartError::Service { service: Sink::NAME, fault: fault(problem) })
+    }
+}
+
+impl Assembly {
+    pub(in crate::deployment) async fn sink(&self, options: &SinkOptions) -> Result<(), StartError> {
+        let (planner, config) = (options.planner(&self.config)?, &self.config.sink);
+        self.central_reachable.cancelled().await;
+        let service =
+            Arc::new(SinkService::new(planner, config, self.transport.service_ref(), self.edges.clock));
+        let (at, stats) = (Sink::endpoint(), Arc::clone(&service));
+        self.serve(Tier::Producer, at, Arc::clone(&service), sink::api::routes()).await?;
+        self.start_heartbeat(self.heartbeat(at).telling(Tell::new(move || stats.stats())));
+        if config.handlers.is_empty() {
+            tracing::warn!("the sink is idle: no notification handler is enabled");
+        } else if options.listen {
+            let mut broker = self.config.transport.amqp.clone();
+            if let Some(urls) =
+                [&config.urls, &self.config.notifications.urls].iter().find(|urls| !urls.is_empty())
+            {
+                broker.urls.clone_from(urls);
+            }
+            let listener =
+                Listener { broker, config: config.clone(), condition: self.health.condition("sink queues") };
+            let stop = self.draining.child_token();
+            let stopped = stop.clone();
+            let task = self.runtime().spawn(async move { listener.run(&*service, &stopped).await });
+            self.state.lock().lifecycle.task(Tier::Producer, "sink queues", stop, task);
+        }
+        self.health.condition(Sink::NAME).fine();
+        Ok(())
+    }
+}
