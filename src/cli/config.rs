@@ -4,7 +4,7 @@ use clap::Subcommand;
 use ordain::actors::sink::Handlers;
 use ordain::config::Config;
 use ordain::config::designate::Needs;
-use ordain::deployment::{SinkOptions, check_files};
+use ordain::deployment::{SinkOptions, check_certificate, check_files};
 
 use super::Configured;
 
@@ -26,6 +26,7 @@ impl ConfigCommand {
             Self::Check(from) => {
                 let settings = from.settings(Needs::CHECK)?;
                 check_files(&settings).map_err(super::InvalidConfigFile)?;
+                check_certificate(&settings).map_err(super::InvalidConfigFile)?;
                 SinkOptions::new(Handlers::standard())
                     .planner(&settings)
                     .map_err(super::InvalidConfigFile)?;

@@ -15,6 +15,7 @@ pub mod files;
 mod health;
 pub mod load;
 mod mdns;
+mod mdns_tls;
 mod neutron;
 mod notifications;
 mod parse;
@@ -45,6 +46,7 @@ pub use cors::CorsConfig;
 pub use database::{DatabaseConfig, DatabaseUrl, PostgresUrl};
 pub use health::HealthConfig;
 pub use mdns::MdnsConfig;
+pub use mdns_tls::MdnsTlsConfig;
 pub use neutron::{Interface, NeutronConfig, RegionUrl};
 pub use notifications::{NotificationDriver, NotificationsConfig, PayloadFormat};
 pub use parse::network::{Network, NotANetwork};
@@ -134,7 +136,7 @@ impl Config {
     }
 
     fn read(root: &mut Section<'_>) -> Settings {
-        let keystone;
+        let (keystone, mdns_tls, notification_quorum_queue);
         let config = Self {
             node: root.section("node", "Process identity and shutdown.", NodeConfig::read),
             api: root.section("api", "REST API.", ApiConfig::read),
@@ -154,15 +156,27 @@ impl Config {
             ),
             worker: root.section("worker", "Publishing zone changes to name servers.", WorkerConfig::read),
             producer: root.section("producer", "Periodic tasks.", ProducerConfig::read),
-            mdns: root.section("mdns", "Built-in name server and hidden primary.", MdnsConfig::read),
+            mdns: {
+                let mdns;
+                (mdns, mdns_tls) = root.section("mdns", "Built-in name server and hidden primary.", |s| {
+                    (
+                        MdnsConfig::read(s),
+                        s.section("tls", "DNS over TLS, HTTPS and QUIC.", MdnsTlsConfig::read),
+                    )
+                });
+                mdns
+            },
             database: root.section("database", "Database connection.", DatabaseConfig::read),
             secrets: root.section("secrets", "Encryption of secrets in the database.", SecretsConfig::read),
             transport: root.section("transport", "Messaging between services.", TransportConfig::read),
-            notifications: root.section(
-                "notifications",
-                "Event notifications about zones and recordsets.",
-                NotificationsConfig::read,
-            ),
+            notifications: {
+                let notifications;
+                (notifications, notification_quorum_queue) =
+                    root.section("notifications", "Event notifications about zones and recordsets.", |s| {
+                        (NotificationsConfig::read(s), notifications::read_quorum_queue(s))
+                    });
+                notifications
+            },
             coordinator: root.section("coordinator", "Leases and group membership.", CoordinatorConfig::read),
             heartbeat_interval: root.section("heartbeat", "Service heartbeats.", |s| {
                 let interval = s.get(
@@ -185,7 +199,7 @@ impl Config {
         };
         let sink =
             root.section("sink", "Records from the notifications of Nova and Neutron.", SinkConfig::read);
-        Settings { config, keystone, sink }
+        Settings { config, keystone, mdns_tls, notification_quorum_queue, sink }
     }
 }
 

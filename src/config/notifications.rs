@@ -43,7 +43,7 @@ pub struct NotificationsConfig {
     pub exchange: String,
     /// Topics to publish to.
     pub topics: Vec<String>,
-    /// Declare the exchange and queues as durable, so that they survive a broker restart.
+    /// Declare the exchange, and classic queues, as durable, so that they survive a broker restart.
     pub durable: bool,
     /// Broker URLs, tried in order.
     pub urls: Vec<BrokerUrl>,
@@ -94,7 +94,7 @@ impl NotificationsConfig {
             durable: s.get(
                 "durable",
                 false,
-                "Declare the exchange and queues as durable, so that they survive a broker restart.",
+                "Declare the exchange, and classic queues, as durable, so that they survive a broker restart.",
             ),
             urls: s.get(
                 "urls",
@@ -135,4 +135,14 @@ impl NotificationsConfig {
         s.check("outbox_age", !config.outbox_age.is_zero(), || String::from("must not be zero"));
         config
     }
+}
+
+pub(super) fn read_quorum_queue(s: &mut Section<'_>) -> Option<bool> {
+    s.optional(
+        "quorum_queue",
+        &true,
+        "Create missing notification queues, as quorum queues (true) or classic queues (false). Must match \
+         rabbit_quorum_queue of the services that share them. If unset, notifications wait until a listener \
+         has created its queue.",
+    )
 }

@@ -40,6 +40,7 @@ pub use self::pools::read as read_pools;
 use self::services::Assembly;
 #[doc(hidden)]
 pub use self::services::central::local_central;
+pub use self::services::mdns::check_certificate;
 pub use self::services::sink::SinkOptions;
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
 
 mod driver;
+mod encrypted;
 mod mdns;
 mod records;
 mod secondary;

@@ -3,17 +3,22 @@
 use std::sync::Arc;
 
 use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::Assembly;
 use crate::actors::lifecycle::Tier;
 use crate::actors::mdns::api::Mdns;
 use crate::actors::mdns::{self, MdnsService};
 use crate::actors::reconcile::{Cadence, Reconciler};
+use crate::config::Settings;
 use crate::deployment::StartError;
 use crate::deployment::startup_retry::retry_with_backoff;
+use crate::dns::server::Responder;
+use crate::dns::server::certificate::Certificate;
+use crate::dns::server::encrypted::{EncryptedAddresses, EncryptedServer};
 use crate::health::Condition;
 use crate::store::Store;
-use crate::transport::{Service, TransportExt};
+use crate::transport::{Fault, Service, TransportExt};
 
 impl Assembly {
     pub(super) async fn mdns(&self, store: &Store, condition: &Condition) -> Result<(), StartError> {
@@ -34,6 +39,7 @@ impl Assembly {
                 server.drain(Instant::now() + grace).await;
             });
         }
+        self.listen_encrypted(service.responder())?;
         let follower = Arc::clone(service.follower());
         self.mount(Tier::Mdns, Mdns::endpoint(), service, mdns::api::routes()).await?;
         let cadence = Cadence::every(self.config.mdns.follow_interval);
@@ -41,4 +47,35 @@ impl Assembly {
         self.state.lock().lifecycle.reconcile(Tier::Mdns, following);
         Ok(())
     }
+
+    fn listen_encrypted(&self, responder: &Arc<Responder>) -> Result<(), StartError> {
+        let Some(certificate) = load_certificate(&self.config)?.map(Arc::new) else { return Ok(()) };
+        let (tls, idle) = (&self.config.mdns_tls, self.config.mdns.tcp_recv_timeout);
+        let listen =
+            EncryptedAddresses { tls: &tls.listen_tls, https: &tls.listen_https, quic: &tls.listen_quic };
+        let server =
+            EncryptedServer::bind(listen, &(Arc::clone(&certificate) as _), Arc::clone(responder), idle)?;
+        let following = AbortOnDropHandle::new(self.runtime().spawn(certificate.follow()));
+        self.on_shutdown(Tier::Mdns, "encrypted dns listeners", async move {
+            drop(following);
+            server.close().await;
+        });
+        Ok(())
+    }
+}
+
+/// Checks the certificate and key of `[mdns.tls]`, if it has a listener.
+///
+/// # Errors
+/// If a file is unreadable or invalid, or the two do not belong together.
+pub fn check_certificate(settings: &Settings) -> Result<(), StartError> {
+    load_certificate(settings).map(drop)
+}
+
+fn load_certificate(settings: &Settings) -> Result<Option<Certificate>, StartError> {
+    let loaded = settings.mdns_tls.files().map(|(cert, key)| Certificate::load(cert, key)).transpose();
+    loaded.map_err(|error| StartError::Service {
+        service: Mdns::NAME,
+        fault: Fault::invalid("certificate", error.to_string()),
+    })
 }

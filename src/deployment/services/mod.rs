@@ -7,7 +7,7 @@
 mod api;
 pub(super) mod central;
 mod heartbeat;
-mod mdns;
+pub(super) mod mdns;
 mod producer;
 pub(super) mod sink;
 mod worker;

@@ -3,8 +3,10 @@
 //! Invariants: malformed packets and slow clients cannot stop a listener or starve other clients. Work in flight is
 //! bounded. TCP_NODELAY is set, so a transfer never waits for an ACK.
 
+pub(crate) mod certificate;
 mod connection;
 mod datagrams;
+pub(crate) mod encrypted;
 #[cfg(feature = "testing")]
 mod in_memory;
 mod pending_soa;

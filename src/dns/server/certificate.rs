@@ -1,0 +1,75 @@
+//! The certificate of the encrypted listeners, which is read again periodically so that a renewal needs no restart.
+//!
+//! Invariant: an unreadable or mismatched pair of files never replaces a working certificate.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
+
+use crate::health::Condition;
+
+const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
+
+#[derive(Debug)]
+pub(crate) struct Certificate {
+    cert_file: PathBuf,
+    key_file: PathBuf,
+    current: ArcSwap<CertifiedKey>,
+}
+
+impl Certificate {
+    /// Reads a PEM certificate chain and its PEM key.
+    pub(crate) fn load(cert_file: &Path, key_file: &Path) -> io::Result<Self> {
+        let current = ArcSwap::from_pointee(read(cert_file, key_file)?);
+        Ok(Self { cert_file: cert_file.to_owned(), key_file: key_file.to_owned(), current })
+    }
+
+    /// Picks up changes of the files. Never returns.
+    pub(crate) async fn follow(self: Arc<Self>) {
+        let readable = Condition::alone("mdns certificate");
+        loop {
+            tokio::time::sleep(RELOAD_INTERVAL).await;
+            let this = Arc::clone(&self);
+            match tokio::task::spawn_blocking(move || read(&this.cert_file, &this.key_file)).await {
+                Ok(Ok(new)) => {
+                    readable.fine();
+                    if new.cert != self.current.load().cert {
+                        tracing::info!(file = %self.cert_file.display(), "loaded a new certificate");
+                        self.current.store(Arc::new(new));
+                    }
+                }
+                Ok(Err(error)) => readable.wants(format!("keeping the previous certificate: {error}")),
+                Err(_shutting_down) => {}
+            }
+        }
+    }
+}
+
+impl ResolvesServerCert for Certificate {
+    fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        Some(self.current.load_full())
+    }
+}
+
+fn read(cert_file: &Path, key_file: &Path) -> io::Result<CertifiedKey> {
+    let invalid = |key: &str, file: &Path, why: &dyn std::fmt::Display| {
+        io::Error::other(format!("mdns.tls.{key} {}: {why}", file.display()))
+    };
+    let chain: Vec<_> = CertificateDer::pem_file_iter(cert_file)
+        .and_then(Iterator::collect)
+        .map_err(|error| invalid("cert_file", cert_file, &error))?;
+    if chain.is_empty() {
+        return Err(invalid("cert_file", cert_file, &"contains no PEM certificate"));
+    }
+    let key =
+        PrivateKeyDer::from_pem_file(key_file).map_err(|error| invalid("key_file", key_file, &error))?;
+    CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider())
+        .map_err(|error| invalid("key_file", key_file, &format!("cannot be used with cert_file: {error}")))
+}
