@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use crate::actors::producer::{AmqpOutlet, Emission, LogOutlet, Outlet};
-use crate::config::{Config, NotificationDriver};
-use crate::transport::amqp::{Destination, Notifier};
+use crate::config::{NotificationDriver, Settings};
+use crate::transport::amqp::{Destination, Notifier, QueueKind};
 
 /// Returns `None` for the `noop` driver. Does not connect yet.
-pub(super) fn open(config: &Config) -> Option<Emission> {
+pub(super) fn open(config: &Settings) -> Option<Emission> {
     let notifications = &config.notifications;
     let amqp = |enveloped| {
         let mut broker = config.transport.amqp.clone();
@@ -19,7 +19,10 @@ pub(super) fn open(config: &Config) -> Option<Emission> {
             topics: notifications.topics.clone(),
             durable: notifications.durable,
         };
-        Arc::new(AmqpOutlet::new(Notifier::new(broker, to), enveloped))
+        let kind =
+            |quorum| if quorum { QueueKind::Quorum } else { QueueKind::Classic { durable: to.durable } };
+        let kind = config.notification_quorum_queue.map(kind);
+        Arc::new(AmqpOutlet::new(Notifier::new(broker, to).creating(kind), enveloped))
     };
     let outlet: Arc<dyn Outlet> = match notifications.driver {
         NotificationDriver::Noop => return None,

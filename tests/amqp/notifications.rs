@@ -1,6 +1,6 @@
 //! Notifications over a real broker: payload fields, ordering, and delivery after a broker outage.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -10,17 +10,12 @@ use actix_web::http::Method;
 use lapin::options::{BasicGetOptions, QueueDeclareOptions, QueueDeleteOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties};
-use ordain::actors::central::api::Central;
-use ordain::actors::central::api::outbox::EmitExists;
-use ordain::config::{BrokerUrl, Config, DatabaseUrl, NotificationDriver, PayloadFormat, TaskName};
-use ordain::deployment::{Deployment, Edges, ServiceKind};
-use ordain::domain::service::shard::Shard;
-use ordain::domain::service::shard_lease::ShardLease;
+use ordain::config::{BrokerUrl, Config, DatabaseUrl, NotificationDriver, PayloadFormat, Settings, TaskName};
+use ordain::deployment::{Deployment, Edges, ServiceKind, Services};
 use ordain::http::LocalApi;
 use ordain::store::repo::outbox;
 use ordain::store::{Store, StoreError};
-use ordain::testing::{Spec, World, run};
-use ordain::transport::{Cx, run_threaded};
+use ordain::transport::run_threaded;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
@@ -336,7 +331,7 @@ fn existing_queues_are_reused_and_full_queue_blocks_no_other() {
                 );
             }
         }
-        // A deleted queue is redeclared as configured, and no notification is lost.
+        // No notification is lost while the queue is missing.
         listener
             .channel
             .queue_delete(listener.queue.as_str().into(), QueueDeleteOptions::default())
@@ -347,6 +342,43 @@ fn existing_queues_are_reused_and_full_queue_blocks_no_other() {
         assert_eq!(listener.next().await["payload"]["name"], "last.example.");
         deployment.drain().await;
     });
+}
+
+#[test]
+fn shared_queue_is_created_only_as_the_configured_kind() {
+    let broker = Rabbit::shared();
+    let quorum = [("x-queue-type", AMQPValue::LongString("quorum".into()))];
+    for (configured, listener_arguments) in [(None, &quorum[..]), (Some(true), &quorum), (Some(false), &[])] {
+        let (folder, topic) = (tempfile::tempdir().unwrap(), unique_prefix());
+        run_threaded(async {
+            let mut settings = Settings::from(config(folder.path(), broker));
+            settings.notifications.topics = vec![format!("{topic}-one"), format!("{topic}-two")];
+            settings.notification_quorum_queue = configured;
+            let store = Store::open("sqlite::memory:").await.unwrap();
+            let edges = Edges { store: Some(store.clone()), ..Edges::real() };
+            let mut deployment =
+                Deployment::launch_with(settings, &Services::new(&ServiceKind::ALL), edges).await.unwrap();
+            deployment.ready().await.unwrap();
+            create(&LocalApi::start(deployment.api().unwrap()).await, "early.example.").await;
+            let sent = async {
+                while waiting(&store).await > 0 {
+                    tokio::time::sleep(Duration::from_millis(20)).await;
+                }
+            };
+            // Without a kind, nothing leaves during many attempts.
+            let limit = if configured.is_some() { LIMIT } else { Duration::from_secs(2) };
+            assert_eq!(timeout(limit, sent).await.is_ok(), configured.is_some());
+            // Declaring fails if the queue exists as another kind. The second one takes its kind from the first.
+            for name in ["one", "two"] {
+                let listener =
+                    Listener::with(broker, &format!("{topic}-{name}.info"), listener_arguments).await;
+                for event in ["dns.zone.create", "dns.domain.create"] {
+                    assert_eq!(listener.next().await["event_type"], event);
+                }
+            }
+            deployment.drain().await;
+        });
+    }
 }
 
 #[test]
@@ -384,93 +416,4 @@ fn exists_events_are_emitted_periodically() {
 async fn waiting(store: &Store) -> usize {
     let found: Result<_, StoreError> = store.read(|tx| Box::pin(outbox::first(tx, "info", 1000))).await;
     found.unwrap().len()
-}
-
-#[test]
-fn notifications_are_off_by_default() {
-    run(async {
-        let world = World::start(Spec::all_in_one()).await?;
-        let zone = world.api().create_zone("example.org.").await?;
-        world.zone_becomes(&zone.id, "ACTIVE").await?;
-        assert_eq!(waiting(world.store()).await, 0);
-        Ok(())
-    });
-}
-
-#[test]
-fn outbox_limits_do_not_block_changes() {
-    run(async {
-        let spec = Spec::all_in_one().configured(|config| {
-            config.producer.enabled_tasks.retain(|task| *task != TaskName::PeriodicExists);
-            config.notifications.driver = NotificationDriver::MessagingV2;
-            // Nothing listens on this port.
-            config.notifications.urls = vec![BrokerUrl::parse("amqp://127.0.0.1:1/%2f").unwrap()];
-            config.notifications.outbox_length = 5;
-            config.notifications.outbox_age = Duration::from_secs(600);
-        });
-        let world = World::start(spec).await?;
-        for n in 0..10 {
-            let zone = world.api().create_zone(&format!("z{n}.example.")).await?;
-            world.zone_becomes(&zone.id, "ACTIVE").await?;
-        }
-        assert_eq!(waiting(world.store()).await, 6, "two per zone until the limit of five is reached");
-        world.until("old notifications to expire", async || Ok(waiting(world.store()).await == 0)).await?;
-        Ok(())
-    });
-}
-
-#[test]
-fn exists_event_is_emitted_once_per_period_across_failover() {
-    run(async {
-        let spec = Spec::all_in_one().configured(|config| {
-            config.producer.enabled_tasks.retain(|task| *task != TaskName::PeriodicExists);
-            config.notifications.driver = NotificationDriver::MessagingV2;
-            // Nothing listens on this port.
-            config.notifications.urls = vec![BrokerUrl::parse("amqp://127.0.0.1:1/%2f").unwrap()];
-        });
-        let world = World::start(spec).await?;
-        for n in 0..8 {
-            world.api().create_zone(&format!("z{n}.example.")).await?;
-        }
-        let before = waiting(world.store()).await;
-        let central = world.service::<Central>();
-        let (cx, first, last) = (Cx::system(Duration::from_secs(30)), Shard::FIRST, Shard::LAST);
-        // Long after the zones were created. Periods that ended before their creation emit nothing.
-        let then = 4_000_000_000;
-        let tell = async |token: u64, end: i64, after| {
-            let (leases, end) = (vec![ShardLease { first, last, token }], then + end);
-            let message = EmitExists { leases, after, period: (end - 3600, end), limit: 3 };
-            central.call(&cx, message).await
-        };
-        assert!(tell(4, -then + 7200, None).await.unwrap().is_some());
-        assert_eq!(waiting(world.store()).await, before);
-        // The first producer dies after one batch. The second restarts the period, and a third takes over before it
-        // finishes.
-        let after = tell(5, 7200, None).await.unwrap();
-        assert!(after.is_some());
-        let after = tell(6, 7200, None).await.unwrap();
-        tell(6, 7200, after).await.unwrap();
-        assert!(tell(5, 7200, after).await.is_err(), "a stale token must be rejected");
-        for end in [7200, 7200, 10_800, 7200] {
-            let mut after = None;
-            loop {
-                after = tell(7, end, after).await.unwrap();
-                if after.is_none() {
-                    break;
-                }
-            }
-        }
-        let found: Result<_, StoreError> =
-            world.store().read(|tx| Box::pin(outbox::first(tx, "info", 1000))).await;
-        let told: Vec<Value> =
-            found.unwrap()[before..].iter().map(|one| serde_json::from_str(&one.body).unwrap()).collect();
-        let mut times = BTreeMap::new();
-        for message in &told {
-            let payload = &message["payload"];
-            let (name, end) = (&payload["name"], &payload["audit_period_ending"]);
-            *times.entry(format!("{} {name} {end}", message["event_type"])).or_insert(0) += 1;
-        }
-        assert_eq!((times.len(), told.len()), (8 * 2 * 2, 8 * 2 * 2), "{times:#?}");
-        Ok(())
-    });
 }

@@ -4,6 +4,7 @@
 mod chaos;
 mod http_listener;
 mod lifecycle;
+mod outbox;
 mod policy_matrix;
 mod pools;
 mod secondary;

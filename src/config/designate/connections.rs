@@ -41,6 +41,7 @@ fn broker(m: &mut Mapper) {
     if quorum {
         m.set("transport.amqp.quorum_queues", true);
     }
+    m.set("notifications.quorum_queue", quorum);
     if durable {
         m.set("notifications.durable", true);
     }
