@@ -5,7 +5,9 @@ use std::path::PathBuf;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use ordain::config::designate::{Files, Input, Loaded, Needs};
 use ordain::config::load::{ConfigError, Sources};
-use ordain::config::{Config, Settings};
+use ordain::config::{Config, DatabaseUrl, Mistake, Settings};
+use ordain::deployment::ServiceKind;
+use ordain::store::Store;
 
 /// Location of the configuration.
 #[derive(Debug, Args)]
@@ -25,16 +27,34 @@ impl Configured {
 
     /// Loads the configuration and prints its warnings.
     pub(super) fn settings(&self, needs: Needs) -> Result<Settings, ConfigError> {
-        let (settings, warnings) = self.settings_and_warnings(needs)?;
+        let (settings, warnings) = self.read(needs, true)?;
         warnings.iter().for_each(super::warn);
         Ok(settings)
     }
 
-    pub(super) fn settings_and_warnings(&self, needs: Needs) -> Result<(Settings, Vec<String>), ConfigError> {
-        match self.designate(needs)? {
-            Some(loaded) => Ok((loaded.settings, loaded.warnings)),
-            None => Ok((self.sources().load_settings()?, Vec::new())),
+    /// Loads the configuration for the services with these names, and returns its warnings.
+    pub(super) fn of_services(&self, names: &[&str]) -> Result<(Settings, Vec<String>), ConfigError> {
+        let needs_database = names.iter().any(|name| name.parse().is_ok_and(ServiceKind::needs_database));
+        self.read(Needs::of_services(names), needs_database)
+    }
+
+    fn read(&self, needs: Needs, with_database: bool) -> Result<(Settings, Vec<String>), ConfigError> {
+        let (mut settings, warnings) = match self.designate(needs)? {
+            Some(loaded) => (loaded.settings, loaded.warnings),
+            None if with_database => (self.sources().load_settings()?, Vec::new()),
+            None => (self.sources().load_without_database()?, Vec::new()),
+        };
+        if !with_database {
+            settings.database = Config::default().database;
         }
+        if let DatabaseUrl::Postgres(url) = &settings.database.url
+            && let Some(problem) = Store::url_problem(url.secret())
+        {
+            return Err(ConfigError::Mistakes {
+                mistakes: vec![Mistake { path: "database.url".into(), problem }],
+            });
+        }
+        Ok((settings, warnings))
     }
 
     pub(super) fn show(&self) -> Result<String, ConfigError> {

@@ -2,8 +2,6 @@
 
 use clap::Args;
 use ordain::actors::sink::Handlers;
-use ordain::config::Config;
-use ordain::config::designate::Needs;
 use ordain::deployment::{Deployment, Edges, ServiceKind, Services, SinkOptions, check_files};
 use ordain::telemetry;
 
@@ -33,15 +31,12 @@ impl Serve {
     pub(super) fn run(self) -> anyhow::Result<()> {
         let all = self.services.is_empty();
         let names = if all { ServiceKind::ALL.map(ServiceKind::as_str).to_vec() } else { self.services };
-        let (mut settings, warnings) = self.from.settings_and_warnings(Needs::of_services(&names))?;
+        let (settings, warnings) = self.from.of_services(&names)?;
         let _logging = telemetry::init(&settings.log)?;
         for warning in warnings {
             tracing::warn!(warning, "Designate option not applied as written");
         }
         let kinds: Vec<ServiceKind> = names.iter().filter_map(|name| name.parse().ok()).collect();
-        if !kinds.iter().any(|kind| kind.needs_database()) {
-            settings.database = Config::default().database;
-        }
         check_files(&settings).map_err(super::InvalidConfigFile)?;
         let mut services = Services::new(&kinds);
         if names.contains(&SINK) || (all && !settings.sink.handlers.is_empty()) {

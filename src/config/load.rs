@@ -87,6 +87,18 @@ impl Sources {
         Settings::from_tree(self.tree()?).map_err(|mistakes| ConfigError::Mistakes { mistakes })
     }
 
+    /// Like [`Self::load_settings`], for a process that opens no database: `[database]` is not read.
+    ///
+    /// # Errors
+    /// See [`ConfigError`].
+    pub fn load_without_database(&self) -> Result<Settings, ConfigError> {
+        let mut tree = self.tree()?;
+        if let Some(sections) = tree.as_object_mut() {
+            sections.remove("database");
+        }
+        Settings::from_tree(tree).map_err(|mistakes| ConfigError::Mistakes { mistakes })
+    }
+
     /// Renders the effective configuration as TOML, for `config show`.
     ///
     /// # Errors
