@@ -15,6 +15,7 @@ use ordain::deployment::{Deployment, Edges, ServiceKind, Services};
 use ordain::http::LocalApi;
 use ordain::store::repo::outbox;
 use ordain::store::{Store, StoreError};
+use ordain::transport::amqp::{Destination, Notifier, Outgoing};
 use ordain::transport::run_threaded;
 use serde_json::{Value, json};
 use tokio::time::timeout;
@@ -379,6 +380,25 @@ fn shared_queue_is_created_only_as_the_configured_kind() {
             deployment.drain().await;
         });
     }
+}
+
+/// The broker of the RabbitMQ 4 run refuses transient queues.
+#[test]
+fn transient_queue_is_made_durable_if_the_broker_refuses_it() {
+    let (folder, topic) = (tempfile::tempdir().unwrap(), unique_prefix());
+    let mut broker = config(folder.path(), Rabbit::shared()).transport.amqp;
+    broker.urls = vec![BrokerUrl::parse(&Rabbit::shared().url()).unwrap()];
+    let to = Destination { exchange: topic.clone(), topics: vec![topic], durable: false };
+    let message = [Outgoing { id: 7, lane: None, priority: "info", body: "{}".into() }];
+    run_threaded(async {
+        let notifier = Notifier::new(broker, to);
+        let mut outcome = notifier.publish(&message).await;
+        if outcome.1.as_ref().is_some_and(|error| error.contains("transient_nonexcl_queues")) {
+            outcome = notifier.publish(&message).await;
+        }
+        assert_eq!(outcome, (vec![7], None));
+        notifier.close().await;
+    });
 }
 
 #[test]
