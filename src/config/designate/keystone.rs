@@ -2,6 +2,7 @@
 
 use super::mapper::{Found, Mapper, boolean, expected, integer, list, seconds, text};
 
+pub(super) const PASSWORD_KEY: &str = "auth.keystone.password";
 const SECTION: &str = "keystone_authtoken";
 const USER: [&str; 5] = ["auth_url", "username|user_name", "user_id", "user_domain_name", "user_domain_id"];
 const PASSWORD: [&str; 5] = [
@@ -42,7 +43,7 @@ pub(super) fn map(m: &mut Mapper) {
 
 /// Maps the options of the configured keystoneauth plugin.
 fn login(m: &mut Mapper) {
-    let key = "auth.keystone.password";
+    let key = "auth.keystone.auth_type";
     let section = m.get((SECTION, "auth_section"), key, text);
     let section = section.map_or_else(|| SECTION.to_owned(), |found| found.value.to_lowercase());
     let (password, credential): (&[&str], &[&str]) =
@@ -51,11 +52,14 @@ fn login(m: &mut Mapper) {
             Some(Found { value, place }) => match value.as_str() {
                 "password" | "v3password" => (&PASSWORD, &[]),
                 "v3applicationcredential" => (&[], &APPLICATION_CREDENTIAL),
-                other => return m.fail(key, &place, expected("password or v3applicationcredential", other)),
+                other => {
+                    m.fail(key, &place, expected("password or v3applicationcredential", other));
+                    (&PASSWORD, &APPLICATION_CREDENTIAL)
+                }
             },
         };
     let note = "[service:api] auth_strategy is keystone, which is the default, so";
-    m.origins.insert(key.to_owned(), format!("{note} [{section}] password"));
+    m.origins.insert(PASSWORD_KEY.to_owned(), format!("{note} [{section}] password"));
     for names in USER.iter().chain(password).chain(credential) {
         let name = names.split('|').next().unwrap_or_default();
         m.copy((&section, names), &format!("auth.keystone.{name}"), text);

@@ -40,6 +40,8 @@ pub enum Input {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Needs {
     api: bool,
+    /// Keystone's service user must have a password.
+    login: bool,
     database: bool,
     coordinator: Role,
 }
@@ -56,21 +58,22 @@ enum Role {
 
 impl Needs {
     /// For a command that uses at most the broker.
-    pub const NOTHING: Self = Self { api: false, database: false, coordinator: Role::Unused };
+    pub const NOTHING: Self = Self { api: false, login: false, database: false, coordinator: Role::Unused };
     /// For a command that opens the database.
     pub const DATABASE: Self = Self { database: true, ..Self::NOTHING };
     /// For a command that manages the Raft cluster.
     pub const CLUSTER: Self = Self { coordinator: Role::Client, ..Self::NOTHING };
     /// For printing the configuration.
-    pub const PRINT: Self = Self { coordinator: Role::Inspector, ..Self::DATABASE };
+    pub const PRINT: Self = Self { api: true, coordinator: Role::Inspector, ..Self::DATABASE };
     /// For checking the configuration.
-    pub const CHECK: Self = Self { api: true, ..Self::PRINT };
+    pub const CHECK: Self = Self { login: true, ..Self::PRINT };
 
     /// For a process that runs the services with these names.
     #[must_use]
     pub fn of_services(names: &[&str]) -> Self {
         Self {
             api: names.contains(&"api"),
+            login: names.contains(&"api"),
             database: names.contains(&"central") || names.contains(&"mdns"),
             coordinator: if names.contains(&"producer") { Role::Node } else { Role::Unused },
         }
@@ -148,7 +151,12 @@ impl Files {
             if problems.iter().all(|known| known.key != key) {
                 let origin = origins.get(&key).filter(|_| !is_overridden(&key));
                 let place = origin.map_or_else(|| key.clone(), |origin| format!("{origin} ({key})"));
-                problems.push(Problem { key, place, problem });
+                // The file of a service other than the API need not have the password.
+                if key != keystone::PASSWORD_KEY || needs.login {
+                    problems.push(Problem { key, place, problem });
+                } else if needs.api {
+                    warnings.push(format!("{place}: {problem}"));
+                }
             }
         }
         let mut mistakes = Vec::new();

@@ -216,3 +216,15 @@ fn application_credential_needs_no_password() {
     assert_eq!(settings.keystone.application_credential_id.as_deref(), Some("17"));
     assert_eq!(warnings, Vec::<String>::new());
 }
+
+#[test]
+fn converting_tolerates_only_a_missing_password() {
+    let loaded = load("", Needs::PRINT).unwrap();
+    assert!(loaded.to_toml().contains("strategy = \"keystone\"") && loaded.warnings[0].contains("password"));
+    assert!(load("", Needs::CHECK).is_err() && load("", Needs::NOTHING).unwrap().warnings.is_empty());
+    for option in ["auth_type = v3token", "password = a$b"] {
+        assert!(
+            load(&format!("[keystone_authtoken]\n{option}"), Needs::PRINT).unwrap_err().contains("d.conf:2")
+        );
+    }
+}
