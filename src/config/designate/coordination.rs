@@ -49,7 +49,7 @@ pub(super) fn map(m: &mut Mapper, role: Role, is_overridden: impl Fn(&str) -> bo
     for (name, value) in parameters.chain((!secret.is_empty()).then_some(("secret", secret))) {
         match decode(value) {
             Ok(value) if PARAMETERS.contains(&name) => {
-                m.set_from(&format!("coordinator.raft.{name}"), &place, value)
+                m.set_from(&format!("coordinator.raft.{name}"), &place, value);
             }
             Ok(_) => m.fail(PEERS, &place, format!("unknown parameter; known: {}", PARAMETERS.join(", "))),
             Err(problem) => m.fail(PEERS, &place, problem),
@@ -73,7 +73,7 @@ pub(super) fn map(m: &mut Mapper, role: Role, is_overridden: impl Fn(&str) -> bo
                 }
             }
             Err(0) => {
-                m.warn(&place, "no entry is an address of this host, so a producer here is only a client")
+                m.warn(&place, "no entry is an address of this host, so a producer here is only a client");
             }
             Err(_) => m.fail(
                 LISTEN,
