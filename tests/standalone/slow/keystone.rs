@@ -271,7 +271,7 @@ fn service_user_logs_in_by_ids_or_application_credential() {
     let project = keystone.make_project("service");
     let user = keystone.make_user("ordain", &project, &["service", "reader"]);
     let (token, path) =
-        (keystone.project_token("ordain", "service"), format!("/users/{user}/application_credentials"));
+        (keystone.project_token("ordain", "service"), format!("/v3/users/{user}/application_credentials"));
     let request = json!({"application_credential": {"name": "dns", "secret": "other"}});
     let created = keystone.send("POST", &path, &[("X-Auth-Token", &token)], Some(&request)).json();
     let credential = created["application_credential"]["id"].as_str().unwrap();
