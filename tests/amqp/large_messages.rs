@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ordain::config::{BrokerUrl, Config};
 use ordain::transport::{
-    Amqp, Cx, Fake, FaultCode, RetryPolicy, Service, ServiceRef, Transport, codec, run_threaded,
+    Amqp, Cx, Fake, Fault, FaultCode, RetryPolicy, Service, ServiceRef, Transport, codec, run_threaded,
 };
 use serde::{Deserialize, Serialize};
 
@@ -51,7 +51,7 @@ fn large_messages_travel_in_parts_among_several_instances() {
         let mut instances = Vec::new();
         for _ in 0..2 {
             let (amqp, kept) = (connect().await, kept.clone());
-            let keep = move |Keep(bytes)| Ok(kept.try_send(bytes).unwrap());
+            let keep = move |Keep(bytes)| kept.try_send(bytes).map_err(|_| Fault::overloaded("mirror"));
             let fake = Fake::<Mirror>::on(|Echo(bytes)| Ok(bytes)).and(keep);
             instances.push(fake.mount(&amqp).await.unwrap());
         }

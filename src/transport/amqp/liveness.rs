@@ -248,7 +248,7 @@ async fn is_missing(
         match topology.check_own_exchange(&channel, at).await {
             Ok(()) => *cached_channel = Some(channel),
             Err(error) if topology::is_not_found(&error) => {
-                topology.check_own_queue(&session.channel().await?, at).await?
+                topology.check_own_queue(&session.channel().await?, at).await?;
             }
             Err(error) => return Err(error),
         }

@@ -1,4 +1,8 @@
 //! Retires the connections to a server that is not the primary, so that their replacements can find the primary.
+#![expect(
+    clippy::disallowed_methods,
+    reason = "compared with the times that deadpool takes from the real clock"
+)]
 
 use std::time::{Duration, Instant};
 

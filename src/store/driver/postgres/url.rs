@@ -80,7 +80,7 @@ impl Target {
                 ("client_encoding", _) => return Err("client_encoding must be UTF8".into()),
                 ("host" | "hostaddr" | "port", _) => location.push(parameter.to_owned()),
                 _ if parse("postgresql://", &[parameter.to_owned()]).is_some() => {
-                    options.push(parameter.to_owned())
+                    options.push(parameter.to_owned());
                 }
                 _ => return Err(format!("{shown} is not supported or has an invalid value")),
             }
