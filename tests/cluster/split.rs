@@ -82,12 +82,10 @@ async fn services_wait_for_dependencies_in_any_start_order() {
         Part::start(folder, "api", "api", &listen("api", api)),
         Part::start(folder, "api-2", "api", &listen("api", second_api)),
         Part::start(folder, "producer", "producer", &common),
-    ];
-    let mut on_database = vec![
         Part::start(folder, "worker", "worker", &common),
         Part::start(folder, "worker-2", "worker", &common),
-        Part::start(folder, "mdns", "mdns", &listen("mdns", dns)),
     ];
+    let mut on_database = vec![Part::start(folder, "mdns", "mdns", &listen("mdns", dns))];
     for part in &mut callers {
         let wants = part.until_wants(|wants| wants.contains("broker: 127.0.0.1"));
         assert!(!wants.contains("database"), "needs no database: {wants}");
