@@ -5,6 +5,7 @@ use libfuzzer_sys::fuzz_target;
 use ordain::domain::dns::host_port::HostPort;
 use ordain::domain::dns::hostname;
 use ordain::domain::dns::name::Name;
+use ordain::domain::dns::rdata::Soa;
 
 fn check(name: &Name) {
     let again = Name::parse(name.as_str()).expect("a printed name parses");
@@ -28,12 +29,15 @@ fuzz_target!(|octets: &[u8]| {
     if let Ok(name) = Name::parse(text) {
         check(&name);
     }
-    for read in [hostname::parse_domain, hostname::parse_host, hostname::parse_international] {
+    for read in [hostname::parse_domain, hostname::parse_host, hostname::parse_international, hostname::parse_owner, hostname::parse_zone_name] {
         if let Ok(name) = read(text, "name") {
             check(&name);
         }
     }
-    let _ = (hostname::check_email(text), hostname::check_tld(text), hostname::is_fqdn(text));
+    if hostname::check_email(text).is_ok() {
+        check(&Soa::rname_of(text).expect("an accepted address is a mailbox"));
+    }
+    let _ = (hostname::check_tld(text), hostname::is_fqdn(text));
     if let Ok(at) = HostPort::parse_master(text) {
         assert_eq!(HostPort::parse_master(&at.to_string()).expect("a printed address parses"), at);
     }

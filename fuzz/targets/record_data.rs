@@ -4,7 +4,8 @@
 use libfuzzer_sys::fuzz_target;
 use ordain::domain::dns::rdata::RData;
 use ordain::domain::dns::record_type::RecordType;
-use ordain::domain::dns::zonefile::{read_stored, to_stored};
+use ordain::domain::dns::zonefile::{read_stored, to_stored, to_text};
+use ordain::domain::zone::record_rules::check_record;
 
 fn check(kind: RecordType, data: &RData) {
     let wire = data.to_wire();
@@ -12,6 +13,7 @@ fn check(kind: RecordType, data: &RData) {
     assert_eq!(read.to_wire(), wire);
     let stored = to_stored(data);
     assert_eq!(read_stored(kind, &stored).expect("a row can be read").to_wire(), wire);
+    assert_eq!(read_stored(kind, &to_text(data)).expect("a row can be read").to_wire(), wire);
     let generic = read_stored(kind, &data.to_generic()).expect("every type has the generic form");
     assert_eq!(generic.to_wire(), wire);
 }
@@ -23,6 +25,9 @@ fuzz_target!(|input: &[u8]| {
         check(kind, &data);
     }
     let Ok(text) = std::str::from_utf8(octets) else { return };
+    if let Ok(data) = check_record(kind, None, text) {
+        assert_eq!(read_stored(kind, text).expect("accepted text can be read").to_wire(), data.to_wire());
+    }
     if let Ok(data) = RData::parse(kind, text) {
         let printed = data.to_string();
         let again = RData::parse(kind, &printed).expect("printed record data parses");

@@ -4,13 +4,13 @@ use clap::Subcommand;
 use ordain::actors::sink::Handlers;
 use ordain::config::Config;
 use ordain::config::designate::Needs;
-use ordain::deployment::{SinkOptions, check_certificate, check_files};
+use ordain::deployment::{SinkOptions, check_certificate, check_files, file_warnings};
 
 use super::Configured;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ConfigCommand {
-    /// Validate the configuration, the policy files and the pool file, and report all configuration errors.
+    /// Validate the configuration, the policy files and the pool file, and report all errors and warnings.
     Check(Configured),
     /// Print the effective configuration, without secrets.
     Show(Configured),
@@ -30,7 +30,13 @@ impl ConfigCommand {
                 SinkOptions::new(Handlers::standard())
                     .planner(&settings)
                     .map_err(super::InvalidConfigFile)?;
-                super::print_stdout("the configuration is valid\n")
+                let warnings = file_warnings(&settings).map_err(super::InvalidConfigFile)?;
+                warnings.iter().for_each(super::warn);
+                super::print_stdout(match warnings.len() {
+                    0 => "the configuration is valid\n".to_owned(),
+                    1 => "the configuration loads with 1 warning\n".to_owned(),
+                    count => format!("the configuration loads with {count} warnings\n"),
+                })
             }
             Self::Show(from) => super::print_stdout(from.show()?),
             Self::Convert(from) => super::print_stdout(from.convert()?),

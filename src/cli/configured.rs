@@ -15,6 +15,9 @@ pub(super) struct Configured {
     /// Configuration file (TOML); every key can also be set as `ORDAIN__SECTION__KEY`.
     #[arg(long, env = "ORDAIN_CONFIG", value_name = "FILE")]
     config: Option<PathBuf>,
+    /// Data directory of `ordain dev`, in place of a configuration file.
+    #[arg(long, value_name = "DIR", conflicts_with = "config", value_parser = super::dev::existing_data_dir)]
+    data_dir: Option<PathBuf>,
     #[command(flatten)]
     designate: DesignateInputs,
 }
@@ -72,7 +75,7 @@ impl Configured {
     }
 
     fn sources(&self) -> Sources {
-        Sources::of_process(self.config.as_deref())
+        self.data_dir.as_deref().map_or_else(|| Sources::of_process(self.config.as_deref()), Sources::dev)
     }
 
     fn designate(&self, needs: Needs) -> Result<Option<Loaded>, ConfigError> {

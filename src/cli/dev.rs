@@ -1,11 +1,13 @@
 //! `ordain dev`: runs a complete DNS service without any configuration.
 
+use std::fs::{File, TryLockError};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use anyhow::Context;
 use clap::Args;
 use ordain::actors::sink::Handlers;
+use ordain::config::listen_address;
 use ordain::config::load::Sources;
 use ordain::deployment::{Deployment, Edges, ServiceKind, Services, SinkOptions};
 use ordain::telemetry;
@@ -20,11 +22,11 @@ pub(super) struct Dev {
     /// Directory for the database and all other state. Created if missing.
     #[arg(long, value_name = "DIR", default_value = "ordain-data")]
     data_dir: PathBuf,
-    /// API listen address. Defaults to 127.0.0.1:9001.
-    #[arg(long, value_name = "ADDR")]
+    /// API listen address or host, with a port. Defaults to 127.0.0.1:9001.
+    #[arg(long, value_name = "ADDR", value_parser = listen_address)]
     api: Option<SocketAddr>,
-    /// DNS listen address (UDP and TCP). Defaults to 127.0.0.1:5354.
-    #[arg(long, value_name = "ADDR")]
+    /// DNS listen address or host, with a port (UDP and TCP). Defaults to 127.0.0.1:5354.
+    #[arg(long, value_name = "ADDR", value_parser = listen_address)]
     dns: Option<SocketAddr>,
 }
 
@@ -32,6 +34,7 @@ impl Dev {
     pub(super) fn run(self) -> anyhow::Result<()> {
         std::fs::create_dir_all(&self.data_dir)
             .with_context(|| format!("failed to create directory {}", self.data_dir.display()))?;
+        let _lock = self.lock()?;
         let mut config = Sources::dev(&self.data_dir).load_settings()?;
         if let Some(address) = self.api {
             config.api.listen = vec![address];
@@ -41,16 +44,37 @@ impl Dev {
         }
         let _logging = telemetry::init(&config.log)?;
         super::run_in_system(async move {
-            let signals = Signals::new()?;
+            let mut signals = Signals::new()?;
             let mut services = Services::new(&ServiceKind::ALL);
             if !config.sink.handlers.is_empty() {
                 services = services.with_sink(SinkOptions::new(Handlers::standard()));
             }
-            let mut deployment = Deployment::launch_with(config, &services, Edges::real()).await?;
-            deployment.ready().await?;
+            let start = async {
+                let mut deployment = Deployment::launch_with(config, &services, Edges::real()).await?;
+                deployment.ready().await?;
+                anyhow::Ok(deployment)
+            };
+            let Some(deployment) = signals.unless_stopped(start).await.transpose()? else { return Ok(()) };
             self.print_greeting(&deployment);
             run_until_stopped(deployment, signals).await
         })
+    }
+
+    /// Locks the data directory for as long as the file is open. The system releases the lock if the process dies.
+    fn lock(&self) -> anyhow::Result<File> {
+        let (path, folder) = (self.data_dir.join("dev.lock"), self.data_dir.display());
+        let file = File::create(&path).with_context(|| format!("failed to create {}", path.display()))?;
+        match file.try_lock() {
+            Ok(()) => Ok(file),
+            Err(TryLockError::WouldBlock) => {
+                anyhow::bail!(
+                    "the directory {folder} is in use by another ordain dev; stop it, or pass another --data-dir"
+                )
+            }
+            Err(TryLockError::Error(error)) => {
+                Err(error).with_context(|| format!("failed to lock {}", path.display()))
+            }
+        }
     }
 
     /// Prints example commands that can be pasted into a shell.
@@ -76,5 +100,15 @@ Stop with Ctrl-C; the data persists across restarts.
         if let Err(error) = super::print_stdout(greeting) {
             tracing::warn!(error = format!("{error:#}"), "failed to print the getting-started message");
         }
+    }
+}
+
+/// Parses `--data-dir` for the other commands, which must not create a database in a mistyped directory.
+pub(super) fn existing_data_dir(text: &str) -> Result<PathBuf, String> {
+    let folder = PathBuf::from(text);
+    if folder.is_dir() {
+        Ok(folder)
+    } else {
+        Err("there is no such directory; `ordain dev` creates it".into())
     }
 }

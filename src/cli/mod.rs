@@ -16,6 +16,7 @@ mod service;
 mod sink;
 mod stop;
 mod token;
+mod zone;
 
 use std::fmt::Display;
 use std::io::{self, Write as _};
@@ -70,6 +71,9 @@ enum Command {
     /// Try the sink's notification handlers.
     #[command(subcommand)]
     Sink(sink::SinkCommand),
+    /// Check zone files without a running service.
+    #[command(subcommand)]
+    Zone(zone::ZoneCommand),
 }
 
 /// A file referenced by the configuration is unreadable or invalid.
@@ -91,6 +95,7 @@ pub(crate) fn run() -> ExitCode {
         Command::Service(service) => service.run().map(success),
         Command::Sink(sink) => sink.run(),
         Command::Token(token) => token.run().map(success),
+        Command::Zone(zone) => zone.run(),
     };
     match outcome {
         Ok(code) => code,

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
 use ordain::config::designate::Needs;
-use ordain::deployment::policy::load_with_origins;
+use ordain::deployment::policy::{load_with_origins, warnings};
 use ordain::domain::auth::identity::{CallerFlags, Identity, TokenScope};
 use ordain::domain::auth::policy::{Decision, PolicyInForce, Rule, Target};
 use ordain::domain::ids::ProjectId;
@@ -65,8 +65,9 @@ impl PolicyCommand {
 }
 
 fn list(from: &Configured, changed: bool) -> anyhow::Result<()> {
-    let (policy, origins) =
-        load_with_origins(&from.settings(Needs::NOTHING)?.config).map_err(super::InvalidConfigFile)?;
+    let config = from.settings(Needs::NOTHING)?;
+    let (policy, origins) = load_with_origins(&config).map_err(super::InvalidConfigFile)?;
+    warnings(&config)?.iter().for_each(super::warn);
     let lines = policy.texts().filter_map(|(name, text)| match origins.get(name) {
         Some(origin) => Some(format!("{name}\t{}\t{origin}\n", text.trim())),
         None if changed => None,
@@ -78,6 +79,7 @@ fn list(from: &Configured, changed: bool) -> anyhow::Result<()> {
 fn check(args: &Question) -> anyhow::Result<ExitCode> {
     let config = args.from.settings(Needs::NOTHING)?;
     let (policy, _) = load_with_origins(&config).map_err(super::InvalidConfigFile)?;
+    warnings(&config)?.iter().for_each(super::warn);
     let caller = Identity {
         user: args.user.clone(),
         project: args.project.clone().map(ProjectId::new),

@@ -45,9 +45,10 @@ impl Serve {
             services = services.with_sink(sink);
         }
         super::run_in_system(async move {
-            let signals = Signals::new()?;
-            let deployment = Deployment::launch_with(settings, &services, Edges::real()).await?;
-            run_until_stopped(deployment, signals).await
+            let mut signals = Signals::new()?;
+            let launch = Deployment::launch_with(settings, &services, Edges::real());
+            let Some(deployment) = signals.unless_stopped(launch).await else { return Ok(()) };
+            run_until_stopped(deployment?, signals).await
         })
     }
 }

@@ -33,6 +33,17 @@ impl Signals {
         }
     }
 
+    /// Runs a start-up step. Returns `None` if a stop signal interrupts it. A SIGHUP stays pending.
+    pub(super) async fn unless_stopped<T>(&mut self, step: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            done = step => return Some(done),
+            _ = self.terminate.recv() => {}
+            _ = self.interrupt.recv() => {}
+        }
+        tracing::info!("stopped during start-up");
+        None
+    }
+
     /// Waits for the next stop signal, ignoring SIGHUP.
     pub(super) async fn stop(&mut self) {
         while self.next().await != SignalAction::Stop {}

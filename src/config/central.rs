@@ -188,8 +188,9 @@ impl CentralConfig {
             ),
             supported_record_type: s.get(
                 "supported_record_type",
-                RecordType::NAMED.to_vec(),
-                "Record types that can be created.",
+                RecordType::common().chain([RecordType::UNCOMMON]).collect(),
+                "Record types that can be created or imported. OTHER stands for all types that the default \
+                 list does not name, such as AFSDB or TYPE65280; these can also be listed one by one.",
             ),
             default_pool_id: s.get(
                 "default_pool_id",

@@ -29,8 +29,9 @@ mod sink;
 mod worker;
 
 // Module paths of release 0.1.0.
-#[doc(hidden)]
 pub use self::files::{policy_file, pool_file, pool_text};
+#[doc(hidden)]
+pub use self::parse::setting::listen_address;
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -154,9 +154,14 @@ impl ProducerConfig {
                 |s| {
                     TaskConfig::read(
                         s,
-                        HOUR,
+                        Duration::from_secs(5),
                         (100, UNUSED),
-                        (HOUR / 2, "Time without a heartbeat after which a service is marked DOWN."),
+                        (
+                            Duration::from_secs(30),
+                            "Time without a heartbeat after which a service is marked DOWN. A value below three \
+                             heartbeat intervals is raised to that, and this task then runs at most twice per \
+                             heartbeat.",
+                        ),
                     )
                 },
             ),

@@ -214,6 +214,7 @@ impl Deployment {
             config.database = Config::default().database;
         }
         check_files(&config)?;
+        log_policy_warnings(&config)?;
         http::check_addresses_free(&config.health.listen)?;
         let health = Health::new();
         let transport = match &edges.transport {
@@ -345,5 +346,25 @@ pub fn check_files(config: &Config) -> Result<(), StartError> {
     }
     policy::load(config)?;
     pools::specs(config)?;
+    Ok(())
+}
+
+/// Returns what is doubtful in the policy files and the pool file, but does not prevent a start.
+///
+/// # Errors
+/// See [`check_files`].
+pub fn file_warnings(config: &Config) -> Result<Vec<String>, StartError> {
+    let mut warnings = policy::warnings(config)?;
+    let specs = pools::specs(config)?.unwrap_or_default();
+    // A pool without an id gets the default pool's, unless the database has that pool already.
+    let ids: Option<Vec<_>> = specs.iter().map(|spec| spec.id).collect();
+    warnings.extend(ids.and_then(|ids| pools::missing_default(config, &ids, "in the pool file")));
+    Ok(warnings)
+}
+
+fn log_policy_warnings(config: &Config) -> Result<(), StartError> {
+    for warning in policy::warnings(config)? {
+        tracing::warn!(warning, "doubtful policy rule");
+    }
     Ok(())
 }

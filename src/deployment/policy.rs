@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use super::StartError;
 use crate::config::Config;
 use crate::config::files::policy_file::{self, RuleLine};
-use crate::domain::auth::policy::Policy;
+use crate::domain::auth::policy::{Policy, PolicyWarning};
 
 /// The location at which a rule is defined.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,7 +28,7 @@ impl fmt::Display for Origin {
 /// Loads the configured policy.
 ///
 /// # Errors
-/// The first error in the policy files, with its file and line.
+/// If a file cannot be read or is not a YAML or JSON map. Doubtful rules are loaded; see [`warnings`].
 pub fn load(config: &Config) -> Result<Policy, StartError> {
     load_with_origins(config).map(|(policy, _)| policy)
 }
@@ -38,24 +38,44 @@ pub fn load(config: &Config) -> Result<Policy, StartError> {
 /// # Errors
 /// See [`load`].
 pub fn load_with_origins(config: &Config) -> Result<(Policy, BTreeMap<String, Origin>), StartError> {
-    let mut texts = Vec::new();
-    let mut origins = BTreeMap::new();
+    read(config).map(|loaded| (loaded.policy, loaded.origins))
+}
+
+/// Returns everything doubtful in the policy files, each with its file and line.
+///
+/// # Errors
+/// See [`load`].
+pub fn warnings(config: &Config) -> Result<Vec<String>, StartError> {
+    read(config).map(|loaded| loaded.warnings)
+}
+
+struct Loaded {
+    policy: Policy,
+    origins: BTreeMap<String, Origin>,
+    warnings: Vec<String>,
+}
+
+fn read(config: &Config) -> Result<Loaded, StartError> {
+    let (mut texts, mut origins, mut warnings) = (Vec::new(), BTreeMap::new(), Vec::new());
     for file in files(config)? {
         let text = std::fs::read_to_string(&file).map_err(|source| unreadable(&file, source))?;
-        let rules = policy_file::parse(&text)
+        let (rules, odd) = policy_file::read(&text)
             .map_err(|source| StartError::PolicyFileForm { path: file.display().to_string(), source })?;
+        warnings.extend(odd.iter().map(|warning| format!("{}, {warning}", file.display())));
         for RuleLine { name, text, line } in rules {
             origins.insert(name.clone(), Origin { file: file.clone(), line });
             texts.push((name, text));
         }
     }
-    match Policy::new(config.policy.defaults, texts) {
-        Ok(policy) => Ok((policy, origins)),
-        Err(source) => {
-            let at = origins.get(source.rule()).map_or_else(|| String::from("built in"), Origin::to_string);
-            Err(StartError::Policy { at, source })
-        }
+    let (policy, doubtful) = Policy::from_files(config.policy.defaults, texts);
+    // A value that is not an expression has its warning already.
+    for PolicyWarning { rule, problem } in
+        doubtful.iter().filter(|one| !one.problem.starts_with(policy_file::UNCLEAR))
+    {
+        let at = origins.get(rule).map_or_else(|| String::from("built in"), Origin::to_string);
+        warnings.push(format!("{at}: rule {rule}: {problem}"));
     }
+    Ok(Loaded { policy, origins, warnings })
 }
 
 /// Lists the policy files in load order.
@@ -121,18 +141,18 @@ mod tests {
     }
 
     #[test]
-    fn errors_include_file_and_line() {
+    fn warnings_include_file_and_line() {
         for (text, line, expected) in [
-            ("get_zone: '@'\n\nget_tld: 'role:'\n", "line 3", "get_tld"),
+            ("get_zone: '@'\n\nget_tld: 'role'\n", "line 3", "get_tld"),
             ("get_tld: 'rule:absent'\n", "line 1", "absent"),
-            ("a: 'rule:b'\nb: 'rule:a'\n", "line 1", "cycle"),
-            ("get_zone: '@'\nget_zoone: '@'\n", "line 2", "get_zoone is unknown"),
+            ("a: 'rule:b'\nb: 'rule:a'\n", "line 2", "cycle"),
+            ("get_zone: '@'\nget_zoone: '@'\n", "line 2", "get_zoone: is unknown"),
             ("get_zone: '@'\nget_zone: '@'\n", "line 2", "twice"),
             ("get_zone: {role: admin}\n", "line 1", "quoted string"),
         ] {
             let folder = tempfile::tempdir().unwrap();
-            let error = load(&with(folder.path(), &[("policy.yaml", text)])).unwrap_err();
-            let message = format!("{:#}", anyhow::Error::from(error));
+            let found = warnings(&with(folder.path(), &[("policy.yaml", text)])).unwrap();
+            let [message] = found.as_slice() else { panic!("{text}: {found:?}") };
             assert!(
                 message.contains(line) && message.contains(expected) && message.contains("policy.yaml"),
                 "{message}"

@@ -11,7 +11,9 @@ use crate::actors::central::pools::apply::{self, Change, Notices, Options, PoolU
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
 use crate::config::files::pool_file::{self, PoolFileError, PoolSpec};
-use crate::config::{Config, Mistake};
+use crate::config::{Config, Mistake, SchedulerFilter};
+use crate::domain::ids::PoolId;
+use crate::store::repo::pools;
 use crate::store::{Store, StoreError};
 
 /// Bounds the retries when another process creates the same pool concurrently.
@@ -89,5 +91,22 @@ pub(super) async fn reconcile(
             Change::Deleted(pool) => tracing::info!(pool = pool.name, "pool deleted"),
         }
     }
+    let known = store.read(|tx| Box::pin(pools::list(tx))).await?;
+    let ids: Vec<PoolId> = known.iter().map(|pool| pool.id).collect();
+    if let Some(problem) = missing_default(config, &ids, "in the database") {
+        tracing::warn!(problem, "default pool is missing");
+    }
     Ok(())
+}
+
+/// The warning if the scheduler needs the default pool, and there are only other pools.
+pub(super) fn missing_default(config: &Config, ids: &[PoolId], place: &str) -> Option<String> {
+    let (default, first) = (config.central.default_pool_id, ids.first()?);
+    let needs_it = |filter| matches!(filter, &SchedulerFilter::DefaultPool | &SchedulerFilter::Fallback);
+    (config.central.scheduler_filters.iter().any(needs_it) && !ids.contains(&default)).then(|| {
+        format!(
+            "no pool {place} has the default_pool_id {default}, so new zones get no_valid_pool_found; set \
+             [central] default_pool_id to the id of a pool, such as {first}"
+        )
+    })
 }

@@ -53,6 +53,15 @@ impl Ctx {
         Ok(self.api.central.call(&self.cx, message).await.map_err(|fault| self.map_timeout(fault))?)
     }
 
+    /// Like [`Self::central`], for a call that follows a long upload.
+    pub(super) async fn central_with_new_deadline<M: Message<To = Central>>(
+        &self,
+        message: M,
+    ) -> Result<M::Reply, ApiError> {
+        let cx = self.cx.detached(self.api.settings.call_timeout);
+        Ok(self.api.central.call(&cx, message).await.map_err(|fault| self.map_timeout(fault))?)
+    }
+
     /// Rejects non-admin callers. Call this before any lookup.
     pub(super) async fn require_admin(&self) -> Result<(), ApiError> {
         let caller = &self.cx.caller;

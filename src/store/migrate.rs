@@ -3,7 +3,9 @@
 //! Invariants: a released migration never changes, because its checksum is stored in the database. Both engines use the
 //! same migration numbers and names.
 
-use rusqlite::Connection;
+use std::path::Path;
+
+use rusqlite::{Connection, OpenFlags};
 use tokio_postgres::Client;
 
 use super::error::StoreError;
@@ -24,6 +26,40 @@ const MIGRATION_TIMEOUT_MS: &str = "600000";
 
 /// The resource name under which migration fencing tokens are stored.
 const FENCE_RESOURCE: &str = "schema";
+
+/// Refuses a database that another application created, before anything is written to it. `tables` are its tables.
+fn expect_own(tables: &[String], is_migrated: bool) -> Result<(), StoreError> {
+    let has = |name: &str| tables.iter().any(|table| table == name);
+    let reason = if is_migrated {
+        return Ok(());
+    } else if (has("alembic_version") || has("migrate_version") || has("records")) && has("recordsets") {
+        "this is a database of OpenStack Designate".to_owned()
+    } else if let Some(table) =
+        ["pools", "zones", "recordsets", "quotas", "tasks"].into_iter().find(|name| has(name))
+    {
+        format!(
+            "this database belongs to another application: it has a table {table} that Ordain did not create"
+        )
+    } else {
+        return Ok(());
+    };
+    let advice = "Ordain needs a database of its own, and has not changed this one";
+    Err(StoreError::Migration { reason: format!("{reason}; {advice}") })
+}
+
+/// Checks an existing SQLite file before it is opened for writing, which would change its journal mode. Errors in
+/// reading it are left to that step.
+pub(super) fn expect_own_sqlite(path: &Path) -> Result<(), StoreError> {
+    let read = || {
+        let connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
+        let mut statement = connection.prepare("SELECT name FROM sqlite_master WHERE type = 'table'")?;
+        let tables = statement.query_map([], |row| row.get(0))?.collect::<Result<Vec<String>, _>>()?;
+        let is_migrated =
+            connection.query_row("SELECT 1 FROM refinery_schema_history", [], |_| Ok(())).is_ok();
+        Ok::<_, rusqlite::Error>((tables, is_migrated))
+    };
+    read().map_or(Ok(()), |(tables, is_migrated)| expect_own(&tables, is_migrated))
+}
 
 /// Migrates a SQLite database to the latest version.
 pub(super) fn sqlite(connection: &mut Connection, token: Option<u64>) -> Result<(), StoreError> {
@@ -80,6 +116,7 @@ pub(super) async fn postgres(client: &mut Client, token: Option<u64>) -> Result<
         .query_one("SELECT pg_advisory_lock($1)", &[&MIGRATION_LOCK_KEY])
         .await
         .map_err(|e| postgres_error(&e))?;
+    postgres_version(client).await?;
     if let Some(token) = token {
         let fences = client.query_one("SELECT to_regclass('fences') IS NOT NULL", &[]).await;
         if fences.and_then(|row| row.try_get(0)).map_err(|e| postgres_error(&e))? {
@@ -99,8 +136,20 @@ async fn claim(client: &Client, token: u64) -> Result<(), StoreError> {
     if changed.map_err(|e| postgres_error(&e))? == 0 { Err(fenced()) } else { Ok(()) }
 }
 
-/// The last version applied to a PostgreSQL database.
+/// The last version applied to a PostgreSQL database. Fails if the database belongs to another application.
 pub(super) async fn postgres_version(client: &Client) -> Result<Option<u32>, StoreError> {
+    if let Some(version) = last_applied(client).await? {
+        return Ok(Some(version));
+    }
+    let tables = "SELECT tablename::text FROM pg_tables WHERE schemaname = current_schema()";
+    let rows = client.query(tables, &[]).await.map_err(|e| postgres_error(&e))?;
+    let tables: Vec<String> = rows.iter().filter_map(|row| row.try_get(0).ok()).collect();
+    // Another process may have migrated the database in the meantime.
+    let version = last_applied(client).await?;
+    expect_own(&tables, version.is_some()).map(|()| version)
+}
+
+async fn last_applied(client: &Client) -> Result<Option<u32>, StoreError> {
     let history = "SELECT to_regclass('refinery_schema_history') IS NOT NULL";
     let row = client.query_one(history, &[]).await.map_err(|e| postgres_error(&e))?;
     if !row.try_get(0).map_err(|e| postgres_error(&e))? {

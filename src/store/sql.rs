@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 
 use super::driver::Dialect;
 use super::value::Value;
+use crate::domain::dns::record_type::RecordType;
 
 /// Maximum arguments per statement, set by SQLite, whose limit is the lower one.
 const MAX_ARGS: usize = 32_000;
@@ -79,16 +80,28 @@ impl Query {
         }
     }
 
-    /// Like [`Self::and_text`], for a lowercase name key. Adds an index range if the pattern has a literal prefix.
+    /// Like [`Self::and_text`], for a lowercase name key. `\*` is a literal star. Adds an index range if the pattern
+    /// has a literal prefix.
     pub(crate) fn and_name(&mut self, dialect: Dialect, column: &str, text: Option<&str>) -> &mut Self {
         let Some(text) = text else { return self };
-        let key = text.to_ascii_lowercase();
-        if let Some((start, _)) = key.split_once('*')
-            && !start.is_empty()
-        {
-            self.and_starts(column, start);
+        let literals = split_at_wildcards(&text.to_ascii_lowercase());
+        match literals.as_slice() {
+            [name] => return self.push(" AND ").push(column).push(" = ").bind(name.as_str()),
+            [start, ..] if !start.is_empty() => self.and_starts(column, start),
+            _ => self,
+        };
+        self.push(" AND ").push(column).push(dialect.matches()).bind(dialect.pattern_around(&literals))
+    }
+
+    /// Like [`Self::and_text`], for a record type. The column holds `TYPE43` where the API shows `DS`.
+    pub(crate) fn and_type(&mut self, dialect: Dialect, column: &str, text: Option<&str>) -> &mut Self {
+        if !text.is_some_and(|text| text.contains('*')) {
+            let stored = text.and_then(RecordType::from_uppercase).map(RecordType::stored_name);
+            return self.and_text(dialect, column, stored.as_deref().or(text));
         }
-        self.and_text(dialect, column, Some(&key))
+        let case = |kind: RecordType| format!(" WHEN '{}' THEN '{kind}'", kind.stored_name());
+        let cases: String = RecordType::others_with_mnemonic().map(case).collect();
+        self.and_text(dialect, &format!("CASE {column}{cases} ELSE {column} END"), text)
     }
 
     /// Appends a prefix match, expressed as a range so that it can use an index.
@@ -99,6 +112,23 @@ impl Query {
         }
         self
     }
+}
+
+/// Splits a name pattern at each `*` that is not escaped. Other escapes are part of the name.
+fn split_at_wildcards(pattern: &str) -> Vec<String> {
+    let (mut literals, mut current, mut chars) = (Vec::new(), String::new(), pattern.chars());
+    while let Some(c) = chars.next() {
+        match c {
+            '*' => literals.push(std::mem::take(&mut current)),
+            '\\' => match chars.next() {
+                Some('*') => current.push('*'),
+                next => current.extend(std::iter::once(c).chain(next)),
+            },
+            _ => current.push(c),
+        }
+    }
+    literals.push(current);
+    literals
 }
 
 /// Returns the smallest string greater than every string with the prefix `start`.

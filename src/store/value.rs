@@ -67,7 +67,7 @@ values! {
     Serial => |value| Self::from(value.number());
     Ttl => |value| Self::from(value.seconds());
     Shard => |value| Self::from(value.number());
-    RecordType => |value| Self::Text(value.to_string());
+    RecordType => |value| Self::Text(value.stored_name());
 }
 
 macro_rules! ids {

@@ -99,7 +99,7 @@ fn invalid_tlds_are_rejected(wire: &Wire) {
             let message = format!(
                 "Provided object is not valid. Got a ValueError error with message {name} is not a TLD"
             );
-            admin.post("/v2/tlds", json!({"name": name})).await.refused_saying(
+            admin.post("/v2/tlds", json!({"name": name})).await.refused_explaining(
                 400,
                 "invalid_object",
                 &message,

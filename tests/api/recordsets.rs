@@ -244,12 +244,12 @@ fn name_and_location_rules_are_enforced(wire: &Wire) {
         post("example.org.", "NS", json!(["ns.example.net."])).await.refused(409, "duplicate_recordset");
         post("example.org.", "SOA", json!(["a. b. 1 2 3 4 5"])).await.refused(400, "bad_request");
         post("x.example.org.", "TLSA", json!([])).await.refused(400, "bad_request");
-        post("x.example.org.", "SRV", json!([])).await.refused_saying(
+        post("x.example.org.", "SRV", json!([])).await.refused_explaining(
             400,
             "invalid_object",
             "name is invalid",
         );
-        post("*.example.org.", "NS", json!([])).await.refused_saying(
+        post("*.example.org.", "NS", json!([])).await.refused_explaining(
             400,
             "invalid_object",
             "name is invalid",
@@ -257,7 +257,7 @@ fn name_and_location_rules_are_enforced(wire: &Wire) {
 
         member.zone("sub.example.org.").await;
         post("www.sub.example.org.", "A", address()).await.refused(400, location);
-        post("sub.example.org.", "NS", json!(["ns.example.net."])).await.refused(400, location);
+        post("sub.example.org.", "MX", json!(["1 mail.example.net."])).await.refused(400, location);
         for (name, kind, data) in [
             ("*.example.org.", "A", "192.0.2.1"),
             ("sub2.example.org.", "NS", "ns.example.net."),
@@ -343,7 +343,8 @@ fn create_validates_body_before_zone_lookup(wire: &Wire) {
         let member = rig.member();
         let got = member.post(&path, json!({"name": "a.b.", "type": "A", "records": ["x"]})).await;
         got.refused(400, "invalid_object");
-        let expected = json!([{"path": ["records", 0], "message": "'x' is not a 'A' Record",
+        let expected = json!([{"path": ["records", 0], "message": "'x' is not a 'A' Record: an address is malformed; \
+            expected an IPv4 address: four numbers from 0 to 255 without leading zeros",
                                "validator": "format", "validator_value": ["A"]}]);
         assert_eq!(got.body["errors"]["errors"], expected);
         member.post(&path, a("a.b.")).await.refused(404, "zone_not_found");

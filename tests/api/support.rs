@@ -262,6 +262,18 @@ impl Got {
         assert_eq!(self.body["message"], json!(message));
     }
 
+    /// Like `refused_saying`, but the message may continue with a colon and the rule.
+    #[track_caller]
+    pub(crate) fn refused_explaining(&self, status: u16, kind: &str, message: &str) {
+        self.refused(status, kind);
+        let rest = self.body["message"].as_str().and_then(|text| text.strip_prefix(message));
+        assert!(
+            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(": ")),
+            "{message}: {}",
+            self.text
+        );
+    }
+
     /// One field of every item of a list.
     pub(crate) fn column(&self, collection: &str, field: &str) -> Vec<String> {
         let items = self.body[collection].as_array().unwrap_or_else(|| panic!("{}", self.text));

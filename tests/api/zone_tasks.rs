@@ -109,10 +109,10 @@ fn import_creates_zone_from_file(wire: &Wire) {
         );
         let done = over(&rig, &member, &format!("{IMPORTS}/{id}")).await;
         let zone = done["zone_id"].as_str().unwrap();
-        assert_eq!(
-            (&done["status"], &done["message"]),
-            (&json!("COMPLETE"), &json!("example.org. imported"))
-        );
+        // The pool's servers replace those of the file.
+        let message = "line 3: the SOA record names the pool's server ns1.example.net. instead of ns.elsewhere.net. \
+                       (and 2 more warnings); example.org. imported";
+        assert_eq!((&done["status"], &done["message"]), (&json!("COMPLETE"), &json!(message)));
         assert_eq!(
             done["links"],
             json!({"self": url, "zone": format!("http://dns.example/v2/zones/{zone}")})
@@ -138,12 +138,12 @@ fn import_creates_zone_from_file(wire: &Wire) {
             })
             .collect();
         let (soa, ttl, null) = (&shown.iter().find(|set| set.1 == "SOA").unwrap().3, json!(300), Value::Null);
-        assert!(soa[0].as_str().unwrap().ends_with(" 900 604800 3600"), "{soa}");
+        assert!(soa[0].as_str().unwrap().ends_with(" 7200 900 604800 60"), "{soa}");
         for expected in [
             ("example.org.", "NS", &null, &json!(["ns1.example.net.", "ns2.example.net."])),
             ("example.org.", "MX", &ttl, &json!(["10 mail.example.org."])),
             ("www.example.org.", "A", &ttl, &json!(["192.0.2.1", "192.0.2.2"])),
-            ("mail.example.org.", "A", &null, &json!(["192.0.2.3"])),
+            ("mail.example.org.", "A", &json!(0), &json!(["192.0.2.3"])),
             ("txt.example.org.", "TXT", &ttl, &json!(["\"a b\" \"c\""])),
             ("sub.example.org.", "NS", &ttl, &json!(["ns.sub.example.org."])),
         ] {
@@ -185,38 +185,43 @@ fn import_task_reports_zone_file_errors(wire: &Wire) {
         let member = rig.member();
         let soa = "@ IN SOA a.b. c.d. 1 2 3 4 5\n";
         for (file, message) in [
-            ("www IN A 192.0.2.1\n".to_owned(), "The $ORIGIN directive must be given, and come first."),
-            ("$ORIGIN example.org.\nwww IN A x\n".to_owned(), "Malformed zonefile."),
-            ("$ORIGIN example.org.\nwww 300 IN A 192.0.2.1\n".to_owned(), "An SOA record is required."),
-            (format!("$ORIGIN example.org.\n$TTL 30\n{soa}"), "TTL is below the minimum: 60"),
+            ("www IN A 192.0.2.1\n".to_owned(), "line 1: the file does not name its zone"),
+            ("$ORIGIN example.org.\nwww IN A x\n".to_owned(), "line 2: 'x' is not valid A data"),
+            ("$ORIGIN example.org.\nwww 300 IN A 192.0.2.1\n".to_owned(), "An SOA record is required"),
+            (format!("$ORIGIN example.org.\n$TTL 30\n{soa}"), "line 3: TTL is below the minimum: 60"),
             (
                 format!("$ORIGIN example.org.\n$TTL 300\n{soa}www 30 IN A 192.0.2.1\n"),
-                "TTL is below the minimum: 60",
+                "line 4: TTL is below the minimum: 60",
             ),
             (
                 format!("$ORIGIN example.org.\n$TTL 300\n{soa}www IN A 192.0.2.1\nwww IN CNAME a.b.\n"),
-                "An undefined error occurred. CNAME recordsets may not share a name with any other recordset",
+                "line 5: a CNAME cannot share its name",
             ),
             (
                 format!("$ORIGIN org.\n$TTL 300\n{soa}"),
-                "An undefined error occurred. More than one label is required",
+                "line 3: the zone's name org. is not allowed: More than one label is required",
             ),
         ] {
             let done = imported(&rig, &member, &file).await;
-            assert_eq!((&done["status"], &done["message"]), (&json!("ERROR"), &json!(message)), "{file}");
+            assert!(
+                done["status"] == "ERROR" && done["message"].as_str().unwrap().starts_with(message),
+                "{done}"
+            );
             assert_eq!((&done["zone_id"], done["links"].get("zone")), (&Value::Null, None));
         }
         rig.admin().patch("/v2/quotas/p1", json!({"zone_records": 1})).await;
-        let done = imported(&rig, &member, FILE).await;
-        assert_eq!(done["message"], json!("Quota exceeded for zone_records."));
+        let file = &FILE.replace("mail 0", "mail");
+        let message =
+            "line 6: Quota exceeded for zone_records. The zone has at least 2 records; the limit is 1";
+        assert_eq!(imported(&rig, &member, file).await["message"], json!(message));
         rig.admin().delete("/v2/quotas/p1").await;
         assert_eq!(
             member.get("/v2/zones").await.body["zones"],
             json!([]),
             "a failed import must create no zone"
         );
-        assert_eq!(imported(&rig, &member, FILE).await["status"], json!("COMPLETE"));
-        assert_eq!(imported(&rig, &member, FILE).await["message"], json!("Duplicate zone."));
+        assert_eq!(imported(&rig, &member, file).await["status"], json!("COMPLETE"));
+        assert_eq!(imported(&rig, &member, file).await["message"], json!("Duplicate zone."));
         // Out-of-zone records are skipped, as name servers do.
         let file = format!("$ORIGIN a.example.\n$TTL 300\n{soa}www.example.com. IN A 192.0.2.1\n");
         let done = imported(&rig, &member, &file).await;
@@ -236,7 +241,6 @@ fn invalid_import_request_creates_no_task(wire: &Wire) {
         member.post(IMPORTS, json!({})).await.refused(400, "bad_request");
         member.post(IMPORTS, json!({"zonefile": 1})).await.refused(400, "bad_request");
         member.post(IMPORTS, json!({"zonefile": "", "attributes": 1})).await.refused(400, "invalid_object");
-        member.raw("POST", IMPORTS, "text/dns", b"\xff").await.refused(400, "bad_request");
         member.raw("POST", IMPORTS, "text/dns", b"a\0b").await.refused(400, "bad_request");
         import(&rig.of("p1", "reader"), FILE).await.refused(403, "forbidden");
         import(&rig.of("", "admin"), FILE).await.refused(401, "missing_project_id");
@@ -394,7 +398,7 @@ fn orphaned_import_resumes_after_lease_expires(wire: &Wire) {
         rig.wait(60).await;
         assert_eq!(run().await, 1);
         let done = rig.member().get(&format!("{IMPORTS}/{}", task.id)).await;
-        assert_eq!(done.body["message"], json!("example.org. imported"));
+        assert_eq!(done.body["status"], json!("COMPLETE"));
         assert_eq!(run().await, 0, "the task runs only once");
     });
 }

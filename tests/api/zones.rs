@@ -355,7 +355,10 @@ fn pool_without_name_servers_rejects_zones(wire: &Wire) {
             .await
             .map_err(|error: StoreError| error)
             .unwrap();
-        let message = "There are no pools that matched your request";
+        let message = &format!(
+            "There are no pools that matched your request: no pool has the default_pool_id {}",
+            PoolId::DEFAULT
+        );
         let got = rig.member().post("/v2/zones", zone_body("a.org.")).await;
         got.refused_saying(404, "no_valid_pool_found", message);
     });

@@ -3,6 +3,7 @@
 
 mod driver;
 mod encrypted;
+mod imports;
 mod mdns;
 mod records;
 mod secondary;

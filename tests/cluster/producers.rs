@@ -228,7 +228,7 @@ async fn cluster_status_matches_service_statuses() {
         assert!(line.is_some_and(|line| line.contains(&format!("on {name} "))), "{text}");
     }
 
-    // An expired lease marks the instance DOWN long before the heartbeat timeout of 30 minutes.
+    // An expired lease marks the instance DOWN before the heartbeat timeout does.
     parts[2].kill();
     let down = "SELECT COUNT(*) FROM service_statuses WHERE hostname = 'p2' AND status <> 'DOWN'";
     let begun = Instant::now();

@@ -39,19 +39,16 @@ fn every_service_shows_as_up() {
 #[test]
 fn crashed_service_shows_down_and_successor_up() {
     run(async {
-        let spec = Spec::all_in_one().configured(|config| {
-            config.producer.service_status.interval = Duration::from_secs(10);
-            config.producer.service_status.time_threshold = Duration::from_secs(60);
-        });
-        let world = World::start(spec).await?;
+        let world = World::start(Spec::all_in_one()).await?;
         world.until("five services UP", async || Ok(statuses(&world).await?.len() == 5)).await?;
         let world = world.crash().await?;
         let mut expected = all("DOWN");
         expected.extend(all("UP"));
         expected.sort();
-        world
-            .until("crashed services DOWN and new ones UP", async || Ok(statuses(&world).await? == expected))
-            .await
+        // Three heartbeats and one pass of the check.
+        world.advance(Duration::from_secs(40)).await;
+        assert_eq!(statuses(&world).await?, expected);
+        Ok(())
     });
 }
 

@@ -73,3 +73,17 @@ async fn password_is_never_printed() {
     let refused = with("wr0ng", &["db", "status"]).unwrap_err();
     assert!(refused.contains("28P01") && !refused.contains("wr0ng"), "{refused}");
 }
+
+#[tokio::test]
+async fn database_of_designate_is_left_unchanged() {
+    let store = ordain::store::Store::open(&Postgres::shared().database().await).await.unwrap();
+    let run = async |sql: &'static str| {
+        let done = store.transact(|tx| Box::pin(tx.execute(sql.into(), Vec::new()))).await;
+        done.map_err(|error: ordain::store::StoreError| error).unwrap()
+    };
+    run("CREATE TABLE alembic_version (version TEXT)").await;
+    run("CREATE TABLE recordsets (id TEXT)").await;
+    let refusal = store.migrate().await.unwrap_err().to_string();
+    assert!(refusal.contains("OpenStack Designate") && refusal.lines().count() == 1, "{refusal}");
+    assert_eq!(run("SELECT 1 FROM pg_tables WHERE schemaname = current_schema()").await, 2);
+}

@@ -52,9 +52,15 @@ fn config_check_validates_referenced_files() {
         run(&["config", "check", "--config", config.to_str().unwrap()], Stdio::null())
     };
     assert_eq!(check("create_zone: role:admin", "[{ name: default }]").0, Some(0));
-    let (code, told) = check("create_zone: rule:undefined_rule", "[{ name: default }]");
-    assert_eq!(code, Some(2), "{told}");
-    assert!(told.contains("undefined_rule"), "{told}");
+    let own_id = "[{ name: default, id: 11111111-2222-4333-8444-555555555555 }]";
+    let (code, told) = check("create_zone: rule:undefined_rule\nretired_1: '@'\nretired_2: '@'", own_id);
+    assert_eq!((code, told.lines().count()), (Some(0), 4), "{told}");
+    for warning in
+        ["line 1: rule create_zone: rule:undefined_rule", "line 3: rule retired_2", "default_pool_id"]
+    {
+        assert!(told.contains(warning), "{told}");
+    }
+    assert_eq!(check("create_zone: [", "[{ name: default }]").0, Some(2));
     let (code, told) = check("create_zone: role:admin", "[{ name: default, colour: red }]");
     assert_eq!(code, Some(2), "{told}");
     assert!(told.contains("colour"), "{told}");
@@ -87,4 +93,39 @@ fn split_example_configs_parse() {
         }
     }
     assert_eq!(read, 4);
+}
+
+#[test]
+fn zone_check_lists_errors_and_warnings() {
+    let folder = tempfile::tempdir().unwrap();
+    let check = |records: &str| {
+        let file = folder.path().join("db.example");
+        std::fs::write(&file, format!("@ 60 SOA ns dns 1 2 3 4 5\nother.test. TXT x\n{records}")).unwrap();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_ordain"));
+        let output =
+            command.args(["zone", "check", "--name", "example.org"]).arg(file).env_clear().output().unwrap();
+        (output.status.code(), String::from_utf8(output.stdout).unwrap())
+    };
+    let (code, text) = check("www A 192.0.2.1\n");
+    assert!(
+        code == Some(0) && text.starts_with("warning: line 2: ") && text.contains("can be imported"),
+        "{text}"
+    );
+    let (code, text) = check("www A 192.0.2\nmail MX x\n");
+    assert!(
+        code == Some(1) && text.starts_with("error: line 3: ") && text.contains("\nerror: line 4: "),
+        "{text}"
+    );
+}
+
+#[test]
+fn database_of_designate_is_left_unchanged() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("ordain.db");
+    let tables = "CREATE TABLE alembic_version (v); CREATE TABLE pools (id); CREATE TABLE recordsets (id)";
+    rusqlite::Connection::open(&file).unwrap().execute_batch(tables).unwrap();
+    let before = std::fs::read(&file).unwrap();
+    let (code, told) = run(&["db", "migrate", "--data-dir", folder.path().to_str().unwrap()], Stdio::null());
+    assert!(code == Some(1) && told.lines().count() == 1 && told.contains("OpenStack Designate"), "{told}");
+    assert!(std::fs::read(&file).unwrap() == before);
 }

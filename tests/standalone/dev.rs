@@ -1,11 +1,12 @@
 //! `ordain dev` as a process: API changes are served over DNS promptly and survive a crash.
 
+use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use crate::support::dns::answer;
-use crate::support::server::Server;
+use crate::support::server::{Server, run};
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RecordType;
 use serde_json::json;
@@ -178,4 +179,37 @@ fn writes_are_refused_after_checkpoint_sync_failure() {
         assert_eq!(status, 202, "{answer}");
     }
     expect_refusals(&mut server, &kept);
+}
+
+#[test]
+fn other_commands_share_the_data_directory_but_a_second_server_does_not() {
+    let folder = tempfile::tempdir().unwrap();
+    let _server = Server::dev(folder.path());
+    let data = folder.path().join("data");
+    let on_data = |command: &[&str]| run(&[command, &["--data-dir", data.to_str().unwrap()]].concat());
+    let refused = on_data(&["dev", "--api", "localhost:0", "--dns", "localhost:0"]).unwrap_err();
+    assert!(refused.contains("is in use by another ordain dev"), "{refused}");
+    assert!(on_data(&["pool", "show"]).unwrap().contains("ns1.ordain.test."));
+    on_data(&["token", "create", "laptop", "--project", "p1"]).unwrap();
+    assert!(on_data(&["token", "list"]).unwrap().starts_with("laptop\t"));
+    on_data(&["service", "list"]).unwrap();
+    assert!(run(&["pool", "show", "--data-dir", "/nonexistent"]).unwrap_err().contains("no such directory"));
+}
+
+#[test]
+fn signal_stops_a_start_that_is_waiting() {
+    // `serve` holds the coordinator's state, for which `dev` waits.
+    let folder = tempfile::tempdir().unwrap();
+    let _server = Server::serve_natively(folder.path(), "");
+    let mut waiting = Command::new(env!("CARGO_BIN_EXE_ordain"))
+        .args(["dev", "--api", "127.0.0.1:0", "--dns", "127.0.0.1:0", "--data-dir"])
+        .arg(folder.path())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut log = BufReader::new(waiting.stderr.take().unwrap()).lines().map(Result::unwrap);
+    assert!(log.any(|line| line.contains("in use")));
+    assert!(Command::new("kill").arg(waiting.id().to_string()).status().unwrap().success());
+    assert!(log.any(|line| line.contains("stopped during start-up")));
+    assert!(waiting.wait().unwrap().success());
 }

@@ -120,14 +120,14 @@ fn policy_is_listed_checked_and_reloaded() {
         assert!(looks < 600, "the policy was not reloaded");
         thread::sleep(Duration::from_millis(100));
     }
-    reload("create_zone: '@'\ncreate_zoone: '@'\n");
+    reload("create_zone: '!'\nget_zone: role:a: b\n");
     looks = 0;
-    while !server.log().contains("create_zoone is unknown") {
+    while !server.log().contains("reload failed") {
         looks += 1;
         assert!(looks < 600, "the policy error was not logged: {}", server.log());
         thread::sleep(Duration::from_millis(100));
     }
     assert_eq!(create("c.example."), 202);
     let told = run(&["config", "check", "--config", &config]).unwrap_err();
-    assert!(told.contains("policy.yaml, line 2") && told.contains("create_zoone"), "{told}");
+    assert!(told.contains("policy.yaml: line 2"), "{told}");
 }

@@ -15,7 +15,7 @@ use super::error::CentralError;
 use crate::domain::auth::policy::{Rule, Target};
 use crate::domain::time::Timestamp;
 use crate::store::repo::recordsets::sink;
-use crate::store::repo::{fences, idempotency};
+use crate::store::repo::{fences, idempotency, tombstones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle, Message};
 
@@ -127,8 +127,9 @@ impl Handle<ForgetOutcomes> for CentralService {
             .transact(|tx| {
                 Box::pin(async move {
                     fences::claim(tx, "inbox", m.token).await?;
-                    let tombstones = sink::purge_tombstones(tx, now, m.limit).await?;
-                    Ok::<_, CentralError>(tombstones + idempotency::forget(tx, before, m.limit).await?)
+                    tombstones::trim(tx, now).await?;
+                    let purged = sink::purge_tombstones(tx, now, m.limit).await?;
+                    Ok::<_, CentralError>(purged + idempotency::forget(tx, before, m.limit).await?)
                 })
             })
             .await?;

@@ -4,6 +4,7 @@
 
 use crate::domain::dns::serial::Serial;
 use crate::domain::dns::tsig_key::TsigScope;
+use crate::domain::ids::PoolId;
 use crate::domain::tenancy::quota::Resource;
 use crate::domain::zone::Zone;
 use crate::domain::zone::task::TaskKind;
@@ -130,6 +131,12 @@ pub(super) fn pool_has_zones() -> Fault {
 
 pub(super) fn no_pool() -> Fault {
     Fault::not_found("no_valid_pool_found", "There are no pools that matched your request")
+}
+
+pub(super) fn no_default_pool(id: PoolId) -> Fault {
+    let message =
+        format!("There are no pools that matched your request: no pool has the default_pool_id {id}");
+    Fault::not_found("no_valid_pool_found", message)
 }
 
 pub(super) fn pool_without_key() -> Fault {

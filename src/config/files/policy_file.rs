@@ -1,6 +1,6 @@
 //! Parses a policy file: a YAML map from rule names to `oslo.policy` expressions.
 //!
-//! Invariants: every error has a line number; a rule may appear only once per file.
+//! Invariants: every error has a line number; a value that is not understood never grants access.
 
 use std::fmt;
 
@@ -29,18 +29,14 @@ pub struct PolicyFileError {
     pub problem: String,
 }
 
-/// Parses a policy file. An empty file has no rules.
+/// Parses a policy file strictly: each rule appears once and is an expression. An empty file has no rules.
 ///
 /// # Errors
 /// Returns the first error in the file.
 pub fn parse(text: &str) -> Result<Vec<RuleLine>, PolicyFileError> {
-    let parsed: Option<Pairs> = serde_yaml_ng::from_str(text).map_err(|error| PolicyFileError {
-        line: error.location().map_or(1, |location| location.line()),
-        problem: error.to_string(),
-    })?;
     let mut rules: Vec<RuleLine> = Vec::new();
     let mut from = 0;
-    for (name, value) in parsed.map_or_else(Vec::new, |Pairs(pairs)| pairs) {
+    for (name, value) in pairs(text)? {
         from = find_key_line(text, &name, from);
         let line = from + 1;
         let problem = match value {
@@ -57,6 +53,86 @@ pub fn parse(text: &str) -> Result<Vec<RuleLine>, PolicyFileError> {
         return Err(PolicyFileError { line, problem });
     }
     Ok(rules)
+}
+
+/// Reads a policy file as `oslo.policy` does, and returns its rules and warnings. A rule may appear several times.
+///
+/// # Errors
+/// Fails if the file is not a YAML or JSON map.
+pub fn read(text: &str) -> Result<(Vec<RuleLine>, Vec<PolicyFileError>), PolicyFileError> {
+    let text = text.trim_start_matches('\u{feff}');
+    let (mut rules, mut warnings, mut from) = (Vec::<RuleLine>::new(), Vec::new(), 0);
+    for (name, value) in pairs(text)? {
+        let at = find_key_line(text, &name, from);
+        let source = text.lines().nth(at).unwrap_or_default();
+        // In a file written as one line, the next rule is on the same line.
+        from = at + usize::from(!source.trim_start().starts_with('{'));
+        let mut warn = |problem: &str| {
+            warnings.push(PolicyFileError { line: at + 1, problem: format!("rule {name}: {problem}") });
+        };
+        if rules.iter().any(|rule| rule.name == name) {
+            warn("is defined twice; this definition applies");
+        }
+        // An unquoted `!` is an empty YAML tag, but is meant to deny.
+        let is_tag = source.split('#').next().is_some_and(|code| code.trim_end().ends_with('!'));
+        let is_empty = value.is_null() || value.as_str() == Some("");
+        let text = match value {
+            _ if is_empty && is_tag => None,
+            Value::Null => {
+                warn("has no value, which allows everyone");
+                Some(String::new())
+            }
+            Value::Sequence(alternatives) => from_list(&alternatives, &mut warn),
+            value => value.as_str().map(str::to_owned),
+        };
+        let text = text.unwrap_or_else(|| {
+            warn("is not a quoted string and never grants access");
+            UNCLEAR.to_owned()
+        });
+        rules.push(RuleLine { name, text, line: at + 1 });
+    }
+    Ok((rules, warnings))
+}
+
+/// The expression of a rule whose value is not one. It is not a check either, so not even its negation grants access.
+pub(crate) const UNCLEAR: &str = "<invalid>";
+
+/// Converts the legacy list form, in which each string is a single check and empty alternatives are skipped.
+fn from_list(alternatives: &[Value], warn: &mut dyn FnMut(&str)) -> Option<String> {
+    let mut terms = Vec::new();
+    for alternative in alternatives {
+        let checks = match alternative {
+            Value::Sequence(checks) => checks.as_slice(),
+            Value::Null => &[],
+            check if check.as_str() == Some("") => &[],
+            check => std::slice::from_ref(check),
+        };
+        let mut all = Vec::new();
+        for check in checks {
+            let check = check.as_str()?;
+            let is_single = (check.contains(':') || check == "@" || check == "!")
+                && !check.contains(char::is_whitespace)
+                && !check.starts_with('(')
+                && !check.ends_with(')');
+            if !is_single {
+                warn(&format!("the list item {check:?} is not a single check and is always false"));
+            }
+            all.push(if is_single { check } else { "!" });
+        }
+        terms.extend((!all.is_empty()).then(|| format!("({})", all.join(" and "))));
+    }
+    Some(if terms.is_empty() && !alternatives.is_empty() { "!".into() } else { terms.join(" or ") })
+}
+
+fn pairs(text: &str) -> Result<Vec<(String, Value)>, PolicyFileError> {
+    // YAML does not allow the tabs that JSON may be indented with.
+    let parsed: Option<Pairs> = serde_json::from_str(text)
+        .or_else(|_| serde_yaml_ng::from_str(text))
+        .map_err(|error| PolicyFileError {
+            line: error.location().map_or(1, |location| location.line()),
+            problem: error.to_string(),
+        })?;
+    Ok(parsed.map_or_else(Vec::new, |Pairs(pairs)| pairs))
 }
 
 /// Converts a YAML value to a rule expression. Also accepts the legacy list form: a list of alternatives, each a check
@@ -151,6 +227,17 @@ mod tests {
         assert_eq!(read("# nothing\n"), []);
         assert_eq!(read(""), []);
         assert_eq!(read("{\"a\": \"@\"}"), [at("a", "@", 1)]);
+    }
+
+    #[test]
+    fn lenient_reading_warns_about_every_odd_value() {
+        let text =
+            "\u{feff}a: '@'\nb: !\nc:\nd: false\ne: [[], 'role:x or @', ['role:y']]\nf: [[]]\na: '!'\n";
+        let (rules, warnings) = super::read(text).unwrap();
+        let texts: Vec<&str> = rules.iter().map(|rule| rule.text.as_str()).collect();
+        assert_eq!(texts, ["@", UNCLEAR, "", UNCLEAR, "(!) or (role:y)", "!", "!"]);
+        assert_eq!(warnings.iter().map(|warning| warning.line).collect::<Vec<_>>(), [2, 3, 4, 5, 7]);
+        assert_eq!(super::read("{\n\t\"a\": \"@\"\n}").unwrap().0[0].line, 2);
     }
 
     #[test]

@@ -125,9 +125,21 @@ impl Setting for Duration {
     }
 }
 
+/// Parses `address:port` or `host:port`. A host name gives its first IPv4 address, or else its first IPv6 address.
+///
+/// # Errors
+/// If the text is malformed or the host is unknown.
+pub fn listen_address(text: &str) -> Result<SocketAddr, String> {
+    let found = std::net::ToSocketAddrs::to_socket_addrs(text);
+    let found = found.map_err(|error| {
+        format!("{error}; expected an address or host with a port, such as localhost:9001")
+    })?;
+    found.min_by_key(SocketAddr::is_ipv6).ok_or_else(|| format!("{text} has no address"))
+}
+
 impl Setting for SocketAddr {
     fn read(value: &Value) -> Result<Self, String> {
-        let address = value.as_str().and_then(|text| text.parse().ok());
+        let address = value.as_str().and_then(|text| listen_address(text).ok());
         address.ok_or_else(|| {
             expected("an address and port such as \"127.0.0.1:5354\" or \"[::1]:5354\"", value)
         })
@@ -156,20 +168,18 @@ uuids! { PoolId TsigKeyId ZoneId }
 
 impl Setting for RecordType {
     fn read(value: &Value) -> Result<Self, String> {
-        let named = value.as_str().and_then(Self::from_name);
-        named.ok_or_else(|| {
-            expected(
-                &format!(
-                    "record types among {}",
-                    Self::NAMED.iter().map(Self::to_string).collect::<Vec<_>>().join(", ")
-                ),
-                value,
-            )
+        let named = |text| match text {
+            "OTHER" => Some(Self::UNCOMMON),
+            _ => Self::from_uppercase(text).filter(|kind| kind.is_supported(&[*kind])),
+        };
+        value.as_str().and_then(named).ok_or_else(|| {
+            let common: Vec<String> = Self::common().map(|kind| kind.to_string()).collect();
+            expected(&format!("record types such as {}, TYPE65280 or OTHER", common.join(", ")), value)
         })
     }
 
     fn print(&self) -> String {
-        quoted(&self.to_string())
+        if *self == Self::UNCOMMON { quoted("OTHER") } else { quoted(&self.to_string()) }
     }
 }
 
@@ -274,7 +284,8 @@ mod tests {
         assert!(String::read(&json!(1)).is_err());
         assert!(PathBuf::read(&json!("")).is_err());
         assert!(Duration::read(&json!(5)).is_err());
-        assert!(SocketAddr::read(&json!("localhost:53")).is_err());
+        assert!(SocketAddr::read(&json!("localhost")).is_err());
+        assert_eq!(SocketAddr::read(&json!("localhost:53")), Ok(([127, 0, 0, 1], 53).into()));
         assert!(PoolId::read(&json!("default")).is_err());
         assert!(Vec::<u8>::read(&json!({})).is_err());
     }

@@ -34,7 +34,10 @@ impl Assembly {
 }
 
 fn routes() -> Routes<Inquiring> {
-    central::api::routes().and(central::api::work::routes()).and(central::api::sink::routes())
+    central::api::routes()
+        .and(central::api::work::routes())
+        .and(central::api::sink::routes())
+        .and(central::api::added_routes())
 }
 
 /// Runs a central on the configured database for one command. It sends no heartbeats and reaches no worker.

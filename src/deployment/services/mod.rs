@@ -199,7 +199,7 @@ impl Assembly {
     pub(super) fn reload_policy(&self) -> Result<(), StartError> {
         super::check_files(&self.config)?;
         self.policy.replace(super::policy::load(&self.config)?);
-        Ok(())
+        super::log_policy_warnings(&self.config)
     }
 
     /// Reconciles the pools, if this process has opened the database.

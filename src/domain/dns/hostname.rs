@@ -2,7 +2,8 @@
 //! and the error messages match Designate's.
 //!
 //! Invariants:
-//! - A label is 1 to 63 of `A-Z a-z 0-9 _ -` and does not start or end with `-`. Escapes and U-labels are rejected.
+//! - A label is 1 to 63 of `A-Z a-z 0-9 _ -` and does not start or end with `-`. U-labels are rejected. Zone
+//!   and owner names allow more; see [`parse_zone_name`] and [`parse_owner`].
 //! - An accepted name is a valid [`Name`]. Lengths are counted in characters.
 //! - Checks run in a fixed order: total length, label length, trailing dot, pattern.
 
@@ -91,14 +92,108 @@ pub fn check_email(text: &str) -> Result<(), HostnameError> {
     if text.chars().count() > MAX_TEXT {
         return Err(HostnameError::TooLong { field: "email".into() });
     }
-    match text.split_once('@') {
-        Some((local, domain)) if !domain.contains('@') => {
-            let fits = local.len() <= MAX_LABEL && is_fqdn(&format!("{local}.{domain}."));
-            if fits { Ok(()) } else { Err(HostnameError::EmailInvalid { text: text.into() }) }
+    let quoted = text.rsplit_once('@').and_then(|(local, domain)| Some((unquote_local_part(local)?, domain)));
+    let (length, domain) = match (quoted, text.split_once('@')) {
+        (Some((local, domain)), _) => (local.len(), domain),
+        (_, Some((local, domain))) if !domain.contains('@') => {
+            (if is_dot_atom(local) { local.len() } else { 0 }, domain)
         }
-        _ => Err(HostnameError::NotAnEmail { text: text.into() }),
+        _ => return Err(HostnameError::NotAnEmail { text: text.into() }),
+    };
+    let fits = (1..=MAX_LABEL).contains(&length) && length + domain.len() + 2 <= MAX_PATTERN_LEN;
+    if fits && is_fqdn(&format!("{domain}.")) {
+        Ok(())
+    } else {
+        Err(HostnameError::EmailInvalid { text: text.into() })
     }
 }
+
+/// Checks the unquoted local part of an email address (RFC 5322 section 3.2.3).
+pub(crate) fn is_dot_atom(text: &str) -> bool {
+    let is_atom = |b: u8| b.is_ascii_alphanumeric() || b"!#$%&'*+-/=?^_`{|}~".contains(&b);
+    text.split('.').all(|word| !word.is_empty() && word.bytes().all(is_atom))
+}
+
+/// The content of a quoted local part (RFC 5321 section 4.1.2), or `None` if `text` is not one.
+pub(crate) fn unquote_local_part(text: &str) -> Option<Vec<u8>> {
+    let (mut octets, mut out) = (text.strip_prefix('"')?.strip_suffix('"')?.bytes(), Vec::new());
+    while let Some(octet) = octets.next() {
+        out.push(match octet {
+            b'"' => return None,
+            b'\\' => octets.next()?,
+            _ => octet,
+        });
+    }
+    out.iter().all(|octet| matches!(octet, b' '..=b'~')).then_some(out)
+}
+
+/// Parses the name of a zone: like [`parse_domain`], but labels may contain `/` (RFC 2317).
+///
+/// # Errors
+/// Returns the first failed check.
+pub fn parse_zone_name(text: &str, field: &str) -> Result<Name, HostnameError> {
+    parse_domain(text, field)
+        .or_else(|error| Name::parse(text).ok().filter(|_| is_fqdn(&text.replace('/', "_"))).ok_or(error))
+}
+
+/// Parses the owner of a recordset: like [`parse_host`], but labels may contain `/` (RFC 2317) and escapes (RFC 1035
+/// section 5.1), and the instance label of a service may contain any printable ASCII (RFC 6763 section 4.1.1).
+///
+/// # Errors
+/// Returns the first failed check.
+pub fn parse_owner(text: &str, field: &str) -> Result<Name, HostnameError> {
+    parse_host(text, field).or_else(|error| {
+        let below_wildcard = text.strip_prefix("*.").unwrap_or(text);
+        Name::parse(text).ok().filter(|_| is_standard_name(below_wildcard)).ok_or(error)
+    })
+}
+
+/// Returns true if the labels of `text` follow the rules of [`parse_owner`], without a wildcard. Lengths are not
+/// checked.
+pub(crate) fn is_standard_name(text: &str) -> bool {
+    // Escapes and slashes become a character that every label allows.
+    let (mut plain, mut chars) = (String::new(), text.chars());
+    while let Some(c) = chars.next() {
+        if c == '\\' && chars.next().is_some_and(|escaped| escaped.is_ascii_digit()) {
+            chars.nth(1);
+        }
+        plain.push(if matches!(c, '\\' | '/') { 'x' } else { c });
+    }
+    let Some(labels) = plain.strip_suffix('.') else { return false };
+    let labels: Vec<&str> = labels.split('.').collect();
+    let is_instance = matches!(labels.as_slice(), [instance, service, protocol, ..]
+        if instance.is_ascii() && service.starts_with('_') && protocol.starts_with('_'));
+    labels.iter().skip(usize::from(is_instance)).all(|label| is_label(label))
+}
+
+impl HostnameError {
+    /// The message, followed by the rule if the message does not state it.
+    #[must_use]
+    pub fn explain(&self) -> String {
+        let rule = match self {
+            Self::TooLong { .. } => "the limit is 255 characters",
+            Self::LabelTooLong { .. } => "a label has at most 63 characters",
+            Self::NotATld { .. } => {
+                "it consists of labels of letters, digits, _ and inner hyphens, without a final dot"
+            }
+            Self::DomainInvalid { .. } => {
+                "labels consist of letters, digits, _ and inner hyphens, in at most 254 characters; write \
+                 international names as xn-- labels"
+            }
+            Self::HostInvalid { .. } => OWNER_RULE,
+            Self::NotAnEmail { .. } => "it needs exactly one @",
+            Self::EmailInvalid { .. } => {
+                "it needs a local part of 1 to 63 ASCII characters (RFC 5321) and a domain without a final dot"
+            }
+            _ => return self.to_string(),
+        };
+        format!("{self}: {rule}")
+    }
+}
+
+/// The rule of [`parse_owner`] in words.
+pub(crate) const OWNER_RULE: &str = "labels consist of letters, digits, _, / and inner hyphens, in at most 254 \
+    characters; escape other characters, as in \\032 for a space, and write international names as xn-- labels";
 
 /// Validates a TLD name: dot-separated labels without a trailing dot.
 ///
@@ -211,8 +306,24 @@ mod tests {
     }
 
     #[test]
+    fn owners_and_zones_allow_the_standard_forms() {
+        let owners =
+            ["0/25.2.0.192.in-addr.arpa.", "Room\\0324\\.B._ipp._tcp.a.", "Jo's+1._http._tcp.a.", "a\\+b.c."];
+        for text in owners {
+            assert_eq!(parse_owner(text, "name"), Ok(Name::parse(text).unwrap()), "{text}");
+        }
+        for text in ["a+b.c.", "a b._ipp._tcp.a.", "ä._ipp._tcp.a.", "a.*.b.", "-a.b.", "a/b", "*.", "a\\."]
+        {
+            assert!(parse_owner(text, "name").is_err(), "{text}");
+        }
+        assert!(parse_zone_name(owners[0], "name").is_ok());
+        assert!(parse_zone_name(owners[3], "name").is_err());
+    }
+
+    #[test]
     fn email_must_form_a_domain_name() {
-        for text in ["hostmaster@example.org", "a@localhost", "a.b@c.d", "a_b-c@d"] {
+        for text in ["hostmaster@example.org", "a@localhost", "a.b@c.d", "a_b-c@d", "o'n+dns@d", "\"a @b\"@d"]
+        {
             assert_eq!(check_email(text), Ok(()), "{text}");
         }
         for text in ["", "a", "a@b@c", "a.b."] {
@@ -221,7 +332,7 @@ mod tests {
         let long_part = format!("{}@b", "a".repeat(64));
         // Each dot-separated part is short, but together they form one label of the SOA RNAME.
         let long_local = format!("{}a@b", "a.".repeat(32));
-        for text in ["@b", "a@", "a+b@c", "a b@c", "a@b.", "a..b@c", "ä@b", &long_part, &long_local] {
+        for text in ["@b", "a@", "\"a@c", "a b@c", "a@b.", "a..b@c", "ä@b", &long_part, &long_local] {
             assert_eq!(check_email(text).unwrap_err().to_string(), format!("Email {text} is invalid"));
         }
         for local in ["a".repeat(63), format!("{}a", "a.".repeat(31))] {

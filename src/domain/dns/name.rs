@@ -135,6 +135,12 @@ impl Name {
         &self.0
     }
 
+    /// The length including the final dot, with each escape counted as one character.
+    #[must_use]
+    pub fn length(&self) -> usize {
+        if self.0.contains('\\') { self.to_wire().len() - 1 } else { self.0.len() }
+    }
+
     /// The lowercase name, for use as an index key.
     #[must_use]
     pub fn key(&self) -> String {

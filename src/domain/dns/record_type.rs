@@ -1,4 +1,4 @@
-//! DNS record types: named variants for supported types, and numbers for all others.
+//! DNS record types: named variants for types with their own Rust type, and numbers for all others.
 //!
 //! Invariants: a named type is never represented as `Other`. Types are serialized by number, so adding a variant does
 //! not change any message schema.
@@ -22,7 +22,7 @@ macro_rules! record_types {
         #[serde(from = "u16", into = "u16")]
         pub enum RecordType {
             $(#[doc = concat!($text, ", type ", stringify!($number), ".")] $variant,)+
-            /// Any other type, by number; printed `TYPE123` (RFC 3597 section 5).
+            /// Any other type, by number; printed as its mnemonic or as `TYPE123` (RFC 3597 section 5).
             Other(u16),
         }
 
@@ -87,58 +87,93 @@ record_types! {
     Txt = 16 "TXT";
 }
 
-/// Mnemonics of IANA-registered types that have no dedicated parser.
-const UNSUPPORTED_TYPES: [&str; 44] = [
-    "AFSDB",
-    "AMTRELAY",
-    "APL",
-    "CDNSKEY",
-    "CDS",
-    "CSYNC",
-    "DHCID",
-    "DNAME",
-    "DNSKEY",
-    "DS",
-    "EUI48",
-    "EUI64",
-    "HINFO",
-    "HIP",
-    "IPSECKEY",
-    "ISDN",
-    "KEY",
-    "KX",
-    "L32",
-    "L64",
-    "LOC",
-    "LP",
-    "MB",
-    "MG",
-    "MINFO",
-    "MR",
-    "NID",
-    "NSAP",
-    "NSEC",
-    "NSEC3",
-    "NSEC3PARAM",
-    "OPENPGPKEY",
-    "PX",
-    "RP",
-    "RRSIG",
-    "RT",
-    "SIG",
-    "SMIMEA",
-    "TALINK",
-    "TKEY",
-    "URI",
-    "WKS",
-    "X25",
-    "ZONEMD",
+/// The mnemonics of the registered types that are represented as `Other`.
+#[rustfmt::skip]
+const MNEMONICS: &[(u16, &str)] = &[
+    (3, "MD"), (4, "MF"), (7, "MB"), (8, "MG"), (9, "MR"), (10, "NULL"), (11, "WKS"), (13, "HINFO"),
+    (14, "MINFO"), (17, "RP"), (18, "AFSDB"), (19, "X25"), (20, "ISDN"), (21, "RT"), (22, "NSAP"),
+    (23, "NSAP-PTR"), (24, "SIG"), (25, "KEY"), (26, "PX"), (27, "GPOS"), (29, "LOC"), (30, "NXT"),
+    (31, "EID"), (32, "NIMLOC"), (34, "ATMA"), (36, "KX"), (38, "A6"), (39, "DNAME"), (40, "SINK"),
+    (42, "APL"), (43, "DS"), (45, "IPSECKEY"), (46, "RRSIG"), (47, "NSEC"), (48, "DNSKEY"), (49, "DHCID"),
+    (50, "NSEC3"), (51, "NSEC3PARAM"), (53, "SMIMEA"), (55, "HIP"), (56, "NINFO"), (57, "RKEY"),
+    (58, "TALINK"), (59, "CDS"), (60, "CDNSKEY"), (61, "OPENPGPKEY"), (62, "CSYNC"), (63, "ZONEMD"),
+    (66, "DSYNC"), (67, "HHIT"), (68, "BRID"), (104, "NID"), (105, "L32"), (106, "L64"), (107, "LP"),
+    (108, "EUI48"), (109, "EUI64"), (249, "TKEY"), (250, "TSIG"), (256, "URI"), (258, "AVC"), (259, "DOA"),
+    (260, "AMTRELAY"), (261, "RESINFO"), (262, "WALLET"), (32768, "TA"), (32769, "DLV"),
 ];
 
-/// Returns true if `text` names a registered type that has no dedicated parser, ignoring case.
+/// Returns true if `text` is the mnemonic of a type that is represented as `Other`, ignoring case.
 #[must_use]
 pub fn is_other_type(text: &str) -> bool {
-    UNSUPPORTED_TYPES.iter().any(|name| name.eq_ignore_ascii_case(text))
+    MNEMONICS.iter().any(|(_, name)| name.eq_ignore_ascii_case(text))
+}
+
+impl RecordType {
+    pub const DHCID: Self = Self::Other(49);
+    pub const DNAME: Self = Self::Other(39);
+    pub const DS: Self = Self::Other(43);
+    pub const HINFO: Self = Self::Other(13);
+    pub const LOC: Self = Self::Other(29);
+    pub const OPENPGPKEY: Self = Self::Other(61);
+    pub const RP: Self = Self::Other(17);
+    pub const SMIMEA: Self = Self::Other(53);
+    pub const URI: Self = Self::Other(256);
+    /// In a list of supported types: every type that [`Self::common`] omits. No record has this reserved number.
+    pub const UNCOMMON: Self = Self::Other(0);
+
+    /// The types that a list of supported types must name one by one.
+    pub fn common() -> impl Iterator<Item = Self> {
+        #[rustfmt::skip]
+        let more = [
+            Self::DHCID, Self::DNAME, Self::DS, Self::HINFO, Self::LOC, Self::OPENPGPKEY, Self::RP, Self::SMIMEA,
+            Self::URI,
+        ];
+        Self::NAMED.iter().copied().chain(more)
+    }
+
+    /// The registered mnemonic. Unlike [`Self::name`], this covers types represented as `Other`.
+    #[must_use]
+    pub fn mnemonic(self) -> Option<&'static str> {
+        let other = || MNEMONICS.iter().find(|(number, _)| *number == self.number()).map(|(_, name)| *name);
+        self.name().or_else(other)
+    }
+
+    /// The types represented as `Other` that have a mnemonic.
+    pub fn others_with_mnemonic() -> impl Iterator<Item = Self> {
+        MNEMONICS.iter().map(|(number, _)| Self::Other(*number))
+    }
+
+    /// Parses an uppercase mnemonic or `TYPE123`, as the API and the configuration require.
+    #[must_use]
+    pub fn from_uppercase(text: &str) -> Option<Self> {
+        text.parse().ok().filter(|_| !text.bytes().any(|b| b.is_ascii_lowercase()))
+    }
+
+    /// The text in database columns: `TYPE123` for every `Other`, which all releases can read.
+    #[must_use]
+    pub fn stored_name(self) -> String {
+        self.name().map_or_else(|| format!("TYPE{}", self.number()), str::to_owned)
+    }
+
+    /// True for the records that a signer generates: signatures, denial of existence, keys and the zone digest. 65534
+    /// is BIND's signing state.
+    #[must_use]
+    pub const fn is_signing_data(self) -> bool {
+        matches!(self.number(), 24 | 30 | 46..=48 | 50 | 51 | 59 | 60 | 63 | 65534)
+    }
+
+    /// False for query and meta types (RFC 6895 section 3.1) and for MD and MF, which name servers refuse to load.
+    #[must_use]
+    pub const fn is_data(self) -> bool {
+        !matches!(self.number(), 0 | 3 | 4 | 41 | 128..=255)
+    }
+
+    /// Returns true if primary zones may have this type, given the configured list of supported types.
+    #[must_use]
+    pub fn is_supported(self, supported: &[Self]) -> bool {
+        let is_uncommon = || supported.contains(&Self::UNCOMMON) && !Self::common().any(|kind| kind == self);
+        self.is_data() && !self.is_signing_data() && (supported.contains(&self) || is_uncommon())
+    }
 }
 
 impl From<u16> for RecordType {
@@ -155,7 +190,7 @@ impl From<RecordType> for u16 {
 
 impl fmt::Display for RecordType {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.name() {
+        match self.mnemonic() {
             Some(name) => f.pad(name),
             None => f.pad(&format!("TYPE{}", self.number())),
         }
@@ -173,7 +208,10 @@ impl FromStr for RecordType {
             let plain = !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit());
             plain.then(|| digits.parse().ok().map(Self::from_number)).flatten()
         };
-        Self::from_name(&upper).or_else(number).ok_or_else(|| UnknownRecordType { text: text.into() })
+        let other =
+            || MNEMONICS.iter().find(|(_, name)| *name == upper).map(|(number, _)| Self::Other(*number));
+        let found = Self::from_name(&upper).or_else(other).or_else(number);
+        found.ok_or_else(|| UnknownRecordType { text: text.into() })
     }
 }
 
@@ -208,6 +246,36 @@ mod tests {
         for text in ["TYPE", "TYPE65536", "TYPE+1", "TYPE1x", "BOGUS"] {
             assert!(text.parse::<RecordType>().is_err(), "{text}");
         }
+    }
+
+    #[test]
+    fn other_types_print_their_mnemonic_and_are_stored_by_number() {
+        for rtype in RecordType::others_with_mnemonic() {
+            assert_eq!(RecordType::from_number(rtype.number()), rtype);
+            assert_eq!(RecordType::from_uppercase(&rtype.to_string()), Some(rtype));
+            assert_eq!(rtype.stored_name().parse(), Ok(rtype));
+        }
+        assert_eq!(
+            (RecordType::DS.to_string(), RecordType::DS.stored_name()),
+            ("DS".into(), "TYPE43".into())
+        );
+        assert_eq!(RecordType::from_uppercase("ds"), None);
+    }
+
+    #[test]
+    fn supported_list_names_common_types_one_by_one() {
+        let list = [RecordType::A, RecordType::UNCOMMON];
+        for (text, expected) in [
+            ("A", true),
+            ("TYPE731", true),
+            ("AFSDB", true),
+            ("DS", false),
+            ("RRSIG", false),
+            ("TYPE0", false),
+        ] {
+            assert_eq!(text.parse::<RecordType>().unwrap().is_supported(&list), expected, "{text}");
+        }
+        assert!(!RecordType::Other(731).is_supported(&[RecordType::A]));
     }
 
     #[test]

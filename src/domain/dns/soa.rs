@@ -9,11 +9,20 @@ use super::serial::Serial;
 use crate::domain::pool::Pool;
 use crate::domain::zone::SoaTimers;
 
+/// The zone's `email` for an SOA record. A mailbox that is not an email address, such as `root.`, stays a domain name;
+/// its final dot distinguishes it.
+#[must_use]
+pub fn email_of(soa: &Soa) -> String {
+    let is_exact =
+        |email: &String| Soa::rname_of(email).is_ok_and(|name| name.as_str() == soa.rname.as_str());
+    soa.email().filter(is_exact).unwrap_or_else(|| soa.rname.to_string())
+}
+
 /// Formats a zone's SOA record. An invalid email address, which the API never stores, becomes the root name, meaning no
 /// contact.
 #[must_use]
 pub fn text(mname: &Name, email: &str, serial: Serial, timers: SoaTimers) -> String {
-    let rname = Soa::rname_of(email).unwrap_or_else(|_| Name::root());
+    let rname = Name::parse(email).ok().or_else(|| Soa::rname_of(email).ok()).unwrap_or_else(Name::root);
     let SoaTimers { refresh, retry, expire, minimum } = timers;
     format!("{mname} {rname} {serial} {refresh} {retry} {expire} {minimum}")
 }
@@ -27,6 +36,20 @@ pub fn ns_records(pool: &Pool) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_mailbox_survives_as_the_email_of_a_zone() {
+        let timers = SoaTimers { refresh: 2, retry: 3, expire: 4, minimum: 5 };
+        for (rname, email) in
+            [("a\\.b+c.org.", "a.b+c@org"), ("root.", "root."), (".", "."), ("a\\@b.org.", "a\\@b.org.")]
+        {
+            let rname = Name::parse(rname).unwrap();
+            let (mname, serial) = (Name::root(), Serial::new(1));
+            let soa = Soa { mname, rname, serial, refresh: 2, retry: 3, expire: 4, minimum: 5 };
+            assert_eq!(email_of(&soa), email);
+            assert_eq!(text(&soa.mname, email, serial, timers), soa.to_string());
+        }
+    }
 
     #[test]
     fn soa_text_has_all_fields_and_escaped_rname() {

@@ -4,7 +4,7 @@
 //! quotas between them. The order within a group determines which error clients see.
 //!
 //! Invariants: the checks are pure, with stored data passed in by the caller; names compare case-insensitively. Not
-//! checked: names occluded by DNAME or delegations, other data at a zone cut, CNAME chains and glue.
+//! checked: names occluded by DNAME or delegations, other data at a zone cut, CNAME chains and missing glue.
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -12,19 +12,23 @@ use thiserror::Error;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::{Flaw, MAX_RDATA, RData, RDataError, SvcKey};
 use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::zonefile::read_stored;
 
 /// A violation of the recordset rules.
 #[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]
 pub enum PlacementError {
     /// The owner is invalid for the type: a wildcard for NS, or missing service labels for SRV.
-    #[error("name is invalid")]
+    #[error(
+        "name is invalid: an NS name cannot be a wildcard, and an SRV name starts with _service._protocol., \
+         instance._service._protocol. or *._protocol."
+    )]
     OwnerInvalid,
     #[error("SOA recordsets are managed by the service")]
     SoaReserved,
     #[error("TLSA name {name} does not start with _<port>._<protocol>.")]
     TlsaOwner { name: Name },
     /// The owner name exceeds the configured maximum length.
-    #[error("Name too long")]
+    #[error("Name too long: it exceeds max_recordset_name_length of /v2/limits")]
     NameTooLong,
     #[error("RecordSet is not contained within its zone {zone}")]
     OutsideZone { zone: Name },
@@ -32,11 +36,14 @@ pub enum PlacementError {
     CnameAtApex,
     #[error("CNAME recordsets may not share a name with any other recordset")]
     CnameNotAlone,
-    #[error("RecordSet belongs in the child zone {child}")]
+    #[error(
+        "RecordSet belongs in the child zone {child}; its parent can only hold NS and DS at that name, and the \
+         addresses of hosts that this NS recordset names"
+    )]
     InChildZone { child: Name },
     #[error("CNAME recordsets may not have more than one record")]
     CnameNotSingle,
-    #[error("the records do not fit in one DNS message")]
+    #[error("the records do not fit in one DNS message: the limit is 65000 octets")]
     TooLarge,
 }
 
@@ -126,7 +133,7 @@ impl Placement<'_> {
     /// # Errors
     /// Returns the first violation.
     pub fn check(&self) -> Result<(), PlacementError> {
-        if self.name.as_str().len() > self.max_name_len {
+        if self.name.length() > self.max_name_len {
             return Err(PlacementError::NameTooLong);
         }
         if !self.name.is_within(self.zone) {
@@ -141,6 +148,7 @@ impl Placement<'_> {
         }
         if self.name != self.zone
             && let Some(child) = self.child_zones.iter().find(|child| self.name.is_within(child))
+            && !is_delegation(self.name, self.rtype, child)
         {
             return Err(PlacementError::InChildZone { child: child.clone() });
         }
@@ -149,6 +157,20 @@ impl Placement<'_> {
         }
         Ok(())
     }
+}
+
+/// Returns true for the NS and DS recordsets at the name of a child zone, which belong to its parent.
+#[must_use]
+pub fn is_delegation(name: &Name, rtype: RecordType, child: &Name) -> bool {
+    name == child && matches!(rtype, RecordType::Ns | RecordType::DS)
+}
+
+/// Returns true if a recordset is the address of a server in `delegation`, the stored NS records of a child zone.
+#[must_use]
+pub fn is_glue(name: &Name, rtype: RecordType, delegation: &[String]) -> bool {
+    let names_it =
+        |text: &String| matches!(read_stored(RecordType::Ns, text), Ok(RData::Ns(server)) if server == *name);
+    matches!(rtype, RecordType::A | RecordType::Aaaa) && delegation.iter().any(names_it)
 }
 
 /// Checks owner-dependent rules for record data. A service-mode SVCB record under a `_dns` label needs `alpn`, and
@@ -167,27 +189,26 @@ pub fn check_data(name: &Name, data: &RData) -> Result<(), RDataError> {
     Err(RDataError { rtype: RecordType::Svcb, flaw: Flaw::MissingParameter })
 }
 
-/// Checks for `_service._protocol.` followed by at least one non-wildcard label (RFC 2782).
+/// Checks for `_service._protocol.` or `*._protocol.` (RFC 2782), or `instance._service._protocol.` (RFC 6763),
+/// followed by at least one label.
 fn is_service_name(name: &Name) -> bool {
-    let mut labels = name.labels();
-    let mut has_prefix = || {
-        labels
-            .next()
-            .and_then(|label| label.strip_prefix('_'))
-            .is_some_and(crate::domain::dns::hostname::is_label)
-    };
-    has_prefix() && has_prefix() && labels.next().is_some_and(|label| label != "*")
+    let is_tag = |label: &str| label.strip_prefix('_').is_some_and(crate::domain::dns::hostname::is_label);
+    let labels: Vec<&str> = name.labels().take(4).collect();
+    matches!(labels.as_slice(), [service, protocol, rest, ..]
+        if (is_tag(service) || *service == "*") && is_tag(protocol) && *rest != "*")
+        || matches!(labels.as_slice(), [_, service, protocol, _] if is_tag(service) && is_tag(protocol))
 }
 
 /// Checks for a `_port._protocol.` prefix with a port of one to five digits, at most 65535, and an alphabetic protocol
-/// (RFC 6698 section 3).
+/// (RFC 6698 section 3). The port may be a wildcard.
 fn is_port_name(name: &Name) -> bool {
     let mut labels = name.labels();
     let mut word = || labels.next().and_then(|label| label.strip_prefix('_')).unwrap_or_default();
     let (port, protocol) = (word(), word());
-    (1..=5).contains(&port.len())
+    let is_port = (1..=5).contains(&port.len())
         && port.bytes().all(|b| b.is_ascii_digit())
-        && port.parse::<u16>().is_ok()
+        && port.parse::<u16>().is_ok();
+    (is_port || name.is_wildcard())
         && !protocol.is_empty()
         && protocol.bytes().all(|b| b.is_ascii_alphabetic())
 }
@@ -228,24 +249,20 @@ mod tests {
 
     #[test]
     fn srv_owners_start_with_two_service_labels() {
-        for text in ["_sip._tcp.a.", "_a-b._C1.a.b."] {
+        for text in ["_sip._tcp.a.", "_a-b._C1.a.b.", "*._tcp.a.", "Hall\\0322._ipp._tcp.a."] {
             assert_eq!(check_owner(RecordType::Srv, &name(text)), Ok(()), "{text}");
         }
         for text in
-            ["_sip._tcp.", "_sip.tcp.a.", "sip._tcp.a.", "_._tcp.a.", "_-a._tcp.a.", "*._tcp.a.", "a.", "."]
+            ["_sip._tcp.", "_sip.tcp.a.", "sip._tcp.a.", "_._tcp.a.", "_-a._tcp.a.", "*.tcp.a.", "a.", "."]
         {
             let error = check_owner(RecordType::Srv, &name(text)).unwrap_err();
-            assert_eq!(
-                (error.kind(), error.to_string().as_str()),
-                ("invalid_object", "name is invalid"),
-                "{text}"
-            );
+            assert_eq!((error.kind(), error), ("invalid_object", PlacementError::OwnerInvalid), "{text}");
         }
     }
 
     #[test]
     fn tlsa_owners_start_with_port_and_protocol() {
-        for text in ["_443._tcp.a.", "_65535._sctp.a.", "_00025._TCP.a.", "_1._x."] {
+        for text in ["_443._tcp.a.", "_65535._sctp.a.", "_00025._TCP.a.", "_1._x.", "*._tcp.a."] {
             assert_eq!(check_creatable(RecordType::Tlsa, &name(text)), Ok(()), "{text}");
         }
         for text in [
@@ -254,7 +271,7 @@ mod tests {
             "443._tcp.a.",
             "_443.tcp.a.",
             "_443._t1.a.",
-            "*._tcp.a.",
+            "*.tcp.a.",
             "a.",
         ] {
             assert_eq!(
@@ -322,13 +339,17 @@ mod tests {
     fn rejects_names_in_child_zones() {
         let children = ["sub.example.org."];
         for (text, rtype) in [
-            ("Sub.example.org.", RecordType::Ns),
+            ("Sub.example.org.", RecordType::Mx),
+            ("a.sub.example.org.", RecordType::Ns),
             ("a.b.sub.example.org.", RecordType::A),
             ("*.sub.example.org.", RecordType::A),
         ] {
             let error = check_placement(text, rtype, &[], &children).unwrap_err();
             assert_eq!(error, PlacementError::InChildZone { child: name("sub.example.org.") });
             assert_eq!(error.kind(), "invalid_recordset_location");
+        }
+        for rtype in [RecordType::Ns, RecordType::DS] {
+            assert_eq!(check_placement("SUB.example.org.", rtype, &[], &children), Ok(()));
         }
         assert_eq!(check_placement("xsub.example.org.", RecordType::A, &[], &children), Ok(()));
         assert_eq!(check_placement("example.org.", RecordType::A, &[], &["example.org."]), Ok(()));

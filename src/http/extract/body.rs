@@ -5,16 +5,19 @@
 //! - Any input yields either a value or a typed error.
 
 use std::fmt;
+use std::future::{Ready, ready};
 use std::pin::Pin;
+use std::time::Duration;
 
 use actix_web::dev::Payload;
 use actix_web::http::Method;
-use actix_web::http::header::{CONTENT_TYPE, HeaderMap};
+use actix_web::http::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderMap};
 use actix_web::{FromRequest, HttpRequest, web};
 use bytes::{Bytes, BytesMut};
 use futures::StreamExt;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::Value;
+use tokio::time::Instant;
 
 use crate::http::Api;
 use crate::http::error::ApiError;
@@ -143,37 +146,77 @@ impl FromRequest for MaybeObject {
     }
 }
 
-/// An unparsed body and its declared media type.
-#[derive(Debug)]
-pub(crate) struct Raw {
-    /// Lowercase, without parameters.
+/// A body that is read on demand, within the size limit and the client timeout.
+pub(crate) struct Streamed {
+    /// The declared media type: lowercase, without parameters.
     pub(crate) media: String,
-    pub(crate) body: Bytes,
+    payload: Payload,
+    /// The declared length, or 0.
+    length: usize,
+    bytes_left: usize,
+    /// Only time spent waiting for the client counts.
+    time_left: Duration,
 }
 
-impl FromRequest for Raw {
-    type Error = ApiError;
-    type Future = Pin<Box<dyn Future<Output = Result<Self, ApiError>>>>;
-
-    fn from_request(request: &HttpRequest, payload: &mut Payload) -> Self::Future {
-        let (payload, request) = (payload.take(), request.clone());
-        Box::pin(async move {
-            let media = media(request.headers()).to_ascii_lowercase();
-            Ok(Self { media, body: read_body(&request, payload).await? })
+impl Streamed {
+    fn new(request: &HttpRequest, payload: Payload) -> Result<Self, ApiError> {
+        let Some(api) = request.app_data::<web::Data<Api>>() else {
+            return Err(Fault::internal("unknown", "no application state").into());
+        };
+        let length =
+            request.headers().get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
+        Ok(Self {
+            media: media(request.headers()).to_ascii_lowercase(),
+            payload,
+            length: length.unwrap_or(0),
+            bytes_left: api.settings.body_limit(request.path()),
+            time_left: api.settings.client_timeout,
         })
     }
+
+    /// Returns the next chunk, or `None` at the end.
+    pub(crate) async fn next(&mut self) -> Result<Option<Bytes>, ApiError> {
+        let start = Instant::now();
+        let chunk = tokio::time::timeout(self.time_left, self.payload.next()).await;
+        self.time_left = self.time_left.saturating_sub(start.elapsed());
+        let chunk = chunk.map_err(|_| Fault::new(FaultCode::Other(408), "request_timeout"))?.transpose();
+        let chunk =
+            chunk.map_err(|error| ApiError::bad_request(format!("failed to read request body: {error}")))?;
+        let length = chunk.as_ref().map_or(0, Bytes::len);
+        self.bytes_left = self.bytes_left.checked_sub(length).ok_or(ApiError::BodyTooLarge)?;
+        Ok(chunk)
+    }
+
+    /// Reads the whole body.
+    pub(crate) async fn all(&mut self) -> Result<Bytes, ApiError> {
+        let capacity = self.length.min(self.bytes_left);
+        let mut body = BytesMut::new();
+        while let Some(chunk) = self.next().await? {
+            if body.is_empty() {
+                body = BytesMut::from(chunk);
+            } else {
+                body.reserve(capacity.saturating_sub(body.len()));
+                body.extend_from_slice(&chunk);
+            }
+        }
+        Ok(body.freeze())
+    }
 }
 
-/// Reads the body, enforcing the size limit and the client timeout.
-async fn read_body(request: &HttpRequest, payload: Payload) -> Result<Bytes, ApiError> {
-    let Some(api) = request.app_data::<web::Data<Api>>() else {
-        return Err(Fault::internal("unknown", "no application state").into());
-    };
-    let read = read(payload, api.settings.body_limit(request.path()));
-    match tokio::time::timeout(api.settings.client_timeout, read).await {
-        Ok(body) => body,
-        Err(_) => Err(Fault::new(FaultCode::Other(408), "request_timeout").into()),
+/// Refuses a declared length above the limit before anything is read.
+impl FromRequest for Streamed {
+    type Error = ApiError;
+    type Future = Ready<Result<Self, ApiError>>;
+
+    fn from_request(request: &HttpRequest, payload: &mut Payload) -> Self::Future {
+        let fits =
+            |body: Self| if body.length > body.bytes_left { Err(ApiError::BodyTooLarge) } else { Ok(body) };
+        ready(Self::new(request, payload.take()).and_then(fits))
     }
+}
+
+async fn read_body(request: &HttpRequest, payload: Payload) -> Result<Bytes, ApiError> {
+    Streamed::new(request, payload)?.all().await
 }
 
 fn media(headers: &HeaderMap) -> &str {
@@ -195,23 +238,6 @@ fn check_content_type(method: &Method, headers: &HeaderMap) -> Result<(), ApiErr
         return Ok(());
     }
     Err(unsupported(media))
-}
-
-async fn read(mut payload: Payload, max_bytes: usize) -> Result<Bytes, ApiError> {
-    let mut body = BytesMut::new();
-    while let Some(chunk) = payload.next().await {
-        let chunk =
-            chunk.map_err(|error| ApiError::bad_request(format!("failed to read request body: {error}")))?;
-        if body.len() + chunk.len() > max_bytes {
-            return Err(ApiError::BodyTooLarge);
-        }
-        if body.is_empty() {
-            body = BytesMut::from(chunk);
-        } else {
-            body.extend_from_slice(&chunk);
-        }
-    }
-    Ok(body.freeze())
 }
 
 #[cfg(test)]

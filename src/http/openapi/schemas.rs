@@ -93,10 +93,11 @@ inline! {
     [] ActionSchema => string_enum([Action::Create, Action::Update, Action::Delete, Action::None].map(Action::as_str));
     [] ZoneKindSchema => string_enum([ZoneKind::Primary, ZoneKind::Secondary, ZoneKind::Catalog].map(ZoneKind::as_str));
     [] RecordTypeSchema => {
-        let names: Vec<&str> = RecordType::NAMED.iter().filter_map(|kind| kind.name()).collect();
+        let kinds = RecordType::NAMED.iter().copied().chain(RecordType::others_with_mnemonic());
+        let names: Vec<&str> = kinds.filter_map(RecordType::mnemonic).collect();
         json_schema!({"anyOf": [
             {"type": "string", "enum": names},
-            {"description": "An unknown type transferred into a secondary zone (RFC 3597).", "type": "string", "pattern": "^TYPE[0-9]{1,5}$"},
+            {"description": "A type by number (RFC 3597).", "type": "string", "pattern": "^TYPE[0-9]{1,5}$"},
         ]})
     };
     [] StepSchema => string_enum(Step::ALL.map(Step::as_str));

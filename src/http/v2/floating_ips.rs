@@ -129,7 +129,9 @@ fn read(object: &Object) -> Result<PtrFields, ApiError> {
                 "ptrdname" if value.is_null() => given.ptrdname = Some(None),
                 "ptrdname" => {
                     let name = text(value, "ptrdname", MAX_NAME)?;
-                    given.ptrdname = Some(Some(parse_domain(&name, "ptrdname").map_err(bad_value)?));
+                    given.ptrdname = Some(Some(
+                        parse_domain(&name, "ptrdname").map_err(|error| bad_value(error.explain()))?,
+                    ));
                 }
                 "ttl" => given.ttl = optional_ttl(value)?,
                 _ => given.description = optional_text(value, "description", MAX_DESCRIPTION)?,

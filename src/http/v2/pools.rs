@@ -160,7 +160,7 @@ fn ns_record(value: &Value) -> Result<(Name, u16), ApiError> {
         |member, value| {
             if member == "hostname" {
                 let name = parse_domain(&text(value, "hostname", MAX_TEXT)?, "hostname");
-                hostname = Some(name.map_err(bad_value)?);
+                hostname = Some(name.map_err(|error| bad_value(error.explain()))?);
                 return Ok(());
             }
             let number = integer(value, "priority")?;

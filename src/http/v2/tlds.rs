@@ -105,7 +105,7 @@ fn read(object: &Object, current: impl Fn() -> Value) -> Result<TldChanges, ApiE
         match member {
             "name" => {
                 let name = text(value, "name", MAX_TEXT)?;
-                check_tld(&name).map_err(bad_value)?;
+                check_tld(&name).map_err(|error| bad_value(error.explain()))?;
                 given.name = Some(name.into_owned());
             }
             _ => given.description = Some(optional_text(value, "description", MAX_DESCRIPTION)?),

@@ -52,13 +52,22 @@ impl Dialect {
     /// Builds a pattern in which `*` matches any run of characters and all other characters are literal.
     #[must_use]
     pub fn pattern(self, text: &str) -> String {
-        let mut out = String::with_capacity(text.len() + 8);
-        for c in text.chars() {
-            match (self, c) {
-                (Self::Postgres, '*') => out.push('%'),
-                (Self::Sqlite, '?' | '[') => out.extend(['[', c, ']']),
-                (Self::Postgres, '%' | '_' | '\\') => out.extend(['\\', c]),
-                _ => out.push(c),
+        self.pattern_around(&text.split('*').collect::<Vec<_>>())
+    }
+
+    /// Builds a pattern that matches the literals in order, with any run of characters between them.
+    pub(crate) fn pattern_around(self, literals: &[impl AsRef<str>]) -> String {
+        let mut out = String::new();
+        for (at, literal) in literals.iter().enumerate() {
+            if at > 0 {
+                out.push(if self == Self::Postgres { '%' } else { '*' });
+            }
+            for c in literal.as_ref().chars() {
+                match (self, c) {
+                    (Self::Sqlite, '*' | '?' | '[') => out.extend(['[', c, ']']),
+                    (Self::Postgres, '%' | '_' | '\\') => out.extend(['\\', c]),
+                    _ => out.push(c),
+                }
             }
         }
         out

@@ -108,8 +108,7 @@ async fn changed_soas(
 }
 
 fn and_sets(query: &mut Query, dialect: Dialect, filter: &ChangeFilter) {
-    let name = filter.name.as_deref().map(str::to_ascii_lowercase);
-    query.and_text(dialect, "lower(j.name)", name.as_deref()).and_text(
+    query.and_name(dialect, "lower(j.name)", filter.name.as_deref()).and_type(
         dialect,
         "j.kind",
         filter.kind.as_deref(),

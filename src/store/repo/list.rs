@@ -3,31 +3,52 @@
 //! Invariants:
 //! - Rows are ordered by the sort expression and then by id, which is a total order.
 //! - Sort expressions are never NULL, so key comparisons skip no rows.
-//! - A page starts after the marker's position even if the marker no longer matches the filters.
+//! - A page starts after the marker's position even if the marker no longer matches the filters or has been deleted.
 
 use uuid::Uuid;
 
-use crate::domain::page::{Direction, PageRequest};
+use crate::domain::page::{Direction, PageRequest, Scope};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::row::Row;
 use crate::store::sql::Query;
+use crate::store::value::Value;
 
 /// The SQL fragments of a paginated query.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(super) struct List {
     pub(super) columns: &'static str,
+    /// Begins with the listed table and its alias.
     pub(super) from: &'static str,
     pub(super) id: &'static str,
     /// The leading sort expression, never NULL.
     pub(super) sort: &'static str,
+    /// A WHERE clause for the deleted rows that the caller could see. It and `sort` may only use columns that
+    /// `tombstones` keeps.
+    pub(super) former: Query,
+}
+
+/// A WHERE clause that selects all rows.
+pub(super) fn everything() -> Query {
+    Query::new(" WHERE TRUE")
+}
+
+/// A WHERE clause that selects the rows whose `column` is the scope's project.
+pub(super) fn owned(column: &str, scope: &Scope) -> Query {
+    let mut query = everything();
+    match scope {
+        Scope::AllProjects => &mut query,
+        Scope::Project(None) => query.push(&format!(" AND {column} IS NULL")),
+        Scope::Project(Some(project)) => query.push(&format!(" AND {column} = ")).bind(project),
+    };
+    query
 }
 
 impl List {
     /// Returns the rows of a page and the total number of matches. `scope` is a WHERE clause that selects the rows
     /// visible to the caller, and `filter` appends the caller's conditions.
     pub(super) async fn page<K>(
-        self,
+        &self,
         tx: &mut dyn Tx,
         scope: Query,
         page: &PageRequest<K>,
@@ -50,7 +71,7 @@ impl List {
 
     /// Returns the rows of a page without counting. `matching` is `scope` plus the caller's conditions.
     pub(super) async fn rows<K>(
-        self,
+        &self,
         tx: &mut dyn Tx,
         scope: Query,
         matching: Query,
@@ -59,41 +80,86 @@ impl List {
     where
         K: Sync,
     {
-        let Query { sql, args } = self.query(&scope, matching, page);
+        let Query { sql, args } = self.query(&scope, matching.clone(), page);
         let rows = tx.rows(sql, args).await?;
-        self.checked(tx, scope, page.marker, rows).await
+        self.checked(tx, scope, matching, page, rows).await
     }
 
     /// Builds the query for [`Self::rows`]. Pass its result to [`Self::checked`].
-    pub(super) fn query<K>(self, scope: &Query, mut matching: Query, page: &PageRequest<K>) -> Query {
-        let Self { columns, from, id, sort } = self;
+    pub(super) fn query<K>(&self, scope: &Query, matching: Query, page: &PageRequest<K>) -> Query {
+        let Self { from, id, sort, .. } = self;
+        // `matching` begins with the scope, so its arguments have the same numbers there.
+        self.after(matching, page, |_, marker| {
+            format!("(SELECT {sort} FROM {from}{} AND {id} = {marker})", scope.sql)
+        })
+    }
+
+    /// Completes a query. `key` returns the SQL for the marker's sort key, given the marker's placeholder.
+    fn after<K>(
+        &self,
+        mut matching: Query,
+        page: &PageRequest<K>,
+        key: impl FnOnce(&mut Query, &str) -> String,
+    ) -> Query {
+        let Self { columns, from, id, sort, .. } = self;
         let (after, dir) = match page.direction {
             Direction::Ascending => (">", "ASC"),
             Direction::Descending => ("<", "DESC"),
         };
         if let Some(marker) = page.marker {
-            // `matching` begins with the scope, so its arguments have the same numbers there.
             let marker = matching.argument(marker);
-            let marker_key = format!("(SELECT {sort} FROM {from}{} AND {id} = {marker})", scope.sql);
-            matching.push(&format!(" AND ({sort}, {id}) {after} ({marker_key}, {marker})"));
+            let key = key(&mut matching, &marker);
+            matching.push(&format!(" AND ({sort}, {id}) {after} ({key}, {marker})"));
         }
         matching.push(&format!(" ORDER BY {sort} {dir}, {id} {dir} LIMIT ")).bind(page.limit);
         Query { sql: format!("SELECT {columns} FROM {from}{}", matching.sql), args: matching.args }
     }
 
-    /// Distinguishes the end of the list from an unknown marker. Both produce an empty page.
-    pub(super) async fn checked(
-        self,
+    /// Resolves an empty page after a marker: the list has ended, or the marker is deleted or unknown.
+    pub(super) async fn checked<K>(
+        &self,
         tx: &mut dyn Tx,
-        mut scope: Query,
-        marker: Option<Uuid>,
+        scope: Query,
+        matching: Query,
+        page: &PageRequest<K>,
         rows: Vec<Row>,
-    ) -> Result<Vec<Row>, StoreError> {
-        if let Some(marker) = marker.filter(|_| rows.is_empty()) {
-            scope.push(" AND ").push(self.id).push(" = ").bind(marker);
-            let sql = format!("SELECT 1 AS one FROM {}{}", self.from, scope.sql);
-            tx.row(sql, scope.args).await?.ok_or(StoreError::MarkerNotFound)?;
+    ) -> Result<Vec<Row>, StoreError>
+    where
+        K: Sync,
+    {
+        let Some(marker) = page.marker.filter(|_| rows.is_empty()) else { return Ok(rows) };
+        if self.key_in(tx, self.from, scope, marker).await?.is_some() {
+            return Ok(rows);
         }
-        Ok(rows)
+        let key = self.former_key(tx, marker).await?;
+        let Query { sql, args } = self.after(matching, page, |query, _| query.argument(key));
+        tx.rows(sql, args).await
+    }
+
+    /// The sort key of a marker that may have left the list: from its row, which outlives a zone's deletion, or else
+    /// from its tombstone.
+    pub(super) async fn former_key(&self, tx: &mut dyn Tx, marker: Uuid) -> Result<Value, StoreError> {
+        let mut words = self.from.split(' ');
+        let (table, alias) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+        if let Some(key) = self.key_in(tx, &format!("{table} {alias}"), self.former.clone(), marker).await? {
+            return Ok(key);
+        }
+        let mut former = self.former.clone();
+        former.push(&format!(" AND {alias}.source = ")).bind(table);
+        self.key_in(tx, &format!("tombstones {alias}"), former, marker)
+            .await?
+            .ok_or(StoreError::MarkerNotFound)
+    }
+
+    async fn key_in(
+        &self,
+        tx: &mut dyn Tx,
+        from: &str,
+        mut scope: Query,
+        marker: Uuid,
+    ) -> Result<Option<Value>, StoreError> {
+        scope.push(" AND ").push(self.id).push(" = ").bind(marker);
+        let sql = format!("SELECT {} AS sort_key FROM {from}{}", self.sort, scope.sql);
+        tx.row(sql, scope.args).await?.map(|mut row| row.value("sort_key")).transpose()
     }
 }

@@ -22,6 +22,7 @@ pub mod differences;
 pub mod fences;
 pub mod history;
 pub mod idempotency;
+pub mod imports;
 pub mod journal;
 pub mod nameserver_states;
 pub mod outbox;
@@ -33,6 +34,7 @@ pub mod publishing;
 pub mod recordsets;
 pub mod refreshes;
 pub mod tasks;
+pub mod tombstones;
 pub mod versions;
 pub mod zones;
 

@@ -6,7 +6,7 @@
 //! - A pool's version increases if and only if the pool changed.
 
 use super::admin::secrets;
-use super::list::List;
+use super::list::{List, everything};
 use super::zones::hold_pools;
 use super::{BoundQuery, QueryResults, pool_work};
 use crate::domain::dns::host_port::HostPort;
@@ -53,9 +53,9 @@ pub async fn find(
         NamedSortKey::UpdatedAt => "COALESCE(p.updated_at, -1)",
         NamedSortKey::Name => "p.name",
     };
-    let list = List { columns: "p.id", from: "pools p", id: "p.id", sort };
+    let list = List { columns: "p.id", from: "pools p", id: "p.id", sort, former: everything() };
     let (rows, total) = list
-        .page(tx, Query::new(" WHERE TRUE"), page, |query| {
+        .page(tx, everything(), page, |query| {
             query.and_text(dialect, "lower(p.name)", name.as_deref());
         })
         .await?;

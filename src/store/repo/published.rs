@@ -126,7 +126,7 @@ pub async fn open(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Transfer>, Store
     let Some(zone) = published_zone(tx, id).await? else { return Ok(None) };
     let mut undo = HashMap::new();
     for change in journal::since(tx, id, zone.generation).await? {
-        let set_key = Place { name_key: change.name.key(), kind: change.kind.to_string() };
+        let set_key = Place { name_key: change.name.key(), kind: change.kind.stored_name() };
         undo.entry(set_key).or_insert((change.name, change.before));
     }
     let mut transfer = Transfer { zone, soa: None, undo, after: None, rows_done: false };

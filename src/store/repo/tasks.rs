@@ -83,7 +83,7 @@ pub async fn find(
         PlainSortKey::Id => "t.id",
         PlainSortKey::UpdatedAt => "COALESCE(t.updated_at, -1)",
     };
-    let list = List { columns: COLUMNS, from: "tasks t", id: "t.id", sort };
+    let list = List { columns: COLUMNS, from: "tasks t", id: "t.id", sort, former: visible(kind, scope) };
     let (rows, total) = list
         .page(tx, visible(kind, scope), page, |query| {
             query.and_text(dialect, "t.status", filter.status.as_deref()).and_text(
@@ -102,7 +102,9 @@ pub async fn find(
 
 /// Deletes a job in any state and returns whether it existed.
 pub async fn delete(tx: &mut dyn Tx, id: TaskId) -> Result<bool, StoreError> {
-    Ok(tx.run("DELETE FROM tasks WHERE id = $1", args![id]).await? > 0)
+    let existed = tx.run("DELETE FROM tasks WHERE id = $1", args![id]).await? > 0;
+    super::imports::discard(tx, id).await?;
+    Ok(existed)
 }
 
 /// Returns up to `limit` pending jobs without a valid lease, longest expired first.
@@ -187,6 +189,7 @@ pub async fn finish(
     ];
     let Some(mut row) = tx.row(sql, args).await? else { return Ok(None) };
     tx.run("DELETE FROM task_orders WHERE task_id = $1", args![id]).await?;
+    super::imports::discard(tx, id).await?;
     read(&mut row).map(Some)
 }
 

@@ -179,7 +179,7 @@ macro_rules! store_suite {
             tree: ancestors_are_nearest_first, descendants_end_at_label_borders, descendants_are_found_beyond_a_batch,
                 children_are_counted_and_moved;
             order: zones_page_in_a_total_order, recordsets_page_in_a_total_order, rows_never_updated_come_first,
-                an_unknown_marker_is_told, a_marker_need_not_match_the_filter;
+                an_unknown_marker_is_told, a_marker_need_not_match_the_filter, a_deleted_marker_keeps_its_position;
             recordsets: every_field_of_a_set_comes_back, a_name_and_type_are_taken_once_per_zone,
                 status_follows_the_zone, filters_select_sets, data_is_found_once_per_set, owners_list_their_sets,
                 sets_are_located, an_outdated_set_is_not_written, types_at_a_name, going_through_a_zone_misses_nothing,

@@ -16,7 +16,7 @@ use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::status::Status;
 use crate::store::StoreError;
 use crate::store::repo::recordsets::Within;
-use crate::store::repo::{recordsets, zones};
+use crate::store::repo::{recordsets, tombstones, zones};
 
 /// Creates zones with equal, distinct and NULL values in every sortable column.
 async fn zones_to_sort(bench: &Bench) -> Vec<Zone> {
@@ -223,4 +223,30 @@ pub async fn a_marker_need_not_match_the_filter(bench: Bench) {
         all.iter().filter(|z| z.progress.status == Status::Active && z.name.key() > marker.name.key());
     assert!(found.items.iter().map(|z| z.id).eq(expected.map(|z| z.id)) && !found.items.is_empty());
     assert_eq!(found.total, Some(10));
+}
+
+/// A deleted recordset remains a marker for every sort key, until its tombstone expires.
+pub async fn a_deleted_marker_keeps_its_position(bench: Bench) {
+    use RecordsetSortKey::{CreatedAt, Id, Name, TenantId, Ttl, Type, UpdatedAt, ZoneId};
+    sets_to_sort(&bench).await;
+    let (within, filter) = (Within::Owned(&Scope::AllProjects), &RecordsetFilter::default());
+    let mut page = first(1000, CreatedAt);
+    for key in [CreatedAt, Id, UpdatedAt, ZoneId, TenantId, Name, Type, Ttl] {
+        let whole = &first(1000, key);
+        let all = bench.read(|tx| Box::pin(recordsets::find(tx, within, filter, whole))).await.items;
+        let marker = all[all.len() / 2].id;
+        bench.write(|tx| Box::pin(recordsets::delete(tx, marker))).await;
+        page = PageRequest { marker: Some(marker.uuid()), ..whole.clone() };
+        let page = &page;
+        let rest = bench.read(|tx| Box::pin(recordsets::find(tx, within, filter, page))).await.items;
+        assert_eq!(rest, all[all.len() / 2 + 1..], "{key:?}");
+    }
+    let page = &page;
+    for (now, is_known) in
+        [(at(0), true), (at(0).plus(tombstones::RETENTION), true), (at(1).plus(tombstones::RETENTION), false)]
+    {
+        bench.write(|tx| Box::pin(tombstones::trim(tx, now))).await;
+        let found = bench.store.read(|tx| Box::pin(recordsets::find(tx, within, filter, page))).await;
+        assert_eq!(found.err(), (!is_known).then_some(StoreError::MarkerNotFound));
+    }
 }

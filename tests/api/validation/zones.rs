@@ -87,7 +87,7 @@ fn invalid_fields_return_exact_messages(wire: &Wire) {
             (json!({"email": "a.example.org"}), "a.example.org is not an email".into()),
             (json!({"email": "a@b@c"}), "a@b@c is not an email".into()),
             (json!({"email": "@example.org"}), "Email @example.org is invalid".into()),
-            (json!({"email": "a+b@example.org"}), "Email a+b@example.org is invalid".into()),
+            (json!({"email": "a,b@example.org"}), "Email a,b@example.org is invalid".into()),
             (json!({"email": "a b@example.org"}), "Email a b@example.org is invalid".into()),
             (json!({"email": "a@example.org."}), "Email a@example.org. is invalid".into()),
             (json!({"email": format!("{}@b.c", long(64))}), format!("Email {}@b.c is invalid", long(64))),
@@ -114,11 +114,11 @@ fn invalid_fields_return_exact_messages(wire: &Wire) {
                 rig.report(&got.id(), Outcome::Propagated).await;
                 continue;
             }
-            got.refused_saying(400, "invalid_object", &value_error(&detail));
+            got.refused_explaining(400, "invalid_object", &value_error(&detail));
             assert!(got.body.get("errors").is_none(), "{changes}");
             if changes.get("name").is_none() && changes.get("type").is_none() {
                 let got = rig.member().patch(&format!("/v2/zones/{id}"), changes).await;
-                got.refused_saying(400, "invalid_object", &value_error(&detail));
+                got.refused_explaining(400, "invalid_object", &value_error(&detail));
             }
         }
         for odd in [

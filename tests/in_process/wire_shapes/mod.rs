@@ -30,6 +30,8 @@ fn every_table<V: Visit>(visit: &mut V) {
     central::api::describe(visit);
     central::api::sink::describe(visit);
     central::api::work::describe(visit);
+    central::api::imports::describe(visit);
+    central::api::lookups::describe(visit);
     mdns::api::describe(visit);
     producer::api::describe(visit);
     ordain::actors::sink::api::describe(visit);

@@ -7,8 +7,10 @@
 pub mod blacklists;
 pub mod changes;
 pub mod floating_ips;
+pub mod imports;
 pub mod inbox;
 pub mod leases;
+pub mod lookups;
 pub mod outbox;
 pub mod pools;
 pub mod quotas;
@@ -79,4 +81,11 @@ tables! {
     reports
     floating_ips
     changes
+}
+
+/// Returns the routes of [`imports`] and [`lookups`], which the API needs besides [`routes`]. They are separate because
+/// they would add supertraits to the released `Handlers`.
+#[must_use]
+pub fn added_routes<H: imports::Handlers + lookups::Handlers>() -> Routes<H> {
+    imports::routes().and(lookups::routes())
 }

@@ -16,7 +16,7 @@ use crate::actors::central::zones::handlers::lock_visible;
 use crate::actors::central::zones::wakeup::Lag;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Rule;
-use crate::domain::dns::rdata::RData;
+use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::RecordsetId;
 use crate::domain::tenancy::quota::Resource;
@@ -24,9 +24,10 @@ use crate::domain::time::Timestamp;
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::domain::zone::Zone;
 use crate::domain::zone::changeset::{Applied, Effect, Effected, Item, Step, Subject};
+use crate::domain::zone::record_rules::{Held, check_records};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules::{
-    Placement, PlacementError, Volume, check_creatable, check_data, check_owner,
+    Placement, PlacementError, check_creatable, check_owner, is_glue,
 };
 use crate::domain::zone::status::{Action, Status};
 use crate::store::Tx;
@@ -93,7 +94,7 @@ impl CentralService {
         lag: &Lag,
     ) -> Result<Applied, CentralError> {
         let now = self.clock.now();
-        let (transitions, mut errors) = self.evaluate_items(cx, &zone, &existing, items, now);
+        let (transitions, mut errors) = self.evaluate_items(cx, &zone, &existing, items, error_path, now);
         self.check_result(&zone, &existing, &transitions, &mut errors);
         if let Some(fault) = combine_errors(errors, error_path) {
             return Err(fault.into());
@@ -168,6 +169,7 @@ impl CentralService {
         zone: &Zone,
         existing: &Spread,
         items: &'i [Item],
+        error_path: ErrorPath,
         now: Timestamp,
     ) -> (Vec<Transition<'i>>, Vec<ItemError<'i>>) {
         let (mut transitions, mut errors) = (Vec::with_capacity(items.len()), Vec::new());
@@ -180,7 +182,7 @@ impl CentralService {
             let before = place.as_ref().and_then(|place| existing.rows.get(place));
             let is_first = place.is_none_or(|place| seen.insert(place));
             let after = match is_first {
-                true => self.evaluate_item(cx, zone, item, before, now),
+                true => self.evaluate_item(cx, zone, item, before, error_path == ErrorPath::ByIndex, now),
                 false => Err(refusals::duplicate_change()),
             };
             match after {
@@ -191,15 +193,21 @@ impl CentralService {
         (transitions, errors)
     }
 
-    /// Returns the recordset that results from `item`; `None` if it is deleted.
+    /// Returns the recordset that results from `item`; `None` if it is deleted. A rollback's items are not submitted
+    /// by the client, and restore names and data that only an import could create.
     fn evaluate_item(
         &self,
         cx: &Cx,
         zone: &Zone,
         item: &Item,
         before: Option<&Recordset>,
+        is_submitted: bool,
         now: Timestamp,
     ) -> Result<Option<Recordset>, Fault> {
+        let records = |name: &Name, kind, held: &[String]| match is_submitted {
+            true => validate_records(name, kind, &item.records, held),
+            false => Ok(item.records.clone()),
+        };
         let edits_managed = cx.caller.flags.edit_managed_records;
         if let (Some(set), Some(wanted)) = (before, item.if_version)
             && set.version != wanted
@@ -222,8 +230,11 @@ impl CentralService {
                     return Err(refusals::recordset_not_found());
                 };
                 self.allow_zone(cx, Rule::CreateRecordset, zone)?;
-                check_creatable(*kind, name).map_err(|error| placement::refused(&error))?;
-                check_owner(*kind, name).map_err(|error| placement::refused(&error))?;
+                if is_submitted {
+                    check_creatable(*kind, name).map_err(|error| placement::refused(&error))?;
+                    check_owner(*kind, name).map_err(|error| placement::refused(&error))?;
+                }
+                placement::check_apex(zone, name, *kind)?;
                 self.recordset_ttl(cx, item.ttl, None).map_err(Fault::from)?;
                 let managed = is_reserved(zone, name, *kind);
                 if managed && !edits_managed {
@@ -238,7 +249,7 @@ impl CentralService {
                     kind: *kind,
                     ttl: item.ttl,
                     description: item.description.clone().flatten(),
-                    records: item.records.clone(),
+                    records: records(name, *kind, &[])?,
                     managed,
                     generation: zone.progress.generation,
                     change: Action::Create,
@@ -261,10 +272,7 @@ impl CentralService {
                 }
                 self.allow_recordset(cx, Rule::UpdateRecordset, zone, set)?;
                 self.recordset_ttl(cx, item.ttl, set.ttl).map_err(Fault::from)?;
-                let records = match &item.subject {
-                    Subject::Named(..) => item.records.clone(),
-                    Subject::Known(_) => validate_records(set, &item.records)?,
-                };
+                let records = records(&set.name, set.kind, &set.records)?;
                 let description = item.description.clone().unwrap_or_else(|| set.description.clone());
                 Ok(Some(Recordset { ttl: item.ttl, description, records, ..set.clone() }))
             }
@@ -317,13 +325,16 @@ impl CentralService {
                 .copied()
                 .filter(|kind| *kind != set.kind)
                 .collect();
+            let child = existing.children.iter().find(|child| set.name.is_within(child));
+            let is_glue = child
+                .is_some_and(|child| is_glue(&set.name, set.kind, delegation(existing, transitions, child)));
             let placement = Placement {
                 zone: &zone.name,
                 name: &set.name,
                 rtype: set.kind,
                 record_count: set.records.len(),
                 neighbours: &neighbours,
-                child_zones: &existing.children,
+                child_zones: if is_glue { &[] } else { &existing.children },
                 max_name_len: self.config.max_recordset_name_len,
             };
             if let Err(error) = placement.check() {
@@ -350,6 +361,16 @@ impl CentralService {
     }
 }
 
+/// The NS records at the name of a child zone, after the transitions.
+fn delegation<'a>(existing: &'a Spread, transitions: &'a [Transition<'_>], child: &Name) -> &'a [String] {
+    let is_it = |set: &Recordset| set.kind == RecordType::Ns && set.name == *child;
+    let changed =
+        transitions.iter().find(|Transition { before, after, .. }| before.iter().chain(after).any(is_it));
+    let set = changed
+        .map_or_else(|| existing.rows.get(&Place::of(child, RecordType::Ns)), |one| one.after.as_ref());
+    set.map_or(&[], |set| &set.records)
+}
+
 /// Updates the zone's counters for one transition. Managed records are not counted.
 fn update_counts(zone: &mut Zone, before: Option<&Recordset>, after: Option<&Recordset>) {
     let records = |set: Option<&Recordset>| set.filter(|set| !set.managed).map_or(0, |set| set.records.len());
@@ -369,31 +390,20 @@ fn effected(Transition { item, before, after }: &Transition<'_>) -> Option<Effec
     Some(Effected { step: item.step, effect, recordset: recordset.clone() })
 }
 
-/// Deduplicates `records` and validates them for the set's type. The error lists every invalid record.
-fn validate_records(set: &Recordset, records: &[String]) -> Result<Vec<String>, Fault> {
-    let mut seen = HashSet::new();
-    let mut violations = Vec::new();
-    let (mut good, mut volume) = (Vec::new(), Volume::default());
-    for (index, text) in (0_u32..).zip(records) {
-        match RData::parse(set.kind, text).and_then(|data| check_data(&set.name, &data).map(|()| data)) {
-            Ok(data) if seen.insert(text) => {
-                volume.add(&data);
-                good.push(text.clone());
-            }
-            Ok(_) => {}
-            Err(_) => violations.push(Violation {
-                path: vec![PathElement::Name("records".to_owned()), PathElement::Index(index)],
-                message: format!("'{text}' is not a '{}' Record", set.kind),
-                validator: "format".to_owned(),
-                validator_value: ValidatorValue::List(vec![Some(set.kind.to_string())]),
-            }),
-        }
+/// Deduplicates an item's records and validates them. The error lists every invalid record.
+fn validate_records(
+    name: &Name,
+    kind: RecordType,
+    records: &[String],
+    held: &[String],
+) -> Result<Vec<String>, Fault> {
+    let checked =
+        check_records(kind, Some(name), records.iter().map(|text| Ok(text.as_str())), Held::Records(held));
+    if !checked.violations.is_empty() {
+        return Err(Fault::violations(checked.violations));
     }
-    if !violations.is_empty() {
-        return Err(Fault::violations(violations));
-    }
-    volume.check().map_err(|error| placement::refused(&error))?;
-    Ok(good)
+    checked.volume.check().map_err(|error| placement::refused(&error))?;
+    Ok(checked.records)
 }
 
 /// Combines the errors into one fault.

@@ -2,6 +2,7 @@
 
 use super::batch::Change;
 use super::placement;
+use crate::actors::central::api::lookups::FindExactFirst;
 use crate::actors::central::api::recordsets::{
     CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset,
 };
@@ -14,6 +15,7 @@ use crate::domain::page::Page;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules;
 use crate::store::repo::recordsets::{self, Within};
+use crate::store::repo::zones;
 use crate::transport::{Cx, Fault, FaultCode, Handle};
 
 impl Handle<CreateRecordset> for CentralService {
@@ -48,6 +50,23 @@ impl Handle<GetRecordset> for CentralService {
 
 impl Handle<FindRecordsets> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindRecordsets) -> Result<Page<Recordset>, Fault> {
+        self.find_recordsets(cx, m, false).await
+    }
+}
+
+impl Handle<FindExactFirst> for CentralService {
+    async fn handle(&self, cx: &Cx, m: FindExactFirst) -> Result<Page<Recordset>, Fault> {
+        self.find_recordsets(cx, m.0, true).await
+    }
+}
+
+impl CentralService {
+    async fn find_recordsets(
+        &self,
+        cx: &Cx,
+        m: FindRecordsets,
+        exact_first: bool,
+    ) -> Result<Page<Recordset>, Fault> {
         if let Err(refusal) =
             self.allow(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))
         {
@@ -61,6 +80,15 @@ impl Handle<FindRecordsets> for CentralService {
         let found = self.store.read(|tx| {
             Box::pin(async {
                 Ok::<_, CentralError>(match m.zone_id {
+                    Some(id) if exact_first => match zones::get(tx, id, &scope).await? {
+                        Some(zone) => Some(
+                            recordsets::find_exact_first(tx, Within::Zone(&zone), &m.filter, &m.page).await?,
+                        ),
+                        None => None,
+                    },
+                    None if exact_first => Some(
+                        recordsets::find_exact_first(tx, Within::Owned(&scope), &m.filter, &m.page).await?,
+                    ),
                     // Access to a zone includes all its recordsets.
                     Some(id) => recordsets::find_in_zone(tx, id, &scope, &m.filter, &m.page).await?,
                     None => Some(recordsets::find(tx, Within::Owned(&scope), &m.filter, &m.page).await?),

@@ -5,9 +5,9 @@
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::Zone;
-use crate::domain::zone::recordset_rules::{Placement, PlacementError};
+use crate::domain::zone::recordset_rules::{Placement, PlacementError, is_glue};
 use crate::store::Tx;
-use crate::store::repo::zones;
+use crate::store::repo::{recordsets, zones};
 use crate::transport::Fault;
 
 use crate::actors::central::error::CentralError;
@@ -24,7 +24,16 @@ pub(crate) async fn check(
 ) -> Result<(), CentralError> {
     // A set does not conflict with itself. Duplicates, except of CNAME, get a separate error.
     neighbours.retain(|other| *other != kind || (is_new && kind == RecordType::Cname));
-    let child_zones = if has_children { enclosing_children(tx, zone, name).await? } else { Vec::new() };
+    let mut child_zones = if has_children { enclosing_children(tx, zone, name).await? } else { Vec::new() };
+    if let [child] = child_zones.as_slice()
+        && let Some(delegation) = recordsets::by_name_type(tx, zone.id, child, RecordType::Ns).await?
+        && is_glue(name, kind, &delegation.records)
+    {
+        child_zones.clear();
+    }
+    if is_new {
+        check_apex(zone, name, kind)?;
+    }
     let placement = Placement {
         zone: &zone.name,
         name,
@@ -35,6 +44,17 @@ pub(crate) async fn check(
         max_name_len,
     };
     placement.check().map_err(|error| refused(&error).into())
+}
+
+/// Rejects a DS recordset at the apex, for which name servers refuse the zone.
+pub(crate) fn check_apex(zone: &Zone, name: &Name, kind: RecordType) -> Result<(), Fault> {
+    match kind == RecordType::DS && *name == zone.name {
+        true => Err(Fault::invalid(
+            "invalid_recordset_location",
+            "The DS recordset of a zone belongs in its parent zone",
+        )),
+        false => Ok(()),
+    }
 }
 
 /// Child zones that contain `name`.

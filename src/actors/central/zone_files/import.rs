@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - An import is all or nothing: the zone stays hidden until the end and is discarded on failure.
-//! - Recordsets are validated as in the API.
+//! - Recordsets are validated by the rules of DNS, and all errors are reported together.
 //! - Each batch commits with the job's progress, fenced by the claim number, so a resumed job writes it only once.
 
 use std::sync::Arc;
@@ -13,8 +13,7 @@ use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
 use super::claim::{CLAIM_TTL, taken_over};
-use super::reader::{ImportFile, Sets};
-use super::validate::{self, ImportRules, ImportSize};
+use super::validate;
 use crate::actors::central::api::tasks::CreateImport;
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::error::CentralError;
@@ -23,29 +22,35 @@ use crate::actors::central::zones::admission::{self, Admitted, Privileges};
 use crate::actors::central::zones::creation::{self, Imported, NewZone};
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::identity::Identity;
-use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{RecordsetId, TaskId, ZoneId};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::soa;
+use crate::domain::dns::zonefile::import::{Apex, Import, Rules};
+use crate::domain::dns::zonefile::{Finding, Report, decode};
+use crate::domain::ids::{ProjectId, RecordsetId, TaskId, ZoneId};
 use crate::domain::zone::task::{TaskOutcome, TaskStatus};
 use crate::domain::zone::{SoaTimers, ZoneKind};
+use crate::store::repo::admin::quotas;
 use crate::store::repo::tasks::{self, Held};
-use crate::store::repo::{recordsets, zones};
-use crate::transport::{Cx, Fault};
+use crate::store::repo::{imports, recordsets, zones};
+use crate::transport::{Cx, Fault, FaultCode};
 
 /// Maximum number of characters of an error cause shown to the client.
 const MAX_CAUSE_CHARS: usize = 130;
 /// Recordsets per transaction. Other writers wait while a batch is written.
 pub(crate) const BATCH_SIZE: usize = 4000;
+/// A batch also ends when its record data reaches this size.
+const BATCH_BYTES: usize = 1 << 20;
 
 /// The job's error message for the client.
 pub(crate) fn message(fault: &Fault) -> String {
     let cause = fault.message.as_deref().unwrap_or(&fault.kind);
     match fault.kind.as_ref() {
         "duplicate_zone" => "Duplicate zone.".to_owned(),
-        "zone_file" | "invalid_ttl" | "over_quota" | "export_size" => cause.to_owned(),
-        _ => {
+        _ if fault.code == FaultCode::Internal => {
             let cause: String = cause.chars().take(MAX_CAUSE_CHARS).collect();
             format!("An undefined error occurred. {cause}")
         }
+        _ => cause.to_owned(),
     }
 }
 
@@ -60,73 +65,122 @@ pub(crate) struct ImportOrder {
     pub(crate) request: CreateImport,
     pub(crate) caller: Identity,
     pub(crate) privileges: Privileges,
+    /// The zone's name, if the request gives it.
+    #[serde(default)]
+    pub(crate) name: Option<Name>,
+    /// The number of stored parts of the file. With 0, the file is in `request`.
+    #[serde(default)]
+    pub(crate) parts: u32,
+}
+
+/// Ends an import whose errors are in its report.
+fn refused() -> Fault {
+    Fault::invalid("zone_file", "The zone file has errors")
 }
 
 impl CentralService {
-    /// Runs an import that this instance has claimed.
-    pub(crate) async fn import(&self, held: &Held, order: ImportOrder) -> Result<(), Fault> {
-        let ImportOrder { request, caller, privileges } = order;
+    /// Runs an import that this instance has claimed. On failure, `report` holds what was found.
+    pub(crate) async fn import(
+        &self,
+        held: &Held,
+        order: ImportOrder,
+        report: &mut Report,
+    ) -> Result<(), Fault> {
+        let ImportOrder { request: CreateImport { zonefile, attributes }, caller, privileges, name, parts } =
+            order;
         let project = caller.project.clone().ok_or_else(refusals::missing_project)?;
-        let supported = self.config.supported_record_type.clone();
-        let file = Arc::new(
-            run_blocking(move |cancel| ImportFile::read(request.zonefile, &supported, cancel)).await??,
-        );
+        let bytes =
+            if parts == 0 { zonefile.into_bytes() } else { self.uploaded(held.task.id, parts).await? };
+        let named = run_blocking(move |_| {
+            let text = decode(bytes)?;
+            Apex::find(&text, name.as_ref()).map(|apex| (text, apex))
+        });
+        let (text, apex) = named.await?.map_err(|Finding { line, message }| {
+            report.errors.add(line, message);
+            refused()
+        })?;
+        let mut request = CreateZone {
+            name: apex.name().clone(),
+            kind: ZoneKind::Primary,
+            email: None,
+            ttl: None,
+            description: None,
+            attributes,
+            masters: Vec::new(),
+        };
+        let (admitted, rules) = self.admit_import(&project, privileges, &request).await?;
+        let line = apex.line();
+        let file;
+        (file, *report) = run_blocking(move |cancel| Import::check(text, &apex, &rules, cancel)).await?;
+        let admitted = admitted.inspect_err(|fault| {
+            let cause = message(fault);
+            match fault.kind.as_ref() {
+                "invalid_zone_name" => {
+                    report
+                        .errors
+                        .add(line, format!("the zone's name {} is not allowed: {cause}", request.name));
+                }
+                "illegal_child" | "illegal_parent" => report.errors.add(line, cause),
+                _ => report.errors.add(None, cause),
+            }
+        })?;
+        let file = file.ok_or_else(refused)?;
+        let (soa, ttl) = file.soa();
+        let (serial, email) = (soa.serial, soa::email_of(soa));
+        (request.email, request.ttl) = (Some(email.clone()), ttl);
         let mut new = NewZone {
             id: zone_of(held.task.id),
             project,
-            email: file.email.clone(),
+            email,
             default_ttl: self.config.default_ttl,
-            timers: SoaTimers { retry: file.soa.retry, expire: file.soa.expire, ..self.timers() },
+            timers: SoaTimers {
+                refresh: soa.refresh,
+                retry: soa.retry,
+                expire: soa.expire,
+                minimum: soa.minimum,
+            },
             limits: self.limits(),
             privileges,
             now: self.clock.now(),
-            request: CreateZone {
-                name: file.name.clone(),
-                kind: ZoneKind::Primary,
-                email: Some(file.email.clone()),
-                ttl: Some(match file.ttl {
-                    Some(ttl) if ttl.seconds() > 0 => ttl,
-                    _ => Ttl::from_wire(self.config.min_ttl),
-                }),
-                description: None,
-                attributes: request.attributes,
-                masters: Vec::new(),
-            },
-            imported: None,
+            request,
+            imported: Some(Imported { serial, size: file.size(), children: validate::children(&admitted) }),
         };
-        let (admitted, size) = self.validate_import(&new, privileges, &file).await?;
-        self.write_batches(held, &new, &admitted, &file).await?;
-        let (serial, children) = (file.soa.serial, validate::children(&admitted));
-        new.imported = Some(Imported { serial, size, children });
+        self.write_batches(held, &new, &admitted, file).await?;
         new.now = self.clock.now();
-        self.complete_import(held, &new, caller).await
+        self.complete_import(held, &new, caller, report).await
     }
 
-    /// Validates the zone, its recordsets and the quotas before anything is written.
-    async fn validate_import(
+    /// Checks the zone itself, and returns the rules for its file. A refusal is a value, so that the file's errors can
+    /// be reported with it.
+    async fn admit_import(
         &self,
-        new: &NewZone,
+        project: &ProjectId,
         privileges: Privileges,
-        file: &Arc<ImportFile>,
-    ) -> Result<(Admitted, ImportSize), Fault> {
-        let admit = self.store.read(|tx| {
+        request: &CreateZone,
+    ) -> Result<(Result<Admitted, Fault>, Rules), Fault> {
+        let limits = self.limits();
+        let read = self.store.read(|tx| {
             Box::pin(async {
-                admission::admit(tx, &new.limits, privileges, &new.project, &new.request, false).await
+                let admitted = match admission::admit(tx, &limits, privileges, project, request, false).await
+                {
+                    Ok(admitted) => Ok(admitted),
+                    Err(CentralError::Refused(fault)) => Err(fault),
+                    Err(error) => return Err(error),
+                };
+                Ok((admitted, quotas::effective(tx, project, limits.quotas).await?))
             })
         });
-        let admitted: Admitted = admit.await?;
-        let rules = ImportRules {
-            children: validate::children(&admitted),
-            min_ttl: new.limits.min_ttl,
-            low_ttl: privileges.low_ttl,
+        let (admitted, quotas) = read.await?;
+        let servers = admitted.iter().flat_map(|admitted| admitted.pool.ns_in_order());
+        let rules = Rules {
+            supported: self.config.supported_record_type.clone(),
+            quotas,
+            min_ttl: if privileges.low_ttl { 0 } else { limits.min_ttl },
             max_name_len: self.config.max_recordset_name_len,
+            children: admitted.iter().flat_map(validate::children).collect(),
+            servers: servers.map(|ns| ns.hostname.clone()).collect(),
         };
-        let file = Arc::clone(file);
-        let size = run_blocking(move |cancel| rules.validate_and_count(&file, cancel)).await??;
-        let check =
-            self.store.read(|tx| Box::pin(async { validate::within_quota(tx, new, size.sets, size).await }));
-        check.await?;
-        Ok((admitted, size))
+        Ok((admitted, rules))
     }
 
     /// Writes the recordsets, skipping those that an earlier attempt committed.
@@ -135,18 +189,13 @@ impl CentralService {
         held: &Held,
         new: &NewZone,
         admitted: &Admitted,
-        file: &Arc<ImportFile>,
+        mut file: Import,
     ) -> Result<(), Fault> {
-        let zone = creation::new_zone(new, admitted, file.soa.serial, 0);
-        let (mut sets, mut skip, mut done) = (Sets::of(Arc::clone(file)), held.progress, held.progress);
+        let zone = creation::new_zone(new, admitted, file.soa().0.serial, 0);
+        let (mut skip, mut done) = (held.progress, held.progress);
         loop {
-            let (after, read) = run_blocking(move |_| {
-                let read = sets.next(BATCH_SIZE);
-                (sets, read)
-            })
-            .await?;
-            sets = after;
-            let batch = read?;
+            let batch;
+            (batch, file) = run_blocking(move |_| (file.next_sets(BATCH_SIZE, BATCH_BYTES), file)).await?;
             if batch.is_empty() {
                 return Ok(());
             }
@@ -184,17 +233,42 @@ impl CentralService {
     }
 
     /// Makes the zone visible and completes the job.
-    async fn complete_import(&self, held: &Held, new: &NewZone, caller: Identity) -> Result<(), Fault> {
+    async fn complete_import(
+        &self,
+        held: &Held,
+        new: &NewZone,
+        caller: Identity,
+        report: &Report,
+    ) -> Result<(), Fault> {
         let cx = Cx::new(caller, Duration::from_secs(120));
         let created = self
             .store
             .transact(|tx| {
                 Box::pin(async {
                     let created = creation::create(tx, new).await?;
+                    // A resumed import skips by count, which is only right if the child zones stayed the same.
+                    if held.progress > 0
+                        && recordsets::count_of_project(tx, new.id, &new.project).await?
+                            != created.zone.recordset_count
+                    {
+                        return Err(validate::tree_changed().into());
+                    }
                     self.emit(tx, &cx, Event::ZoneCreated(&created.zone), new.now).await?;
+                    let (mut report, zone) = (report.clone(), &created.zone);
+                    if let Some(own) =
+                        new.imported.as_ref().map(|file| file.serial).filter(|own| *own != zone.serial)
+                    {
+                        let reason = "because a deleted zone of this name had a serial at least as high";
+                        report
+                            .warnings
+                            .add_last(None, format!("the serial {own} becomes {}, {reason}", zone.serial));
+                    }
+                    imports::set_report(tx, held.task.id, &report).await?;
+                    let warning =
+                        report.warnings.summary("warning").map(|text| text + "; ").unwrap_or_default();
                     let outcome = TaskOutcome {
                         status: TaskStatus::Complete,
-                        message: Some(format!("{} imported", created.zone.name)),
+                        message: Some(format!("{warning}{} imported", zone.name)),
                         zone_id: Some(created.zone.id),
                         location: None,
                     };

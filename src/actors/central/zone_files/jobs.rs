@@ -4,8 +4,11 @@
 //! - A job is stored before it is acknowledged. After a crash it is resumed once its claim expires.
 //! - Work and progress commit in one transaction, so each step runs once.
 
+use std::time::Duration;
+
 use super::claim::{CLAIM_TTL, taken_over};
 use super::import::{self, ImportOrder};
+use crate::actors::central::api::imports::AddImportPart;
 use crate::actors::central::api::tasks::{
     CreateExport, CreateImport, DeleteTask, FindTasks, GetTask, RunTasks,
 };
@@ -16,6 +19,8 @@ use crate::actors::central::zones::admission;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::identity::Identity;
 use crate::domain::auth::policy::{Rule, Target};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::zonefile::Report;
 use crate::domain::ids::TaskId;
 use crate::domain::page::Page;
 use crate::domain::tenancy::quota::Resource;
@@ -23,38 +28,19 @@ use crate::domain::zone::task::{Task, TaskKind, TaskOutcome, TaskStatus};
 use crate::store::Tx;
 use crate::store::repo::admin::quotas;
 use crate::store::repo::tasks::Held;
-use crate::store::repo::{fences, tasks, zones};
-use crate::transport::{Cx, Fault, FaultCode, Handle};
+use crate::store::repo::{fences, imports, tasks, zones};
+use crate::transport::{Cx, Fault, FaultCode, Handle, Message};
 
 /// Claims after which a job fails, since it may be crashing the process. Each written batch allows one more.
 const MAX_ATTEMPTS: u64 = 10;
+/// How long the parts of an upload wait for their job.
+const UPLOAD_TTL: Duration = Duration::from_secs(3600);
 /// Per central instance.
 pub(crate) const MAX_CONCURRENT_JOBS: usize = 4;
 
 impl Handle<CreateImport> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreateImport) -> Result<Task, Fault> {
-        self.allow(cx, Rule::CreateZoneImport, &Target::owned_by(cx.caller.project.as_ref()))?;
-        let order =
-            ImportOrder { request: m, caller: (*cx.caller).clone(), privileges: self.privileges(cx)? };
-        let body = serde_json::to_string(&order).map_err(|error| {
-            Fault::internal("unknown", format!("failed to encode the import job: {error}"))
-        })?;
-        let task = self.new_task(cx, TaskKind::Import)?;
-        let limits = self.limits();
-        let accepted = self
-            .once::<CreateImport, _, _>(cx, |tx| {
-                Box::pin(async {
-                    // Reject attributes that match no pool now, instead of failing the job later.
-                    let attributes = &order.request.attributes;
-                    if !attributes.is_empty() {
-                        admission::pool_for(tx, &limits, order.privileges, attributes).await?;
-                    }
-                    Ok(self.accept(tx, cx, &task, &body).await?)
-                })
-            })
-            .await?;
-        self.spawn_job(&accepted);
-        Ok(accepted)
+        self.accept_import::<CreateImport>(cx, m, None, None).await
     }
 }
 
@@ -143,6 +129,7 @@ impl Handle<RunTasks> for CentralService {
             .transact(|tx| {
                 Box::pin(async move {
                     fences::claim(tx, "tasks", m.token).await?;
+                    imports::discard_abandoned(tx, now.minus(UPLOAD_TTL)).await?;
                     Ok::<_, CentralError>(tasks::free(tx, now, m.limit).await?)
                 })
             })
@@ -158,6 +145,51 @@ impl Handle<RunTasks> for CentralService {
 }
 
 impl CentralService {
+    /// Stores and starts an import. The file is in `request`, or else `last` completes its stored parts.
+    pub(super) async fn accept_import<M: Message>(
+        &self,
+        cx: &Cx,
+        request: CreateImport,
+        name: Option<Name>,
+        last: Option<AddImportPart>,
+    ) -> Result<Task, Fault> {
+        self.allow(cx, Rule::CreateZoneImport, &Target::owned_by(cx.caller.project.as_ref()))?;
+        let parts = last.as_ref().map_or(0, |last| last.part.saturating_add(1));
+        let order = ImportOrder {
+            request,
+            caller: (*cx.caller).clone(),
+            privileges: self.privileges(cx)?,
+            name,
+            parts,
+        };
+        let body = serde_json::to_string(&order).map_err(|error| {
+            Fault::internal("unknown", format!("failed to encode the import job: {error}"))
+        })?;
+        let mut task = self.new_task(cx, TaskKind::Import)?;
+        task.id = last.as_ref().map_or(task.id, |last| last.id);
+        let limits = self.limits();
+        let accepted = self
+            .once::<M, _, _>(cx, |tx| {
+                Box::pin(async {
+                    // Reject attributes that match no pool now, instead of failing the job later.
+                    let attributes = &order.request.attributes;
+                    if !attributes.is_empty() {
+                        admission::pool_for(tx, &limits, order.privileges, attributes).await?;
+                    }
+                    if let Some(last) = &last {
+                        imports::add_part(tx, task.id, last.part, &last.bytes, task.created_at).await?;
+                        if imports::extent(tx, task.id).await?.0 != parts {
+                            return Err(refusals::bad_request("The upload took longer than an hour").into());
+                        }
+                    }
+                    Ok(self.accept(tx, cx, &task, &body).await?)
+                })
+            })
+            .await?;
+        self.spawn_job(&accepted);
+        Ok(accepted)
+    }
+
     /// Returns the job if it is visible to the caller, otherwise "not found".
     pub(crate) async fn task(&self, cx: &Cx, kind: TaskKind, id: TaskId) -> Result<Task, Fault> {
         let scope = scope(cx);
@@ -233,14 +265,14 @@ impl CentralService {
             TaskKind::Export => Ok(None),
         };
         drop(body);
-        let mut caller = Identity::system();
+        let (mut caller, mut report) = (Identity::system(), Report::default());
         let done = match order {
             Ok(Some(order)) => {
                 caller = order.caller.clone();
                 tokio::select! {
                     // Prefer the result: completing the job also ends the claim.
                     biased;
-                    done = self.import(&held, order) => done,
+                    done = self.import(&held, order, &mut report) => done,
                     lost = self.renew_claim(&held) => Err(lost),
                 }
             }
@@ -251,9 +283,12 @@ impl CentralService {
             Ok(()) => Ok(true),
             Err(fault) if is_transient(&fault) => Err(fault),
             Err(fault) => {
+                if report.errors.total() == 0 {
+                    report.errors.add(None, import::message(&fault));
+                }
                 let outcome = TaskOutcome {
                     status: TaskStatus::Error,
-                    message: Some(import::message(&fault)),
+                    message: report.errors.summary("error"),
                     zone_id: None,
                     location: None,
                 };
@@ -261,6 +296,7 @@ impl CentralService {
                 self.store
                     .transact(|tx| {
                         Box::pin(async {
+                            imports::set_report(tx, id, &report).await?;
                             self.finish_job(tx, &cx, &held, &outcome).await?;
                             Ok::<_, CentralError>(zones::discard(tx, import::zone_of(id), now).await?)
                         })

@@ -4,5 +4,5 @@ mod claim;
 pub(crate) mod export;
 pub(crate) mod import;
 pub(crate) mod jobs;
-pub(crate) mod reader;
+mod upload;
 pub(crate) mod validate;

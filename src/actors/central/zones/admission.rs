@@ -155,10 +155,21 @@ fn choose(
                 default_pool: limits.default_pool,
                 dice: rng::random(),
             };
-            scheduler::choose(&limits.scheduler, wish, &candidates).map_err(scheduler_fault)?
+            let lacks_default = limits
+                .scheduler
+                .iter()
+                .any(|filter| matches!(filter, Filter::DefaultPool | Filter::Fallback))
+                && !pools.iter().any(|pool| pool.id == limits.default_pool);
+            scheduler::choose(&limits.scheduler, wish, &candidates).map_err(|error| match error {
+                Undecided::NoPool if lacks_default => refusals::no_default_pool(limits.default_pool),
+                error => scheduler_fault(error),
+            })?
         }
     };
-    pools.into_iter().find(|pool| pool.id == chosen).ok_or_else(refusals::no_pool)
+    let missing = || {
+        if chosen == limits.default_pool { refusals::no_default_pool(chosen) } else { refusals::no_pool() }
+    };
+    pools.into_iter().find(|pool| pool.id == chosen).ok_or_else(missing)
 }
 
 fn scheduler_fault(error: Undecided) -> Fault {

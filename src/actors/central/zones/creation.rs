@@ -12,12 +12,13 @@ use serde::{Deserialize, Serialize};
 use super::admission::{self, Admitted, Limits, Privileges};
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::error::CentralError;
-use crate::actors::central::zone_files::validate::{self, ImportSize};
+use crate::actors::central::zone_files::validate;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dns::soa;
 use crate::domain::dns::ttl::Ttl;
+use crate::domain::dns::zonefile::import::Size;
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::recordset::Recordset;
@@ -46,7 +47,7 @@ pub(crate) struct NewZone {
 #[derive(Debug, Clone)]
 pub(crate) struct Imported {
     pub(crate) serial: Serial,
-    pub(crate) size: ImportSize,
+    pub(crate) size: Size,
     /// The child zones that the recordsets were validated against.
     pub(crate) children: Vec<Name>,
 }

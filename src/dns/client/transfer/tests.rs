@@ -164,9 +164,9 @@ async fn unknown_types_arrive_with_names_decompressed() {
     assert_eq!(
         lines(&arrived)[1..],
         [
-            "Example.org. 60 TYPE43 \\# 4 12340802",
+            "Example.org. 60 DS \\# 4 12340802",
             "Example.org. 60 TYPE65280 \\# 0",
-            "Example.org. 60 TYPE18 \\# 15 0001074578616d706c65036f726700",
+            "Example.org. 60 AFSDB \\# 15 0001074578616d706c65036f726700",
         ]
     );
     assert_eq!(arrived.sets[1].kind, RecordType::Other(43));

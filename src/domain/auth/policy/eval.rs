@@ -1,7 +1,9 @@
 //! Evaluates a compiled rule for a caller and a target.
 //!
-//! Invariants: evaluation short-circuits from left to right and allocates only for remote checks. It terminates because
-//! references are resolved and checked for cycles at load time.
+//! Invariants: evaluation short-circuits from left to right and allocates only for remote checks and joined values. It
+//! terminates because references are resolved and checked for cycles at load time.
+
+use std::borrow::Cow;
 
 use super::Policy;
 use super::parse::{Check, Subject, Value};
@@ -19,64 +21,76 @@ pub(super) struct EvalContext<'a> {
 }
 
 impl Policy {
-    /// Evaluates `check`. Returns `Err` with the first remote check whose result is needed but not yet known.
-    pub(super) fn evaluate(&self, check: &Check, context: &EvalContext<'_>) -> Result<bool, Box<Question>> {
+    /// Evaluates `check`. The result is `None` if it depends on a check that is not understood. Returns `Err` with the
+    /// first remote check whose result is needed but not yet known.
+    pub(super) fn evaluate(
+        &self,
+        check: &Check,
+        context: &EvalContext<'_>,
+    ) -> Result<Option<bool>, Box<Question>> {
         let EvalContext { rule, caller, target, answers } = *context;
-        Ok(match check {
+        Ok(Some(match check {
             Check::Always => true,
             Check::Never => false,
-            Check::Role(role) => value(role, caller, target).is_some_and(|role| caller.has_role(role)),
-            Check::Equal(Subject::Nothing, expected) => value(expected, caller, target).is_none(),
+            Check::Unclear => return Ok(None),
+            Check::Role(role) => value(role, caller, target).is_some_and(|role| caller.has_role(&role)),
             Check::Equal(subject, expected) => {
-                match (subject_value(subject, caller), value(expected, caller, target)) {
-                    (Some(subject_value), Some(expected)) => subject_value == expected,
-                    _ => false,
-                }
+                equals(subject, caller, value(expected, caller, target).as_deref())
             }
             Check::Remote(server) => {
                 let question = server.question(rule, caller, target);
-                return answers(&question).ok_or_else(|| Box::new(question));
+                answers(&question).ok_or_else(|| Box::new(question))?
             }
-            Check::Rule(at) => match self.checks.get(*at) {
-                Some(check) => self.evaluate(check, context)?,
-                None => false,
-            },
-            Check::Not(check) => !self.evaluate(check, context)?,
-            Check::And(all) => {
-                for check in all {
-                    if !self.evaluate(check, context)? {
-                        return Ok(false);
-                    }
-                }
-                true
+            Check::Rule(at) => {
+                return self.checks.get(*at).map_or(Ok(None), |check| self.evaluate(check, context));
             }
-            Check::Or(any) => {
-                for check in any {
-                    if self.evaluate(check, context)? {
-                        return Ok(true);
-                    }
-                }
-                false
+            Check::Not(check) => return Ok(self.evaluate(check, context)?.map(|passes| !passes)),
+            Check::And(all) => return self.until(false, all, context),
+            Check::Or(any) => return self.until(true, any, context),
+        }))
+    }
+
+    /// Evaluates checks until one has the `decisive` result.
+    fn until(
+        &self,
+        decisive: bool,
+        checks: &[Check],
+        context: &EvalContext<'_>,
+    ) -> Result<Option<bool>, Box<Question>> {
+        let mut otherwise = Some(!decisive);
+        for check in checks {
+            match self.evaluate(check, context)? {
+                Some(result) if result == decisive => return Ok(Some(decisive)),
+                Some(_) => {}
+                None => otherwise = None,
             }
-        })
+        }
+        Ok(otherwise)
     }
 }
 
-fn subject_value<'a>(subject: &'a Subject, caller: &'a Identity) -> Option<&'a str> {
-    match subject {
-        Subject::Literal(text) => Some(text),
+fn equals(subject: &Subject, caller: &Identity, expected: Option<&str>) -> bool {
+    let Some(expected) = expected else { return *subject == Subject::Nothing };
+    let actual = match subject {
+        Subject::Literal(text) => Some(text.as_str()),
         Subject::Project => caller.project.as_ref().map(ProjectId::as_str),
         Subject::User => caller.user.as_deref(),
         Subject::IsAdmin => Some(bool_literal(caller.has_role("admin"))),
         Subject::SystemScope => (caller.scope == TokenScope::System).then_some("all"),
+        Subject::Roles => return caller.roles.iter().any(|role| role == expected),
+        Subject::AllProjects => Some(bool_literal(caller.flags.all_projects)),
         Subject::Nothing => None,
-    }
+    };
+    actual == Some(expected)
 }
 
-fn value<'a>(value: &'a Value, caller: &Identity, target: &Target<'a>) -> Option<&'a str> {
-    match value {
-        Value::Literal(text) => Some(text),
-        Value::Attribute(Attribute::AllTenants) => Some(bool_literal(caller.flags.all_projects)),
-        Value::Attribute(attribute) => attribute.of(target),
+fn value<'a>(given: &'a Value, caller: &Identity, target: &Target<'a>) -> Option<Cow<'a, str>> {
+    match given {
+        Value::Literal(text) => Some(text.into()),
+        Value::Attribute(Attribute::AllTenants) => Some(bool_literal(caller.flags.all_projects).into()),
+        Value::Attribute(attribute) => attribute.of(target).map(Cow::Borrowed),
+        Value::Joined(parts) => {
+            parts.iter().map(|part| value(part, caller, target)).collect::<Option<String>>().map(Cow::Owned)
+        }
     }
 }

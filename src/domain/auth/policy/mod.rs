@@ -6,6 +6,7 @@
 mod defaults;
 mod eval;
 mod in_force;
+mod oslo;
 mod parse;
 mod question;
 mod target;
@@ -79,6 +80,14 @@ pub enum PolicyError {
     },
 }
 
+/// A doubtful rule in a policy file, which is loaded nevertheless.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PolicyWarning {
+    pub rule: String,
+    /// What is wrong, and its effect.
+    pub problem: String,
+}
+
 impl PolicyError {
     /// The name of the offending rule.
     #[must_use]
@@ -111,7 +120,8 @@ impl Policy {
         Self::new(Defaults::default(), overrides)
     }
 
-    /// Like [`Self::with_overrides`], with explicit options for the built-in rules.
+    /// Like [`Self::with_overrides`], with explicit options for the built-in rules. Both are strict, for rules that a
+    /// program supplies; policy files go through [`Self::from_files`].
     ///
     /// # Errors
     /// See [`Self::with_overrides`].
@@ -123,25 +133,7 @@ impl Policy {
         K: AsRef<str>,
         V: AsRef<str>,
     {
-        let built_in = |rule: &Rule| match defaults.tell_roles_apart {
-            true => rule.default_text().to_owned(),
-            false => rule.legacy_text().to_owned(),
-        };
-        let mut names: Vec<String> = Rule::ALL.iter().map(|rule| rule.name().to_owned()).collect();
-        let mut texts: Vec<String> = Rule::ALL.iter().map(built_in).collect();
-        let mut index: BTreeMap<String, usize> =
-            names.iter().enumerate().map(|(at, name)| (name.clone(), at)).collect();
-        for (name, text) in overrides {
-            let (name, text) = (name.as_ref(), text.as_ref());
-            match index.get(name).and_then(|at| texts.get_mut(*at)) {
-                Some(slot) => text.clone_into(slot),
-                None => {
-                    index.insert(name.to_owned(), texts.len());
-                    names.push(name.to_owned());
-                    texts.push(text.to_owned());
-                }
-            }
-        }
+        let Definitions { names, texts, index, .. } = Definitions::new(defaults, overrides);
         let mut checks = Vec::with_capacity(texts.len());
         for (name, text) in names.iter().zip(&texts) {
             checks.push(compile(name, text, &index)?);
@@ -159,6 +151,48 @@ impl Policy {
         let texts = names.into_iter().zip(texts).collect();
         let asks_others = checks.iter().any(Check::asks_others);
         Ok(Self { checks, texts, enforce_scope: defaults.enforce_scope, asks_others })
+    }
+
+    /// Builds the policy from the rules of policy files, as `oslo.policy` does. What [`Self::new`] refuses is a
+    /// warning.
+    pub fn from_files<K, V>(
+        defaults: Defaults,
+        rules: impl IntoIterator<Item = (K, V)>,
+    ) -> (Self, Vec<PolicyWarning>)
+    where
+        K: AsRef<str>,
+        V: AsRef<str>,
+    {
+        let Definitions { names, texts, index, has_own_default } = Definitions::new(defaults, rules);
+        let fallback = has_own_default.then_some(Rule::Default as usize);
+        let references = oslo::References { index: &|name| index.get(name).copied(), fallback };
+        let mut warnings = Vec::new();
+        let mut warn = |rule: &str, problem| warnings.push(PolicyWarning { rule: rule.to_owned(), problem });
+        let compile = |(name, text): (&String, &String)| {
+            oslo::compile(text, &references, &mut |problem| warn(name, problem))
+        };
+        let mut checks: Vec<Check> = names.iter().zip(&texts).map(compile).collect();
+        let mut referred = Vec::new();
+        checks.iter().for_each(|check| check.references(&mut referred));
+        for (_, name) in
+            names.iter().enumerate().skip(Rule::ALL.len()).filter(|(at, _)| !referred.contains(at))
+        {
+            warn(
+                name,
+                "is unknown and has no effect: it is not a built-in rule, and no rule refers to it".into(),
+            );
+        }
+        while let Some(path) = find_cycle(&checks)
+            && let [.., from, to] = path.as_slice()
+            && let Some((check, name)) = checks.get_mut(*from).zip(names.get(*from))
+        {
+            check.cut(*to);
+            let path: Vec<&str> = path.iter().filter_map(|at| names.get(*at)).map(String::as_str).collect();
+            warn(name, format!("closes the cycle {}; that reference never grants access", path.join(" -> ")));
+        }
+        let texts = names.into_iter().zip(texts).collect();
+        let asks_others = checks.iter().any(Check::asks_others);
+        (Self { checks, texts, enforce_scope: defaults.enforce_scope, asks_others }, warnings)
     }
 
     /// Returns the name and expression of every rule, built-in rules first.
@@ -192,7 +226,7 @@ impl Policy {
         }
         let context = EvalContext { rule: rule.name(), caller, target, answers };
         Ok(match self.checks.get(rule as usize) {
-            Some(check) if self.evaluate(check, &context)? => Decision::Allowed,
+            Some(check) if self.evaluate(check, &context)? == Some(true) => Decision::Allowed,
             _ => Decision::Forbidden,
         })
     }
@@ -207,6 +241,44 @@ impl Policy {
     #[must_use]
     pub fn check(&self, rule: Rule, caller: &Identity, target: &Target<'_>) -> bool {
         self.decide(rule, caller, target) == Decision::Allowed
+    }
+}
+
+/// The built-in rules with the operator's applied, in the order of [`Policy::checks`].
+struct Definitions {
+    names: Vec<String>,
+    texts: Vec<String>,
+    index: BTreeMap<String, usize>,
+    has_own_default: bool,
+}
+
+impl Definitions {
+    fn new(
+        defaults: Defaults,
+        overrides: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
+    ) -> Self {
+        let built_in = |rule: &Rule| match defaults.tell_roles_apart {
+            true => rule.default_text().to_owned(),
+            false => rule.legacy_text().to_owned(),
+        };
+        let mut names: Vec<String> = Rule::ALL.iter().map(|rule| rule.name().to_owned()).collect();
+        let mut texts: Vec<String> = Rule::ALL.iter().map(built_in).collect();
+        let mut index: BTreeMap<String, usize> =
+            names.iter().enumerate().map(|(at, name)| (name.clone(), at)).collect();
+        let mut has_own_default = false;
+        for (name, text) in overrides {
+            let (name, text) = (name.as_ref(), text.as_ref());
+            has_own_default |= name == Rule::Default.name();
+            match index.get(name).and_then(|at| texts.get_mut(*at)) {
+                Some(slot) => text.clone_into(slot),
+                None => {
+                    index.insert(name.to_owned(), texts.len());
+                    names.push(name.to_owned());
+                    texts.push(text.to_owned());
+                }
+            }
+        }
+        Self { names, texts, index, has_own_default }
     }
 }
 

@@ -2,7 +2,8 @@
 //! `rule:name`, `@`, `!`, parentheses, and `not`, `and`, `or` in order of decreasing precedence.
 //!
 //! Invariants: recursion depth is bounded; attributes and references are resolved during parsing, so evaluation never
-//! sees an unknown one. An empty expression always allows, as in `oslo.policy`.
+//! sees an unknown one. An empty expression always allows, as in `oslo.policy`. This syntax is strict; `super::oslo`
+//! reads policy files with the same operators.
 
 use super::question::Template;
 use super::target::Attribute;
@@ -15,6 +16,8 @@ const MAX_DEPTH: usize = 64;
 pub(super) enum Check {
     Always,
     Never,
+    /// A check that is not understood. It is neither true nor false, so its negation does not grant access either.
+    Unclear,
     Role(Value),
     Equal(Subject, Value),
     /// An `http:` or `https:` check, decided by a policy server.
@@ -33,7 +36,9 @@ impl Check {
             Self::Remote(_) => true,
             Self::Not(check) => check.asks_others(),
             Self::And(checks) | Self::Or(checks) => checks.iter().any(Self::asks_others),
-            Self::Always | Self::Never | Self::Role(_) | Self::Equal(..) | Self::Rule(_) => false,
+            Self::Always | Self::Never | Self::Unclear | Self::Role(_) | Self::Equal(..) | Self::Rule(_) => {
+                false
+            }
         }
     }
 
@@ -43,7 +48,22 @@ impl Check {
             Self::Rule(at) => into.push(*at),
             Self::Not(check) => check.references(into),
             Self::And(checks) | Self::Or(checks) => checks.iter().for_each(|check| check.references(into)),
-            Self::Always | Self::Never | Self::Role(_) | Self::Equal(..) | Self::Remote(_) => {}
+            Self::Always
+            | Self::Never
+            | Self::Unclear
+            | Self::Role(_)
+            | Self::Equal(..)
+            | Self::Remote(_) => {}
+        }
+    }
+
+    /// Makes the references to a rule unclear.
+    pub(super) fn cut(&mut self, rule: usize) {
+        match self {
+            Self::Rule(at) if *at == rule => *self = Self::Unclear,
+            Self::Not(check) => check.cut(rule),
+            Self::And(checks) | Self::Or(checks) => checks.iter_mut().for_each(|check| check.cut(rule)),
+            _ => {}
         }
     }
 }
@@ -60,6 +80,10 @@ pub(super) enum Subject {
     IsAdmin,
     /// `all` if the caller's token is system-scoped.
     SystemScope,
+    /// Any of the caller's roles, in the same case.
+    Roles,
+    /// The caller's all-projects flag.
+    AllProjects,
     /// `None`: equal to an unset attribute.
     Nothing,
 }
@@ -69,6 +93,8 @@ pub(super) enum Subject {
 pub(super) enum Value {
     Literal(String),
     Attribute(Attribute),
+    /// Literals and attributes, concatenated.
+    Joined(Vec<Self>),
 }
 
 /// A syntax error in a rule expression.
@@ -113,7 +139,15 @@ pub(super) fn parse(text: &str, resolve: &dyn Fn(&str) -> Option<usize>) -> Resu
     if tokens.is_empty() {
         return Ok(Check::Always);
     }
-    let mut parser = Parser { tokens: &tokens, resolve };
+    expression(&tokens, &mut |text| check(text, resolve))
+}
+
+/// Combines tokens by the operators. `check` compiles a single check.
+pub(super) fn expression(
+    tokens: &[Token<'_>],
+    check: &mut dyn FnMut(&str) -> Result<Check, ParseError>,
+) -> Result<Check, ParseError> {
+    let mut parser = Parser { tokens, check };
     let check = parser.parse_or(0)?;
     match parser.tokens.first() {
         None => Ok(check),
@@ -126,7 +160,7 @@ pub(super) fn error(kind: ParseErrorKind, near: &str) -> ParseError {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Token<'t> {
+pub(super) enum Token<'t> {
     Open,
     Close,
     And,
@@ -136,7 +170,7 @@ enum Token<'t> {
 }
 
 impl<'t> Token<'t> {
-    fn word(text: &'t str) -> Self {
+    pub(super) fn word(text: &'t str) -> Self {
         if text.eq_ignore_ascii_case("and") {
             Self::And
         } else if text.eq_ignore_ascii_case("or") {
@@ -202,12 +236,12 @@ fn word_length(text: &str) -> Result<usize, ParseError> {
     if closing.is_some() { Err(error(ParseErrorKind::Unclosed, text)) } else { Ok(text.len()) }
 }
 
-struct Parser<'t> {
+struct Parser<'t, 'c> {
     tokens: &'t [Token<'t>],
-    resolve: &'t dyn Fn(&str) -> Option<usize>,
+    check: &'c mut dyn FnMut(&str) -> Result<Check, ParseError>,
 }
 
-impl<'t> Parser<'t> {
+impl<'t> Parser<'t, '_> {
     fn take(&mut self) -> Option<Token<'t>> {
         let (first, rest) = self.tokens.split_first()?;
         self.tokens = rest;
@@ -254,7 +288,7 @@ impl<'t> Parser<'t> {
                     None => Err(error(ParseErrorKind::UnexpectedEnd, "")),
                 }
             }
-            Some(Token::Check(text)) => check(text, self.resolve),
+            Some(Token::Check(text)) => (self.check)(text),
             Some(token) => Err(error(ParseErrorKind::Misplaced, token.text())),
             None => Err(error(ParseErrorKind::UnexpectedEnd, "")),
         }
@@ -311,7 +345,7 @@ fn split_at_colon(text: &str) -> Option<(&str, &str)> {
     None
 }
 
-fn unquoted(text: &str) -> Option<&str> {
+pub(super) fn unquoted(text: &str) -> Option<&str> {
     ['\'', '"'].into_iter().find_map(|quote| text.strip_prefix(quote)?.strip_suffix(quote))
 }
 

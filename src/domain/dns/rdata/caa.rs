@@ -7,7 +7,7 @@ use super::error::Flaw;
 use super::fields::{Fields, canonical_number};
 use super::strings::{has_bare_quote, unescape, write_quoted};
 use super::wire::{Reader, write_string};
-use crate::domain::dns::hostname::is_fqdn;
+use crate::domain::dns::hostname::{is_dot_atom, is_fqdn, is_label};
 
 /// A certification authority authorization.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -64,6 +64,25 @@ impl Data for Caa {
     }
 }
 
+impl Caa {
+    /// Checks the value of the properties whose syntax RFC 8659 defines. A CA treats a malformed one as a prohibition.
+    ///
+    /// # Errors
+    /// Returns the rule that the value breaks.
+    pub fn check_value(&self) -> Result<(), &'static str> {
+        let value = String::from_utf8_lossy(&self.value);
+        match self.tag.to_ascii_lowercase().as_str() {
+            "issue" | "issuewild" | "issuemail" | "issuevmc" if !is_issue_value(&value) => Err(
+                "the value must be a domain without a final dot, optionally followed by ; key=value (RFC 8659)",
+            ),
+            "iodef" if !is_report_url(&value) => {
+                Err("the value must be a mailto:, http: or https: URL (RFC 8659)")
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
 impl fmt::Display for Caa {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {} ", self.flags, self.tag)?;
@@ -91,7 +110,16 @@ fn is_issue_value(text: &str) -> bool {
     let mut parts = text.split(';').map(|part| part.trim_matches([' ', '\t']));
     let issuer = parts.next().unwrap_or_default();
     let items: Vec<&str> = parts.collect();
-    (issuer.is_empty() || is_domain(issuer)) && (items == [""] || items.into_iter().all(is_parameter))
+    (issuer.is_empty() || is_domain(issuer)) && (items == [""] || items.into_iter().all(is_any_parameter))
+}
+
+/// Checks `key=value` by the grammar of RFC 8659, which allows hyphens in the key, spaces around `=` and an empty
+/// value.
+fn is_any_parameter(text: &str) -> bool {
+    text.split_once('=').is_some_and(|(key, value)| {
+        let (key, value) = (key.trim_end(), value.trim_start());
+        is_label(key) && !key.contains('_') && value.bytes().all(|b| b.is_ascii_graphic())
+    })
 }
 
 /// Checks `key=value`. The key is alphanumeric; the value starts with an alphanumeric and has no spaces or semicolons.
@@ -113,7 +141,9 @@ fn is_report_url(text: &str) -> bool {
     if let Some(address) = text.strip_prefix("mailto:") {
         let (address, _headers) = address.split_once('?').unwrap_or((address, ""));
         return is_graphic(text)
-            && address.split_once('@').is_some_and(|(local, domain)| is_mailbox(local) && is_domain(domain));
+            && address
+                .split_once('@')
+                .is_some_and(|(local, domain)| is_dot_atom(local) && is_domain(domain));
     }
     let location = text.strip_prefix("http://").or_else(|| text.strip_prefix("https://"));
     location.is_some_and(|location| {
@@ -121,10 +151,4 @@ fn is_report_url(text: &str) -> bool {
         let (host, port) = authority.split_once(':').unwrap_or((authority, "0"));
         is_graphic(text) && is_domain(host) && port.parse::<u16>().is_ok()
     })
-}
-
-/// Checks the local part of an email address: a dot-atom (RFC 5322 section 3.2.3).
-fn is_mailbox(text: &str) -> bool {
-    let is_atom = |b: u8| b.is_ascii_alphanumeric() || b"!#$%&'*+-/=?^_`{|}~".contains(&b);
-    text.split('.').all(|word| !word.is_empty() && word.bytes().all(is_atom))
 }

@@ -58,6 +58,8 @@ const ALIASES: &[(u8, &str)] = &[
     (6, "NSEC3DSA"),
     (7, "NSEC3RSASHA1"),
     (12, "ECCGOST"),
+    (13, "ECDSA256"),
+    (14, "ECDSA384"),
     (252, "INDIRECT"),
     (253, "PRIVATEDNS"),
     (254, "PRIVATEOID"),
@@ -88,11 +90,12 @@ impl Data for Cert {
 
     fn from_fields(fields: &mut Fields<'_>) -> Result<Self, Flaw> {
         let (cert_type, key_tag, algorithm) = (fields.word()?, fields.word()?, fields.word()?);
-        let certificate = fields.base64()?;
-        match ALIASES.iter().find(|(_, name)| *name == algorithm) {
-            Some((number, _)) => Self::new(cert_type, key_tag, &number.to_string(), certificate),
-            None => Self::new(cert_type, key_tag, algorithm, certificate),
-        }
+        Ok(Self {
+            cert_type: read_mnemonic(&cert_type.to_ascii_uppercase(), TYPES)?,
+            key_tag: number(key_tag)?,
+            algorithm: read_algorithm(algorithm)?,
+            certificate: fields.base64()?,
+        })
     }
 
     fn from_wire(wire: &mut Reader<'_>) -> Result<Self, Flaw> {
@@ -123,7 +126,13 @@ impl fmt::Display for Cert {
     }
 }
 
-fn read_mnemonic<T: Copy + std::str::FromStr>(text: &str, known: &[(T, &str)]) -> Result<T, Flaw> {
+/// Parses a DNSSEC algorithm as in zone files: a number, or a mnemonic in any case.
+pub(super) fn read_algorithm(text: &str) -> Result<u8, Flaw> {
+    let text = text.to_ascii_uppercase();
+    read_mnemonic(&text, ALGORITHMS).or_else(|_| read_mnemonic(&text, ALIASES))
+}
+
+pub(super) fn read_mnemonic<T: Copy + std::str::FromStr>(text: &str, known: &[(T, &str)]) -> Result<T, Flaw> {
     match known.iter().find(|(_, name)| *name == text) {
         Some((number, _)) => Ok(*number),
         None => number(text),

@@ -96,6 +96,9 @@ impl<'a> Fields<'a> {
 /// # Errors
 /// Fails like [`Name::parse`], including for a relative name without an origin.
 pub fn complete_name(text: &str, origin: Option<&Name>) -> Result<Name, NameError> {
+    if !text.is_ascii() {
+        return complete_name(&escape_non_ascii(text), origin);
+    }
     let Some(origin) = origin else { return Name::parse(text) };
     if text == "@" {
         return Ok(origin.clone());
@@ -105,6 +108,19 @@ pub fn complete_name(text: &str, origin: Option<&Name>) -> Result<Name, NameErro
         Err(NameError::NotAbsolute) => Name::parse(&format!("{text}.{origin}")),
         result => result,
     }
+}
+
+/// Rewrites non-ASCII characters as `\DDD` escapes of their UTF-8 octets, which is how name servers read them.
+fn escape_non_ascii(text: &str) -> String {
+    let (mut out, mut escaped) = (String::new(), false);
+    for octet in text.bytes() {
+        match octet {
+            0..=127 => out.push(char::from(octet)),
+            _ => out.push_str(&format!("{}{octet}", if escaped { "" } else { "\\" })),
+        }
+        escaped = octet == b'\\' && !escaped;
+    }
+    out
 }
 
 /// Parses seconds, as a number or with the case-insensitive units w, d, h, m and s.

@@ -13,6 +13,8 @@ mod encoding;
 mod error;
 mod fields;
 mod host;
+mod layout;
+mod loc;
 mod naptr;
 mod opaque;
 mod single;
@@ -22,6 +24,7 @@ mod substitution;
 mod svc_param;
 mod svcb;
 mod txt;
+mod validity;
 mod wire;
 
 use std::fmt;
@@ -42,6 +45,7 @@ pub use self::host::{Mx, Srv};
 pub use self::naptr::Naptr;
 pub use self::opaque::Opaque;
 pub use self::soa::Soa;
+pub(crate) use self::strings::unescape;
 pub use self::svc_param::SvcKey;
 pub use self::svcb::Svcb;
 pub use self::txt::Text;
@@ -69,7 +73,7 @@ macro_rules! rdata {
         #[serde(try_from = "Packed", into = "Packed")]
         pub enum RData {
             $(#[doc = concat!("Data of type ", stringify!($variant), ".")] $variant($data),)+
-            /// Opaque data of a type without a dedicated parser (RFC 3597).
+            /// The wire data of any other type. It prints in the type's presentation format, or else as in RFC 3597.
             Other(Opaque),
         }
 
@@ -93,6 +97,10 @@ macro_rules! rdata {
             fn read_api(rtype: RecordType, text: &str) -> Result<Self, Flaw> {
                 match rtype {
                     $(RecordType::$variant => <$data as Data>::from_api(text).map(Self::$variant),)+
+                    RecordType::Other(_) if layout::of(rtype).is_some() => {
+                        let fields = super::zonefile::split_record(text).ok_or(Flaw::Quoting)?;
+                        Self::from_fields(rtype, &fields, None).map_err(|error| error.flaw)
+                    }
                     RecordType::Other(_) => Err(Flaw::Keyword),
                 }
             }
@@ -100,7 +108,10 @@ macro_rules! rdata {
             fn read_fields(rtype: RecordType, fields: &mut Fields<'_>) -> Result<Self, Flaw> {
                 match rtype {
                     $(RecordType::$variant => <$data as Data>::from_fields(fields).map(Self::$variant),)+
-                    RecordType::Other(_) => Err(Flaw::Keyword),
+                    RecordType::Other(number) => {
+                        let octets = layout::parse(layout::of(rtype).ok_or(Flaw::Keyword)?, fields)?;
+                        Ok(Self::Other(Opaque::new(number, octets)))
+                    }
                 }
             }
 
@@ -117,7 +128,13 @@ macro_rules! rdata {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 match self {
                     $(Self::$variant(data) => data.fmt(f),)+
-                    Self::Other(data) => data.fmt(f),
+                    Self::Other(data) => {
+                        let parts = layout::of(data.record_type());
+                        match parts.and_then(|parts| layout::print(parts, data.octets()).ok()) {
+                            Some(text) if !text.is_empty() => f.write_str(&text),
+                            _ => data.fmt(f),
+                        }
+                    }
                 }
             }
         }
@@ -149,7 +166,7 @@ impl RData {
     /// escape `\000` is allowed.
     ///
     /// # Errors
-    /// Fails if the text is invalid for the type, or with [`Flaw::Keyword`] if the type has no dedicated parser.
+    /// Fails if the text is invalid for the type, or with [`Flaw::Keyword`] if the type has only the generic form.
     pub fn parse(rtype: RecordType, text: &str) -> Result<Self, RDataError> {
         let plain = if text.contains('\0') { Err(Flaw::Form) } else { Ok(text) };
         plain
@@ -171,7 +188,10 @@ impl RData {
         origin: Option<&Name>,
     ) -> Result<Self, RDataError> {
         let read = || {
-            if let [Field { text: "\\#", quoted: false }, rest @ ..] = fields {
+            if let [Field { text: "\\#", quoted: false }, rest @ ..] = fields
+                // In a TXT record, `\#` without a length is the string "#".
+                && (rtype != RecordType::Txt || rest.first().is_some_and(|next| next.text.parse::<u32>().is_ok()))
+            {
                 let octets = opaque::read_octets(&mut Fields::new(rest, None))?;
                 return Self::from_wire(rtype, &octets).map_err(|error| error.flaw);
             }

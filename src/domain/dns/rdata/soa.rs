@@ -6,7 +6,7 @@ use super::Data;
 use super::error::Flaw;
 use super::fields::{Fields, canonical_number, split_exactly};
 use super::wire::Reader;
-use crate::domain::dns::hostname::HostnameError;
+use crate::domain::dns::hostname::{HostnameError, unquote_local_part};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 
@@ -35,11 +35,12 @@ impl Soa {
     /// Fails if the address does not contain exactly one `@` or does not form a valid name.
     pub fn rname_of(email: &str) -> Result<Name, HostnameError> {
         let not_an_email = || HostnameError::NotAnEmail { text: email.into() };
-        let (local, domain) = email.split_once('@').ok_or_else(not_an_email)?;
-        if domain.contains('@') {
-            return Err(not_an_email());
-        }
-        let local = local.replace('\\', "\\\\").replace('.', "\\.");
+        let (local, domain) = email.rsplit_once('@').ok_or_else(not_an_email)?;
+        let local = match unquote_local_part(local) {
+            Some(octets) => octets.iter().map(|octet| format!("\\{octet:03}")).collect(),
+            None if local.contains('@') => return Err(not_an_email()),
+            None => local.replace('\\', "\\\\").replace('.', "\\."),
+        };
         Name::parse(&format!("{local}.{domain}."))
             .map_err(|_| HostnameError::EmailInvalid { text: email.into() })
     }

@@ -7,7 +7,7 @@ use std::fmt::{self, Write};
 use super::error::Flaw;
 
 /// Decodes `\DDD` and `\X` escapes.
-pub(super) fn unescape(text: &str) -> Result<Vec<u8>, Flaw> {
+pub(crate) fn unescape(text: &str) -> Result<Vec<u8>, Flaw> {
     let mut out = Vec::with_capacity(text.len());
     let mut octets = text.bytes();
     while let Some(octet) = octets.next() {

@@ -59,6 +59,13 @@ impl SvcKey {
         (!key.has_name() && key != Self::INVALID).then_some(key)
     }
 
+    /// Also accepts `keyNNNNN` for a named key, and `ohttp` (RFC 9540), which prints as `key8` for servers that predate
+    /// it.
+    fn from_any_name(text: &str) -> Option<Self> {
+        let numeric = || canonical_number(text.strip_prefix("key")?).ok().map(Self);
+        Self::from_name(text).or_else(numeric).or((text == "ohttp").then_some(Self(8)))
+    }
+
     fn has_name(self) -> bool {
         usize::from(self.0) < NAMES.len()
     }
@@ -67,10 +74,9 @@ impl SvcKey {
     /// that do not know the name write it (RFC 9460 section 2.1).
     pub(super) fn parameter(name: &str, text: Option<&str>) -> Result<(Self, Vec<u8>), Flaw> {
         if let Some(key) = Self::from_name(name) {
-            return Ok((key, key.value_from_text(text)?));
+            return Ok((key, key.value_from_text(text.filter(|text| !text.is_empty()))?));
         }
-        let number = name.strip_prefix("key").and_then(|digits| canonical_number(digits).ok());
-        let key = number.map(Self).ok_or(Flaw::Keyword)?;
+        let key = Self::from_any_name(name).ok_or(Flaw::Keyword)?;
         let value = unescape(text.unwrap_or_default())?;
         key.check(&value)?;
         Ok((key, value))
@@ -103,7 +109,7 @@ impl SvcKey {
             Self::MANDATORY => {
                 let mut keys: Vec<u16> = text
                     .split(',')
-                    .map(|name| Self::from_name(name).map(Self::number).ok_or(Flaw::Parameter))
+                    .map(|name| Self::from_any_name(name).map(Self::number).ok_or(Flaw::Parameter))
                     .collect::<Result<_, _>>()?;
                 keys.sort_unstable();
                 Ok(keys.into_iter().flat_map(u16::to_be_bytes).collect())

@@ -39,8 +39,13 @@ impl Svcb {
     /// Returns true if the `alpn` parameter lists `protocol`.
     #[must_use]
     pub fn offers(&self, protocol: &str) -> bool {
+        self.protocols().any(|id| id == protocol.as_bytes())
+    }
+
+    /// The ids in the `alpn` parameter.
+    pub fn protocols(&self) -> impl Iterator<Item = Vec<u8>> {
         let mut list = Reader::new(self.params.get(&SvcKey::ALPN).map_or(&[], Vec::as_slice));
-        std::iter::from_fn(|| list.string().ok()).any(|id| id == protocol.as_bytes())
+        std::iter::from_fn(move || list.string().ok())
     }
 
     fn add(&mut self, key: SvcKey, value: Vec<u8>) -> Result<(), Flaw> {

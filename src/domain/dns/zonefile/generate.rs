@@ -6,7 +6,7 @@
 //! content is tokenized after substitution.
 
 use super::error::Problem;
-use super::lexer::Lexer;
+use super::lexer::{Entry, Lexer};
 use crate::domain::dns::rdata::Field;
 
 /// Maximum width of a substituted number.
@@ -15,7 +15,7 @@ const MAX_WIDTH: usize = 255;
 /// A `$GENERATE` directive being expanded.
 #[derive(Debug)]
 pub(super) struct Generator {
-    pub(super) line: u32,
+    pub(super) entry: Entry,
     next: Option<u32>,
     stop: u32,
     step: u32,
@@ -43,7 +43,7 @@ impl Word {
 
 impl Generator {
     /// Parses the directive's arguments: a range, an owner and the rest of a record.
-    pub(super) fn read(line: u32, values: &[Field<'_>]) -> Result<Self, Problem> {
+    pub(super) fn read(entry: Entry, values: &[Field<'_>]) -> Result<Self, Problem> {
         let (range, words) = values.split_first().ok_or_else(malformed)?;
         let (start, stop, step) = read_range(range.text).ok_or_else(malformed)?;
         let (words, data) = match words {
@@ -53,21 +53,31 @@ impl Generator {
             _ => (words, None),
         };
         let words = words.iter().map(Word::of).collect();
-        Ok(Self { line, next: Some(start), stop, step, words, data })
+        Ok(Self { entry, next: Some(start), stop, step, words, data })
     }
 
-    /// Returns the fields of the next record, or `None` at the end of the range.
-    pub(super) fn next(&mut self) -> Result<Option<Vec<Word>>, Problem> {
-        let Some(number) = self.next else { return Ok(None) };
+    /// The number of records that are still to come.
+    pub(super) fn remaining(&self) -> u64 {
+        self.next.map_or(0, |next| u64::from((self.stop - next) / self.step) + 1)
+    }
+
+    /// Returns the next value of the counter, or `None` at the end of the range.
+    pub(super) fn advance(&mut self) -> Option<u32> {
+        let number = self.next?;
         self.next = number.checked_add(self.step).filter(|next| *next <= self.stop);
+        Some(number)
+    }
+
+    /// Returns the fields of the record for one value of the counter.
+    pub(super) fn expand(&self, number: u32) -> Result<Vec<Word>, Problem> {
         let word = |word: &Word| Ok(Word { text: substitute(&word.text, number)?, quoted: word.quoted });
-        let mut words = self.words.iter().map(word).collect::<Result<Vec<_>, _>>()?;
+        let mut words = self.words.iter().map(word).collect::<Result<Vec<_>, Problem>>()?;
         if let Some(data) = &self.data {
             let (data, mut fields) = (substitute(data, number)?, Vec::new());
-            Lexer::at(&data, 0, self.line).next_entry(&mut fields).map_err(|error| error.problem)?;
+            Lexer::at(&data, 0, self.entry.line).next_entry(&mut fields).map_err(|error| error.problem)?;
             words.extend(fields.iter().map(Word::of));
         }
-        Ok(Some(words))
+        Ok(words)
     }
 }
 
@@ -120,8 +130,8 @@ fn format_number(modifier: &str, number: u32) -> Option<String> {
     let offset: i64 = parts.next()?.parse().ok()?;
     let width: usize = parts.next().unwrap_or("0").parse().ok().filter(|width| *width <= MAX_WIDTH)?;
     let base = parts.next().unwrap_or("d");
-    let number = u32::try_from(i64::from(number).checked_add(offset)?).ok()?;
-    if parts.next().is_some() {
+    let number = i64::from(number).checked_add(offset)?;
+    if parts.next().is_some() || number < 0 && base != "d" {
         return None;
     }
     Some(match base {
@@ -159,11 +169,12 @@ mod tests {
             ("${0,4,n}r", "a.0.r"),
             ("${161,2,n}", "b.a"),
             (r"\$$$-\\$", r"\$$-\\10"),
+            ("${-11}", "-1"),
             ("plain", "plain"),
         ] {
             assert_eq!(substitute(text, 10).as_deref(), Ok(expected), "{text}");
         }
-        for text in ["${", "${}", "${x}", "${0,x}", "${0,999}", "${0,0,y}", "${0,0,d,0}", "${-11}"] {
+        for text in ["${", "${}", "${x}", "${0,x}", "${0,999}", "${0,0,y}", "${0,0,d,0}", "${-11,0,x}"] {
             assert_eq!(substitute(text, 10), Err(malformed()), "{text}");
         }
     }

@@ -1,14 +1,21 @@
 //! Splits a zone file into entries and fields.
 //!
 //! Invariants: an entry is one line unless parentheses continue it; comments and blank lines are skipped; escapes are
-//! left intact.
+//! left intact; a line ends with LF, CRLF or CR; an entry is abandoned as soon as it is too long to be a record.
 
 use super::error::{Problem, ZoneFileError};
 use crate::domain::dns::rdata::Field;
 
+/// Maximum characters in the fields of an entry: 65535 octets, each written as `\DDD`, and room for the rest.
+const MAX_ENTRY: usize = 4 * 65_535 + 4096;
+/// Maximum fields of an entry: one per octet, and the fields before the data.
+const MAX_FIELDS: usize = 65_535 + 8;
+
 /// The start of an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Entry {
+    /// The byte offset of its first line.
+    pub(super) at: usize,
     pub(super) line: u32,
     /// True if the line starts with whitespace and therefore omits its owner.
     pub(super) is_indented: bool,
@@ -19,12 +26,23 @@ pub(super) struct Lexer<'a> {
     text: &'a str,
     at: usize,
     line: u32,
+    /// The number of open parentheses.
+    depth: usize,
+    seen_comment: bool,
+}
+
+/// Splits the data of one record into fields. Returns `None` if it is malformed, or has a comment or a second entry,
+/// which would be ignored.
+pub(crate) fn split_record(text: &str) -> Option<Vec<Field<'_>>> {
+    let (mut lexer, mut fields) = (Lexer::at(text, 0, 1), Vec::new());
+    lexer.next_entry(&mut fields).ok()?;
+    (lexer.next_entry(&mut Vec::new()).ok()?.is_none() && !lexer.seen_comment).then_some(fields)
 }
 
 impl<'a> Lexer<'a> {
     /// Resumes at a byte offset where an entry begins.
     pub(super) const fn at(text: &'a str, at: usize, line: u32) -> Self {
-        Self { text, at, line }
+        Self { text, at, line, depth: 0, seen_comment: false }
     }
 
     /// Returns the current byte offset and line number.
@@ -35,14 +53,12 @@ impl<'a> Lexer<'a> {
     /// Reads the next entry into `fields`. Returns `None` at the end of the input.
     pub(super) fn next_entry(&mut self, fields: &mut Vec<Field<'a>>) -> Result<Option<Entry>, ZoneFileError> {
         fields.clear();
-        let mut entry = self.start();
-        let mut is_open = false;
+        let (mut entry, mut room) = (self.start(), MAX_ENTRY);
         while let Some(octet) = self.peek() {
             match octet {
-                b'\n' => {
-                    self.at += 1;
-                    self.line = self.line.saturating_add(1);
-                    if is_open {
+                b'\n' | b'\r' => {
+                    self.end_line();
+                    if self.depth > 0 {
                         continue;
                     }
                     if !fields.is_empty() {
@@ -50,31 +66,63 @@ impl<'a> Lexer<'a> {
                     }
                     entry = self.start();
                 }
-                b' ' | b'\t' | b'\r' => self.at += 1,
-                b';' => self.skip_comment(),
-                b'(' | b')' => {
-                    if is_open == (octet == b'(') {
-                        return Err(self.fail(Problem::Parenthesis));
-                    }
-                    is_open = !is_open;
-                    self.at += 1;
+                b' ' | b'\t' => self.at += 1,
+                b';' => {
+                    self.seen_comment = true;
+                    self.skip_line();
                 }
+                b'(' => (self.depth, self.at) = (self.depth + 1, self.at + 1),
+                b')' if self.depth == 0 => return Err(self.fail(Problem::Parenthesis)),
+                b')' => (self.depth, self.at) = (self.depth - 1, self.at + 1),
                 _ => {
                     if fields.is_empty() {
                         entry.line = self.line;
                     }
-                    fields.push(if octet == b'"' { self.quoted()? } else { self.word()? });
+                    let field = if octet == b'"' { self.quoted(room)? } else { self.word(room)? };
+                    room = room.saturating_sub(field.text.len());
+                    fields.push(field);
+                    if fields.len() > MAX_FIELDS {
+                        return Err(ZoneFileError { line: entry.line, problem: Problem::TooLarge });
+                    }
                 }
             }
         }
-        if is_open {
+        if self.depth > 0 {
             return Err(ZoneFileError { line: entry.line, problem: Problem::Parenthesis });
         }
         Ok(Some(entry).filter(|_| !fields.is_empty()))
     }
 
+    /// Reads only the first field of an entry. Many records may inherit their owner from one long entry.
+    pub(super) fn first_field(mut self) -> Option<Field<'a>> {
+        match self.peek()? {
+            b'"' => self.quoted(MAX_ENTRY).ok(),
+            b'(' => {
+                let mut fields = Vec::new();
+                self.next_entry(&mut fields).ok()?;
+                fields.first().copied()
+            }
+            _ => self.word(MAX_ENTRY).ok(),
+        }
+    }
+
+    /// After an error, skips the rest of its line and any lines up to the closing parenthesis.
+    pub(super) fn recover(&mut self) {
+        if self.depth > 0 {
+            let rest = self.text.get(self.at..).unwrap_or_default();
+            let end = self.at + rest.find(')').unwrap_or(rest.len());
+            self.skip_line();
+            while self.at < end {
+                self.end_line();
+                self.skip_line();
+            }
+        }
+        self.skip_line();
+        self.depth = 0;
+    }
+
     fn start(&self) -> Entry {
-        Entry { line: self.line, is_indented: matches!(self.peek(), Some(b' ' | b'\t')) }
+        Entry { at: self.at, line: self.line, is_indented: matches!(self.peek(), Some(b' ' | b'\t')) }
     }
 
     fn peek(&self) -> Option<u8> {
@@ -85,24 +133,36 @@ impl<'a> Lexer<'a> {
         ZoneFileError { line: self.line, problem }
     }
 
-    fn skip_comment(&mut self) {
-        while self.peek().is_some_and(|octet| octet != b'\n') {
+    /// Consumes the line break at the current position. CRs before an LF belong to it.
+    fn end_line(&mut self) {
+        let is_return = self.peek() == Some(b'\r');
+        self.at += 1;
+        if is_return {
+            let rest = self.text.as_bytes().get(self.at..).unwrap_or_default();
+            self.at +=
+                [&b"\n"[..], b"\r\n"].iter().find(|end| rest.starts_with(end)).map_or(0, |end| end.len());
+        }
+        self.line = self.line.saturating_add(1);
+    }
+
+    fn skip_line(&mut self) {
+        while self.peek().is_some_and(|octet| octet != b'\n' && octet != b'\r') {
             self.at += 1;
         }
     }
 
     /// Reads an unquoted field, which ends at whitespace, a quote or a special character.
-    fn word(&mut self) -> Result<Field<'a>, ZoneFileError> {
+    fn word(&mut self, room: usize) -> Result<Field<'a>, ZoneFileError> {
         let start = self.at;
-        self.scan(|octet| matches!(octet, b' ' | b'\t' | b'\r' | b'\n' | b';' | b'(' | b')' | b'"'))?;
+        self.scan(false, room)?;
         Ok(Field { text: self.text.get(start..self.at).unwrap_or_default(), quoted: false })
     }
 
-    /// Reads a quoted field, which must close on the same line.
-    fn quoted(&mut self) -> Result<Field<'a>, ZoneFileError> {
+    /// Reads a quoted field, which must close on the same line unless the line break is escaped.
+    fn quoted(&mut self, room: usize) -> Result<Field<'a>, ZoneFileError> {
         self.at += 1;
         let start = self.at;
-        self.scan(|octet| matches!(octet, b'"' | b'\n'))?;
+        self.scan(true, room)?;
         if self.peek() != Some(b'"') {
             return Err(self.fail(Problem::Quote));
         }
@@ -111,15 +171,19 @@ impl<'a> Lexer<'a> {
         Ok(Field { text, quoted: true })
     }
 
-    /// Advances to the first unescaped octet for which `ends` is true, or to the end of the input.
-    fn scan(&mut self, ends: impl Fn(u8) -> bool) -> Result<(), ZoneFileError> {
+    /// Advances to the end of a field of at most `room` characters.
+    fn scan(&mut self, is_quoted: bool, room: usize) -> Result<(), ZoneFileError> {
+        let limit = self.at + room;
         while let Some(octet) = self.peek() {
-            if ends(octet) {
-                return Ok(());
+            match octet {
+                b'"' | b'\n' => break,
+                b' ' | b'\t' | b'\r' | b';' | b'(' | b')' if !is_quoted => break,
+                _ if self.at >= limit => return Err(self.fail(Problem::TooLarge)),
+                _ => self.at += 1,
             }
-            self.at += 1;
             if octet == b'\\' {
                 match self.peek() {
+                    Some(b'\n') if is_quoted => self.end_line(),
                     None | Some(b'\n' | b'\r') => return Err(self.fail(Problem::Escape)),
                     Some(_) => self.at += 1,
                 }

@@ -2,18 +2,24 @@
 //!
 //! The parser supports `$ORIGIN`, `$TTL`, `$GENERATE`, parentheses, comments, quotes, escapes, relative names, omitted
 //! owners, TTL and class in either order, TTL units and `\# length hex` (RFC 3597). It rejects `$INCLUDE`, so that
-//! uploads cannot read local files.
+//! uploads cannot read local files. [`import`] validates a whole zone and reports every error.
 //!
 //! Invariants:
 //! - Parsing never panics and takes time linear in the input plus the generated records.
 //! - `$GENERATE` output and [`parse`] are limited to [`MAX_TEXT`] and [`MAX_RECORDS`]. A [`Reader`] retains no records.
 //! - The output of [`write_record`] parses back to the same record.
 
+mod encoding;
+mod entry;
 mod error;
 mod generate;
+pub mod import;
 mod lexer;
 mod parser;
+mod report;
+mod scanner;
 mod stored;
+mod ttls;
 mod writer;
 
 use serde::{Deserialize, Serialize};
@@ -22,9 +28,12 @@ use super::name::Name;
 use super::rdata::{RData, Soa};
 use super::ttl::Ttl;
 
+pub use self::encoding::{decode, is_utf16};
 pub use self::error::{Problem, ZoneFileError};
+pub(crate) use self::lexer::split_record;
 pub use self::parser::{Reader, parse};
-pub use self::stored::{read_stored, to_stored, to_zone_file};
+pub use self::report::{Finding, Findings, MAX_FINDINGS, Report};
+pub use self::stored::{read_stored, to_stored, to_text, to_zone_file};
 pub use self::writer::{write_header, write_record};
 
 /// Maximum octets that [`parse`] accepts, and that `$GENERATE` may produce per file.
@@ -50,7 +59,7 @@ pub struct ZoneRecord {
     /// The owner name.
     pub name: Name,
     /// The first available of: the explicit TTL, the current `$TTL`, the previous record's TTL and, for an SOA record,
-    /// its minimum field.
+    /// its minimum field, which then acts as `$TTL`.
     pub ttl: Option<Ttl>,
     pub data: RData,
 }

@@ -1,7 +1,7 @@
 //! The database format of record data: the API format where it is lossless, otherwise zone file format.
 //!
-//! Clients only submit the API format, but records transferred from a master may have unknown types or values that the
-//! API rejects.
+//! The API format is what [`RData::parse`] reads. Clients, imports and masters also supply data that only the zone file
+//! format can express.
 //!
 //! Invariants: [`to_stored`] and [`read_stored`] round-trip; text that is valid in the API format is always read as
 //! such.
@@ -20,10 +20,20 @@ pub fn read_stored(rtype: RecordType, text: &str) -> Result<RData, RDataError> {
     RData::parse(rtype, text).or_else(|error| parse_zone_file_rdata(rtype, text).ok_or(error))
 }
 
-/// Formats record data for storage.
+/// Formats transferred record data for storage. Types without their own variant get the generic form, which every
+/// release can serve.
 #[must_use]
 pub fn to_stored(data: &RData) -> String {
+    if matches!(data, RData::Other(_)) { data.to_generic() } else { to_text(data) }
+}
+
+/// Formats record data so that [`read_stored`] reads it back: in its presentation format, if that is lossless.
+#[must_use]
+pub fn to_text(data: &RData) -> String {
     let text = data.to_string();
+    if matches!(data, RData::A(_) | RData::Aaaa(_)) {
+        return text;
+    }
     match read_stored(data.record_type(), &text) {
         // Compare wire formats: `==` ignores the case of names, which must be preserved.
         Ok(read) if read.to_wire() == data.to_wire() => text,
@@ -31,16 +41,19 @@ pub fn to_stored(data: &RData) -> String {
     }
 }
 
-/// Converts stored record data to zone file format, in which some API strings would parse differently.
+/// Converts stored record data to one line in zone file format, in which some API strings would parse differently.
 #[must_use]
 pub fn to_zone_file(rtype: RecordType, text: &str) -> Cow<'_, str> {
-    // Addresses are the same in both formats, and text that the API rejects is already in zone file format.
-    let is_address = matches!(rtype, RecordType::A | RecordType::Aaaa);
-    let data = if is_address { None } else { RData::parse(rtype, text).ok() };
-    let Some(data) = data else { return Cow::Borrowed(text) };
+    // Addresses are the same in both formats.
+    if matches!(rtype, RecordType::A | RecordType::Aaaa) && !text.starts_with('\\') {
+        return Cow::Borrowed(text);
+    }
+    let Ok(data) = read_stored(rtype, text) else { return Cow::Borrowed(text) };
     let is_equivalent =
         |text: &str| parse_zone_file_rdata(rtype, text).is_some_and(|read| read.to_wire() == data.to_wire());
-    if is_equivalent(text) {
+    // The API accepts spellings of the other types that some name servers do not.
+    let is_portable = !matches!(data, RData::Other(_)) && RData::parse(rtype, text).is_ok();
+    if is_portable && !text.contains(['\n', '\r']) && is_equivalent(text) {
         return Cow::Borrowed(text);
     }
     let text = data.to_string();

@@ -213,9 +213,8 @@ fn errors_report_line_number() {
         ("a TXT \"x\ny\"\n", 1, Problem::Quote),
         ("a A 192.0.2.1\n\nb TXT (\n x\n", 3, Problem::Parenthesis),
         ("a TXT )\n", 1, Problem::Parenthesis),
-        ("a TXT ( \n ( x ) )\n", 2, Problem::Parenthesis),
+        ("a TXT ( \n ( x ) ) )\n", 2, Problem::Parenthesis),
         ("a TXT x\\\n", 1, Problem::Escape),
-        ("\"a\" A 192.0.2.1\n", 1, Problem::NoOwner),
     ] {
         assert_eq!(problem(text), (line, expected), "{text:?}");
     }

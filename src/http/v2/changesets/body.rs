@@ -129,7 +129,7 @@ fn item(at: u32, value: &Value, zone_id: ZoneId, supported: &[RecordType]) -> Re
         return Err(ApiError::bad_request("records, ttl and description are not allowed with delete"));
     }
     let Some(id) = get("id") else {
-        let set = body::new_recordset(&Object::of(&set_fields), zone_id, supported)?;
+        let set = body::named_recordset(&Object::of(&set_fields), zone_id, supported, step)?;
         let (subject, ttl, description) =
             (Subject::Named(set.name, set.kind), set.ttl, Some(set.description));
         return Ok(Item { at, step, subject, ttl, description, records: set.records, if_version });

@@ -3,28 +3,26 @@
 //! Every returned record is valid for its type. All invalid records are reported together, by their index in the
 //! request.
 
-use std::collections::HashSet;
-
 use serde_json::Value;
 
 use super::view::RecordsetView;
 use crate::actors::central::api::recordsets::CreateRecordset;
-use crate::domain::dns::hostname::{MAX_TEXT, parse_host};
+use crate::domain::dns::hostname::{MAX_TEXT, parse_owner};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::{Flaw, RData};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::ZoneId;
-use crate::domain::violation::{PathElement, ValidatorValue, Violation};
+use crate::domain::violation::{ValidatorValue, Violation};
+use crate::domain::zone::changeset::Step;
+use crate::domain::zone::record_rules::{Held, check_records};
 use crate::domain::zone::recordset::{Recordset, RecordsetChanges};
-use crate::domain::zone::recordset_rules::{
-    PlacementError, Volume, check_creatable, check_data, check_owner,
-};
+use crate::domain::zone::recordset_rules::{PlacementError, check_creatable, check_owner};
 use crate::http::error::ApiError;
 use crate::http::extract::body::Object;
 use crate::http::extract::fields::{Access, FieldSet, list, name_at};
 use crate::http::extract::value::{bad_value, optional_text, optional_ttl, printed, rejected, text};
-use crate::transport::{Fault, FaultCode};
+use crate::transport::Fault;
 
 /// In characters.
 const MAX_DESCRIPTION: usize = 160;
@@ -52,6 +50,8 @@ pub(crate) const RECORDSET: FieldSet = FieldSet { resource: "recordset", members
 /// The fields present in a body. Interdependent fields are validated after all have been read.
 #[derive(Debug, Default)]
 struct BodyFields<'o> {
+    /// The name refers to a stored recordset, so it may be any name that an import can create.
+    must_exist: bool,
     name: Option<Name>,
     kind: Option<&'o Value>,
     records: Option<&'o Value>,
@@ -63,8 +63,10 @@ impl<'o> BodyFields<'o> {
     fn set(&mut self, member: &str, value: &'o Value) -> Result<(), ApiError> {
         match member {
             "name" => {
-                let name = parse_host(&text(value, "name", MAX_TEXT)?, "name");
-                self.name = Some(name.map_err(bad_value)?);
+                let text = text(value, "name", MAX_TEXT)?;
+                let existing = |error| Name::parse(&text).ok().filter(|_| self.must_exist).ok_or(error);
+                let name = parse_owner(&text, "name").or_else(existing);
+                self.name = Some(name.map_err(|error| bad_value(error.explain()))?);
             }
             "type" => self.kind = Some(value),
             "records" => self.records = Some(value),
@@ -83,17 +85,34 @@ pub(crate) fn new_recordset(
     zone_id: ZoneId,
     supported: &[RecordType],
 ) -> Result<CreateRecordset, ApiError> {
-    let mut given = BodyFields::default();
+    named_recordset(object, zone_id, supported, Step::Create)
+}
+
+/// Parses a recordset that is identified by name and type. Unless `step` creates it, central applies the rules that
+/// only concern new names and records.
+pub(crate) fn named_recordset(
+    object: &Object,
+    zone_id: ZoneId,
+    supported: &[RecordType],
+    step: Step,
+) -> Result<CreateRecordset, ApiError> {
+    let is_new = step == Step::Create;
+    let mut given =
+        BodyFields { must_exist: matches!(step, Step::Replace | Step::Delete), ..BodyFields::default() };
     NEW_RECORDSET.read(object, || Value::Null, |member, value| given.set(member, value))?;
     let kind = kind(given.kind.unwrap_or(&Value::Null), supported)?;
-    if let Some(name) = &given.name {
+    if let Some(name) = given.name.as_ref().filter(|_| is_new) {
         check_owner(kind, name).map_err(|error| placement_error(&error))?;
     }
-    let records = given.records.map_or(Ok(Vec::new()), |value| records(value, kind, given.name.as_ref()))?;
+    let held = if is_new { Held::Records(&[]) } else { Held::Unknown };
+    let records =
+        given.records.map_or(Ok(Vec::new()), |value| records(value, kind, given.name.as_ref(), held))?;
     let Some(name) = given.name else {
-        return Err(Fault::new(FaultCode::Invalid, "invalid_object").into());
+        return Err(ApiError::invalid_object("'name' is a required property"));
     };
-    check_creatable(kind, &name).map_err(|error| placement_error(&error))?;
+    if is_new || kind == RecordType::Soa {
+        check_creatable(kind, &name).map_err(|error| placement_error(&error))?;
+    }
     Ok(CreateRecordset {
         zone_id,
         name,
@@ -109,8 +128,10 @@ pub(crate) fn changes(object: &Object, recordset: &Recordset) -> Result<Recordse
     let mut given = BodyFields::default();
     let current = || serde_json::to_value(RecordsetView::of(recordset, "")).unwrap_or_default();
     RECORDSET.read(object, current, |member, value| given.set(member, value))?;
-    let records =
-        given.records.map(|value| records(value, recordset.kind, Some(&recordset.name))).transpose()?;
+    let records = given
+        .records
+        .map(|value| records(value, recordset.kind, Some(&recordset.name), Held::Records(&recordset.records)))
+        .transpose()?;
     Ok(RecordsetChanges { ttl: given.ttl, description: given.description, records })
 }
 
@@ -120,8 +141,8 @@ pub(crate) fn placement_error(error: &PlacementError) -> ApiError {
 }
 
 fn kind(value: &Value, supported: &[RecordType]) -> Result<RecordType, ApiError> {
-    let flaw = match value.as_str().and_then(RecordType::from_name) {
-        Some(kind) if supported.contains(&kind) => return Ok(kind),
+    let flaw = match value.as_str().and_then(RecordType::from_uppercase) {
+        Some(kind) if kind.is_supported(supported) => return Ok(kind),
         Some(_) => "is not a supported record type",
         None => "is not a valid record type",
     };
@@ -136,7 +157,12 @@ fn kind(value: &Value, supported: &[RecordType]) -> Result<RecordType, ApiError>
 }
 
 /// Returns the deduplicated records, or all of their errors.
-fn records(value: &Value, kind: RecordType, name: Option<&Name>) -> Result<Vec<String>, ApiError> {
+fn records(
+    value: &Value,
+    kind: RecordType,
+    name: Option<&Name>,
+    held: Held<'_>,
+) -> Result<Vec<String>, ApiError> {
     let Value::Array(items) = value else {
         return Err(Fault::violations(vec![Violation {
             path: vec![name_at("records")],
@@ -146,43 +172,22 @@ fn records(value: &Value, kind: RecordType, name: Option<&Name>) -> Result<Vec<S
         }])
         .into());
     };
-    let mut records = Vec::with_capacity(items.len());
-    let mut seen = HashSet::with_capacity(items.len());
-    let (mut violations, mut volume) = (Vec::new(), Volume::default());
-    for (index, item) in (0_u32..).zip(items) {
-        let data = printed(item);
-        match read_record(item, &data, kind, name) {
-            Ok(read) => {
-                if seen.insert(data.clone()) {
-                    volume.add(&read);
-                    records.push(data.into_owned());
-                }
-            }
-            Err(Flaw::MissingValue) => {
-                return Err(rejected("IndexError", "the value of the record is missing"));
-            }
-            Err(_) => violations.push(Violation {
-                path: vec![name_at("records"), PathElement::Index(index)],
-                message: format!("'{data}' is not a '{kind}' Record"),
-                validator: "format".to_owned(),
-                validator_value: list(kind.name().unwrap_or_default()),
-            }),
-        }
+    let texts: Vec<_> = items.iter().map(printed).collect();
+    let lacks_value =
+        |text: &str| RData::parse(kind, text).is_err_and(|error| error.flaw == Flaw::MissingValue);
+    let given = items.iter().zip(&texts).map(|(item, text)| match item {
+        Value::Null | Value::Array(_) | Value::Object(_) => Err(text.as_ref()),
+        _ => Ok(text.as_ref()),
+    });
+    let checked = check_records(kind, name, given, held);
+    if !checked.violations.is_empty() {
+        return Err(match texts.iter().any(|text| lacks_value(text)) {
+            true => rejected("IndexError", "the value of the record is missing"),
+            false => Fault::violations(checked.violations).into(),
+        });
     }
-    if !violations.is_empty() {
-        return Err(Fault::violations(violations).into());
-    }
-    volume.check().map_err(|error| placement_error(&error))?;
-    Ok(records)
-}
-
-fn read_record(item: &Value, data: &str, kind: RecordType, name: Option<&Name>) -> Result<RData, Flaw> {
-    if let Value::Null | Value::Array(_) | Value::Object(_) = item {
-        return Err(Flaw::Form);
-    }
-    let data = RData::parse(kind, data).map_err(|error| error.flaw)?;
-    name.map_or(Ok(()), |name| check_data(name, &data)).map_err(|error| error.flaw)?;
-    Ok(data)
+    checked.volume.check().map_err(|error| placement_error(&error))?;
+    Ok(checked.records)
 }
 
 #[cfg(test)]

@@ -17,14 +17,16 @@ use serde::Serialize;
 use self::view::{RecordsetUrl, RecordsetView};
 use super::zones::locate;
 use super::{Answer, method_not_allowed};
+use crate::actors::central::api::lookups::FindExactFirst;
 use crate::actors::central::api::recordsets::{
     DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset,
 };
+use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::page::{RecordsetFilter, RecordsetSortKey};
 use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::recordset_rules::check_creatable;
+use crate::domain::zone::recordset_rules::PlacementError;
 use crate::http::context::{AnyCtx, Ctx};
 use crate::http::error::{ApiError, json};
 use crate::http::extract::accept::{TEXT, accepts};
@@ -143,7 +145,10 @@ fn check_updatable(recordset: &Recordset, edit_managed: bool) -> Result<(), ApiE
     if recordset.kind == RecordType::Ns && recordset.name == recordset.zone_name {
         return Err(ApiError::bad_request("The NS recordset at the apex may not be updated"));
     }
-    check_creatable(recordset.kind, &recordset.name).map_err(|error| body::placement_error(&error))
+    match recordset.kind {
+        RecordType::Soa => Err(body::placement_error(&PlacementError::SoaReserved)),
+        _ => Ok(()),
+    }
 }
 
 async fn delete(ctx: Ctx, path: RecordsetPath) -> Answer {
@@ -178,7 +183,17 @@ async fn find(ctx: &Ctx, zone_id: Option<ZoneId>, keys: &[(&str, RecordsetSortKe
         // The `zone_id` filter is ignored when the path already names a zone.
         zone_id: if zone_id.is_some() { None } else { zone_filter(ctx.query.get("zone_id"))? },
     };
-    let found = ctx.central(FindRecordsets { zone_id, filter, page, count: !ctx.hide_counts }).await?;
+    // A pattern such as `*.example.org.` is also the name of a wildcard recordset, which some clients expect first.
+    let is_wildcard_name = filter
+        .name
+        .as_deref()
+        .and_then(|name| Name::parse(name).ok())
+        .is_some_and(|name| name.labels().any(|label| label == "*"));
+    let message = FindRecordsets { zone_id, filter, page, count: !ctx.hide_counts };
+    let found = match is_wildcard_name && ctx.query.get("sort_key").is_none_or(str::is_empty) {
+        true => ctx.central(FindExactFirst(message)).await?,
+        false => ctx.central(message).await?,
+    };
     let last = found.items.last().map(|recordset| recordset.id);
     let list = List {
         collection: "recordsets",

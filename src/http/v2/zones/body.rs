@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::view::ZoneView;
 use crate::actors::central::api::zones::CreateZone;
 use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::hostname::{MAX_TEXT, check_email, parse_domain};
+use crate::domain::dns::hostname::{MAX_TEXT, check_email, parse_zone_name};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::PoolId;
@@ -71,8 +71,8 @@ impl BodyFields {
     fn set(&mut self, member: &str, value: &Value, new: bool) -> Result<(), ApiError> {
         match member {
             "name" => {
-                let name = parse_domain(&text(value, "name", MAX_TEXT)?, "name");
-                self.name = Some(name.map_err(bad_value)?);
+                let name = parse_zone_name(&text(value, "name", MAX_TEXT)?, "name");
+                self.name = Some(name.map_err(|error| bad_value(error.explain()))?);
             }
             // Clients send null for the default type.
             "type" if new && value.is_null() => {}
@@ -81,7 +81,7 @@ impl BodyFields {
             "email" if new && value.is_null() => {}
             "email" => {
                 let email = text(value, "email", MAX_TEXT)?;
-                check_email(&email).map_err(bad_value)?;
+                check_email(&email).map_err(|error| bad_value(error.explain()))?;
                 self.email = Some(email.into_owned());
             }
             // A new zone without a TTL gets the configured default.
@@ -159,7 +159,11 @@ pub(crate) fn new_zone(object: &Object) -> Result<CreateZone, ApiError> {
 pub(crate) fn changes(object: &Object, zone: &Zone) -> Result<ZoneChanges, ApiError> {
     let mut given = BodyFields::default();
     let current = || serde_json::to_value(ZoneView::of(zone, "")).unwrap_or_default();
-    ZONE.read(object, current, |member, value| given.set(member, value, false))?;
+    ZONE.read(object, current, |member, value| match member {
+        // An imported mailbox need not be an email address, and clients may send it back.
+        "email" if value.as_str() == Some(&zone.email) && check_email(&zone.email).is_err() => Ok(()),
+        _ => given.set(member, value, false),
+    })?;
     if zone.kind == ZoneKind::Secondary {
         // Clients may echo the current values.
         given.email = given.email.filter(|email| *email != zone.email);

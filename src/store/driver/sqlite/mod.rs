@@ -40,9 +40,11 @@ impl SqliteDriver {
     /// Opens the file, creating it if necessary.
     ///
     /// # Errors
-    /// If the file cannot be opened or is not a database.
+    /// If the file cannot be opened or is not a database, or if it belongs to another application.
     pub async fn open(path: impl Into<PathBuf>, connections: Connections) -> Result<Self, StoreError> {
-        Self::start(path.into(), connections, None).await
+        let path = path.into();
+        let checked = spawn_blocking(move || migrate::expect_own_sqlite(&path).map(|()| path));
+        Self::start(checked.await.map_err(|e| unavailable(&e))??, connections, None).await
     }
 
     /// Creates a temporary database that is deleted with its driver.

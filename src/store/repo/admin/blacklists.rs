@@ -7,9 +7,8 @@ use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::BoundQuery;
-use crate::store::repo::list::List;
+use crate::store::repo::list::{List, everything};
 use crate::store::row::Row;
-use crate::store::sql::Query;
 use crate::store::value::args;
 
 const COLUMNS: &str = "b.id, b.pattern, b.description, b.version, b.created_at, b.updated_at";
@@ -48,9 +47,15 @@ pub async fn find(
     page: &PageRequest<NamedSortKey>,
 ) -> Result<Page<Blacklist>, StoreError> {
     let dialect = tx.dialect();
-    let list = List { columns: COLUMNS, from: "blacklists b", id: "b.id", sort: sort(page.sort_key) };
+    let list = List {
+        columns: COLUMNS,
+        from: "blacklists b",
+        id: "b.id",
+        sort: sort(page.sort_key),
+        former: everything(),
+    };
     let (rows, total) = list
-        .page(tx, Query::new(" WHERE TRUE"), page, |query| {
+        .page(tx, everything(), page, |query| {
             query.and_text(dialect, "b.pattern", pattern);
         })
         .await?;

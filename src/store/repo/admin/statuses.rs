@@ -8,9 +8,8 @@ use crate::domain::service::status::{Health, LEASE, ServiceStatus};
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
-use crate::store::repo::list::List;
+use crate::store::repo::list::{List, everything};
 use crate::store::row::Row;
-use crate::store::sql::Query;
 use crate::store::value::{args, json};
 
 const COLUMNS: &str = "s.id, s.service_name, s.hostname, s.instance, s.status, s.stats, s.capabilities, \
@@ -45,9 +44,15 @@ pub async fn find(
     page: &PageRequest<ServiceSortKey>,
 ) -> Result<Page<ServiceStatus>, StoreError> {
     let dialect = tx.dialect();
-    let list = List { columns: COLUMNS, from: "service_statuses s", id: "s.id", sort: sort(page.sort_key) };
+    let list = List {
+        columns: COLUMNS,
+        from: "service_statuses s",
+        id: "s.id",
+        sort: sort(page.sort_key),
+        former: everything(),
+    };
     let (rows, total) = list
-        .page(tx, Query::new(" WHERE TRUE"), page, |query| {
+        .page(tx, everything(), page, |query| {
             query
                 .and_text(dialect, "s.hostname", filter.hostname.as_deref())
                 .and_text(dialect, "s.service_name", filter.service_name.as_deref())
@@ -63,10 +68,10 @@ pub async fn get(tx: &mut dyn Tx, id: ServiceStatusId) -> Result<Option<ServiceS
     tx.row(sql, args![id]).await?.map(status).transpose()
 }
 
-/// Marks UP services as DOWN if their last heartbeat is older than `before`. Returns their number.
+/// Marks running services as DOWN if their last heartbeat is older than `before`. Returns their number.
 pub async fn mark_down(tx: &mut dyn Tx, before: Timestamp, now: Timestamp) -> Result<u64, StoreError> {
     let sql = "UPDATE service_statuses SET status = 'DOWN', updated_at = $1 \
-               WHERE status = 'UP' AND heartbeated_at < $2";
+               WHERE status IN ('UP', 'WARNING') AND heartbeated_at < $2";
     tx.run(sql, args![now, before]).await
 }
 

@@ -11,7 +11,7 @@ use crate::domain::tenancy::tld::Tld;
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
-use crate::store::repo::list::List;
+use crate::store::repo::list::{List, everything};
 use crate::store::repo::{BoundQuery, QueryResults};
 use crate::store::row::Row;
 use crate::store::sql::Query;
@@ -88,9 +88,15 @@ pub async fn find(
     page: &PageRequest<NamedSortKey>,
 ) -> Result<Page<Tld>, StoreError> {
     let (dialect, name) = (tx.dialect(), name.map(str::to_ascii_lowercase));
-    let list = List { columns: COLUMNS, from: "tlds t", id: "t.id", sort: sort(page.sort_key) };
+    let list = List {
+        columns: COLUMNS,
+        from: "tlds t",
+        id: "t.id",
+        sort: sort(page.sort_key),
+        former: everything(),
+    };
     let (rows, total) = list
-        .page(tx, Query::new(" WHERE TRUE"), page, |query| {
+        .page(tx, everything(), page, |query| {
             query.and_text(dialect, "lower(t.name)", name.as_deref());
         })
         .await?;

@@ -11,7 +11,7 @@ use crate::domain::page::{NamedSortKey, Page, PageRequest};
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
-use crate::store::repo::list::List;
+use crate::store::repo::list::{List, everything};
 use crate::store::repo::zones::hold_key_names;
 use crate::store::row::Row;
 use crate::store::sql::Query;
@@ -149,9 +149,15 @@ pub async fn find(
     page: &PageRequest<NamedSortKey>,
 ) -> Result<Page<TsigKey>, StoreError> {
     let (dialect, name) = (tx.dialect(), filter.name.map(str::to_ascii_lowercase));
-    let list = List { columns: COLUMNS, from: "tsig_keys k", id: "k.id", sort: sort(page.sort_key) };
+    let list = List {
+        columns: COLUMNS,
+        from: "tsig_keys k",
+        id: "k.id",
+        sort: sort(page.sort_key),
+        former: everything(),
+    };
     let (rows, total) = list
-        .page(tx, Query::new(" WHERE TRUE"), page, |query| {
+        .page(tx, everything(), page, |query| {
             query
                 .and_text(dialect, "lower(k.name)", name.as_deref())
                 .and_text(dialect, "k.algorithm", filter.algorithm)

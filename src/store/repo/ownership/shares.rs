@@ -85,7 +85,16 @@ pub async fn find(
         PlainSortKey::Id => "s.id",
         PlainSortKey::UpdatedAt => "COALESCE(s.updated_at, -1)",
     };
-    let list = List { columns: COLUMNS, from: FROM, id: "s.id", sort };
+    let mut former = Query::new(" WHERE s.zone_id = ");
+    former.bind(zone);
+    if let Scope::Project(project) = scope {
+        let project = former.argument(project.as_ref());
+        former.push(&format!(
+            " AND (s.project_id = {project} OR s.target_project_id = {project} \
+             OR (SELECT z.project_id FROM zones z WHERE z.id = s.zone_id) = {project})"
+        ));
+    }
+    let list = List { columns: COLUMNS, from: FROM, id: "s.id", sort, former };
     let (rows, total) = list
         .page(tx, visible(zone, scope), page, |query| {
             query.and_text(dialect, "s.target_project_id", target);

@@ -54,7 +54,8 @@ pub async fn find(
         PlainSortKey::Id => "a.id",
         PlainSortKey::UpdatedAt => "COALESCE(a.updated_at, -1)",
     };
-    let list = List { columns: COLUMNS, from: "zone_transfer_accepts a", id: "a.id", sort };
+    let list =
+        List { columns: COLUMNS, from: "zone_transfer_accepts a", id: "a.id", sort, former: visible(scope) };
     let (rows, total) = list
         .page(tx, visible(scope), page, |query| {
             query.and_text(dialect, "a.status", status);

@@ -8,9 +8,8 @@ use crate::domain::tenancy::ownership_transfer::{TransferKey, TransferRequest, T
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
-use crate::store::repo::list::List;
+use crate::store::repo::list::{List, everything};
 use crate::store::row::Row;
-use crate::store::sql::Query;
 use crate::store::value::args;
 
 const COLUMNS: &str = "t.id, t.zone_id, z.name AS zone_name, t.project_id, t.target_project_id, t.secret, \
@@ -62,7 +61,7 @@ pub async fn find(
     page: &PageRequest<PlainSortKey>,
 ) -> Result<Page<TransferRequest>, StoreError> {
     let dialect = tx.dialect();
-    let mut visible = Query::new(" WHERE z.deleted = '0'");
+    let mut visible = everything();
     match scope {
         Scope::AllProjects => {}
         Scope::Project(None) => {
@@ -78,7 +77,8 @@ pub async fn find(
         PlainSortKey::Id => "t.id",
         PlainSortKey::UpdatedAt => "COALESCE(t.updated_at, -1)",
     };
-    let list = List { columns: COLUMNS, from: FROM, id: "t.id", sort };
+    let list = List { columns: COLUMNS, from: FROM, id: "t.id", sort, former: visible.clone() };
+    visible.push(" AND z.deleted = '0'");
     let (rows, total) = list
         .page(tx, visible, page, |query| {
             query.and_text(dialect, "t.status", status);

@@ -2,7 +2,7 @@
 //!
 //! Invariants: the zone stays locked until the transaction ends, and all other rows are read under that lock.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use super::Place;
 use super::row::{self, COLUMNS, FROM};
@@ -23,7 +23,7 @@ const BATCH_SIZE: usize = 1000;
 /// The context of a changeset.
 #[derive(Debug)]
 pub struct Spread {
-    /// All recordsets at the affected names.
+    /// All recordsets at the affected names, and at the names of the child zones that contain them.
     pub rows: HashMap<Place, Recordset>,
     /// The keys of the requested ids that exist.
     pub places: HashMap<RecordsetId, Place>,
@@ -52,6 +52,18 @@ pub async fn spread(
             places.insert(set.id, Place::from(&set));
         }
     }
+    let children = children(tx, zone.id).await?;
+    if !children.is_empty() {
+        // Glue is checked against the NS recordset at the name of its child zone.
+        let hosted: HashSet<&Name> = children.iter().collect();
+        let ancestors = keys
+            .iter()
+            .filter_map(|key| Name::parse(key).ok())
+            .flat_map(|name| std::iter::successors(name.parent(), Name::parent));
+        let cuts: Vec<String> =
+            ancestors.filter(|name| hosted.contains(name)).map(|name| name.key()).collect();
+        keys.extend(cuts);
+    }
     keys.sort_unstable();
     keys.dedup();
     let mut rows = HashMap::new();
@@ -67,7 +79,7 @@ pub async fn spread(
         Some(owner) => Some(quotas::effective(tx, owner, rules).await?),
         None => None,
     };
-    Ok(Spread { rows, places, children: children(tx, zone.id).await?, quotas })
+    Ok(Spread { rows, places, children, quotas })
 }
 
 async fn children(tx: &mut dyn Tx, zone: ZoneId) -> Result<Vec<Name>, StoreError> {

@@ -5,7 +5,7 @@
 //! - Listing one zone does not join `zones`, so that PostgreSQL reads in index order. With the join it assumes that a
 //!   new zone is small, and reads and sorts all of it for each page.
 
-use super::super::list::List;
+use super::super::list::{List, owned};
 use super::row::{self, COLUMNS, OWN_COLUMNS};
 use crate::domain::ids::ZoneId;
 use crate::domain::page::{Page, PageRequest, RecordsetFilter, RecordsetSortKey, Scope};
@@ -14,7 +14,9 @@ use crate::domain::zone::recordset::Recordset;
 use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;
 use crate::store::repo::zones;
+use crate::store::row::Row;
 use crate::store::sql::Query;
+use crate::store::value::Value;
 
 /// Pages of up to this many rows, read in index order, count as small reads.
 const SMALL_PAGE_ROWS: u64 = 100;
@@ -35,18 +37,8 @@ pub async fn find(
     filter: &RecordsetFilter,
     page: &PageRequest<RecordsetSortKey>,
 ) -> Result<Page<Recordset>, StoreError> {
-    let (columns, from) = match within {
-        Within::Zone(_) => (OWN_COLUMNS, "recordsets r"),
-        Within::Owned(_) => (COLUMNS, "recordsets r JOIN zones z ON z.id = r.zone_id AND z.deleted = '0'"),
-    };
-    let mut scope = Query::default();
-    match within {
-        Within::Zone(zone) => scope.push(" WHERE r.zone_id = ").bind(zone.id),
-        Within::Owned(Scope::AllProjects) => scope.push(" WHERE TRUE"),
-        Within::Owned(Scope::Project(None)) => scope.push(" WHERE r.project_id IS NULL"),
-        Within::Owned(Scope::Project(Some(project))) => scope.push(" WHERE r.project_id = ").bind(project),
-    };
-    let list = List { columns, from, id: "r.id", sort: sort(page.sort_key) };
+    let list = list(within, page.sort_key);
+    let scope = list.former.clone();
     let (rows, total) = match within {
         // Sum the per-zone counters, to avoid counting every row for each page.
         Within::Owned(Scope::AllProjects) if *filter == RecordsetFilter::default() => {
@@ -60,12 +52,65 @@ pub async fn find(
             list.page(tx, scope, page, |query| matching(query, dialect, within, filter)).await?
         }
     };
+    Ok(Page { items: read(within, rows)?, total: Some(total) })
+}
+
+/// Like [`find`], but the recordsets whose name equals the name filter precede those that match it as a pattern.
+pub async fn find_exact_first(
+    tx: &mut dyn Tx,
+    within: Within<'_>,
+    filter: &RecordsetFilter,
+    page: &PageRequest<RecordsetSortKey>,
+) -> Result<Page<Recordset>, StoreError> {
+    let name = Value::Text(filter.name.as_deref().unwrap_or_default().to_ascii_lowercase());
+    let (by_name, list) = (list(within, RecordsetSortKey::Name), list(within, page.sort_key));
+    let mut all = list.former.clone();
+    matching(&mut all, tx.dialect(), within, filter);
+    let only = |operator: &str| {
+        let mut query = all.clone();
+        query.push(" AND r.name_key").push(operator).bind(name.clone());
+        query
+    };
+    let is_past_exact = match page.marker {
+        Some(marker) => by_name.former_key(tx, marker).await? != name,
+        None => false,
+    };
+    let (mut rows, mut rest) = (Vec::new(), page.clone());
+    if !is_past_exact {
+        rows = list.rows(tx, list.former.clone(), only(" = "), page).await?;
+        (rest.marker, rest.limit) = (None, page.limit - rows.len() as u64);
+    }
+    rows.extend(list.rows(tx, list.former.clone(), only(" <> "), &rest).await?);
+    let total = tx.count(format!("SELECT count(*) AS n FROM {}{}", list.from, all.sql), all.args).await?;
+    Ok(Page { items: read(within, rows)?, total: Some(total) })
+}
+
+/// The list of a set of recordsets. Its `former` also selects the current ones.
+fn list(within: Within<'_>, key: RecordsetSortKey) -> List {
+    match within {
+        Within::Zone(zone) => of_zone(zone.id, key),
+        Within::Owned(scope) => List {
+            columns: COLUMNS,
+            from: "recordsets r JOIN zones z ON z.id = r.zone_id AND z.deleted = '0'",
+            id: "r.id",
+            sort: sort(key),
+            former: owned("r.project_id", scope),
+        },
+    }
+}
+
+fn of_zone(zone: ZoneId, key: RecordsetSortKey) -> List {
+    let mut former = Query::new(" WHERE r.zone_id = ");
+    former.bind(zone);
+    List { columns: OWN_COLUMNS, from: "recordsets r", id: "r.id", sort: sort(key), former }
+}
+
+fn read(within: Within<'_>, rows: Vec<Row>) -> Result<Vec<Recordset>, StoreError> {
     let read = |row| match within {
         Within::Zone(zone) => row::of_zone(row, zone),
         Within::Owned(_) => row::recordset(row),
     };
-    let items = rows.into_iter().map(read).collect::<Result<_, _>>()?;
-    Ok(Page { items, total: Some(total) })
+    rows.into_iter().map(read).collect()
 }
 
 /// Like [`find`] for one zone. Returns `None` if the zone is not visible in `scope`. Without a filter, this takes one
@@ -84,16 +129,15 @@ pub async fn find_in_zone(
     if page.limit <= SMALL_PAGE_ROWS && page.sort_key == RecordsetSortKey::CreatedAt {
         tx.expect_few();
     }
-    let list = List { columns: OWN_COLUMNS, from: "recordsets r", id: "r.id", sort: sort(page.sort_key) };
-    let mut of_zone = Query::default();
-    of_zone.push(" WHERE r.zone_id = ").bind(zone);
+    let list = of_zone(zone, page.sort_key);
+    let of_zone = list.former.clone();
     let Query { sql, args } = list.query(&of_zone, of_zone.clone(), page);
     let mut results = tx.query_all(vec![zones::get_query(zone), (sql.into(), args)]).await?.into_iter();
     let mut next = || results.next().unwrap_or_default();
     let (zone, rows) = (next().pop().map(zones::read).transpose()?, next());
     let Some(zone) = zones::seen_by(tx, zone, scope).await? else { return Ok(None) };
     let mut items = Vec::with_capacity(rows.len());
-    for row in list.checked(tx, of_zone, page.marker, rows).await? {
+    for row in list.checked(tx, of_zone.clone(), of_zone, page, rows).await? {
         items.push(row::of_zone(row, &zone)?);
     }
     Ok(Some(Page { items, total: Some(zone.recordset_count) }))
@@ -112,7 +156,7 @@ fn matching(query: &mut Query, dialect: Dialect, within: Within<'_>, filter: &Re
     }
     query
         .and_name(dialect, "r.name_key", filter.name.as_deref())
-        .and_text(dialect, "r.kind", filter.kind.as_deref())
+        .and_type(dialect, "r.kind", filter.kind.as_deref())
         .and_decimal(dialect, "r.ttl", filter.ttl.as_deref())
         .and_text(dialect, "r.description", filter.description.as_deref());
     if let Some(zone) = filter.zone_id {

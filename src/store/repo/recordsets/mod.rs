@@ -17,7 +17,7 @@ pub(crate) mod sink;
 
 pub use self::change_context::{Ground, Subject, free_grounds, ground, grounds};
 pub use self::changeset_context::{Spread, spread};
-pub use self::find::{Within, find, find_in_zone};
+pub use self::find::{Within, find, find_exact_first, find_in_zone};
 pub use self::generated::{Generated, generated, set_generated, set_generated_over};
 pub use self::located::{Located, locate};
 pub use self::past::{PastPage, PastSet, page_at};

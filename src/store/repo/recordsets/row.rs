@@ -44,13 +44,13 @@ pub struct Place {
 impl Place {
     #[must_use]
     pub fn of(name: &Name, kind: RecordType) -> Self {
-        Self { name_key: name.key(), kind: kind.to_string() }
+        Self { name_key: name.key(), kind: kind.stored_name() }
     }
 }
 
 impl From<&Recordset> for Place {
     fn from(set: &Recordset) -> Self {
-        Self { name_key: set.name.key(), kind: set.kind.to_string() }
+        Self { name_key: set.name.key(), kind: set.kind.stored_name() }
     }
 }
 

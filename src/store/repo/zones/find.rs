@@ -2,7 +2,7 @@
 //!
 //! Invariants: a zone shared with the caller's project is listed once, like the project's own zones.
 
-use super::super::list::List;
+use super::super::list::{List, owned};
 use super::row::{self, COLUMNS, FROM};
 use crate::domain::page::{Page, PageRequest, Scope, ZoneFilter, ZoneSortKey};
 use crate::domain::zone::Zone;
@@ -22,7 +22,8 @@ pub async fn find(
     let mut visible = Query::new(" WHERE z.deleted = '0'");
     and_visible(tx, &mut visible, scope).await?;
     let dialect = tx.dialect();
-    let list = List { columns: COLUMNS, from: FROM, id: "z.id", sort: sort(page.sort_key) };
+    let list =
+        List { columns: COLUMNS, from: FROM, id: "z.id", sort: sort(page.sort_key), former: former(scope) };
     let (rows, total) = list
         .page(tx, visible, page, |query| {
             query
@@ -66,6 +67,17 @@ async fn and_visible(tx: &mut dyn Tx, query: &mut Query, scope: &Scope) -> Resul
     query.push(" UNION ALL SELECT s.zone_id FROM shares s WHERE s.target_project_id = ").bind(project);
     query.push(")");
     Ok(())
+}
+
+/// Selects the zones that the caller's project owned, or that were recently shared with it.
+fn former(scope: &Scope) -> Query {
+    let Scope::Project(Some(project)) = scope else { return owned("z.project_id", scope) };
+    let mut query = Query::new(" WHERE (z.project_id = ");
+    query
+        .bind(project)
+        .push(" OR EXISTS (SELECT 1 FROM tombstones s WHERE s.source = 'shares' AND s.zone_id = z.id");
+    query.push(" AND s.target_project_id = ").bind(project).push("))");
+    query
 }
 
 /// Returns the reversed literal suffix after the last wildcard, which is a prefix of `name_rev` in all matches.

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::domain::ids::{ProjectId, RecordsetId};
 use crate::domain::time::Timestamp;
+use crate::domain::violation::PathElement;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::status::{Action, Status};
 
@@ -25,11 +26,16 @@ fn body(kind: &str, name: &str, records: &Value) -> Value {
     json!({"name": name, "type": kind, "records": records})
 }
 
+/// A message without the rule that follows it.
+fn without_rule(message: &str) -> &str {
+    message.split_once(": ").map_or(message, |(start, _)| start)
+}
+
 /// Returns the error's status, type and message.
 fn refused(body: &Value) -> (u16, String, Option<String>) {
     let fault = read(body).unwrap_err();
     assert!(fault.details.is_empty(), "{fault:?}");
-    (fault.code.status(), fault.kind.into_owned(), fault.message)
+    (fault.code.status(), fault.kind.into_owned(), fault.message.map(|text| without_rule(&text).to_owned()))
 }
 
 /// Returns the path, validator, validator value and message of each violation.
@@ -46,7 +52,7 @@ fn violations(body: &Value) -> Vec<Value> {
         .map(|found| {
             let path: Vec<Value> = found.path.iter().map(path).collect();
             let ValidatorValue::List(values) = &found.validator_value else { panic!("{found:?}") };
-            json!([path, found.validator, values, found.message])
+            json!([path, found.validator, values, without_rule(&found.message)])
         })
         .collect()
 }
@@ -98,14 +104,14 @@ fn invalid_records_are_reported_by_index() {
     for (kind, name, data) in [
         ("AAAA", "a.example.org.", "192.0.2.1"),
         ("CNAME", "a.example.org.", "target"),
-        ("MX", "a.example.org.", "010 mail.example.org."),
+        ("MX", "a.example.org.", "-1 mail.example.org."),
         ("SRV", "_sip._tcp.example.org.", "0 0 65536 target.example.org."),
         ("TXT", "a.example.org.", "two words"),
         ("NS", "a.example.org.", "*.example.org."),
         ("PTR", "a.example.org.", "."),
         ("SSHFP", "a.example.org.", "1 1 zz"),
         ("NAPTR", "a.example.org.", "0 0"),
-        ("CAA", "a.example.org.", "0 colour red"),
+        ("CAA", "a.example.org.", "256 colour red"),
         ("CERT", "a.example.org.", "x"),
         ("SVCB", "a.example.org.", "1"),
         ("HTTPS", "a.example.org.", "70000 a.example."),
@@ -141,8 +147,8 @@ fn type_must_be_supported() {
     let found = |kind: Value| violations(&json!({"name": "a.example.org.", "type": kind, "records": []}));
     for (kind, message) in [
         (json!("a"), "'a' is not a valid record type"),
-        (json!("DNAME"), "'DNAME' is not a valid record type"),
-        (json!("TYPE1"), "'TYPE1' is not a valid record type"),
+        (json!("ALIAS"), "'ALIAS' is not a valid record type"),
+        (json!("DNAME"), "'DNAME' is not a supported record type"),
         (json!("SPF"), "'SPF' is not a supported record type"),
     ] {
         assert_eq!(found(kind.clone()), [json!([["recordset", "type"], "value", [kind], message])]);
@@ -166,7 +172,10 @@ fn invalid_names_are_rejected() {
     }
     assert!(read(&body("A", "*.example.org.", &json!(["192.0.2.1"]))).is_ok());
     let nameless = refused(&json!({"type": "A", "records": ["192.0.2.1"]}));
-    assert_eq!(nameless, (400, "invalid_object".to_owned(), None));
+    assert_eq!(
+        nameless,
+        (400, "invalid_object".to_owned(), Some("'name' is a required property".to_owned()))
+    );
     for (kind, name) in [("NS", "*.example.org."), ("SRV", "example.org.")] {
         let expected = (400, "invalid_object".to_owned(), Some("name is invalid".to_owned()));
         assert_eq!(refused(&body(kind, name, &json!([]))), expected);

@@ -1,6 +1,9 @@
 //! `/v2/zones/tasks/imports`: zone file imports.
 
-use crate::http::openapi::{Body, Count, Operation, TaskStatusSchema};
+mod json_body;
+mod upload;
+
+use crate::http::openapi::{Body, Count, Operation, Parameter, TaskStatusSchema};
 use crate::http::routes::Routes;
 use schemars::JsonSchema;
 use std::collections::BTreeMap;
@@ -8,22 +11,26 @@ use std::collections::BTreeMap;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
 use serde::Serialize;
-use serde_json::Value;
 
+use self::upload::Upload;
 use super::collection::{Collection, PLAIN, Url, filter, page_request};
 use super::zones::body;
 use super::zones::locate;
 use super::zones::view::ZoneUrl;
 use super::{Answer, get_not_found, method_not_allowed, no_such_path};
-use crate::actors::central::api::tasks::{CreateImport, DeleteTask, FindTasks, GetTask};
+use crate::actors::central::api::imports::{FindImports, GetImport, ImportTask};
+use crate::actors::central::api::tasks::DeleteTask;
+use crate::domain::dns::hostname::parse_zone_name;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::zonefile::{Findings, Report};
 use crate::domain::ids::{ProjectId, TaskId, ZoneId};
 use crate::domain::page::{PlainSortKey, TaskFilter};
-use crate::domain::zone::task::{Task, TaskKind};
+use crate::domain::zone::task::{Task, TaskKind, TaskStatus};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, Printed, json};
-use crate::http::extract::body::{Raw, unsupported};
-use crate::http::extract::bounded_json::BoundedJson;
+use crate::http::extract::body::{Streamed, unsupported};
 use crate::http::extract::path_id::{self, ImportPath, ZoneImportPath};
+use crate::http::extract::value::printed;
 use crate::http::timestamp::ApiTime;
 
 const PATH: &str = "/v2/zones/tasks/imports";
@@ -42,6 +49,10 @@ pub(super) fn routes(routes: &mut Routes) {
         .post(create, || {
             Operation::new("createImport", "Creates a zone from a zone file")
                 .takes(Body::of::<Order>().or_text("text/dns"))
+                .with(Parameter::Condition(
+                    "name",
+                    "The zone's name, for a file that has only relative names.",
+                ))
                 .answers::<View<'_>>(202)
                 .located()
                 .fails(&[404, 409])
@@ -67,46 +78,60 @@ struct Order {
         @ IN NS ns1.example.org.\nwww IN A 192.0.2.1\n"
     )]
     zonefile: String,
+    /// The zone's name, for a file that has only relative names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name: Option<String>,
     /// Attributes that the scheduler uses to select a pool.
     #[serde(skip_serializing_if = "Option::is_none")]
     attributes: Option<BTreeMap<String, String>>,
 }
 
-async fn create(ctx: Ctx, raw: Raw) -> Answer {
-    let message = match raw.media.as_str() {
-        "text/dns" => CreateImport { zonefile: text(raw.body.to_vec())?, attributes: BTreeMap::new() },
-        "application/json" => parse_json(&raw.body)?,
-        other => return Err(unsupported(other)),
+async fn create(ctx: Ctx, mut stream: Streamed) -> Answer {
+    let mut upload = Upload::new(&ctx);
+    let task = match receive(&ctx, &mut stream, &mut upload).await {
+        Ok(task) => task,
+        Err(error) => {
+            upload.discard().await;
+            return Err(error);
+        }
     };
-    let task = ctx.central(message).await?;
     let mut response = HttpResponse::Accepted();
     locate(&mut response, &Url { base: &ctx.base, path: PATH, id: task.id.uuid() });
-    Ok(json(&mut response, &View::of(&task, &ctx.base)))
+    Ok(json(&mut response, &View::of(&ImportTask { task, report: Report::default() }, &ctx.base)))
 }
 
-/// Parses a JSON import request. Unknown fields are ignored.
-fn parse_json(body: &[u8]) -> Result<CreateImport, ApiError> {
-    // Depth 2 covers the nested `attributes` object.
-    let body = BoundedJson(2)
-        .parse(body)
-        .map_err(|error| ApiError::bad_request(format!("invalid JSON: {error}")))?;
-    let Some(zonefile) = body.get("zonefile").and_then(Value::as_str) else {
-        return Err(ApiError::bad_request("zonefile is missing"));
-    };
-    let attributes = match body.get("attributes") {
-        None | Some(Value::Null) => BTreeMap::new(),
-        Some(given) => body::attributes(given)?,
-    };
-    Ok(CreateImport { zonefile: text(zonefile.as_bytes().to_vec())?, attributes })
-}
-
-/// Checks that the zone file can be stored: valid UTF-8 without NUL.
-fn text(bytes: Vec<u8>) -> Result<String, ApiError> {
-    let text = String::from_utf8(bytes).map_err(|_| ApiError::bad_request("the zone file is not UTF-8"))?;
-    if text.contains('\0') {
-        return Err(ApiError::bad_request("the zone file contains a NUL character"));
+/// Passes the file on to central as it arrives, and starts the import. Unknown JSON members are ignored.
+async fn receive(ctx: &Ctx, stream: &mut Streamed, upload: &mut Upload<'_>) -> Result<Task, ApiError> {
+    let mut name = ctx.query.get("name").map(zone_name).transpose()?;
+    let mut attributes = BTreeMap::new();
+    match stream.media.as_str() {
+        "text/dns" => {
+            while let Some(chunk) = stream.next().await? {
+                upload.push(&chunk).await?;
+            }
+        }
+        "application/json" => {
+            let body = stream.all().await?;
+            let request = json_body::Request::parse(&body)?;
+            if let Some(given) = request.member("attributes")? {
+                attributes = body::attributes(&given)?;
+            }
+            if let Some(given) = request.member("name")?.filter(|_| name.is_none()) {
+                name = Some(zone_name(&printed(&given))?);
+            }
+            for piece in request.zonefile()? {
+                upload.push(piece?.as_bytes()).await?;
+            }
+        }
+        other => return Err(unsupported(other)),
     }
-    Ok(text)
+    upload.start(name, attributes).await
+}
+
+/// Parses the zone's name in a request. The final dot is optional, as in a name server's configuration.
+fn zone_name(text: &str) -> Result<Name, ApiError> {
+    let absolute = format!("{}.", text.strip_suffix('.').unwrap_or(text));
+    parse_zone_name(&absolute, "name").map_err(|error| ApiError::bad_request(error.explain()))
 }
 
 /// Parses the filters of an import or export list. Returns `None` if nothing can match.
@@ -126,13 +151,13 @@ async fn find(ctx: Ctx) -> Answer {
     let page = page_request(&ctx, &PLAIN, PlainSortKey::CreatedAt, &FILTERS)?;
     let limit = page.limit;
     let filter = task_filter(&ctx)?.unwrap_or_else(TaskFilter::nothing);
-    let found = ctx.central(FindTasks { kind: TaskKind::Import, filter, page }).await?;
+    let found = ctx.central(FindImports { filter, page }).await?;
     let list = Collection { collection: "imports", path: &PATH, counted: true };
-    Ok(list.page(&ctx, limit, &found, |task| task.id.uuid(), |task| View::of(task, &ctx.base)))
+    Ok(list.page(&ctx, limit, &found, |import| import.task.id.uuid(), |task| View::of(task, &ctx.base)))
 }
 
 async fn show(ctx: Ctx, path: ImportPath) -> Answer {
-    let task = ctx.central(GetTask { kind: TaskKind::Import, id: path.import_id }).await?;
+    let task = ctx.central(GetImport { id: path.import_id }).await?;
     Ok(json(&mut HttpResponse::Ok(), &View::of(&task, &ctx.base)))
 }
 
@@ -147,13 +172,42 @@ struct View<'a> {
     id: TaskId,
     #[schemars(with = "TaskStatusSchema")]
     status: &'static str,
+    /// Begins with the first error or, without errors, the first warning.
     message: Option<&'a str>,
+    // OpenStack's functional tests expect the other members of a pending import to stay as they are.
+    /// The first 100 things that the import dropped or changed. Absent while it is pending, like the next three
+    /// members.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warnings: Option<Vec<FindingView<'a>>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    total_warnings: Option<u64>,
+    /// The first 100 reasons why the import failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    errors: Option<Vec<FindingView<'a>>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    total_errors: Option<u64>,
     zone_id: Option<ZoneId>,
     project_id: Option<&'a ProjectId>,
     created_at: ApiTime,
     updated_at: Option<ApiTime>,
     version: u64,
     links: Links<'a>,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "ImportFinding")]
+struct FindingView<'a> {
+    /// The line of the zone file, or null if no single line is the cause.
+    line: Option<u32>,
+    message: &'a str,
+}
+
+fn findings(findings: &Findings) -> Vec<FindingView<'_>> {
+    findings
+        .listed()
+        .iter()
+        .map(|finding| FindingView { line: finding.line, message: &finding.message })
+        .collect()
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -166,11 +220,16 @@ struct Links<'a> {
 }
 
 impl<'a> View<'a> {
-    fn of(task: &'a Task, base: &'a str) -> Self {
+    fn of(ImportTask { task, report }: &'a ImportTask, base: &'a str) -> Self {
+        let report = (task.status != TaskStatus::Pending).then_some(report);
         Self {
             id: task.id,
             status: task.status.as_str(),
             message: task.message.as_deref(),
+            warnings: report.map(|report| findings(&report.warnings)),
+            total_warnings: report.map(|report| report.warnings.total()),
+            errors: report.map(|report| findings(&report.errors)),
+            total_errors: report.map(|report| report.errors.total()),
             zone_id: task.zone_id,
             project_id: task.project_id.as_ref(),
             created_at: ApiTime(task.created_at),

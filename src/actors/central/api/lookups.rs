@@ -1,0 +1,18 @@
+//! Messages that look up recordsets by a name that may be a wildcard name.
+
+use serde::{Deserialize, Serialize};
+
+use super::Central;
+use super::recordsets::FindRecordsets;
+use crate::domain::page::Page;
+use crate::domain::zone::recordset::Recordset;
+use crate::rpcs;
+
+rpcs! { Central;
+    "find_recordsets_exact_first" FindExactFirst => Page<Recordset>, repeatable;
+}
+
+/// Like [`FindRecordsets`], but the recordsets whose name equals the name filter precede those that match it as a
+/// pattern.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FindExactFirst(pub FindRecordsets);

@@ -1,0 +1,133 @@
+//! Validates a zone file for import by the rules of DNS, and streams its recordsets.
+//!
+//! [`Apex::find`] reads up to the SOA record to name the zone. [`Import::check`] then reads the whole file into an
+//! index of positions, and sorts it by owner to validate each recordset. [`Import::next_sets`] follows the same index.
+//!
+//! Invariants:
+//! - Memory use is the text plus 24 bytes per record, however the records of a recordset are scattered.
+//! - Reading stops soon after a quota or a size limit is passed. Otherwise every error is reported.
+//! - Whatever is dropped or changed has a warning.
+//! - Recordsets come in the order of their last records, which depends only on the text.
+
+mod apex;
+mod index;
+mod scan;
+mod sets;
+
+use std::sync::atomic::AtomicBool;
+
+pub use self::apex::Apex;
+use self::index::Index;
+use self::scan::Checked;
+use super::report::Report;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::rdata::Soa;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::ttl::Ttl;
+use crate::domain::tenancy::quota::{QuotaRules, Quotas};
+
+/// The limits of the deployment and the project that an import must respect.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Rules {
+    /// See [`RecordType::is_supported`].
+    pub supported: Vec<RecordType>,
+    pub quotas: Quotas,
+    /// 0 if the caller may use any TTL.
+    pub min_ttl: u32,
+    /// Maximum length of an owner name.
+    pub max_name_len: usize,
+    /// The hosted zones directly below the new one.
+    pub children: Vec<Name>,
+    /// The name servers that replace the file's own, the primary first. Empty if they are not known.
+    pub servers: Vec<Name>,
+}
+
+/// No limits beyond those of DNS.
+impl Default for Rules {
+    fn default() -> Self {
+        Self {
+            supported: RecordType::common().chain([RecordType::UNCOMMON]).collect(),
+            quotas: QuotaRules::UNLIMITED.defaults,
+            min_ttl: 0,
+            max_name_len: 255,
+            children: Vec::new(),
+            servers: Vec::new(),
+        }
+    }
+}
+
+/// What an import adds to a zone, besides the SOA and apex NS recordsets.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Size {
+    pub sets: u64,
+    pub records: u64,
+    /// The record count of the largest recordset.
+    pub largest_set: u64,
+}
+
+/// One recordset of a file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ImportedSet {
+    pub name: Name,
+    pub kind: RecordType,
+    /// `None` if the file gives none, in which case the zone's applies.
+    pub ttl: Option<Ttl>,
+    /// In the stored format, deduplicated, in file order.
+    pub records: Vec<String>,
+}
+
+/// A zone file without errors.
+#[derive(Debug)]
+pub struct Import {
+    index: Index,
+    size: Size,
+    soa: Soa,
+    ttl: Option<Ttl>,
+    /// The number of index entries that [`Self::next_sets`] has passed.
+    position: usize,
+}
+
+impl Import {
+    /// Validates a whole file. Returns the import only if the report has no errors. May block for seconds; setting
+    /// `cancel` ends it with an error.
+    #[must_use]
+    pub fn check(text: String, apex: &Apex, rules: &Rules, cancel: &AtomicBool) -> (Option<Self>, Report) {
+        let (checked, report) = scan::check(text, apex, rules, cancel);
+        let import =
+            checked.filter(|_| report.errors.total() == 0).map(|Checked { mut index, size, soa, ttl }| {
+                index.sort_for_writing();
+                Self { index, size, soa, ttl, position: 0 }
+            });
+        (import, report)
+    }
+
+    #[must_use]
+    pub const fn size(&self) -> Size {
+        self.size
+    }
+
+    /// The SOA record and its TTL, which becomes the zone's.
+    #[must_use]
+    pub const fn soa(&self) -> (&Soa, Option<Ttl>) {
+        (&self.soa, self.ttl)
+    }
+
+    /// Returns the next recordsets: `max_sets`, or fewer if their text reaches `max_bytes`. Empty at the end.
+    pub fn next_sets(&mut self, max_sets: usize, max_bytes: usize) -> Vec<ImportedSet> {
+        let (mut sets, mut bytes) = (Vec::new(), 0);
+        while sets.len() < max_sets
+            && bytes < max_bytes
+            && let Some(slots) = self.index.group_at(self.position)
+        {
+            self.position += slots.len();
+            let set = sets::read(&self.index, slots);
+            bytes += set.iter().flat_map(|set| &set.records).map(String::len).sum::<usize>();
+            sets.extend(set);
+        }
+        sets
+    }
+}
+
+#[cfg(test)]
+mod tests;

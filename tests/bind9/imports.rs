@@ -1,0 +1,260 @@
+//! An imported zone file must transfer the same records that `named-compilezone` reads from it.
+//!
+//! Zones are generated from a seed and written in varied spellings. `ORDAIN_IMPORT_SEEDS=100..900` runs other seeds.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::path::Path;
+use std::process::Command;
+
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom as _;
+use rand::{Rng as _, SeedableRng as _};
+use serde_json::json;
+
+use crate::support::server::Server;
+
+const IMPORTS: &str = "/v2/zones/tasks/imports";
+/// The name server of the default pool, so that the import replaces nothing.
+const SERVER: &str = "ns1.ordain.test.";
+
+const OWNERS: &[&str] = &[
+    "@",
+    "www",
+    "WWW",
+    "a.b",
+    "*",
+    "*.b",
+    "_sip._udp",
+    "0/27",
+    r"Floor\0322._ipp._tcp",
+    r"x\.y",
+    "a+b",
+    "-x",
+    "bü",
+    "7",
+    "ns.cut",
+];
+
+/// `#` is a number, `~` a domain name, and `|` a place where whitespace is optional.
+const RECORDS: &[&str] = &[
+    "A 192.0.2.#",
+    "A \\# 4 c000|0207",
+    "AAAA 2001:DB8:0::#",
+    "MX 0# ~",
+    "SRV 0 # 443 ~",
+    "PTR ~",
+    r#"TXT "a;b (#)" word \"q\255 "" "é""#,
+    "SPF v=spf1 #",
+    r#"CAA 0 issue "ca.example; account-id=#""#,
+    r#"CAA 128 Future "x y""#,
+    r#"NAPTR # 1 "u" "E2U+sip" "!^(.*)$!sip:\\1@a b!" ~"#,
+    "SSHFP 9 1 0123456789ABCDEF0123|456789abcdef01234567",
+    "TLSA 3 1 # ab|cd",
+    "SMIMEA 3 1 0 ab|cd",
+    "CERT pgp # rsasha256 AAEC|AwQ=",
+    r#"HTTPS # ~ alpn="h2,own" port=8443 ipv4hint=192.0.2.1,192.0.2.2 key65000="a b""#,
+    "SVCB 0 ~ mandatory=key3 port=#",
+    "LOC 48 # 7.25 N 11 W -#.5m 2m 300 0.1m",
+    "LOC 90 S 180 0 0 E 42849672.95",
+    r#"HINFO "RISC #" Linux"#,
+    "RP ~ ~",
+    r#"URI # 1 "https://example.com/?a=b;c""#,
+    "OPENPGPKEY AAEC|AwQ=",
+    "DHCID AAIB|Y2/A",
+    "AFSDB # ~",
+    "KX # ~",
+    "PX # ~ ~",
+    "MINFO ~ ~",
+    "WKS 192.0.2.1 6 25 #",
+    "APL 1:192.0.2.0/24 !2:2001:db8::/32 1:0.0.0.0/0",
+    "IPSECKEY # 3 2 ~ AAEC",
+    "AMTRELAY # 1 2 2001:db8::1",
+    "HIP 2 200100107B1A74DF AAEC ~ ~",
+    "CSYNC # 3 A NS AAAA CAA",
+    "EUI48 00-00-5e-00-53-2a",
+    "L64 # 2001:db8:0:1",
+    "NSAP 0x47.0005.80",
+    r#"ISDN "15086#" "004""#,
+    "KEY 256 3 8 AAEC",
+    "NULL \\# 1 00",
+    "TYPE65280 \\# 3 01|0203",
+    "TYPE731 \\# 0",
+];
+
+struct Writer {
+    rng: StdRng,
+    zone: String,
+    origin: String,
+    owner: String,
+    text: String,
+}
+
+impl Writer {
+    fn pick<'a>(&mut self, choices: &[&'a str]) -> &'a str {
+        choices.choose(&mut self.rng).unwrap()
+    }
+
+    /// Spells a name below the zone: absolute, or relative to the current origin.
+    fn name(&mut self, relative: &str) -> String {
+        let absolute = if relative == "@" { self.zone.clone() } else { format!("{relative}.{}", self.zone) };
+        match absolute.strip_suffix(&format!(".{}", self.origin)) {
+            _ if self.rng.random_ratio(1, 3) => absolute,
+            Some(short) => short.to_owned(),
+            None if absolute == self.origin => "@".to_owned(),
+            None => absolute,
+        }
+    }
+
+    fn record(&mut self, owner: &str, template: &str) {
+        let is_inherited = self.owner == owner && self.rng.random();
+        let name = if is_inherited { String::new() } else { self.name(owner) };
+        owner.clone_into(&mut self.owner);
+        let (ttl, class) =
+            (self.pick(&["", "", "0", "90", "1h30M", "2w"]), self.pick(&["", "IN", "in", "CLASS1"]));
+        let (first, second) = if self.rng.random() { (ttl, class) } else { (class, ttl) };
+        let (kind, data) = template.split_once(' ').unwrap();
+        let kind = if self.rng.random() { kind.to_lowercase() } else { kind.to_owned() };
+        let (mut written, mut previous) = (String::new(), ' ');
+        for c in data.chars() {
+            match c {
+                '#' if previous != '\\' => written += &self.rng.random_range(3..6).to_string(),
+                '~' => {
+                    let target = self.pick(&["@", "mail", "a.b", r"odd\032name", "1.0/27"]);
+                    written += &self.name(target);
+                }
+                '|' => written += self.pick(&["", " "]),
+                _ => written.push(c),
+            }
+            previous = c;
+        }
+        let (open, close) =
+            *[("", ""), ("", " ; a \"note\" ("), ("( ; why\n\t", "\n)")].choose(&mut self.rng).unwrap();
+        let (gap, end) =
+            (self.pick(&[" ", "\t", "  \t"]), self.pick(&["\n", "\r\n", "\n\n", "\n; comment\n"]));
+        write!(self.text, "{name}{gap}{first}{gap}{second} {kind}{gap}{open}{written}{close}{end}").unwrap();
+    }
+}
+
+fn zone_file(seed: u64, zone: &str) -> String {
+    let (rng, zone) = (StdRng::seed_from_u64(seed), zone.to_owned());
+    let mut out = Writer { rng, origin: zone.clone(), zone, owner: String::new(), text: String::new() };
+    out.text = out.pick(&["", "$TTL 777\n", "$ttl 1d\n"]).to_owned();
+    let mailbox = out.pick(&["root.", r"first\.last.example.com.", "dns+zones", "a@example.com."]);
+    // The SOA and NS records share the zone's TTL.
+    let ttl = out.pick(&["", "0", "4000"]);
+    writeln!(out.text, "@ {ttl} SOA {SERVER} {mailbox} ( {} 2h 0 3w {seed} )\n {ttl} NS {SERVER}", seed + 1)
+        .unwrap();
+    let mut owner = "@";
+    for number in 0..50 {
+        match out.rng.random_range(0..20) {
+            0 => {
+                out.origin = out.pick(&["", "b.", "cut."]).to_owned() + &out.zone;
+                writeln!(out.text, "$ORIGIN {}", out.origin).unwrap();
+            }
+            1 => writeln!(out.text, "$TTL {}", out.rng.random_range(0..9000)).unwrap(),
+            2 => {
+                let ttl = out.pick(&["", "55"]);
+                writeln!(out.text, "$GENERATE 8-14/3 g{number}-${{2,3,x}} {ttl} MX \"$ m$\"").unwrap();
+            }
+            3 => {
+                let alias = out.pick(&["CNAME ~", "DNAME ~"]);
+                out.record(&format!("alias{number}"), alias);
+            }
+            4 => {
+                out.record("cut", &format!("NS ns.cut.{}", out.zone));
+                out.record("ns.cut", "A 192.0.2.#");
+                let last =
+                    out.pick(&["NS ~", "DS # ECDSAP256SHA256 1 0123456789abcdef0123|456789ABCDEF01234567"]);
+                out.record("cut", last);
+            }
+            _ => {
+                owner = if out.rng.random() { out.pick(OWNERS) } else { owner };
+                let templates = if out.rng.random_ratio(1, 4) { &RECORDS[..2] } else { RECORDS };
+                let template = out.pick(templates);
+                out.record(owner, template);
+            }
+        }
+    }
+    out.text
+}
+
+/// The records that BIND reads from a file, with owners in lower case.
+fn compiled(folder: &Path, zone: &str, text: &str) -> BTreeSet<String> {
+    let (file, dump) = (folder.join("zone"), folder.join("dump"));
+    std::fs::write(&file, text).unwrap();
+    let output = Command::new("named-compilezone")
+        .env("PATH", format!("{}:/usr/sbin:/sbin", std::env::var("PATH").unwrap_or_default()))
+        .args(["-i", "none", "-k", "ignore", "-m", "ignore", "-n", "ignore", "-r", "ignore", "-o"])
+        .args([dump.as_os_str(), zone.as_ref(), file.as_os_str()])
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}\n{text}", String::from_utf8_lossy(&output.stdout));
+    let record = |line: &str| {
+        let (owner, rest) = line.split_once(char::is_whitespace).unwrap();
+        format!("{} {}", owner.to_lowercase(), rest.split_whitespace().collect::<Vec<_>>().join(" "))
+    };
+    std::fs::read_to_string(dump).unwrap().lines().map(record).collect()
+}
+
+#[track_caller]
+fn assert_same(ours: &BTreeSet<String>, expected: &BTreeSet<String>, context: &str) {
+    let (extra, missing): (Vec<_>, Vec<_>) =
+        (ours.difference(expected).collect(), expected.difference(ours).collect());
+    assert!(extra.is_empty() && missing.is_empty(), "{context}\nextra: {extra:#?}\nmissing: {missing:#?}");
+}
+
+#[test]
+fn import_transfer_and_export_equal_named_compilezone() {
+    let seeds = std::env::var("ORDAIN_IMPORT_SEEDS").unwrap_or_else(|_| "0..12".to_owned());
+    let (first, end) = seeds.split_once("..").unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let (server, folder) = (Server::dev(folder.path()), folder.path());
+    let finished = |path: &str, task: serde_json::Value| {
+        let task = server
+            .until(&format!("{path}/{}", task["id"].as_str().unwrap()), |_, t| t["status"] != "PENDING");
+        assert_eq!(task["status"], "COMPLETE", "{task}");
+        task
+    };
+    for seed in first.parse().unwrap()..end.parse().unwrap() {
+        let zone = format!("seed{seed}.example.");
+        let text = zone_file(seed, &zone);
+        let (expected, context) = (compiled(folder, &zone, &text), format!("seed {seed}:\n{text}"));
+        let import =
+            server.expect(202, "POST", &format!("{IMPORTS}?name={zone}"), Some(&json!({"zonefile": text})));
+        let path = format!("/v2/zones/{}", finished(IMPORTS, import)["zone_id"].as_str().unwrap());
+        server.until_status(&path, "ACTIVE");
+        let port = server.dns().port.to_string();
+        let transfer =
+            Command::new("dig").args(["@127.0.0.1", "-p", &port, "+onesoa", &zone, "AXFR"]).output().unwrap();
+        assert_same(
+            &compiled(folder, &zone, &String::from_utf8(transfer.stdout).unwrap()),
+            &expected,
+            &context,
+        );
+
+        let exports = "/v2/zones/tasks/exports";
+        let export = finished(exports, server.expect(202, "POST", &format!("{path}/tasks/export"), None));
+        let file = format!("{exports}/{}/export", export["id"].as_str().unwrap());
+        let file = crate::support::part::ask(server.api(), "GET", &file, &[], "").unwrap().body;
+        assert_same(&compiled(folder, &zone, &file), &expected, &context);
+
+        // A client can send back whatever it has read.
+        let sets = server.expect(200, "GET", &format!("{path}/recordsets?limit=max"), None);
+        let is_generated = |set: &&serde_json::Value| set["ttl"].is_null();
+        let item = |set: &serde_json::Value| json!({"op": "replace", "name": set["name"], "type": set["type"], "records": set["records"]});
+        let changes: Vec<_> = sets["recordsets"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(|set| !is_generated(set))
+            .map(item)
+            .collect();
+        server.expect(
+            200,
+            "POST",
+            &format!("{path}/changesets"),
+            Some(&json!({"dry_run": true, "changes": changes})),
+        );
+    }
+}
