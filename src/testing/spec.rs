@@ -26,6 +26,10 @@ pub struct Spec {
     pub(super) beginning: Timestamp,
 }
 
+// The sink's handlers would otherwise take away these auto traits, which release 0.1.0 has.
+impl std::panic::UnwindSafe for Spec {}
+impl std::panic::RefUnwindSafe for Spec {}
+
 impl Spec {
     /// Runs all services, with the deployment's mdns as the pool's only name server. [`super::World::with_sink`] adds
     /// the sink.
