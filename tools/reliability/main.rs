@@ -1,6 +1,6 @@
 //! Injects faults into a loaded cluster and checks that no acknowledged change is lost.
 //!
-//! `scripts/reliability` runs it with HAProxy, RabbitMQ, PostgreSQL, two BIND 9 servers and eleven Ordain processes. It
+//! `scripts/reliability` runs it with HAProxy, RabbitMQ, PostgreSQL, two BIND 9 servers and all Ordain services. It
 //! fails if a change is missing or duplicated, a zone is stuck, or a serial went back.
 //!
 //! Invariants: everything started is stopped, also on interruption. Every wait is bounded.

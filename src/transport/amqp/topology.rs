@@ -8,7 +8,7 @@
 //! dead letters    PREFIX.dead ─────────────────────────> queue PREFIX.dead
 //! ```
 //!
-//! With Khepri, the queues of a broker node that is down keep their names and bindings, and nobody can delete them. An
+//! With Khepri, the queues of a broker node that is down keep their names and bindings, and cannot be deleted. An
 //! instance that reconnects therefore declares a queue with a new name, and replaces its exchange to drop the old route.
 //!
 //! Invariants:

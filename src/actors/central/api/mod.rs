@@ -1,4 +1,4 @@
-//! Messages handled by central, which owns the business rules, quotas and nearly all writes.
+//! Messages handled by central, which owns the business rules, quotas and all writes.
 //!
 //! Invariants:
 //! - Message values are already syntactically valid.
