@@ -5,7 +5,6 @@
 //! - Certificates are always verified, against the CA file if there is one and the system roots otherwise.
 
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -16,9 +15,8 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{ClientConfig, RootCertStore};
+
+use super::tls::ClientTls;
 
 const MAX_RESPONSE_BYTES: usize = 4 * 1024 * 1024;
 const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -98,20 +96,15 @@ impl HttpClient {
     /// # Errors
     /// If the CA file cannot be loaded.
     pub fn new(authorities: Option<&Path>, timeout: Duration) -> Result<Self, TrustError> {
-        Self::with_identity(authorities, None, timeout)
+        Self::with_tls(ClientTls { authorities, pinned: false, identity: None }, timeout)
     }
 
-    /// Like [`Self::new`], and presents the client certificate and key in the files `identity`.
-    pub(super) fn with_identity(
-        authorities: Option<&Path>,
-        identity: Option<(&Path, &Path)>,
-        timeout: Duration,
-    ) -> Result<Self, TrustError> {
+    pub(crate) fn with_tls(tls: ClientTls<'_>, timeout: Duration) -> Result<Self, TrustError> {
         let mut plain = HttpConnector::new();
         plain.enforce_http(false);
         plain.set_nodelay(true);
         plain.set_connect_timeout(Some(timeout));
-        let tls = HttpsConnectorBuilder::new().with_tls_config(tls(authorities, identity)?);
+        let tls = HttpsConnectorBuilder::new().with_tls_config(tls.load()?);
         let connector = tls.https_or_http().enable_http1().wrap_connector(plain);
         let client = Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
@@ -163,36 +156,6 @@ fn failed(error: &dyn std::error::Error) -> HttpError {
         cause = error.source();
     }
     HttpError::Failed { reason }
-}
-
-fn tls(authorities: Option<&Path>, identity: Option<(&Path, &Path)>) -> Result<ClientConfig, TrustError> {
-    let file =
-        authorities.map_or_else(|| String::from("the system store"), |path| path.display().to_string());
-    let unusable = |reason: String| TrustError { file: file.clone(), reason };
-    let mut roots = RootCertStore::empty();
-    match authorities {
-        // An empty system store is not an error: plain HTTP still works, and HTTPS fails at connection time.
-        None => drop(roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs)),
-        Some(path) => {
-            for certificate in CertificateDer::pem_file_iter(path).map_err(|e| unusable(e.to_string()))? {
-                let certificate = certificate.map_err(|e| unusable(e.to_string()))?;
-                roots.add(certificate).map_err(|e| unusable(e.to_string()))?;
-            }
-            if roots.is_empty() {
-                return Err(unusable(String::from("no certificates found")));
-            }
-        }
-    }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-    let builder = builder.map_err(|e| unusable(e.to_string()))?;
-    let builder = builder.with_root_certificates(roots);
-    let Some((cert, key)) = identity else { return Ok(builder.with_no_client_auth()) };
-    let unusable = |path: &Path, reason: String| TrustError { file: path.display().to_string(), reason };
-    let chain = CertificateDer::pem_file_iter(cert).and_then(Iterator::collect);
-    let chain = chain.map_err(|e| unusable(cert, e.to_string()))?;
-    let key = PrivateKeyDer::from_pem_file(key).map_err(|e| unusable(key, format!("no private key: {e}")))?;
-    builder.with_client_auth_cert(chain, key).map_err(|e| unusable(cert, e.to_string()))
 }
 
 #[cfg(test)]

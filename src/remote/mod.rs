@@ -1,4 +1,4 @@
-//! HTTP clients for external services: Keystone, Neutron and policy servers.
+//! Clients for external services: Keystone, Neutron, policy servers and the APIs of name servers.
 //!
 //! Responses are limited in size and time. Errors never include request or response bodies, which may contain secrets.
 
@@ -6,6 +6,7 @@ pub mod http;
 pub mod keystone;
 pub mod neutron;
 pub mod policy;
+pub(crate) mod tls;
 
 // Module paths of release 0.1.0.
 #[doc(hidden)]

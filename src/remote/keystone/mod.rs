@@ -9,6 +9,7 @@
 
 mod token;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use hyper::header::{HeaderName, HeaderValue};
@@ -18,9 +19,10 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::http::{Answer, Ask, HttpClient, HttpError, Token, TrustError, encoded};
+use super::tls::ClientTls;
 use crate::clock::Clock;
 use crate::config::{KeystoneConfig, KeystoneOptions};
-use crate::domain::auth::credentials::{Revocation, Verified};
+use crate::domain::auth::credentials::{Catalogue, Revocation, Verified};
 use crate::domain::ids::ProjectId;
 use crate::domain::time::Timestamp;
 
@@ -83,6 +85,7 @@ struct Session {
 struct ServiceToken {
     header: HeaderValue,
     expires_at: Timestamp,
+    catalog: Arc<Catalogue>,
 }
 
 impl std::fmt::Debug for ServiceToken {
@@ -111,9 +114,18 @@ impl Keystone {
     ) -> Result<Self, TrustError> {
         let identity =
             options.cert_file.as_deref().map(|cert| (cert, options.key_file.as_deref().unwrap_or(cert)));
-        let http = HttpClient::with_identity(config.ca_file.as_deref(), identity, config.timeout)?;
-        let base = config.base();
-        Ok(Self { http, clock, config, options, base, session: Mutex::default() })
+        let tls = ClientTls { authorities: config.ca_file.as_deref(), pinned: false, identity };
+        Ok(Self::over(HttpClient::with_tls(tls, config.timeout)?, config, options, clock))
+    }
+
+    /// Creates a client that sends its requests with `http`.
+    pub(crate) fn over(
+        http: HttpClient,
+        config: KeystoneConfig,
+        options: KeystoneOptions,
+        clock: Clock,
+    ) -> Self {
+        Self { http, clock, base: config.base(), config, options, session: Mutex::default() }
     }
 
     /// Validates a token and returns `None` if it is invalid. With `allow_expired`, an expired token is accepted for as
@@ -179,7 +191,7 @@ impl Keystone {
     ) -> Result<Answer, KeystoneError> {
         let mut refused = None;
         loop {
-            let auth_token = self.service_token(refused.as_ref()).await?;
+            let (auth_token, _) = self.session(refused.as_ref()).await?;
             let mut all = headers.to_vec();
             all.push((AUTH_TOKEN, auth_token.clone()));
             let url = format!("{}{path}", self.base);
@@ -194,13 +206,17 @@ impl Keystone {
         }
     }
 
-    /// Returns a service token other than `refused`, logging in if needed. Concurrent callers share one login.
-    async fn service_token(&self, refused: Option<&HeaderValue>) -> Result<HeaderValue, KeystoneError> {
+    /// Returns a service token other than `refused` with its catalog, logging in if needed. Concurrent callers share one
+    /// login.
+    pub(crate) async fn session(
+        &self,
+        refused: Option<&HeaderValue>,
+    ) -> Result<(HeaderValue, Arc<Catalogue>), KeystoneError> {
         let mut session = self.session.lock().await;
-        if let Some(ServiceToken { header, expires_at }) = &session.token {
+        if let Some(ServiceToken { header, expires_at, catalog }) = &session.token {
             let is_fresh = *expires_at > self.clock.now().plus(RENEWAL_MARGIN);
             if is_fresh && refused != Some(header) {
-                return Ok(header.clone());
+                return Ok((header.clone(), Arc::clone(catalog)));
             }
         }
         session.token = None;
@@ -210,7 +226,7 @@ impl Keystone {
         match self.log_in().await {
             Ok(token) => {
                 *session = Session { token: Some(token.clone()), failed: None };
-                Ok(token.header)
+                Ok((token.header, token.catalog))
             }
             Err(error) => {
                 session.failed = Some(Instant::now());
@@ -230,10 +246,9 @@ impl Keystone {
                 let unreadable = || KeystoneError::Unreadable { asked: OPERATION };
                 let mut header = response.headers.get(SUBJECT_TOKEN).cloned().ok_or_else(unreadable)?;
                 header.set_sensitive(true);
-                let expires_at = token::parse(&response.body)
-                    .and_then(|parsed| parsed.expires_at)
-                    .ok_or_else(unreadable)?;
-                Ok(ServiceToken { header, expires_at })
+                let parsed = token::parse(&response.body).ok_or_else(unreadable)?;
+                let expires_at = parsed.expires_at.ok_or_else(unreadable)?;
+                Ok(ServiceToken { header, expires_at, catalog: parsed.catalogue })
             }
             status if status.is_client_error() => Err(KeystoneError::Stranger { status: status.as_u16() }),
             status => Err(KeystoneError::Unexpected { status: status.as_u16(), asked: OPERATION }),
