@@ -8,9 +8,10 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use clap::{Args, Subcommand};
 use ordain::actors::central::pools::apply::{self, Change, Notices, Options};
-use ordain::actors::central::pools::recheck;
+use ordain::actors::central::pools::{catalog, recheck};
 use ordain::clock::Clock;
 use ordain::config::Config;
+use ordain::config::files::pool_file::CatalogSpec;
 use ordain::config::files::pool_text;
 use ordain::deployment::{StartError, open_store, read_pools, singleton};
 use ordain::domain::ids::PoolId;
@@ -29,7 +30,9 @@ pub(super) enum PoolCommand {
     /// Export all pools as a usable pool file, including secrets.
     Generate(Generate),
     /// Check every zone of a pool on its name servers, and add it to those that lack it.
-    Recheck(Recheck),
+    Recheck(OnePool),
+    /// Remove the catalog zone of a pool, so that its targets are driven by their types again.
+    RemoveCatalog(OnePool),
 }
 
 #[derive(Debug, Args)]
@@ -69,7 +72,7 @@ pub(super) struct Generate {
 }
 
 #[derive(Debug, Args)]
-pub(super) struct Recheck {
+pub(super) struct OnePool {
     #[command(flatten)]
     from: Configured,
     /// Pool id. Defaults to the default pool.
@@ -89,16 +92,19 @@ impl PoolCommand {
                 super::run_in_system(async move {
                     let known = list(&config).await?;
                     let wanted = show.pool_id.unwrap_or(config.central.default_pool_id);
-                    let shown: Vec<Pool> =
-                        known.into_iter().filter(|pool| show.all || pool.id == wanted).map(masked).collect();
+                    let shown: Vec<_> = known
+                        .into_iter()
+                        .filter(|(pool, _)| show.all || pool.id == wanted)
+                        .map(masked)
+                        .collect();
                     anyhow::ensure!(show.all || !shown.is_empty(), "there is no pool {wanted}");
-                    super::print_stdout(pool_text::print(&shown))
+                    super::print_stdout(pool_text::print_with_catalogs(&shown))
                 })
             }
             Self::Generate(generate) => {
                 let config = generate.from.load()?;
                 super::run_in_system(async move {
-                    let text = pool_text::print(&list(&config).await?);
+                    let text = pool_text::print_with_catalogs(&list(&config).await?);
                     match generate.file {
                         Some(path) => write_private(&path, &text)
                             .with_context(|| format!("failed to write {}", path.display()))?,
@@ -113,6 +119,15 @@ impl PoolCommand {
                     let pool = recheck.pool_id.unwrap_or(config.central.default_pool_id);
                     let zones = recheck::recheck(&open(&config).await?, pool).await?;
                     super::print_stdout(format!("{zones} zones scheduled for a recheck\n"))
+                })
+            }
+            Self::RemoveCatalog(remove) => {
+                let config = remove.from.load()?;
+                super::run_in_system(async move {
+                    let pool = remove.pool_id.unwrap_or(config.central.default_pool_id);
+                    let removed = catalog::remove(&open(&config).await?, pool, Clock::system().now()).await?;
+                    anyhow::ensure!(removed, "pool {pool} has no catalog zone");
+                    super::print_stdout("catalog zone removed\n")
                 })
             }
         }
@@ -159,14 +174,17 @@ impl Update {
     }
 }
 
-/// Masks secret target options. `generate` does not, because its output must be usable.
-fn masked(mut pool: Pool) -> Pool {
+/// Masks secrets. `generate` does not, because its output must be usable.
+fn masked((mut pool, mut catalog): (Pool, Option<CatalogSpec>)) -> (Pool, Option<CatalogSpec>) {
+    if let Some(secret) = catalog.as_mut().and_then(|catalog| catalog.tsig_key.as_mut()) {
+        pool_text::HIDDEN.clone_into(secret);
+    }
     for target in &mut pool.targets {
         for (_, value) in target.options.iter_mut().filter(|(name, _)| pool_text::opens_doors(name)) {
             pool_text::HIDDEN.clone_into(value);
         }
     }
-    pool
+    (pool, catalog)
 }
 
 /// Writes a file with mode 0600, because it contains target secrets.
@@ -184,6 +202,11 @@ async fn open(config: &Config) -> anyhow::Result<Store> {
     Ok(store)
 }
 
-async fn list(config: &Config) -> anyhow::Result<Vec<Pool>> {
-    Ok(open(config).await?.read(|tx| Box::pin(repo::pools::list(tx))).await?)
+async fn list(config: &Config) -> anyhow::Result<Vec<(Pool, Option<CatalogSpec>)>> {
+    let (store, mut found) = (open(config).await?, Vec::new());
+    for pool in store.read(|tx| Box::pin(repo::pools::list(tx))).await? {
+        let catalog = store.read(|tx| Box::pin(catalog::spec_of(tx, pool.id))).await?;
+        found.push((pool, catalog));
+    }
+    Ok(found)
 }

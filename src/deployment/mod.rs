@@ -36,7 +36,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 pub use self::connect::open_store;
 pub use self::error::StartError;
-pub use self::pools::read as read_pools;
+pub use self::pools::{read as read_pools, read_with as read_pools_with};
 use self::services::Assembly;
 #[doc(hidden)]
 pub use self::services::central::local_central;
@@ -213,7 +213,7 @@ impl Deployment {
         if !services.iter().any(|service| service.needs_database()) {
             config.database = Config::default().database;
         }
-        check_files(&config)?;
+        check_files_with(&config, &edges.backends)?;
         log_policy_warnings(&config)?;
         http::check_addresses_free(&config.health.listen)?;
         let health = Health::new();
@@ -341,11 +341,15 @@ impl Deployment {
 /// # Errors
 /// The first error found.
 pub fn check_files(config: &Config) -> Result<(), StartError> {
+    check_files_with(config, &Backends::standard(Clock::system()))
+}
+
+fn check_files_with(config: &Config, backends: &Backends) -> Result<(), StartError> {
     if let DatabaseUrl::Postgres(url) = &config.database.url {
         Store::check_url(url.secret())?;
     }
     policy::load(config)?;
-    pools::specs(config)?;
+    pools::specs(config, backends)?;
     Ok(())
 }
 
@@ -355,7 +359,7 @@ pub fn check_files(config: &Config) -> Result<(), StartError> {
 /// See [`check_files`].
 pub fn file_warnings(config: &Config) -> Result<Vec<String>, StartError> {
     let mut warnings = policy::warnings(config)?;
-    let specs = pools::specs(config)?.unwrap_or_default();
+    let specs = pools::specs(config, &Backends::standard(Clock::system()))?.unwrap_or_default();
     // A pool without an id gets the default pool's, unless the database has that pool already.
     let ids: Option<Vec<_>> = specs.iter().map(|spec| spec.id).collect();
     warnings.extend(ids.and_then(|ids| pools::missing_default(config, &ids, "in the pool file")));

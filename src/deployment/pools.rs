@@ -6,7 +6,7 @@
 
 use std::net::SocketAddr;
 
-use super::{StartError, native_pool};
+use super::{Edges, StartError, native_pool};
 use crate::actors::central::pools::apply::{self, Change, Notices, Options, PoolUpdateError};
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
@@ -20,27 +20,30 @@ use crate::store::{Store, StoreError};
 const MAX_ATTEMPTS: usize = 5;
 
 /// Reads the pool file, if one is configured.
-pub(super) fn specs(config: &Config) -> Result<Option<Vec<PoolSpec>>, StartError> {
+pub(super) fn specs(config: &Config, backends: &Backends) -> Result<Option<Vec<PoolSpec>>, StartError> {
     let Some(path) = &config.pools_file else { return Ok(None) };
     let text = std::fs::read_to_string(path)
         .map_err(|source| StartError::PoolFile { path: path.display().to_string(), source })?;
-    Ok(Some(read(&text)?))
+    Ok(Some(read_with(&text, backends)?))
 }
 
-/// Parses a pool file with [`pool_file::parse`] and validates its targets against the drivers.
+/// Parses a pool file with [`pool_file::parse`] and validates its targets against the built-in drivers.
 ///
 /// # Errors
 /// All format errors or, if there are none, all settings that the drivers do not support.
 pub fn read(text: &str) -> Result<Vec<PoolSpec>, PoolFileError> {
-    let specs = pool_file::parse(text)?;
-    let (backends, mut mistakes) = (Backends::standard(Clock::system()), Vec::new());
+    read_with(text, &Backends::standard(Clock::system()))
+}
+
+/// Like [`read`], with the given drivers.
+///
+/// # Errors
+/// See [`read`].
+pub fn read_with(text: &str, backends: &Backends) -> Result<Vec<PoolSpec>, PoolFileError> {
+    let (specs, mut mistakes) = (pool_file::parse_with(text, &backends.names())?, Vec::new());
     for (at, spec) in specs.iter().enumerate() {
-        if spec.catalog_zone.is_some() {
-            let problem = String::from("is not supported yet");
-            mistakes.push(Mistake { path: format!("[{at}].catalog_zone"), problem });
-        }
         for (number, target) in spec.targets.iter().flatten().enumerate() {
-            if let Err(error) = backends.build(&target.to_target()) {
+            if let Err(error) = backends.build_in_pool(&target.to_target(), spec.catalog_zone.is_some()) {
                 let path = format!("[{at}].targets[{number}].options");
                 mistakes.push(Mistake { path, problem: error.to_string() });
             }
@@ -52,12 +55,12 @@ pub fn read(text: &str) -> Result<Vec<PoolSpec>, PoolFileError> {
 /// Applies the pool file or, without one, ensures that the default pool exists.
 pub(super) async fn reconcile(
     store: &Store,
-    clock: Clock,
+    edges: &Edges,
     config: &Config,
     listening: &[SocketAddr],
     token: Option<u64>,
 ) -> Result<(), StartError> {
-    let specs = match specs(config)? {
+    let specs = match specs(config, &edges.backends)? {
         Some(specs) => specs,
         None => native_pool::desired_specs(store, config, listening).await?,
     };
@@ -70,7 +73,7 @@ pub(super) async fn reconcile(
     let mut attempts = 1..=MAX_ATTEMPTS;
     let changes = loop {
         attempts.next();
-        match apply::apply(store, clock, &specs, options.clone()).await {
+        match apply::apply(store, edges.clock, &specs, options.clone()).await {
             Err(PoolUpdateError::Store(StoreError::Unique { .. })) if !attempts.is_empty() => {}
             Err(PoolUpdateError::Overtaken { name }) => {
                 tracing::info!(

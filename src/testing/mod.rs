@@ -50,6 +50,7 @@
 pub mod chaos;
 mod client;
 mod conformance;
+pub mod driver_suite;
 mod held;
 mod masters;
 mod net;

@@ -1,12 +1,14 @@
 //! Tests that run Ordain inside the test process and need no server. Most use a paused clock.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "tests may panic")]
 
+mod catalogs;
 mod chaos;
 mod http_listener;
 mod lifecycle;
 mod outbox;
 mod policy_matrix;
 mod pools;
+mod propagation_status;
 mod secondary;
 mod services;
 mod sink;

@@ -247,7 +247,7 @@ fn invalid_pool_file_changes_nothing() {
         let cases = [
             "[{ name: default, id: 11111111-2222-3333-4444-555555555555 }]",
             "[{ name: default, ns_records: [] }]",
-            "[{ name: default, catalog_zone: { catalog_zone_fqdn: cat.example. } }]",
+            "[{ name: default, catalog_zone: { catalog_zone_fqdn: example.org. } }]",
         ];
         for text in cases {
             assert!(update(&world, text, Options::default()).await.is_err(), "{text}");

@@ -22,16 +22,19 @@ use super::api::PublishZone;
 use super::backends::ZoneSpec;
 use super::backends::pool_cache::BoundPool;
 use super::context::WorkerContext;
-use super::propagate::notify::soa_record;
+use super::propagate::notify::{NotifySender, soa_record};
 use super::propagate::propagation::{Propagation, Report};
 use super::publish::evaluate::{CLAIM_MARGIN, Evaluation, evaluate_zone};
 use super::publish::queue::{EvaluationResult, enqueue};
 use super::task_registry::TaskGuard;
+use crate::actors::central::api::propagation::ReportProblems;
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::central::api::work::ClaimedZone;
 use crate::actors::mdns::api::ZonePublished;
 use crate::domain::ids::{InstanceId, NameserverId};
 use crate::domain::pool::threshold::Answer;
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::problem::Problem;
 use crate::domain::zone::status::Outcome;
 use crate::sync::backoff::{Backoff, jitter};
 use crate::transport::Cx;
@@ -43,6 +46,8 @@ const RETRY_MAX_DELAY: Duration = Duration::from_secs(1);
 /// Interval at which a propagation that has met an unreachable server gives up its permit, so that its backoff does not
 /// block other zones.
 const PERMIT_CHECK_INTERVAL: Duration = Duration::from_secs(3);
+/// Interval at which a slow propagation tells central what it is waiting for, if that has changed.
+const PROBLEM_INTERVAL: Duration = Duration::from_secs(5);
 const RPC_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a propagation waits for the broker to confirm the fanout to mdns. The confirm takes seconds if a queue is on
 /// an unreachable broker node, and the message is delivered to the others without it.
@@ -65,6 +70,10 @@ pub(super) struct ZoneTask {
     propagation: Option<(Arc<BoundPool>, Propagation)>,
     /// Publish time of the oldest version in flight.
     since: Option<Instant>,
+    /// The newest generation in flight, and when to report its problems next.
+    problem_check: Option<(Generation, Instant)>,
+    /// The problems that this task reported last.
+    problems: Vec<Problem>,
 }
 
 /// The latest work found for the zone.
@@ -80,6 +89,7 @@ enum Event {
     Evaluated(Option<EvaluationResult>),
     Permit(Option<OwnedSemaphorePermit>),
     PermitCheck,
+    ProblemCheck(Generation),
     Report(Option<Report>),
     Stop,
 }
@@ -98,6 +108,8 @@ impl ZoneTask {
             permit: None,
             propagation: None,
             since: None,
+            problem_check: None,
+            problems: Vec::new(),
         }
     }
 
@@ -122,11 +134,18 @@ impl ZoneTask {
                     let permit = self.permit.take().filter(|_| !is_stalled);
                     self.permit = permit.map(|(permit, _)| (permit, Instant::now() + PERMIT_CHECK_INTERVAL));
                 }
+                Event::ProblemCheck(generation) => {
+                    self.problem_check = Some((generation, Instant::now() + PROBLEM_INTERVAL));
+                    self.report_problems(generation, true).await;
+                }
                 Event::Report(Some(report)) => self.report(report).await,
                 Event::Report(None) => self.propagation = None,
                 Event::Evaluated(None) | Event::Stop => return,
             }
             let is_busy = self.propagation.as_ref().is_some_and(|(_, propagation)| !propagation.is_decided());
+            if !is_busy {
+                self.problem_check = None;
+            }
             if !is_busy && self.work.is_none() {
                 self.permit = None;
             }
@@ -150,6 +169,7 @@ impl ZoneTask {
     async fn event(&mut self) -> Event {
         let (evaluate_at, now) = (self.evaluate_at, Instant::now());
         let permit_check_at = self.permit.as_ref().map(|(_, until)| *until);
+        let (generation, problem_check_at) = self.problem_check.unwrap_or((Generation::NEVER, now));
         let report = async {
             match &mut self.propagation {
                 Some((_, propagation)) => propagation.next_report().await,
@@ -177,6 +197,7 @@ impl ZoneTask {
             result = evaluated => Event::Evaluated(result),
             () = sleep_until(evaluate_at.unwrap_or(now)), if evaluate_at.is_some() => Event::Due,
             () = sleep_until(permit_check_at.unwrap_or(now)), if permit_check_at.is_some() => Event::PermitCheck,
+            () = sleep_until(problem_check_at), if self.problem_check.is_some() => Event::ProblemCheck(generation),
             () = self.guard.woken(), if !is_waiting => Event::Woken,
         }
     }
@@ -247,6 +268,9 @@ impl ZoneTask {
         {
             tracing::debug!(%fault, "failed to notify mdns; it will pick up the change from the feed");
         }
+        if work.bound_pool.catalog.as_ref().is_some_and(|catalog| catalog.id == work.zone.id) {
+            return self.announce_catalog(&work).await;
+        }
         let pool = work.bound_pool.pool.id;
         let before = self.work.replace(work);
         if self.permit.is_some() {
@@ -259,6 +283,17 @@ impl ZoneTask {
         }
     }
 
+    /// Sends NOTIFY for a catalog zone, which completes its propagation: servers refuse queries for it, and the polls for
+    /// its members show whether it has arrived. It takes no permit, because those members may hold all of them.
+    async fn announce_catalog(&mut self, work: &PendingWork) {
+        let PendingWork { zone, bound_pool, .. } = work;
+        let mut notifier = NotifySender::new(Arc::clone(&self.core.ctx), zone.name.clone());
+        notifier.set_version(zone.soa.as_ref().and_then(|text| soa_record(&zone.name, text)));
+        notifier.notify_catalog_followers(bound_pool);
+        notifier.notify_non_targets(bound_pool);
+        self.report(Report { generation: zone.progress.published, outcome: Outcome::Propagated }).await;
+    }
+
     /// Starts propagating the pending work, or adds it to the running propagation.
     fn propagate(&mut self) {
         let Some(PendingWork { zone, bound_pool, at }) = self.work.take() else { return };
@@ -266,6 +301,8 @@ impl ZoneTask {
         let generation = zone.progress.published;
         let spec = ZoneSpec { id: zone.id, name: zone.name.clone() };
         let ctx = Arc::clone(&self.core.ctx);
+        let check_at = self.problem_check.map_or_else(|| Instant::now() + PROBLEM_INTERVAL, |(_, at)| at);
+        self.problem_check = Some((zone.progress.generation, check_at));
         if zone.progress.is_deleting() {
             let generation = zone.progress.generation;
             let started =
@@ -292,10 +329,29 @@ impl ZoneTask {
         if let Some(since) = self.since.take().filter(|_| outcome == Outcome::Propagated) {
             self.core.throttle.record_latency(since.elapsed());
         }
+        // First, so that a zone is never in ERROR without its reason.
+        self.report_problems(generation, outcome != Outcome::Propagated).await;
         let zone_id = self.guard.zone();
         let message = ReportZone { zone_id, generation, outcome, answers: self.answers() };
         if let Err(fault) = self.core.central.call(&Cx::system(RPC_TIMEOUT), message).await {
             tracing::warn!(%zone_id, %generation, %fault, "failed to report propagation result to central");
+        }
+    }
+
+    /// Reports the propagation's problems if they have changed. With `lagging`, a server that only lags has one too.
+    async fn report_problems(&mut self, generation: Generation, lagging: bool) {
+        let Some((_, propagation)) = &self.propagation else { return };
+        let (zone_id, problems) = (self.guard.zone(), propagation.problems(lagging));
+        if problems == self.problems {
+            return;
+        }
+        let message =
+            ReportProblems { zone_id, generation, problems: problems.clone(), answers: self.answers() };
+        match self.core.central.call(&Cx::system(PROBLEM_INTERVAL), message).await {
+            Ok(()) => self.problems = problems,
+            Err(fault) => {
+                tracing::debug!(%zone_id, %fault, "failed to report propagation problems to central")
+            }
         }
     }
 

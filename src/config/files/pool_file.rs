@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
+use base64::Engine as _;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -16,11 +17,15 @@ use crate::config::parse::reader::{self, Mistake, Section};
 use crate::config::parse::setting::choices;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
-use crate::domain::ids::{PoolId, TargetId, TsigKeyId};
-use crate::domain::pool::Target;
+use crate::domain::ids::{PoolId, TargetId, TsigKeyId, ZoneId};
+use crate::domain::pool::{Target, catalog};
+
+/// The names of the drivers that Ordain includes.
+pub const BUILT_IN_DRIVERS: [&str; 10] =
+    ["akamai_v2", "bind9", "catalog", "designate", "fake", "infoblox", "native", "ns1", "nsd4", "pdns4"];
 
 choices! {
-    /// The backend driver of a pool target.
+    /// Three of the [`BUILT_IN_DRIVERS`].
     Driver {
         /// Ordain's own mdns servers, which need no provisioning.
         Native = "native",
@@ -28,7 +33,7 @@ choices! {
         Bind9 = "bind9",
         /// A no-op driver.
         Fake = "fake",
-    } later { "pdns4" "nsd4" "designate" "infoblox" "akamai_v2" "dynect" "ns1" }
+    } later {}
 }
 
 /// The desired state of a pool.
@@ -75,7 +80,7 @@ pub struct NameserverSpec {
 /// One server that zones are pushed to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TargetSpec {
-    /// The driver's name, one of [`Driver`].
+    /// The driver's name.
     pub driver: String,
     /// A free-form description.
     pub description: Option<String>,
@@ -137,12 +142,20 @@ pub enum PoolFileError {
 /// # Errors
 /// Returns the YAML syntax error, or all validation errors.
 pub fn parse(text: &str) -> Result<Vec<PoolSpec>, PoolFileError> {
+    parse_with(text, &BUILT_IN_DRIVERS)
+}
+
+/// Like [`parse`], with the driver names that targets may use.
+///
+/// # Errors
+/// See [`parse`].
+pub fn parse_with(text: &str, drivers: &[&str]) -> Result<Vec<PoolSpec>, PoolFileError> {
     let tree: Value = serde_yaml_ng::from_str(text)
         .map_err(|error| PoolFileError::Syntax { message: error.to_string() })?;
     let mut names = BTreeSet::new();
     let mut ids = BTreeSet::new();
     let (pools, mistakes) = reader::read_list(tree, |s| {
-        let pool = pool(s)?;
+        let pool = pool(s, drivers)?;
         s.check("name", names.insert(pool.name.clone()), || format!("duplicate pool name \"{}\"", pool.name));
         if let Some(id) = pool.id {
             s.check("id", ids.insert(id), || format!("duplicate pool id {id}"));
@@ -152,7 +165,7 @@ pub fn parse(text: &str) -> Result<Vec<PoolSpec>, PoolFileError> {
     if mistakes.is_empty() { Ok(pools) } else { Err(PoolFileError::Mistakes { mistakes }) }
 }
 
-fn pool(s: &mut Section<'_>) -> Option<PoolSpec> {
+fn pool(s: &mut Section<'_>, drivers: &[&str]) -> Option<PoolSpec> {
     let id = s.given("id");
     let name = s.required::<String>("name");
     if let Some(name) = &name {
@@ -179,8 +192,8 @@ fn pool(s: &mut Section<'_>) -> Option<PoolSpec> {
     let also_notifies = s.items("also_notifies", host_port);
     check_unique(s, "also_notifies", also_notifies.iter().flatten());
     let description = description(s);
-    let targets = s.items("targets", target);
-    let catalog_zone = s.map("catalog_zone", catalog).flatten();
+    let targets = s.items("targets", |s| target(s, drivers));
+    let catalog_zone = s.map("catalog_zone", catalog_zone).flatten();
     let name = name?;
     Some(PoolSpec {
         id,
@@ -208,13 +221,21 @@ const RNDC_OPTIONS: [&str; 9] = [
     "rndc_bin_path",
 ];
 
-fn target(s: &mut Section<'_>) -> Option<TargetSpec> {
-    let driver = s.required::<Driver>("type");
+fn target(s: &mut Section<'_>, drivers: &[&str]) -> Option<TargetSpec> {
+    let driver = s.required::<String>("type");
+    if let Some(driver) = &driver {
+        s.check("type", drivers.contains(&driver.as_str()), || match driver.as_str() {
+            "dynect" => String::from(
+                "\"dynect\" is not supported: Oracle has announced the retirement of that service",
+            ),
+            _ => format!("unknown driver \"{driver}\"; known: {}", drivers.join(", ")),
+        });
+    }
     let masters = s.items("masters", host_port).unwrap_or_default();
     check_unique(s, "masters", &masters);
     let options = s.texts("options").unwrap_or_default();
     for (name, value) in &options {
-        check_max_len(s, "options", value, 255);
+        s.check("options", value.chars().count() <= 255, || format!("{name} has more than 255 characters"));
         s.check("options", !(opens_doors(name) && value == HIDDEN), || {
             format!("{name} is redacted ({HIDDEN}); `ordain pool generate` prints the real value")
         });
@@ -230,21 +251,33 @@ fn target(s: &mut Section<'_>) -> Option<TargetSpec> {
             format!("unknown option \"{name}\"; known: {}", RNDC_OPTIONS.join(", "))
         });
     }
-    s.check("masters", driver != Some(Driver::Bind9) || !masters.is_empty(), || {
+    s.check("masters", driver.as_deref() != Some("bind9") || !masters.is_empty(), || {
         String::from("needs at least one: the mdns addresses that the server transfers zones from")
     });
     let description = description(s);
     let tsigkey_id = s.given("tsigkey_id");
-    Some(TargetSpec { driver: driver?.word().to_owned(), description, masters, options, tsigkey_id })
+    Some(TargetSpec { driver: driver?, description, masters, options, tsigkey_id })
 }
 
-fn catalog(s: &mut Section<'_>) -> Option<CatalogSpec> {
-    let fqdn = s.required("catalog_zone_fqdn");
-    let refresh = s.given("catalog_zone_refresh");
+fn catalog_zone(s: &mut Section<'_>) -> Option<CatalogSpec> {
+    let fqdn = s.required::<Name>("catalog_zone_fqdn");
+    if let Some(fqdn) = &fqdn {
+        s.check("catalog_zone_fqdn", catalog::member_name(fqdn, ZoneId::random()).is_ok(), || {
+            String::from(
+                "must have a label, and at most 211 characters to leave room for the members' labels",
+            )
+        });
+    }
+    let refresh = s.given::<u32>("catalog_zone_refresh");
+    s.check("catalog_zone_refresh", refresh != Some(0), || String::from("must not be zero"));
     let tsig_key = s.given::<String>("catalog_zone_tsig_key");
     if let Some(secret) = &tsig_key {
         s.check("catalog_zone_tsig_key", secret.len() <= 160, || {
             String::from("must have at most 160 characters")
+        });
+        let decoded = base64::engine::general_purpose::STANDARD.decode(secret);
+        s.check("catalog_zone_tsig_key", decoded.is_ok_and(|key| !key.is_empty()), || {
+            String::from("must be a secret in base64")
         });
     }
     let tsig_algorithm = s.given::<String>("catalog_zone_tsig_algorithm");
@@ -345,7 +378,7 @@ mod tests {
   colour: red
   ns_records: [{hostname: ns1.example.org, priority: 0}, {priority: 5}]
   nameservers: [{host: 192.0.2.1}, {host: 192.0.2.1, port: 53}, {host: 'a b', port: 70000}]
-  targets: [{type: bind9}, {type: pdns4}, {type: bind10, options: {port: x, rndc_port: 99999, rndc_prt: 953, list: [1]}}, {}]
+  targets: [{type: bind9}, {type: dynect}, {type: bind10, options: {port: x, rndc_port: 99999, rndc_prt: 953, list: [1]}}, {}]
 - name: p
   id: 5
   catalog_zone: {catalog_zone_tsig_algorithm: rot13}
@@ -360,8 +393,9 @@ mod tests {
             "[0].nameservers[2].host: \"a b\" is neither an address nor a host name",
             "[0].nameservers: 192.0.2.1 is listed twice",
             "[0].targets[0].masters: needs at least one: the mdns addresses that the server transfers zones from",
-            "[0].targets[1].type: \"pdns4\" is not supported yet; known: \"native\", \"bind9\", \"fake\"",
-            "[0].targets[2].type: expected one of \"native\", \"bind9\", \"fake\", found \"bind10\"",
+            "[0].targets[1].type: \"dynect\" is not supported: Oracle has announced the retirement of that service",
+            "[0].targets[2].type: unknown driver \"bind10\"; known: akamai_v2, bind9, catalog, designate, fake, infoblox, \
+             native, ns1, nsd4, pdns4",
             "[0].targets[2].options.list: expected a single value, found [1]",
             "[0].targets[2].options.port: expected a port from 1 to 65535, found \"x\"",
             "[0].targets[2].options.rndc_port: expected a port from 1 to 65535, found \"99999\"",

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use serde_yaml_ng::{Mapping, Value};
 
+use super::pool_file::CatalogSpec;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::TsigKeyId;
 use crate::domain::pool::{Pool, Target};
@@ -17,7 +18,7 @@ pub const HIDDEN: &str = "***";
 /// Returns true if a target option holds a secret and must be redacted.
 #[must_use]
 pub fn opens_doors(option: &str) -> bool {
-    ["secret", "password", "token", "api_key"].iter().any(|word| option.contains(word))
+    ["secret", "password", "token", "api_key", "tsigkey_value"].iter().any(|word| option.contains(word))
 }
 
 /// An ordered YAML map builder that skips absent values.
@@ -59,8 +60,26 @@ impl Map {
 /// Renders pools as a pool file.
 #[must_use]
 pub fn print(pools: &[Pool]) -> String {
-    let pools: Vec<Value> = pools.iter().map(|pool| Value::from(write(pool).0)).collect();
-    serde_yaml_ng::to_string(&pools).unwrap_or_default()
+    render(pools.iter().map(write))
+}
+
+/// Like [`print()`], with each pool's catalog zone.
+#[must_use]
+pub fn print_with_catalogs(pools: &[(Pool, Option<CatalogSpec>)]) -> String {
+    render(pools.iter().map(|(pool, zone)| write(pool).maybe("catalog_zone", zone.as_ref().map(catalog))))
+}
+
+fn render(pools: impl Iterator<Item = Map>) -> String {
+    serde_yaml_ng::to_string(&pools.map(|pool| pool.0).collect::<Vec<_>>()).unwrap_or_default()
+}
+
+fn catalog(zone: &CatalogSpec) -> Mapping {
+    Map::default()
+        .with("catalog_zone_fqdn", zone.fqdn.as_str())
+        .maybe("catalog_zone_refresh", zone.refresh)
+        .maybe("catalog_zone_tsig_key", zone.tsig_key.as_deref())
+        .maybe("catalog_zone_tsig_algorithm", zone.tsig_algorithm.as_deref())
+        .0
 }
 
 fn write(pool: &Pool) -> Map {

@@ -197,7 +197,7 @@ impl Assembly {
 
     /// Reloads the policy, provided that all configured files are valid.
     pub(super) fn reload_policy(&self) -> Result<(), StartError> {
-        super::check_files(&self.config)?;
+        super::check_files_with(&self.config, &self.edges.backends)?;
         self.policy.replace(super::policy::load(&self.config)?);
         super::log_policy_warnings(&self.config)
     }
@@ -209,8 +209,7 @@ impl Assembly {
             (state.store.clone(), state.dns_addresses.clone())
         };
         let Some(store) = store else { return Ok(()) };
-        let (clock, config) = (self.edges.clock, &self.config);
-        let reconcile = |token| pools::reconcile(&store, clock, config, &listening, token);
+        let reconcile = |token| pools::reconcile(&store, &self.edges, &self.config, &listening, token);
         self.with_lock(&singleton::POOLS, reconcile).await
     }
 

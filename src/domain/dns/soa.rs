@@ -6,8 +6,8 @@
 use super::name::Name;
 use super::rdata::Soa;
 use super::serial::Serial;
-use crate::domain::pool::Pool;
-use crate::domain::zone::SoaTimers;
+use crate::domain::pool::{Pool, catalog};
+use crate::domain::zone::{SoaTimers, Zone};
 
 /// The zone's `email` for an SOA record. A mailbox that is not an email address, such as `root.`, stays a domain name;
 /// its final dot distinguishes it.
@@ -25,6 +25,12 @@ pub fn text(mname: &Name, email: &str, serial: Serial, timers: SoaTimers) -> Str
     let rname = Name::parse(email).ok().or_else(|| Soa::rname_of(email).ok()).unwrap_or_else(Name::root);
     let SoaTimers { refresh, retry, expire, minimum } = timers;
     format!("{mname} {rname} {serial} {refresh} {retry} {expire} {minimum}")
+}
+
+/// Formats the SOA record of a catalog zone.
+pub(crate) fn catalog_text(zone: &Zone) -> String {
+    let mname = Name::parse(catalog::NAME_SERVER).unwrap_or_else(|_| Name::root());
+    text(&mname, &zone.email, zone.serial, zone.timers)
 }
 
 /// Returns the apex NS records for a zone in `pool`.

@@ -3,6 +3,7 @@
 //! Invariants: a pool update preserves the ids of unchanged rows; every change increments `version`, so stale
 //! definitions can be detected.
 
+pub(crate) mod catalog;
 pub mod scheduler;
 pub mod threshold;
 
@@ -14,6 +15,9 @@ use super::dns::host_port::HostPort;
 use super::dns::name::Name;
 use super::ids::{AlsoNotifyId, NameserverId, NsRecordId, PoolId, ProjectId, TargetId, TsigKeyId};
 use super::time::Timestamp;
+
+/// The default port of NSD's control protocol.
+pub(crate) const NSD_CONTROL_PORT: u16 = 8952;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pool {
@@ -94,7 +98,9 @@ impl Target {
     #[must_use]
     pub fn notify_at(&self) -> HostPort {
         let host = self.options.get("host").map_or("127.0.0.1", String::as_str);
-        let port = self.options.get("port").and_then(|p| p.parse().ok()).unwrap_or(HostPort::DNS);
-        HostPort::new(host, port)
+        let port = self.options.get("port").and_then(|p| p.parse().ok());
+        // Designate's nsd4 targets use `port` for the control connection.
+        let port = port.filter(|port| self.driver != "nsd4" || *port != NSD_CONTROL_PORT);
+        HostPort::new(host, port.unwrap_or(HostPort::DNS))
     }
 }

@@ -8,6 +8,7 @@ pub mod delta;
 pub mod floating_ip;
 pub mod generation;
 pub mod history;
+pub mod problem;
 pub mod record_rules;
 pub mod recordset;
 pub mod recordset_rules;

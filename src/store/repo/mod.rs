@@ -17,6 +17,7 @@ mod list;
 mod shards;
 
 pub mod admin;
+pub(crate) mod catalogs;
 pub mod claims;
 pub mod differences;
 pub mod fences;
@@ -36,6 +37,7 @@ pub mod refreshes;
 pub mod tasks;
 pub mod tombstones;
 pub mod versions;
+pub(crate) mod zone_problems;
 pub mod zones;
 
 // Module paths of release 0.1.0.

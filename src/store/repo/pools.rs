@@ -135,6 +135,15 @@ pub async fn put(tx: &mut dyn Tx, pool: &Pool, now: Timestamp) -> Result<Pool, S
     Ok(desired)
 }
 
+/// Increments a pool's version and has all its zones checked on the name servers, after its catalog zone changed.
+pub(crate) async fn restart_rollout(tx: &mut dyn Tx, id: PoolId, now: Timestamp) -> Result<(), StoreError> {
+    let sql = "UPDATE pools SET version = version + 1, updated_at = $1 WHERE id = $2 RETURNING version";
+    match tx.row(sql, args![now, id]).await? {
+        Some(mut row) => pool_work::begin(tx, id, row.number("version")?, now).await,
+        None => Ok(()),
+    }
+}
+
 /// Deletes a pool and its parts, and returns whether it existed. The caller must check that it has no zones.
 pub async fn delete(tx: &mut dyn Tx, id: PoolId) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM pools WHERE id = $1", args![id]).await? > 0)

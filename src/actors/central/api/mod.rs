@@ -13,6 +13,7 @@ pub mod leases;
 pub mod lookups;
 pub mod outbox;
 pub mod pools;
+pub mod propagation;
 pub mod quotas;
 pub mod recordsets;
 pub mod reports;
@@ -83,9 +84,9 @@ tables! {
     changes
 }
 
-/// Returns the routes of [`imports`] and [`lookups`], which the API needs besides [`routes`]. They are separate because
+/// Returns the routes of [`imports`], [`lookups`] and [`propagation`], which the API needs besides [`routes`]. They are separate because
 /// they would add supertraits to the released `Handlers`.
 #[must_use]
-pub fn added_routes<H: imports::Handlers + lookups::Handlers>() -> Routes<H> {
-    imports::routes().and(lookups::routes())
+pub fn added_routes<H: imports::Handlers + lookups::Handlers + propagation::Handlers>() -> Routes<H> {
+    imports::routes().and(lookups::routes()).and(propagation::routes())
 }

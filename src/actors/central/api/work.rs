@@ -73,6 +73,10 @@ pub struct Published {
     pub zones: Vec<(ZoneId, ZoneState)>,
     /// The pools of the claimed zones, unless the worker has cached them.
     pub pools: Vec<Pool>,
+    /// The id and name of the catalog zone of each of those pools that has one.
+    pub catalogs: Vec<(PoolId, ZoneId, Name)>,
+    /// The catalog zones that gained or lost members, and must be published next.
+    pub changed_catalogs: Vec<ZoneId>,
 }
 
 /// What a zone needs from a worker.

@@ -18,6 +18,7 @@ use crate::domain::auth::policy::{Rule, Target};
 use crate::domain::ids::{ProjectId, TransferRequestId};
 use crate::domain::page::{Page, Scope};
 use crate::domain::tenancy::ownership_transfer::{TransferKey, TransferRequest, TransferStatus};
+use crate::domain::zone::ZoneKind;
 use crate::store::StoreError;
 use crate::store::repo::ownership::transfer_requests;
 use crate::transport::{Cx, Fault, Handle};
@@ -30,6 +31,9 @@ impl Handle<CreateTransferRequest> for CentralService {
                 Box::pin(async {
                     let zone = lock_visible(tx, cx, m.zone_id).await?;
                     self.allow_zone(cx, Rule::GetZone, &zone)?;
+                    if zone.kind == ZoneKind::Catalog {
+                        return Err(refusals::catalog_is_read_only().into());
+                    }
                     if zone.progress.is_deleting() {
                         return Err(refusals::zone_is_deleting().into());
                     }

@@ -13,15 +13,16 @@ use thiserror::Error;
 
 pub use crate::actors::central::notifications::Notices;
 
+use super::catalog;
 use crate::clock::Clock;
-use crate::config::files::pool_file::PoolSpec;
+use crate::config::files::pool_file::{CatalogSpec, PoolSpec};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::soa;
 use crate::domain::ids::{AlsoNotifyId, NameserverId, NsRecordId, PoolId, ZoneId};
 use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::ZoneKind;
-use crate::store::repo::{fences, journal, pool_work, pools, recordsets, zones};
+use crate::store::repo::{catalogs, fences, journal, pool_work, pools, recordsets, zones};
 use crate::store::{Store, StoreError, Tx};
 
 /// Zones per transaction.
@@ -40,8 +41,8 @@ pub enum PoolUpdateError {
     /// Zones need at least one NS record.
     #[error("pool {name} would have zones without any NS record")]
     NoNsRecords { name: String },
-    /// Catalog zones are not supported yet.
-    #[error("pool {name} specifies a catalog zone, which is not supported yet")]
+    /// The name of a new catalog zone is in use.
+    #[error("cannot create the catalog zone {name}: a zone or TSIG key of that name exists")]
     Catalog { name: String },
     /// A concurrent update changed the pool and is now responsible for its zones.
     #[error("pool {name} was modified concurrently")]
@@ -131,16 +132,25 @@ async fn apply_one(
     let now = clock.now();
     let (old, has_default) = store.read(|tx| Box::pin(find(tx, spec, options.default_pool))).await?;
     let new_id = if has_default { PoolId::random() } else { options.default_pool };
-    let wanted = merge(spec, old.as_ref(), new_id, now)?;
+    let wanted = merge(spec, old.as_ref(), new_id, now);
+    let catalog = spec.catalog_zone.as_ref();
     if options.dry_run {
         store.read(|tx| Box::pin(expect_ns_records(tx, &wanted))).await?;
+        let same_catalog = match catalog {
+            Some(catalog) => store.read(|tx| Box::pin(catalog::is_current(tx, wanted.id, catalog))).await?,
+            None => true,
+        };
         return Ok(match old {
             None => Some(Change::Created(wanted)),
-            Some(old) if same(&old, &wanted) => None,
+            Some(old) if same_catalog && same(&old, &wanted) => None,
             Some(_) => Some(Change::Updated { pool: wanted, zones: Vec::new() }),
         });
     }
-    let pool = store.transact(|tx| Box::pin(put(tx, &wanted, now, options))).await?;
+    let pool = store.transact(|tx| Box::pin(put(tx, &wanted, catalog, now, options))).await?;
+    if catalog.is_some() && old.as_ref().is_some_and(|old| old.version != pool.version) {
+        // Zones that were deleted while the catalog was being created could not take themselves out of it.
+        store.transact(|tx| Box::pin(catalogs::reconcile(tx, pool.id, now))).await?;
+    }
     let fence = Fence { resource: UPDATE_FENCE, token: options.token };
     let zones = sync_ns_records(store, clock, &pool, fence, None, usize::MAX).await?;
     Ok(match old {
@@ -194,13 +204,23 @@ impl Fence {
 async fn put(
     tx: &mut dyn Tx,
     wanted: &Pool,
+    catalog: Option<&CatalogSpec>,
     now: Timestamp,
     options: &Options,
 ) -> Result<Pool, PoolUpdateError> {
     Fence { resource: UPDATE_FENCE, token: options.token }.claim(tx).await?;
     expect_ns_records(tx, wanted).await?;
     let before = pools::get(tx, wanted.id).await?;
-    let pool = pools::put(tx, wanted, now).await?;
+    let mut pool = pools::put(tx, wanted, now).await?;
+    if let Some(catalog) = catalog
+        && !catalog::is_current(tx, pool.id, catalog).await?
+    {
+        // Block zone creation, so that a new catalog cannot miss a zone.
+        zones::hold_pools(tx).await?;
+        catalog::put(tx, pool.id, catalog, now).await?;
+        pools::restart_rollout(tx, pool.id, now).await?;
+        pool = pools::get(tx, pool.id).await?.unwrap_or(pool);
+    }
     match before {
         None => options.notices.emit_pool_event(tx, "dns.pool.create", None, &pool, now).await?,
         Some(before) if before.version == pool.version => {}
@@ -236,6 +256,7 @@ async fn delete(
     expect_empty(tx, pool).await?;
     if !options.dry_run {
         Fence { resource: UPDATE_FENCE, token: options.token }.claim(tx).await?;
+        catalog::delete(tx, pool.id, now).await?;
         pools::delete(tx, pool.id).await?;
         options.notices.emit_pool_event(tx, "dns.pool.delete", None, pool, now).await?;
     }
@@ -243,15 +264,7 @@ async fn delete(
 }
 
 /// Overlays `spec` on the stored pool.
-fn merge(
-    spec: &PoolSpec,
-    old: Option<&Pool>,
-    new_id: PoolId,
-    now: Timestamp,
-) -> Result<Pool, PoolUpdateError> {
-    if spec.catalog_zone.is_some() {
-        return Err(PoolUpdateError::Catalog { name: spec.name.clone() });
-    }
+fn merge(spec: &PoolSpec, old: Option<&Pool>, new_id: PoolId, now: Timestamp) -> Pool {
     let id = old.map(|pool| pool.id).or(spec.id).unwrap_or(new_id);
     let empty = Pool {
         id,
@@ -269,7 +282,7 @@ fn merge(
     };
     let base = old.cloned().unwrap_or(empty);
     // These IDs apply only to new rows; existing rows keep theirs.
-    Ok(Pool {
+    Pool {
         name: spec.name.clone(),
         description: spec.description.clone().or(base.description),
         attributes: spec.attributes.clone().unwrap_or(base.attributes),
@@ -296,7 +309,7 @@ fn merge(
             list.iter().map(|at| AlsoNotify { id: AlsoNotifyId::random(), at: at.clone() }).collect()
         }),
         ..base
-    })
+    }
 }
 
 /// Whether two pools are equal apart from IDs, versions and timestamps.

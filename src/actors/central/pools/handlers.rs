@@ -118,6 +118,7 @@ impl Handle<DeletePool> for CentralService {
                 if zones::count_in_pool(tx, m.id).await? > 0 {
                     return Err(refusals::pool_has_zones().into());
                 }
+                super::catalog::delete(tx, m.id, now).await?;
                 pools::delete(tx, m.id).await?;
                 self.emit(tx, cx, Event::of("dns.pool.delete", resource::pool(&pool)), now).await?;
                 Ok(())

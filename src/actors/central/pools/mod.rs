@@ -1,6 +1,7 @@
 //! Pools: the API handlers, applying a pool file, and resynchronizing zones afterwards.
 
 pub mod apply;
+pub mod catalog;
 pub(crate) mod handlers;
 pub mod recheck;
 pub(crate) mod resume;

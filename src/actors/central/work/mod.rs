@@ -21,7 +21,6 @@ use super::notifications::Emitter;
 use crate::clock::Clock;
 use crate::config::NotificationsConfig;
 use crate::domain::ids::{InstanceId, PoolId};
-use crate::domain::pool::Pool;
 use crate::store::{Store, StoreError};
 use crate::sync::uploads::Uploads;
 use crate::transport::{Cx, Direct, Fault, Handle, Message, ServiceRef};
@@ -40,7 +39,7 @@ pub(crate) struct ZoneWork {
     /// The instance to which the parts of an upload must be addressed.
     instance: Option<InstanceId>,
     /// The version of each pool that was read last.
-    pools: Mutex<HashMap<PoolId, Arc<Pool>>>,
+    pools: Mutex<HashMap<PoolId, Arc<publish::CachedPool>>>,
     uploads: Uploads<Vec<TransferredSet>>,
 }
 

@@ -6,8 +6,9 @@
 //! - A request is one transaction. Repeating it publishes nothing twice, and returns the claimed zones again.
 //! - A serial never decreases (RFC 1982) and never identifies two versions.
 //! - A zone is not published for one worker while another has claimed it.
+//! - A zone joins or leaves its pool's catalog in the transaction that claims it for propagation.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,13 +16,15 @@ use super::{ZoneWork, fault};
 use crate::actors::central::api::work::{
     ClaimedZone, PoolVersion, PublishZones, Published, Selection, ZoneState,
 };
+use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::soa;
 use crate::domain::ids::{PoolId, ZoneId};
-use crate::domain::pool::Pool;
+use crate::domain::pool::{Pool, catalog};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind};
+use crate::store::repo::catalogs::{self, Membership};
 use crate::store::repo::publishing::{self, Sight};
 use crate::store::repo::{claims, journal, pools, recordsets, versions, zones};
 use crate::store::{StoreError, Tx};
@@ -30,8 +33,16 @@ use crate::transport::{Cx, Fault, Handle};
 /// The pool cache is cleared when it is full.
 const MAX_CACHED_POOLS: usize = 1024;
 
-/// The pools of the zones that one request claims.
-type UsedPools = HashMap<PoolId, Arc<Pool>>;
+/// One version of a pool, with the id and name of its catalog zone.
+#[derive(Debug)]
+pub(super) struct CachedPool {
+    pool: Pool,
+    catalog: Option<(ZoneId, Name)>,
+}
+
+/// The pools of the zones that one request claims, with what their catalogs should say about those zones. The order is
+/// the one in which catalogs are locked.
+type UsedPools = BTreeMap<PoolId, (Arc<CachedPool>, Vec<Membership>)>;
 
 impl Handle<PublishZones> for ZoneWork {
     async fn handle(&self, _cx: &Cx, m: PublishZones) -> Result<Published, Fault> {
@@ -62,8 +73,20 @@ impl ZoneWork {
             Selection::TakeOver(id) => claims::seize(tx, id, m.worker, until).await.map(drop)?,
             _ => claims::hold(tx, &claimed, m.worker, now, until).await?,
         }
-        used.retain(|id, pool| !m.cached_pools.contains(&(*id, version_of(pool))));
-        Ok(Published { zones, pools: used.into_values().map(Arc::unwrap_or_clone).collect() })
+        let mut reply =
+            Published { zones, pools: Vec::new(), catalogs: Vec::new(), changed_catalogs: Vec::new() };
+        for (pool_id, (cached, members)) in used {
+            if let Some((id, name)) = cached.catalog.as_ref().filter(|_| !members.is_empty())
+                && catalogs::set_members(tx, (*id, name), &members, now).await?
+            {
+                reply.changed_catalogs.push(*id);
+            }
+            if !m.cached_pools.contains(&(pool_id, version_of(&cached.pool))) {
+                reply.pools.push(cached.pool.clone());
+                reply.catalogs.extend(cached.catalog.clone().map(|(id, name)| (pool_id, id, name)));
+            }
+        }
+        Ok(reply)
     }
 
     /// Evaluates a locked zone and publishes it if due.
@@ -88,7 +111,7 @@ impl ZoneWork {
         if let Some(holder) = holder.filter(|holder| *holder != m.worker && !takes_over) {
             return Ok(ZoneState::HeldBy(holder));
         }
-        let Some(pool) = self.pool(tx, zone.pool_id, version).await? else {
+        let Some(cached) = self.pool(tx, zone.pool_id, version).await? else {
             return Ok(ZoneState::NoPool(zone.progress.generation));
         };
         let changes = zone.progress.generation.number().saturating_sub(zone.progress.published.number());
@@ -97,10 +120,13 @@ impl ZoneWork {
         let stored_soa = soa.as_ref().filter(|_| zone.kind == ZoneKind::Secondary);
         let stored_soa = stored_soa.and_then(|set| set.records.first().cloned());
         if publishes {
-            publish(tx, &mut zone, soa, &pool, now).await?;
+            publish(tx, &mut zone, soa, &cached.pool, now).await?;
         }
-        let soa = soa_text(&zone, &pool).or(stored_soa).filter(|_| !zone.progress.is_deleting());
-        used.insert(pool.id, pool);
+        let soa = soa_text(&zone, &cached.pool).or(stored_soa).filter(|_| !zone.progress.is_deleting());
+        let (cached, members) = used.entry(zone.pool_id).or_insert((cached, Vec::new()));
+        if cached.catalog.is_some() && zone.kind != ZoneKind::Catalog {
+            members.push((zone.id, catalog::is_member(&zone).then(|| zone.name.clone())));
+        }
         let Zone { id, name, pool_id, serial, progress, hard_delete, .. } = zone;
         let claimed = ClaimedZone {
             id,
@@ -122,12 +148,13 @@ impl ZoneWork {
         tx: &mut dyn Tx,
         id: PoolId,
         version: Option<PoolVersion>,
-    ) -> Result<Option<Arc<Pool>>, StoreError> {
-        let cached = self.pools.lock().get(&id).filter(|pool| Some(version_of(pool)) == version).cloned();
+    ) -> Result<Option<Arc<CachedPool>>, StoreError> {
+        let cached = self.pools.lock().get(&id).filter(|one| Some(version_of(&one.pool)) == version).cloned();
         if cached.is_some() {
             return Ok(cached);
         }
-        let Some(pool) = pools::get(tx, id).await?.map(Arc::new) else { return Ok(None) };
+        let Some(pool) = pools::get(tx, id).await? else { return Ok(None) };
+        let pool = Arc::new(CachedPool { pool, catalog: catalogs::of_pool(tx, id).await? });
         let mut cache = self.pools.lock();
         if cache.len() >= MAX_CACHED_POOLS {
             cache.clear();
@@ -177,8 +204,11 @@ async fn publish(
     zones::publish(tx, zone, now).await
 }
 
-/// Builds the SOA of a primary zone. A secondary zone uses its master's, and the name server generates a catalog's.
+/// Builds the zone's SOA. A secondary zone uses its master's.
 fn soa_text(zone: &Zone, pool: &Pool) -> Option<String> {
+    if zone.kind == ZoneKind::Catalog {
+        return Some(soa::catalog_text(zone));
+    }
     let first = pool.ns_in_order().first().map(|ns| ns.hostname.clone())?;
     (zone.kind == ZoneKind::Primary).then(|| soa::text(&first, &zone.email, zone.serial, zone.timers))
 }

@@ -4,6 +4,7 @@ pub(crate) mod admission;
 pub(crate) mod create_batch;
 pub(crate) mod creation;
 pub(crate) mod handlers;
+pub(crate) mod propagation;
 pub(crate) mod relocate;
 pub(crate) mod secondary;
 pub(crate) mod status;

@@ -1,7 +1,7 @@
 //! Handlers for abandoning a zone and for moving it to another pool.
 //!
 //! Invariants: an abandoned zone is deleted immediately, without touching name servers. A moved zone gets the new
-//! pool's NS set and is reparented within that pool.
+//! pool's NS set and is reparented within that pool. Both leave the old pool's catalog zone, which recovery publishes.
 
 use super::handlers::lock_visible;
 use super::writes;
@@ -20,7 +20,7 @@ use crate::domain::zone::status::{Outcome, Verdict};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
 use crate::store::repo::admin::tsig_keys;
-use crate::store::repo::{journal, pools, recordsets, zones};
+use crate::store::repo::{catalogs, journal, pools, recordsets, zones};
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<AbandonZone> for CentralService {
@@ -42,6 +42,7 @@ impl Handle<AbandonZone> for CentralService {
                     gone.progress = progress;
                 }
                 zones::mark_gone(tx, &gone, now).await?;
+                catalogs::remove_member(tx, &gone, now).await?;
                 self.emit(tx, cx, Event::ZoneDeleted(&gone), now).await?;
                 Ok(())
             })
@@ -144,6 +145,7 @@ impl CentralService {
         let adopted: Vec<_> = adopted.map(|z| z.id).collect();
         zones::reparent(tx, &adopted, Some(zone.id), now).await?;
         zones::update(tx, &mut zone, now).await?;
+        catalogs::remove_member(tx, &before, now).await?;
         self.emit(tx, cx, Event::ZoneUpdated(&before, &zone), now).await?;
         Ok(())
     }

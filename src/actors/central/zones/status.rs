@@ -13,11 +13,12 @@ use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
 use crate::actors::central::error::CentralError;
 use crate::domain::auth::policy::{Rule, Target};
 use crate::domain::ids::ZoneId;
+use crate::domain::pool::threshold::Answer;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
-use crate::domain::zone::status::Verdict;
+use crate::domain::zone::status::{Outcome, Verdict};
 use crate::store::repo::nameserver_states::{self, NameserverState};
-use crate::store::repo::{claims, zones};
+use crate::store::repo::{claims, zone_problems, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -137,6 +138,12 @@ async fn apply_reports(
         report.answers.iter().map(move |answer| (report.zone_id, state(answer)))
     });
     nameserver_states::put(tx, &states.collect::<Vec<_>>()).await?;
+    let is_on_all_servers = |report: &ReportZone, zone: &Zone| {
+        let is_current = |answer| matches!(answer, Answer::Serial(serial) if serial.is_at_least(zone.serial));
+        report.outcome == Outcome::Propagated && report.answers.iter().all(|(_, answer)| is_current(*answer))
+    };
+    let recovered = reported.iter().filter(|(report, zone)| is_on_all_servers(report, zone));
+    zone_problems::clear(tx, &recovered.map(|(_, zone)| zone.id).collect::<Vec<_>>()).await?;
     let (mut updated, mut settled) = (Vec::with_capacity(reported.len()), Vec::new());
     for (report, mut zone) in reported {
         match zone.progress.reported(report.generation, report.outcome) {

@@ -7,15 +7,14 @@
 //! - An existing zone is modified only if its masters differ, and never if it is not a secondary zone.
 //! - Commands contain only text that cannot escape its quoting.
 
-use std::collections::BTreeSet;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use rand::seq::SliceRandom as _;
 
+use super::options::{Options, addresses, boolean, invalid, same_set};
 use super::rndc::{Key, KeySource, Reply, RndcClient, RndcConfig, RndcError, SessionError, syntax};
 use super::{Backend, BackendError, Effect, ZoneSpec};
 use crate::clock::Clock;
@@ -25,9 +24,6 @@ use crate::domain::pool::Target;
 use crate::domain::rng;
 
 const DEFAULT_KEY_FILE: &str = "/etc/bind/rndc.key";
-const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Upper bound for `rndc_timeout`.
-const MAX_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Driver for a BIND 9 target.
 #[derive(Debug)]
@@ -46,31 +42,15 @@ impl Bind9 {
     /// # Errors
     /// If an option is malformed or the target has no masters.
     pub fn new(target: &Target, clock: Clock) -> Result<Self, BackendError> {
-        let option =
-            |name: &str| target.options.get(name).map(String::as_str).filter(|text| !text.is_empty());
-        let misconfigured = |reason: String| BackendError::Misconfigured { reason };
-        let invalid = |name: &str, value: &str| misconfigured(format!("invalid {name}: {value:?}"));
-        if target.masters.is_empty() {
-            return Err(misconfigured("the target has no masters".to_owned()));
-        }
-        let port = match option("rndc_port") {
-            None => 953,
-            Some(text) => text.parse().map_err(|_| invalid("rndc_port", text))?,
-        };
-        let timeout = match option("rndc_timeout") {
-            None => DEFAULT_TIMEOUT,
-            Some(text) => match text.parse::<f64>().map(Duration::try_from_secs_f64) {
-                Ok(Ok(Duration::ZERO)) => MAX_TIMEOUT,
-                Ok(Ok(limit)) => limit.min(MAX_TIMEOUT),
-                _ => return Err(invalid("rndc_timeout", text)),
-            },
-        };
+        let options = Options(target);
+        let option = |name: &str| options.get(name);
+        let masters = options.masters()?;
+        let (port, timeout) = (options.port("rndc_port")?.unwrap_or(953), options.timeout("rndc_timeout")?);
         let key = match (option("rndc_config_file").or(option("rndc_key_file")), option("rndc_key_secret")) {
             (None, Some(secret)) => {
                 let name = option("rndc_key_name").unwrap_or("rndc-key");
                 let algorithm = option("rndc_key_algorithm").unwrap_or("hmac-sha256");
-                let key =
-                    Key::new(name, algorithm, secret).map_err(|error| misconfigured(error.to_string()))?;
+                let key = Key::new(name, algorithm, secret).map_err(BackendError::misconfigured)?;
                 KeySource::Given(Arc::new(key))
             }
             (file, _) => KeySource::File(PathBuf::from(file.unwrap_or(DEFAULT_KEY_FILE))),
@@ -83,9 +63,9 @@ impl Bind9 {
         let config = RndcConfig { host, port, key, timeout };
         Ok(Self {
             client: RndcClient::new(config, clock),
-            masters: target.masters.clone(),
+            masters,
             view,
-            clean: option("clean_zonefile").is_some_and(is_true),
+            clean: option("clean_zonefile").and_then(boolean).unwrap_or(false),
         })
     }
 
@@ -115,22 +95,6 @@ impl Bind9 {
     }
 }
 
-async fn addresses(masters: &[HostPort]) -> Result<Vec<SocketAddr>, BackendError> {
-    let mut addresses = Vec::new();
-    for master in masters {
-        match master.host.parse::<IpAddr>() {
-            Ok(address) => addresses.push(SocketAddr::new(address, master.port)),
-            Err(_) => {
-                let found = tokio::net::lookup_host((master.host.as_str(), master.port)).await;
-                addresses.extend(found.map_err(|error| BackendError::Unreachable {
-                    reason: format!("cannot resolve master {}: {error}", master.host),
-                })?);
-            }
-        }
-    }
-    Ok(addresses)
-}
-
 #[async_trait]
 impl Backend for Bind9 {
     async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
@@ -140,9 +104,9 @@ impl Backend for Bind9 {
         let verb = match ReplyKind::of(&shown) {
             ReplyKind::Done => match ZoneConfig::read(shown.text.as_deref().unwrap_or_default()) {
                 Some(shown) if !shown.is_secondary => {
-                    return Err(conflict(zone, "it is not a secondary zone"));
+                    return Err(BackendError::not_secondary(zone));
                 }
-                Some(shown) if same_masters(&shown.masters, &masters) => {
+                Some(shown) if same_set(&shown.masters, &masters) => {
                     return Ok(Effect::Unchanged);
                 }
                 _ => "modzone",
@@ -190,7 +154,7 @@ impl Backend for Bind9 {
             ReplyKind::Done => {
                 let shown = ZoneConfig::read(shown.text.as_deref().unwrap_or_default());
                 if shown.is_some_and(|shown| !shown.is_secondary) {
-                    return Err(conflict(zone, "it is not a secondary zone"));
+                    return Err(BackendError::not_secondary(zone));
                 }
             }
             ReplyKind::NoSuchZone => return Ok(Effect::Unchanged),
@@ -275,18 +239,9 @@ impl ZoneConfig {
     }
 }
 
-fn same_masters(some: &[SocketAddr], others: &[SocketAddr]) -> bool {
-    let set = |masters: &[SocketAddr]| masters.iter().copied().collect::<BTreeSet<_>>();
-    set(some) == set(others)
-}
-
 fn port_of(words: &[&str]) -> Option<u16> {
     let at = words.iter().position(|word| *word == "port")?;
     words.get(at + 1)?.parse().ok()
-}
-
-fn conflict(zone: &ZoneSpec, reason: &str) -> BackendError {
-    BackendError::Conflict { name: zone.name.clone(), reason: reason.to_owned() }
 }
 
 /// Builds the zone clause. Each view gets its own zone file.
@@ -327,11 +282,6 @@ fn is_plain(text: &str) -> bool {
 
 const fn is_plain_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'_')
-}
-
-/// Accepts the usual spellings of true, since options are stored as the pool file wrote them.
-fn is_true(text: &str) -> bool {
-    matches!(text.to_ascii_lowercase().as_str(), "1" | "true" | "yes" | "on" | "t" | "y")
 }
 
 #[cfg(test)]

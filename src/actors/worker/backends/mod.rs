@@ -5,12 +5,21 @@
 //! - No driver deletes a zone in order to recreate it.
 //! - An error states whether a retry can succeed.
 
+mod akamai_v2;
 mod bind9;
+mod catalog;
+mod designate;
 mod fake;
 #[cfg(feature = "testing")]
 mod fake_server;
+mod infoblox;
 mod native;
+mod ns1;
+mod nsd4;
+mod options;
+mod pdns4;
 pub(crate) mod pool_cache;
+mod rest;
 #[doc(hidden)]
 pub mod rndc;
 
@@ -27,7 +36,7 @@ pub use self::native::Native;
 use crate::clock::Clock;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
+use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::pool::Target;
 
 /// Identifies a zone to a driver.
@@ -37,6 +46,13 @@ pub struct ZoneSpec {
     pub id: ZoneId,
     /// Name of the zone.
     pub name: Name,
+}
+
+impl ZoneSpec {
+    /// The name in lower case, without the final dot.
+    fn relative_name(&self) -> String {
+        self.name.key().trim_end_matches('.').to_owned()
+    }
 }
 
 /// Whether a driver call changed the server.
@@ -88,6 +104,22 @@ impl BackendError {
             Self::Conflict { .. } | Self::Misconfigured { .. } => false,
         }
     }
+
+    fn unreachable(reason: impl fmt::Display) -> Self {
+        Self::Unreachable { reason: reason.to_string() }
+    }
+
+    fn refused(reason: impl fmt::Display) -> Self {
+        Self::Refused { reason: reason.to_string() }
+    }
+
+    fn misconfigured(reason: impl fmt::Display) -> Self {
+        Self::Misconfigured { reason: reason.to_string() }
+    }
+
+    fn not_secondary(zone: &ZoneSpec) -> Self {
+        Self::Conflict { name: zone.name.clone(), reason: "it is not a secondary zone".to_owned() }
+    }
 }
 
 /// A driver bound to one target.
@@ -98,6 +130,23 @@ pub trait Backend: Send + Sync + fmt::Debug {
     /// # Errors
     /// If the zone could not be confirmed to be configured correctly.
     async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError>;
+
+    /// Returns true if the worker must look up each zone's project and call [`Self::ensure_owned_zone`].
+    fn needs_owner(&self) -> bool {
+        false
+    }
+
+    /// Like [`Self::ensure_zone`], for a server that keeps the zones of each project apart.
+    ///
+    /// # Errors
+    /// See [`Self::ensure_zone`].
+    async fn ensure_owned_zone(
+        &self,
+        zone: &ZoneSpec,
+        _owner: Option<&ProjectId>,
+    ) -> Result<Effect, BackendError> {
+        self.ensure_zone(zone).await
+    }
 
     /// Removes the zone from the server. With `hard_delete`, also deletes its zone files.
     ///
@@ -128,11 +177,18 @@ pub struct Backends {
 }
 
 impl Backends {
-    /// Returns the built-in drivers: `bind9`, `native` and `fake`.
+    /// Returns the built-in drivers.
     #[must_use]
     pub fn standard(clock: Clock) -> Self {
         Self::default()
             .with("bind9", move |target| Ok(Arc::new(Bind9::new(target, clock)?)))
+            .with("pdns4", |target| Ok(Arc::new(pdns4::Pdns4::new(target)?)))
+            .with("nsd4", |target| Ok(Arc::new(nsd4::Nsd4::new(target)?)))
+            .with("designate", move |target| Ok(Arc::new(designate::Designate::new(target, clock)?)))
+            .with("infoblox", |target| Ok(Arc::new(infoblox::Infoblox::new(target)?)))
+            .with("akamai_v2", move |target| Ok(Arc::new(akamai_v2::AkamaiV2::new(target, clock)?)))
+            .with("ns1", |target| Ok(Arc::new(ns1::Ns1::new(target)?)))
+            .with("catalog", |_| Err(BackendError::misconfigured("its pool has no catalog_zone")))
             .with("native", |_| Ok(Arc::new(Native)))
             .with("fake", |_| Ok(Arc::new(FakeBackend::default())))
     }
@@ -154,6 +210,27 @@ impl Backends {
         self.factories.contains_key(driver)
     }
 
+    /// Returns the names of the registered drivers.
+    #[must_use]
+    pub fn names(&self) -> Vec<&str> {
+        self.factories.keys().map(String::as_str).collect()
+    }
+
+    /// Like [`Self::build`], but in a pool with a catalog zone, a server that follows the catalog gets no commands.
+    ///
+    /// # Errors
+    /// See [`Self::build`].
+    pub fn build_in_pool(
+        &self,
+        target: &Target,
+        has_catalog: bool,
+    ) -> Result<Arc<dyn Backend>, BackendError> {
+        if has_catalog && follows_catalog(target)? {
+            return Ok(Arc::new(catalog::CatalogConsumer));
+        }
+        self.build(target)
+    }
+
     /// Builds the driver for a target, without connecting.
     ///
     /// # Errors
@@ -166,6 +243,11 @@ impl Backends {
             }
         }
     }
+}
+
+/// True if the target's server follows its pool's catalog zone. As in Designate, all do, unless they opt out.
+fn follows_catalog(target: &Target) -> Result<bool, BackendError> {
+    Ok(target.driver != "native" && options::Options(target).flag("use_catalog")?.unwrap_or(true))
 }
 
 impl fmt::Debug for Backends {
@@ -195,10 +277,46 @@ mod tests {
     #[test]
     fn drivers_are_looked_up_by_name() {
         let backends = Backends::standard(Clock::system());
-        assert!(["bind9", "native", "fake"].into_iter().all(|driver| backends.knows(driver)));
+        assert_eq!(backends.names(), crate::config::files::pool_file::BUILT_IN_DRIVERS);
         assert!(backends.build(&target("native", &[])).is_ok());
         let error = backends.build(&target("bind8", &[])).unwrap_err();
         assert_eq!(error.to_string(), "target is misconfigured: there is no driver \"bind8\"");
         assert!(!error.is_retryable());
+    }
+
+    #[test]
+    fn invalid_options_are_named() {
+        let pdns = [("api_endpoint", "http://192.0.2.1:8081"), ("api_token", "t")];
+        for (driver, options, problem) in [
+            ("pdns4", &pdns[..1], "the option api_token is missing"),
+            ("pdns4", &[("api_endpoint", "ftp://x"), pdns[1]], "invalid api_endpoint"),
+            ("pdns4", &[("api_endpoint", "http://u:hunter2@x"), pdns[1]], "without a password"),
+            ("pdns4", &[pdns[0], ("api_token", "hunter2\n")], "control character"),
+            ("pdns4", &[pdns[0], pdns[1], ("timeout", "-1")], "invalid timeout"),
+            ("nsd4", &[("pattern", "a\nstop")], "invalid pattern"),
+            ("nsd4", &[("control_port", "0")], "invalid control_port"),
+            ("designate", &[("auth_url", "http://192.0.2.1/v3")], "the option username is missing"),
+            ("designate", &[("auth_token", "hunter2")], "the option endpoint is missing"),
+            ("infoblox", &[], "only from port 53, but one master is 192.0.2.1:5354"),
+            ("akamai_v2", &[], "only from port 53"),
+            ("ns1", &[pdns[0], pdns[1], ("tsigkey_value", "hunter2")], "set all of tsigkey_name"),
+            ("catalog", &[], "its pool has no catalog_zone"),
+        ] {
+            let error =
+                Backends::standard(Clock::system()).build(&target(driver, options)).unwrap_err().to_string();
+            assert!(error.contains(problem) && !error.contains("hunter2"), "{driver}: {error}");
+        }
+    }
+
+    #[test]
+    fn catalog_replaces_drivers_unless_a_target_opts_out() {
+        let backends = Backends::standard(Clock::system());
+        assert!(
+            backends.build_in_pool(&target("pdns4", &[]), true).is_ok_and(|driver| driver.takes_notify())
+        );
+        assert!(backends.build_in_pool(&target("pdns4", &[("use_catalog", "False")]), true).is_err());
+        assert!(
+            backends.build_in_pool(&target("native", &[]), true).is_ok_and(|driver| !driver.takes_notify())
+        );
     }
 }

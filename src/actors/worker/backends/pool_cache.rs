@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::{Backend, BackendError, Backends};
+use super::{Backend, BackendError, Backends, ZoneSpec, follows_catalog};
 use crate::actors::central::api::work::PoolVersion;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::pool::{Pool, Target};
@@ -24,6 +24,7 @@ const MAX_PUSHED_ZONES: usize = 250_000;
 #[derive(Debug)]
 pub(crate) struct BoundPool {
     pub(crate) pool: Pool,
+    pub(crate) catalog: Option<ZoneSpec>,
     pub(crate) targets: Vec<Arc<BoundTarget>>,
 }
 
@@ -38,12 +39,19 @@ pub(crate) struct BoundTarget {
     pub(crate) target: Target,
     /// An error if the target is misconfigured.
     pub(crate) backend: Result<Arc<dyn Backend>, BackendError>,
+    /// The server learns its zones from the pool's catalog zone.
+    pub(crate) follows_catalog: bool,
     pushed: Mutex<HashSet<ZoneId>>,
 }
 
 impl BoundTarget {
-    fn new(target: &Target, backends: &Backends) -> Self {
-        Self { target: target.clone(), backend: backends.build(target), pushed: Mutex::default() }
+    fn new(target: &Target, has_catalog: bool, backends: &Backends) -> Self {
+        Self {
+            target: target.clone(),
+            backend: backends.build_in_pool(target, has_catalog),
+            follows_catalog: has_catalog && follows_catalog(target) == Ok(true),
+            pushed: Mutex::default(),
+        }
     }
 
     /// Returns true if the zone is known to be configured correctly on this target.
@@ -86,15 +94,19 @@ impl PoolCache {
     }
 
     /// Binds and caches a freshly read pool, reusing the drivers of unchanged targets.
-    pub(crate) fn put(&self, pool: Pool) -> Arc<BoundPool> {
+    pub(crate) fn put(&self, pool: Pool, catalog: Option<ZoneSpec>) -> Arc<BoundPool> {
         let mut pools = self.pools.lock();
         let old = pools.get(&pool.id).cloned();
         let bound = |target: &Target| {
-            let same =
-                old.iter().flat_map(|bound_pool| &bound_pool.targets).find(|bound| bound.target == *target);
-            same.map_or_else(|| Arc::new(BoundTarget::new(target, &self.backends)), Arc::clone)
+            let mut known = old.iter().filter(|old| old.catalog == catalog).flat_map(|old| &old.targets);
+            let same = known.find(|bound| bound.target == *target);
+            same.map_or_else(
+                || Arc::new(BoundTarget::new(target, catalog.is_some(), &self.backends)),
+                Arc::clone,
+            )
         };
-        let bound_pool = Arc::new(BoundPool { targets: pool.targets.iter().map(bound).collect(), pool });
+        let targets = pool.targets.iter().map(bound).collect();
+        let bound_pool = Arc::new(BoundPool { pool, catalog, targets });
         if old.is_none_or(|old| old.version() <= bound_pool.version()) {
             pools.insert(bound_pool.pool.id, Arc::clone(&bound_pool));
         }

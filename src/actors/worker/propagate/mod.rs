@@ -5,6 +5,7 @@ pub(crate) mod master_health;
 pub(crate) mod notify;
 pub(crate) mod orphans;
 pub(crate) mod pending;
+mod problems;
 pub(crate) mod propagation;
 pub(crate) mod push;
 pub(crate) mod removal;

@@ -10,6 +10,7 @@ use hickory_proto::rr::{RData, Record, RecordType};
 use tokio::task::AbortHandle;
 
 use super::context::PropagationContext;
+use crate::actors::worker::backends::pool_cache::BoundPool;
 use crate::dns::client::{Notify, NotifyPolicy};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -50,6 +51,27 @@ impl NotifySender {
         if !self.recipients.iter().any(|(known, by, _)| (known, by) == (&addr, &key)) {
             let handle = self.spawn_notify(addr.clone(), key);
             self.recipients.push((addr, key, handle));
+        }
+    }
+
+    /// Notifies the pool's targets that follow its catalog zone.
+    pub(crate) fn notify_catalog_followers(&mut self, pool: &BoundPool) {
+        for bound in pool.targets.iter().filter(|bound| bound.follows_catalog) {
+            self.notify_once(bound.target.notify_at(), bound.target.tsigkey_id);
+        }
+    }
+
+    /// Notifies the pool's name servers that are not targets, and its `also_notifies`. A target is notified when its push
+    /// completes.
+    pub(crate) fn notify_non_targets(&mut self, pool: &BoundPool) {
+        if pool.targets.iter().any(|bound| bound.takes_notify()) {
+            let targets: Vec<_> = pool.targets.iter().map(|bound| bound.target.notify_at()).collect();
+            for server in pool.pool.nameservers.iter().filter(|server| !targets.contains(&server.at)) {
+                self.notify_once(server.at.clone(), server.tsigkey_id);
+            }
+        }
+        for extra in &pool.pool.also_notifies {
+            self.notify_once(extra.at.clone(), None);
         }
     }
 

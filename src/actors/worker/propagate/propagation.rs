@@ -14,7 +14,6 @@
 //! - A version is propagated only if enough targets are done and enough name servers serve it.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -26,7 +25,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use super::context::PropagationContext;
 use super::notify::NotifySender;
 use super::pending::{PendingVersion, PendingVersions};
-use super::push::{PushAction, push};
+use super::problems;
+use super::push::{LastError, PushAction, push};
 use crate::actors::central::api::work::{Found, Lookup};
 use crate::actors::worker::backends::pool_cache::{BoundPool, BoundTarget};
 use crate::actors::worker::backends::{BackendError, Effect, ZoneSpec};
@@ -34,6 +34,7 @@ use crate::dns::client::PollAnswer;
 use crate::domain::dns::serial::Serial;
 use crate::domain::pool::threshold::{Answer, Consensus, Wanted, weigh};
 use crate::domain::zone::generation::Generation;
+use crate::domain::zone::problem::Problem;
 use crate::domain::zone::status::Outcome;
 use crate::sync::backoff::Backoff;
 
@@ -61,8 +62,10 @@ pub(crate) struct Propagation {
     notifier: NotifySender,
     repeat: Backoff,
     renotify_at: Option<Instant>,
+    /// The error of each target, while it has one.
+    target_errors: Vec<LastError>,
     /// Set once a target was unreachable or a name server did not answer.
-    unreachable: Arc<AtomicBool>,
+    unreachable: bool,
     /// A target has an unmanaged zone of the same name, which any name server of the pool may be serving.
     has_name_conflict: bool,
     /// The targets' pushed-zone caches were already invalidated once for this version.
@@ -83,6 +86,8 @@ struct Server {
     answer: Answer,
     /// Whether the last poll got any response.
     answers: bool,
+    /// The last poll, unless the server was in the wanted state.
+    unwanted: Option<PollAnswer>,
     /// The server has an unmanaged zone of the same name.
     has_foreign_zone: bool,
     backoff: Backoff,
@@ -127,6 +132,7 @@ impl Propagation {
         let server = |_: &_| Server {
             answer: Answer::Unknown,
             answers: false,
+            unwanted: None,
             has_foreign_zone: false,
             backoff: poll_backoff(&ctx),
         };
@@ -139,7 +145,8 @@ impl Propagation {
             notifier: NotifySender::new(Arc::clone(&ctx), zone.name.clone()),
             repeat: Backoff::new(RENOTIFY_FIRST_DELAY, RENOTIFY_MAX_DELAY),
             renotify_at: None,
-            unreachable: Arc::default(),
+            target_errors: bound_pool.targets.iter().map(|_| LastError::default()).collect(),
+            unreachable: false,
             has_name_conflict: false,
             repushed: false,
             linger_until: deadline,
@@ -159,7 +166,23 @@ impl Propagation {
 
     /// Returns true if a target or name server was unreachable at some point.
     pub(crate) fn saw_unreachable(&self) -> bool {
-        self.unreachable.load(Ordering::Relaxed)
+        self.unreachable || self.target_errors.iter().any(|error| error.lock().is_some())
+    }
+
+    /// Returns the errors of targets and name servers. With `lagging`, also the name servers that only lag.
+    pub(crate) fn problems(&self, lagging: bool) -> Vec<Problem> {
+        let pool = &self.bound_pool.pool;
+        let targets = pool.targets.iter().zip(&self.target_errors);
+        let targets = targets
+            .filter_map(|(target, error)| Some(problems::of_target(target.id, error.lock().as_ref()?)));
+        let servers = pool.nameservers.iter().zip(&self.servers).filter_map(|(known, server)| {
+            let answer = server
+                .unwanted
+                .as_ref()
+                .filter(|answer| lagging || matches!(answer, PollAnswer::NoAnswer(_)))?;
+            Some(problems::of_nameserver(known.id, answer, self.removes()))
+        });
+        targets.chain(servers).collect()
     }
 
     pub(crate) fn removes(&self) -> bool {
@@ -204,11 +227,12 @@ impl Propagation {
             tokio::select! {
                 biased;
                 Some((at, outcome)) = self.pushes.next(), if !self.pushes.is_empty() => self.on_push_done(at, &outcome),
-                Some((at, answer)) = self.polls.next(), if !self.polls.is_empty() => self.on_poll_done(at, &answer),
+                Some((at, answer)) = self.polls.next(), if !self.polls.is_empty() => self.on_poll_done(at, answer),
                 () = sleep_until(deadline) => {}
                 () = sleep_until(renotify_at), if renotify_at < deadline => {
                     self.fail_over_lagging();
                     self.notifier.repeat();
+                    self.renotify_catalog();
                     self.renotify_at = Some(Instant::now() + self.repeat.next_delay());
                 }
             }
@@ -257,10 +281,9 @@ impl Propagation {
     fn push_all(&mut self, is_fresh: bool) {
         self.targets.fill(Progress::Running);
         self.pushes.clear();
-        for (at, bound) in self.bound_pool.targets.iter().enumerate() {
+        for (at, (bound, error)) in self.bound_pool.targets.iter().zip(&self.target_errors).enumerate() {
             let (zone, pool, ctx) = (self.zone.clone(), self.bound_pool.pool.id, Arc::clone(&self.ctx));
-            let unreachable = Arc::clone(&self.unreachable);
-            let pushing = push(Arc::clone(bound), zone, pool, self.action, ctx, is_fresh, unreachable);
+            let pushing = push(Arc::clone(bound), zone, pool, self.action, ctx, is_fresh, Arc::clone(error));
             self.pushes.push(Box::pin(async move { (at, pushing.await) }));
         }
         // There is no push to wait for.
@@ -273,6 +296,10 @@ impl Propagation {
         let is_foreign = self.removes() && matches!(outcome, Err(BackendError::Conflict { .. }));
         if let Some(progress) = self.targets.get_mut(at) {
             *progress = if outcome.is_ok() || is_foreign { Progress::Done } else { Progress::Failed };
+        }
+        if let Some(error) = self.target_errors.get(at) {
+            let before = std::mem::replace(&mut *error.lock(), outcome.clone().err().filter(|_| !is_foreign));
+            self.unreachable |= before.is_some();
         }
         if is_foreign {
             self.mark_foreign(at);
@@ -289,7 +316,9 @@ impl Propagation {
             }
         }
         if self.renotify_at.is_none() && !self.is_decided() {
-            self.notify_non_targets();
+            if self.action == PushAction::Ensure {
+                self.notifier.notify_non_targets(&self.bound_pool);
+            }
             self.start_polling();
         }
     }
@@ -307,23 +336,18 @@ impl Propagation {
         }
     }
 
-    /// Notifies the name servers that are not targets, and the pool's `also_notifies`.
-    fn notify_non_targets(&mut self) {
-        if self.action != PushAction::Ensure {
-            return;
-        }
-        if self.bound_pool.targets.iter().any(|bound| bound.takes_notify()) {
-            let targets: Vec<_> =
-                self.bound_pool.targets.iter().map(|bound| bound.target.notify_at()).collect();
-            // A target is notified when its push completes.
-            for server in
-                self.bound_pool.pool.nameservers.iter().filter(|server| !targets.contains(&server.at))
-            {
-                self.notifier.notify_once(server.at.clone(), server.tsigkey_id);
-            }
-        }
-        for extra in &self.bound_pool.pool.also_notifies {
-            self.notifier.notify_once(extra.at.clone(), None);
+    /// A server that lacks a new zone, or still has a deleted one, may have missed the NOTIFY for the catalog.
+    fn renotify_catalog(&self) {
+        let is_unaware = |server: &Server| match server.answer {
+            Answer::Serial(_) => self.removes(),
+            Answer::NoZone => !self.removes(),
+            Answer::Unknown => false,
+        };
+        if let Some(catalog) =
+            self.bound_pool.catalog.as_ref().filter(|_| self.servers.iter().any(is_unaware))
+        {
+            NotifySender::new(Arc::clone(&self.ctx), catalog.name.clone())
+                .notify_catalog_followers(&self.bound_pool);
         }
     }
 
@@ -411,15 +435,14 @@ impl Propagation {
         }
     }
 
-    fn on_poll_done(&mut self, at: usize, answer: &PollAnswer) {
+    fn on_poll_done(&mut self, at: usize, answer: PollAnswer) {
         let counts = answer.counts_as();
-        if matches!(answer, PollAnswer::NoAnswer(_)) {
-            self.unreachable.store(true, Ordering::Relaxed);
-        }
+        self.unreachable |= matches!(answer, PollAnswer::NoAnswer(_));
         tracing::trace!(zone_id = %self.zone.id, server = at, ?answer, "SOA poll completed");
         if let Some(server) = self.servers.get_mut(at).filter(|server| !server.has_foreign_zone) {
             server.answer = counts;
             server.answers = !matches!(answer, PollAnswer::NoAnswer(_));
+            server.unwanted = (!self.pending.satisfied_by(counts)).then_some(answer);
         }
         if self.action == PushAction::Ensure
             && counts == Answer::NoZone

@@ -5,8 +5,8 @@
 //! - A zone that was deleted during its push does not stay on the target ([`OrphanGuard`]).
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
+use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use super::context::PropagationContext;
@@ -14,7 +14,8 @@ use super::orphans::OrphanGuard;
 use super::removal::Removal;
 use crate::actors::central::api::work::{Found, Lookup};
 use crate::actors::worker::backends::pool_cache::BoundTarget;
-use crate::actors::worker::backends::{BackendError, Effect, ZoneSpec};
+use crate::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
+use crate::actors::worker::central_client::CentralClient;
 use crate::domain::ids::PoolId;
 use crate::sync::backoff::{Backoff, jitter};
 
@@ -28,7 +29,10 @@ pub(crate) enum PushAction {
     },
 }
 
-/// Retries until the push succeeds or fails permanently, and sets `failed` on a retryable error. Unless `is_fresh`,
+/// The error of a push's latest attempt.
+pub(crate) type LastError = Arc<Mutex<Option<BackendError>>>;
+
+/// Retries until the push succeeds or fails permanently, and keeps `last_error` up to date meanwhile. Unless `is_fresh`,
 /// checks that the zone still exists before adding it.
 pub(crate) async fn push(
     bound: Arc<BoundTarget>,
@@ -37,7 +41,7 @@ pub(crate) async fn push(
     action: PushAction,
     ctx: Arc<PropagationContext>,
     is_fresh: bool,
-    failed: Arc<AtomicBool>,
+    last_error: LastError,
 ) -> Result<(), BackendError> {
     let backend = bound.backend.as_ref().map_err(|error| {
         tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "pool target is misconfigured");
@@ -68,7 +72,7 @@ pub(crate) async fn push(
         let call = async {
             match &mut removal {
                 None => {
-                    let existed = backend.ensure_zone(&zone).await? == Effect::Unchanged;
+                    let existed = ensure(&ctx.central, backend.as_ref(), &zone).await? == Effect::Unchanged;
                     orphan_guard.armed = !existed || attempt > 1;
                     Ok(())
                 }
@@ -95,9 +99,25 @@ pub(crate) async fn push(
         if !error.is_retryable() {
             return Err(error);
         }
-        failed.store(true, Ordering::Relaxed);
+        *last_error.lock() = Some(error);
         attempt = attempt.saturating_add(1);
         sleep(jitter(backoff.next_delay())).await;
+    }
+}
+
+/// Adds the zone to a target, with its project if the driver needs that.
+pub(super) async fn ensure(
+    central: &CentralClient,
+    backend: &dyn Backend,
+    zone: &ZoneSpec,
+) -> Result<Effect, BackendError> {
+    if !backend.needs_owner() {
+        return backend.ensure_zone(zone).await;
+    }
+    match central.look_up(Lookup::LiveZone(zone.id)).await {
+        Ok(Found::Zone(.., owner)) => backend.ensure_owned_zone(zone, owner.as_ref()).await,
+        Ok(_) => Ok(Effect::Unchanged),
+        Err(fault) => Err(BackendError::Refused { reason: fault.to_string() }),
     }
 }
 

@@ -7,6 +7,7 @@
 //! - Central is asked immediately before each removal, so a late removal is skipped.
 //! - A removal that raced with the new zone's push restores that zone before it returns.
 
+use super::push::ensure;
 use crate::actors::central::api::work::{Found, Lookup};
 use crate::actors::worker::backends::{Backend, BackendError, ZoneSpec};
 use crate::actors::worker::central_client::CentralClient;
@@ -43,7 +44,7 @@ impl Removal {
                     }
                 }
                 Some(next) if self.touched => {
-                    backend.ensure_zone(&next).await?;
+                    ensure(central, backend, &next).await?;
                     if self.successor(central).await?.is_some_and(|now| now.id == next.id) {
                         tracing::info!(zone_id = %next.id, "restored zone after a late removal of its predecessor");
                         return Ok(());

@@ -5,8 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::actors::central::api::work::{ClaimedZone, PublishZones, Published, Selection, ZoneState};
+use crate::actors::worker::backends::ZoneSpec;
 use crate::actors::worker::backends::pool_cache::BoundPool;
 use crate::actors::worker::context::WorkerContext;
+use crate::actors::worker::schedule_zone;
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::domain::zone::generation::Generation;
 use crate::transport::Fault;
@@ -43,7 +45,7 @@ impl Evaluation {
 
 /// Evaluates a zone and publishes it if due. With `steal`, takes over another worker's claim.
 pub(crate) async fn evaluate_zone(
-    core: &WorkerContext,
+    core: &Arc<WorkerContext>,
     id: ZoneId,
     steal: bool,
 ) -> Result<Evaluation, Fault> {
@@ -53,13 +55,16 @@ pub(crate) async fn evaluate_zone(
 
 /// Evaluates several zones in one transaction, skipping those that are locked or do not exist.
 pub(crate) async fn evaluate_unlocked(
-    core: &WorkerContext,
+    core: &Arc<WorkerContext>,
     ids: &[ZoneId],
 ) -> Result<HashMap<ZoneId, Evaluation>, Fault> {
     evaluate(core, Selection::Unlocked(ids.to_vec())).await
 }
 
-async fn evaluate(core: &WorkerContext, selection: Selection) -> Result<HashMap<ZoneId, Evaluation>, Fault> {
+async fn evaluate(
+    core: &Arc<WorkerContext>,
+    selection: Selection,
+) -> Result<HashMap<ZoneId, Evaluation>, Fault> {
     // The reply refers to these versions, even if the cache changes meanwhile.
     let mut bound = core.pool_cache.snapshot();
     let request = PublishZones {
@@ -69,8 +74,16 @@ async fn evaluate(core: &WorkerContext, selection: Selection) -> Result<HashMap<
         claim_for: core.ctx.config.propagation_timeout + CLAIM_MARGIN,
         cached_pools: bound.iter().map(|(id, pool)| (*id, pool.version())).collect(),
     };
-    let Published { zones, pools } = core.ctx.central.call(request).await?;
-    bound.extend(pools.into_iter().map(|pool| (pool.id, core.pool_cache.put(pool))));
+    let Published { zones, pools, catalogs, changed_catalogs } = core.ctx.central.call(request).await?;
+    for pool in pools {
+        let catalog = catalogs.iter().find(|(of, ..)| *of == pool.id);
+        let catalog = catalog.map(|(_, id, name)| ZoneSpec { id: *id, name: name.clone() });
+        bound.insert(pool.id, core.pool_cache.put(pool, catalog));
+    }
+    for catalog in changed_catalogs {
+        // If the worker is full, recovery publishes the catalog.
+        drop(schedule_zone(core, catalog));
+    }
     let evaluation = |state| match state {
         ZoneState::Settled => Evaluation::Settled,
         ZoneState::TooSoon(wait) => Evaluation::TooSoon(wait),

@@ -90,7 +90,11 @@ async fn run_batch(core: Arc<WorkerContext>, permit: PublishPermit, own: ZoneId)
 }
 
 /// Evaluates one zone, waiting for its row lock. Returns true if changes were published.
-async fn evaluate_one(core: &WorkerContext, zone: ZoneId, sender: oneshot::Sender<EvaluationResult>) -> bool {
+async fn evaluate_one(
+    core: &Arc<WorkerContext>,
+    zone: ZoneId,
+    sender: oneshot::Sender<EvaluationResult>,
+) -> bool {
     core.registry.clear_wakeup(zone);
     let found = evaluate_zone(core, zone, false).await;
     let is_change = found.as_ref().is_ok_and(Evaluation::is_change);

@@ -3,6 +3,7 @@
 //! An update is checked in this order: lookup, zone state, body, policy. Responses always show the zone as stored.
 
 pub(crate) mod body;
+mod propagation;
 pub(crate) mod tasks;
 pub(crate) mod view;
 
@@ -18,6 +19,7 @@ use serde::Serialize;
 
 use self::view::{ZoneUrl, ZoneView};
 use super::{Answer, method_not_allowed, no_subresource, no_such_path};
+use crate::actors::central::api::propagation::GetPropagation;
 use crate::actors::central::api::zones::{DeleteZone, FindZones, GetZone, GetZoneNameservers, UpdateZone};
 use crate::domain::page::{ZoneFilter, ZoneSortKey};
 use crate::domain::zone::Zone;
@@ -78,7 +80,9 @@ pub(super) fn routes(routes: &mut Routes) {
         Operation::new("listZoneNameservers", "Lists the name servers of a zone")
             .answers::<Nameservers<'_>>(200)
     });
-    routes.at("/zones/{zone_id}/nameservers/{rest:.*}", method_not_allowed);
+    propagation::routes(routes);
+    routes.at("/zones/{zone_id}/nameservers/{name}", method_not_allowed);
+    routes.at("/zones/{zone_id}/nameservers/{name}/{rest:.*}", method_not_allowed);
     routes.at("/zones/{zone_id}/tasks", no_such_path);
     routes.at("/zones/{zone_id}/{rest}", no_subresource);
 }
@@ -122,7 +126,12 @@ async fn find(ctx: Ctx) -> Answer {
 
 async fn show(ctx: Ctx, path: ZonePath) -> Answer {
     let zone = ctx.central(GetZone { id: path.zone_id }).await?;
-    Ok(json(&mut HttpResponse::Ok(), &ZoneView::of(&zone, &ctx.base)))
+    let mut view = ZoneView::of(&zone, &ctx.base);
+    if zone.progress.status == Status::Error {
+        // The zone is worth returning even without the reason.
+        view.status_reason = ctx.central(GetPropagation(zone.id)).await.ok().and_then(|found| found.reason);
+    }
+    Ok(json(&mut HttpResponse::Ok(), &view))
 }
 
 async fn update(ctx: Ctx, path: ZonePath, object: Object) -> Answer {

@@ -36,6 +36,9 @@ pub(crate) struct ZoneView<'a> {
     shared: bool,
     #[schemars(with = "StatusSchema")]
     status: &'static str,
+    /// Why the zone is in ERROR. Present only then, and only when a single zone is shown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) status_reason: Option<String>,
     /// The pending action.
     #[schemars(with = "ActionSchema")]
     action: &'static str,
@@ -67,6 +70,7 @@ impl<'a> ZoneView<'a> {
             serial: zone.serial.number(),
             shared: zone.shared,
             status: zone.progress.status.as_str(),
+            status_reason: None,
             action: zone.progress.action.as_str(),
             version: zone.version,
             attributes: &zone.attributes,

@@ -15,7 +15,7 @@ type Options = BTreeMap<String, String>;
 
 /// True if a driver option holds a credential.
 fn is_secret(option: &str) -> bool {
-    ["password", "secret", "token", "api_key"].iter().any(|end| option.ends_with(end))
+    ["password", "secret", "token", "api_key", "tsigkey_value"].iter().any(|end| option.ends_with(end))
 }
 
 fn option_context(target: TargetId, option: &str) -> String {

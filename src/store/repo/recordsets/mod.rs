@@ -22,11 +22,11 @@ pub use self::generated::{Generated, generated, set_generated, set_generated_ove
 pub use self::located::{Located, locate};
 pub use self::past::{PastPage, PastSet, page_at};
 pub use self::row::Place;
-pub(super) use self::row::{COLUMNS, recordset as read};
+pub(super) use self::row::{COLUMNS, FROM, recordset as read};
 
 use std::borrow::Cow;
 
-use self::row::{FROM, OWN_COLUMNS};
+use self::row::OWN_COLUMNS;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};

@@ -10,7 +10,8 @@ use crate::store::error::StoreError;
 use crate::store::row::Row;
 
 /// The FROM clause for [`COLUMNS`], excluding deleted zones.
-pub(super) const FROM: &str = "recordsets r JOIN zones z ON z.id = r.zone_id WHERE z.deleted = '0'";
+pub(in crate::store::repo) const FROM: &str =
+    "recordsets r JOIN zones z ON z.id = r.zone_id WHERE z.deleted = '0'";
 
 macro_rules! own {
     () => {

@@ -391,7 +391,9 @@ fn count_query(project: &ProjectId, max: u32) -> BoundQuery {
     (sql.into(), args![project, max])
 }
 
-/// Counts a pool's zones, including those being deleted.
+/// Counts a pool's zones, including those being deleted but not its catalog.
 pub async fn count_in_pool(tx: &mut dyn Tx, pool: PoolId) -> Result<u64, StoreError> {
-    tx.count("SELECT count(*) AS n FROM zones z WHERE z.deleted = '0' AND z.pool_id = $1", args![pool]).await
+    let sql =
+        "SELECT count(*) AS n FROM zones z WHERE z.deleted = '0' AND z.pool_id = $1 AND z.kind <> 'CATALOG'";
+    tx.count(sql, args![pool]).await
 }

@@ -1,6 +1,7 @@
 //! Finds the ancestor and descendant zones of a name.
 //!
-//! Invariants: queries span all projects and pools, and include zones that are being deleted.
+//! Invariants: queries span all projects and pools, and include zones that are being deleted. A catalog zone is no
+//! descendant of any name, because it is not delegated.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +10,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
+use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::{BoundQuery, QueryResults};
@@ -152,7 +153,7 @@ impl<'n> DescendantScan<'n> {
             let zone = row::read(&mut row)?;
             self.last = Some((row.text("name_rev")?, zone.id));
             // The range also matches unrelated names that have an escaped dot at the boundary.
-            if zone.name.is_below(self.name) {
+            if zone.name.is_below(self.name) && zone.kind != ZoneKind::Catalog {
                 self.found.push(zone);
             }
         }

@@ -110,7 +110,7 @@ impl Fixture {
     }
 
     fn bound_pool(&self) -> Arc<BoundPool> {
-        self.pool_cache.put(self.pool.clone())
+        self.pool_cache.put(self.pool.clone(), None)
     }
 
     fn publish(&self, serial: u32) {

@@ -1,0 +1,60 @@
+//! The state of a zone on each of its name servers.
+
+use serde::{Deserialize, Serialize};
+
+use super::Central;
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::serial::Serial;
+use crate::domain::ids::{NameserverId, ZoneId};
+use crate::domain::pool::threshold::Answer;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::problem::Problem;
+use crate::domain::zone::status::Status;
+use crate::rpcs;
+
+rpcs! { Central;
+    "zone_problems"   ReportProblems => (),                repeatable, key = zone_id;
+    "get_propagation" GetPropagation => PropagationStatus, repeatable;
+}
+
+/// Replaces the problems that a zone has on its targets and name servers. Only services may send it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReportProblems {
+    /// Zone ID.
+    pub zone_id: ZoneId,
+    /// The generation that is being propagated. The report is ignored if a later one has propagated.
+    pub generation: Generation,
+    /// All current problems.
+    pub problems: Vec<Problem>,
+    /// The latest response of each name server.
+    pub answers: Vec<(NameserverId, Answer)>,
+}
+
+/// Returns what workers last saw of a zone on its name servers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GetPropagation(pub ZoneId);
+
+/// The reply to [`GetPropagation`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PropagationStatus {
+    /// The zone's status.
+    pub status: Status,
+    /// The serial that the name servers should have.
+    pub serial: Serial,
+    /// Why the zone is not ACTIVE, if something is wrong.
+    pub reason: Option<String>,
+    /// The pool's name servers.
+    pub nameservers: Vec<ServerStatus>,
+}
+
+/// A zone on one name server.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerStatus {
+    /// The server's address.
+    pub at: HostPort,
+    /// Its latest response and the time of that, unless it was never polled.
+    pub seen: Option<(Answer, Timestamp)>,
+    /// What is wrong with the server or its target, and since when.
+    pub error: Option<(String, Timestamp)>,
+}

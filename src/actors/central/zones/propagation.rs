@@ -1,0 +1,152 @@
+//! Handlers for [`crate::actors::central::api::propagation`].
+//!
+//! Invariants: a zone in ERROR always has a reason. Only callers who may read pools see the errors of pool targets in
+//! full.
+
+use crate::actors::central::CentralService;
+use crate::actors::central::api::propagation::{
+    GetPropagation, PropagationStatus, ReportProblems, ServerStatus,
+};
+use crate::actors::central::error::CentralError;
+use crate::domain::auth::policy::{Rule, Target};
+use crate::domain::pool::Pool;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::problem::{Problem, Source};
+use crate::domain::zone::status::Status;
+use crate::domain::zone::{Zone, ZoneKind};
+use crate::store::repo::nameserver_states::{self, NameserverState};
+use crate::store::repo::refreshes::{self, Refresh};
+use crate::store::repo::{pools, zone_problems, zones};
+use crate::store::{StoreError, Tx};
+use crate::transport::{Cx, Fault, Handle};
+
+impl Handle<ReportProblems> for CentralService {
+    async fn handle(&self, cx: &Cx, m: ReportProblems) -> Result<(), Fault> {
+        if !cx.caller.system {
+            return Err(Fault::forbidden("forbidden", "Only workers may send this message"));
+        }
+        let (m, now) = (&m, self.clock.now());
+        let stored = self.store.transact(|tx| Box::pin(store_problems(tx, m, now)));
+        Ok(stored.await.map_err(CentralError::Store)?)
+    }
+}
+
+async fn store_problems(tx: &mut dyn Tx, m: &ReportProblems, now: Timestamp) -> Result<(), StoreError> {
+    if zones::lock(tx, m.zone_id).await?.is_none_or(|zone| zone.progress.propagated > m.generation) {
+        return Ok(());
+    }
+    for (old, _) in zone_problems::of_zone(tx, m.zone_id).await? {
+        if old.source != Source::Masters && m.problems.iter().all(|new| new.source != old.source) {
+            zone_problems::remove(tx, m.zone_id, &old).await?;
+        }
+    }
+    for problem in &m.problems {
+        zone_problems::put(tx, m.zone_id, problem, now).await?;
+    }
+    let state =
+        |&(nameserver_id, answer): &_| (m.zone_id, NameserverState { nameserver_id, answer, seen_at: now });
+    nameserver_states::put(tx, &m.answers.iter().map(state).collect::<Vec<_>>()).await
+}
+
+impl Handle<GetPropagation> for CentralService {
+    async fn handle(&self, cx: &Cx, GetPropagation(id): GetPropagation) -> Result<PropagationStatus, Fault> {
+        let zone = &self.visible_zone(cx, id).await?;
+        self.allow_zone(cx, Rule::GetZone, zone)?;
+        let with_details = self.is_allowed(cx, Rule::GetPool, &Target::default())?;
+        let found = self.store.read(|tx| {
+            Box::pin(async move {
+                Ok::<_, CentralError>(Observations {
+                    zone,
+                    pool: pools::get(tx, zone.pool_id).await?,
+                    states: nameserver_states::of_zone(tx, id).await?,
+                    problems: zone_problems::of_zone(tx, id).await?,
+                    refresh: refreshes::get(tx, id).await?,
+                    with_details,
+                })
+            })
+        });
+        let found = found.await?;
+        let (status, nameservers) = (zone.progress.status, found.nameservers());
+        Ok(PropagationStatus { status, serial: zone.serial, reason: found.reason(), nameservers })
+    }
+}
+
+/// What is stored about one zone's propagation.
+struct Observations<'z> {
+    zone: &'z Zone,
+    pool: Option<Pool>,
+    states: Vec<NameserverState>,
+    problems: Vec<(Problem, Timestamp)>,
+    refresh: Option<Refresh>,
+    with_details: bool,
+}
+
+impl Observations<'_> {
+    fn nameservers(&self) -> Vec<ServerStatus> {
+        // Catalog zones are not polled, because servers refuse queries for them.
+        let Some(pool) = self.pool.as_ref().filter(|_| self.zone.kind != ZoneKind::Catalog) else {
+            return Vec::new();
+        };
+        let status = |server: &crate::domain::pool::Nameserver| {
+            let targets = pool.targets.iter().filter(|target| target.notify_at() == server.at);
+            // The target's problem is the cause of the name server's.
+            let mut sources =
+                targets.map(|target| Source::Target(target.id)).chain([Source::Nameserver(server.id)]);
+            let problem =
+                sources.find_map(|source| self.problems.iter().find(|(one, _)| one.source == source));
+            let state = self.states.iter().find(|state| state.nameserver_id == server.id);
+            ServerStatus {
+                at: server.at.clone(),
+                seen: state.map(|state| (state.answer, state.seen_at)),
+                error: problem.and_then(|(problem, since)| Some((self.sentence(problem)?, *since))),
+            }
+        };
+        pool.nameservers.iter().map(status).collect()
+    }
+
+    fn reason(&self) -> Option<String> {
+        let status = self.zone.progress.status;
+        let Some(pool) = &self.pool else { return Some("the zone's pool does not exist".into()) };
+        if status == Status::Active {
+            return None;
+        }
+        let mut reasons: Vec<String> =
+            self.problems.iter().filter_map(|(one, _)| self.sentence(one)).collect();
+        if self.refresh.is_some_and(|refresh| refresh.expired) {
+            reasons.insert(
+                0,
+                "the zone has expired, because no master answered within its SOA expire time".into(),
+            );
+        }
+        if self.zone.kind != ZoneKind::Catalog {
+            reasons.extend(pool.targets.is_empty().then(|| "the zone's pool has no targets".into()));
+            reasons.extend(pool.nameservers.is_empty().then(|| "the zone's pool has no name servers".into()));
+        }
+        if reasons.is_empty() && status == Status::Error {
+            reasons.push("too few name servers confirmed the change in time".into());
+        }
+        (!reasons.is_empty()).then(|| reasons.join("; "))
+    }
+
+    /// Describes a problem, unless its source has left the pool or has recovered.
+    fn sentence(&self, problem: &Problem) -> Option<String> {
+        let pool = self.pool.as_ref()?;
+        let (subject, is_public) = match problem.source {
+            Source::Nameserver(id) => {
+                (format!("name server {}", pool.nameservers.iter().find(|one| one.id == id)?.at), false)
+            }
+            Source::Target(id) => {
+                let target = pool.targets.iter().find(|one| one.id == id)?;
+                (format!("{} target {}", target.driver, target.notify_at()), false)
+            }
+            // The zone's owner has chosen the masters.
+            Source::Masters => {
+                (self.refresh.filter(|refresh| refresh.attempts > 0).map(|_| "the masters".into())?, true)
+            }
+        };
+        Some(match problem.detail.as_ref().filter(|_| self.with_details || is_public) {
+            Some(detail) => format!("{subject} {}: {detail}", problem.summary),
+            None => format!("{subject} {}", problem.summary),
+        })
+    }
+}

@@ -1,0 +1,169 @@
+//! Designate driver: manages SECONDARY zones in another Designate or Ordain through its REST API.
+//!
+//! Invariant: a primary zone, or a zone of another project, is never changed or deleted.
+
+use async_trait::async_trait;
+use hyper::header::{HeaderName, HeaderValue};
+use hyper::{Method, StatusCode};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::sync::OnceCell;
+
+use super::options::{Options, same_set};
+use super::rest::{Response, RestClient};
+use super::{Backend, BackendError, Effect, ZoneSpec};
+use crate::clock::Clock;
+use crate::config::{Config, KeystoneConfig, KeystoneOptions};
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::pool::Target;
+use crate::remote::http::encoded;
+use crate::remote::keystone::{Keystone, KeystoneError};
+
+#[derive(Debug)]
+pub(super) struct Designate {
+    client: RestClient,
+    access: Access,
+    masters: Vec<HostPort>,
+}
+
+#[derive(Debug)]
+enum Access {
+    /// A fixed endpoint and token.
+    Token(String, HeaderValue),
+    Password(Box<Login>),
+}
+
+#[derive(Debug)]
+struct Login {
+    config: KeystoneConfig,
+    options: KeystoneOptions,
+    clock: Clock,
+    /// Overrides the service catalog.
+    endpoint: Option<String>,
+    region: Option<String>,
+    keystone: OnceCell<Keystone>,
+}
+
+#[derive(Deserialize)]
+struct Zones {
+    zones: Vec<Zone>,
+}
+
+#[derive(Deserialize)]
+struct Zone {
+    id: String,
+    name: String,
+    #[serde(rename = "type")]
+    kind: String,
+    action: String,
+    masters: Vec<String>,
+}
+
+impl Designate {
+    pub(super) fn new(target: &Target, clock: Clock) -> Result<Self, BackendError> {
+        let options = Options(target);
+        let url = |name: &str| options.url(name).map(|(origin, path)| origin + &path);
+        let access = if options.get("auth_token").is_some() {
+            Access::Token(url("endpoint")?, options.secret_header("auth_token")?)
+        } else {
+            let text = |name: &str| options.get(name).map(str::to_owned);
+            let config = KeystoneConfig {
+                auth_url: url("auth_url")?,
+                username: options.required("username")?.to_owned(),
+                password: options.required("password")?.to_owned().into(),
+                project_name: options.required("project_name")?.to_owned(),
+                user_domain_name: text("user_domain_name").unwrap_or_else(|| "Default".into()),
+                project_domain_name: text("project_domain_name").unwrap_or_else(|| "Default".into()),
+                service_type: text("service_type").unwrap_or_else(|| "dns".into()),
+                ..Config::default().auth.keystone
+            };
+            let mut ids = KeystoneOptions::default();
+            (ids.user_domain_id, ids.project_domain_id) = (text("user_domain_id"), text("project_domain_id"));
+            let endpoint = options.get("endpoint").map(|_| url("endpoint")).transpose()?;
+            let (region, keystone) = (text("region_name"), OnceCell::new());
+            Access::Password(Box::new(Login { config, options: ids, clock, endpoint, region, keystone }))
+        };
+        Ok(Self { client: RestClient::new(options)?, access, masters: options.masters()? })
+    }
+
+    /// Returns the API's address and a token other than `expired`.
+    async fn session(&self, expired: Option<&HeaderValue>) -> Result<(String, HeaderValue), BackendError> {
+        let login = match &self.access {
+            Access::Token(endpoint, token) => return Ok((endpoint.clone(), token.clone())),
+            Access::Password(login) => login,
+        };
+        let http = self.client.http().await?;
+        let connect =
+            async || Keystone::over(http.clone(), login.config.clone(), login.options.clone(), login.clock);
+        let session = login.keystone.get_or_init(connect).await.session(expired).await;
+        let (token, catalog) = session.map_err(|error| match error {
+            KeystoneError::Stranger { .. } => BackendError::misconfigured(error),
+            _ => BackendError::unreachable(error),
+        })?;
+        let service = &login.config.service_type;
+        let mut listed = catalog.find(service, "public");
+        let listed = listed.find(|found| login.region.as_ref().is_none_or(|region| *region == found.region));
+        let endpoint = login.endpoint.clone().or_else(|| listed.map(|found| found.url.clone()));
+        let missing = || format!("the service catalog has no public {service} endpoint in the region");
+        Ok((endpoint.ok_or_else(|| BackendError::misconfigured(missing()))?, token))
+    }
+
+    /// Sends a request below `/v2/zones`, and once more with a new token after a 401.
+    async fn send(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Response, BackendError> {
+        let mut expired = None;
+        loop {
+            let (endpoint, token) = self.session(expired.as_ref()).await?;
+            let url = format!("{}/v2/zones{path}", endpoint.trim_end_matches('/').trim_end_matches("/v2"));
+            let credential = (HeaderName::from_static("x-auth-token"), token.clone());
+            let response = self.client.send(method.clone(), &url, Some(credential), body).await?;
+            if !response.is(StatusCode::UNAUTHORIZED) || expired.replace(token).is_some() {
+                return Ok(response);
+            }
+        }
+    }
+
+    /// Returns the project's zone of this name, or a conflict if it is not a secondary zone.
+    async fn secondary(&self, zone: &ZoneSpec) -> Result<Option<Zone>, BackendError> {
+        let query = format!("?name={}", encoded(zone.name.as_str()));
+        let Zones { zones } = self.send(Method::GET, &query, None).await?.json()?;
+        // The filter is a pattern, so it can match other zones.
+        match zones.into_iter().find(|found| found.name.eq_ignore_ascii_case(zone.name.as_str())) {
+            Some(found) if found.kind != "SECONDARY" => Err(BackendError::not_secondary(zone)),
+            found => Ok(found),
+        }
+    }
+}
+
+#[async_trait]
+impl Backend for Designate {
+    async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        let masters: Vec<String> = self.masters.iter().map(HostPort::to_string).collect();
+        let response = match self.secondary(zone).await? {
+            None => {
+                let body = json!({ "name": zone.name.as_str(), "type": "SECONDARY", "masters": masters });
+                self.send(Method::POST, "", Some(&body)).await?
+            }
+            Some(found) if found.action == "DELETE" => {
+                return Err(BackendError::refused("an earlier zone of this name is still being deleted"));
+            }
+            Some(found) => {
+                let stored: Vec<HostPort> = found.masters.iter().filter_map(|at| at.parse().ok()).collect();
+                if same_set(&stored, &self.masters) {
+                    return Ok(Effect::Unchanged);
+                }
+                let body = json!({ "masters": masters });
+                self.send(Method::PATCH, &format!("/{}", encoded(&found.id)), Some(&body)).await?
+            }
+        };
+        response.success().map(|_| Effect::Changed)
+    }
+
+    async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
+        match self.secondary(zone).await? {
+            Some(found) if found.action != "DELETE" => {
+                self.send(Method::DELETE, &format!("/{}", encoded(&found.id)), None).await?.deleted()
+            }
+            _ => Ok(Effect::Unchanged),
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! NSD driver: adds and removes zones over the control protocol of `nsd-control`, one TLS connection per command.
+//!
+//! NSD takes a zone's masters from a pattern in its configuration, so the driver manages only the zone's pattern.
+//!
+//! Invariants:
+//! - A zone that `nsd.conf` defines, or a primary zone, is never changed or deleted.
+//! - A command's arguments contain no white space.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use rustls::pki_types::ServerName;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::sync::{OnceCell, Semaphore};
+use tokio_rustls::TlsConnector;
+
+use super::options::{Options, invalid};
+use super::{Backend, BackendError, Effect, ZoneSpec};
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::pool::{NSD_CONTROL_PORT, Target};
+use crate::remote::tls::ClientTls;
+
+/// NSD drops control connections beyond ten, and several workers share them.
+const MAX_CONNECTIONS: usize = 2;
+const MAX_REPLY_BYTES: u64 = 16 * 1024;
+
+#[derive(Debug)]
+pub(super) struct Nsd4 {
+    at: HostPort,
+    server_name: ServerName<'static>,
+    pattern: String,
+    timeout: Duration,
+    ca_file: PathBuf,
+    cert_file: PathBuf,
+    key_file: PathBuf,
+    /// Loaded at the first command, because pools are validated on machines that lack the files.
+    tls: OnceCell<Arc<rustls::ClientConfig>>,
+    connections: Semaphore,
+}
+
+impl Nsd4 {
+    pub(super) fn new(target: &Target) -> Result<Self, BackendError> {
+        let options = Options(target);
+        let host = options.get("host").unwrap_or("127.0.0.1");
+        let port = options.port("control_port")?.or(options.port("port")?).unwrap_or(NSD_CONTROL_PORT);
+        let pattern = options.get("pattern").unwrap_or("slave");
+        if !is_one_word(pattern) {
+            return Err(invalid("pattern", pattern));
+        }
+        options.warn_if_unverified("verify_ssl", "ca_certs");
+        options.warn_if_unverified("check_hostname", "ca_certs");
+        let file = |name: &str, default: &str| options.path(name).unwrap_or_else(|| default.into());
+        Ok(Self {
+            at: HostPort::new(host, port),
+            server_name: ServerName::try_from(host.to_owned()).map_err(|_| invalid("host", host))?,
+            pattern: pattern.to_owned(),
+            timeout: options.timeout("timeout")?,
+            ca_file: file("ca_certs", "/etc/nsd/nsd_server.pem"),
+            cert_file: file("certfile", "/etc/nsd/nsd_control.pem"),
+            key_file: file("keyfile", "/etc/nsd/nsd_control.key"),
+            tls: OnceCell::new(),
+            connections: Semaphore::new(MAX_CONNECTIONS),
+        })
+    }
+
+    async fn run(&self, command: &str) -> Result<String, BackendError> {
+        let load = async || {
+            let identity = Some((self.cert_file.as_path(), self.key_file.as_path()));
+            let tls = ClientTls { authorities: Some(&self.ca_file), pinned: true, identity };
+            let mut config = tls.load().map_err(BackendError::misconfigured)?;
+            // NSD issues session tickets, but fails a handshake that uses one.
+            config.resumption = rustls::client::Resumption::disabled();
+            Ok::<_, BackendError>(Arc::new(config))
+        };
+        let connector = TlsConnector::from(Arc::clone(self.tls.get_or_try_init(load).await?));
+        let _connection = self.connections.acquire().await;
+        let exchange = async {
+            let stream = TcpStream::connect((self.at.host.as_str(), self.at.port)).await?;
+            stream.set_nodelay(true)?;
+            let mut stream = connector.connect(self.server_name.clone(), stream).await?;
+            stream.write_all(format!("NSDCT1 {command}\n").as_bytes()).await?;
+            stream.flush().await?;
+            let mut reply = String::new();
+            stream.take(MAX_REPLY_BYTES).read_to_string(&mut reply).await?;
+            Ok::<_, io::Error>(reply)
+        };
+        let reply = tokio::time::timeout(self.timeout, exchange).await;
+        let reply = reply.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+        reply.map_err(|error| BackendError::unreachable(format!("NSD control at {}: {error}", self.at)))
+    }
+
+    /// Runs a command that changes a zone.
+    async fn change(&self, command: &str) -> Result<Effect, BackendError> {
+        let reply = self.run(command).await?;
+        match reply.lines().last() {
+            Some("ok") => Ok(Effect::Changed),
+            _ => Err(refused(&reply)),
+        }
+    }
+
+    /// Returns the zone's pattern if the zone exists, or a conflict if it was not added as a secondary zone.
+    async fn pattern_of(&self, zone: &ZoneSpec) -> Result<Option<String>, BackendError> {
+        let reply = self.run(&format!("zonestatus {}", argument(zone)?)).await?;
+        let field = |name: &str| reply.lines().find_map(|line| line.trim().strip_prefix(name));
+        match (field("state: "), field("pattern: ")) {
+            (None, _) if reply.contains("not configured") => Ok(None),
+            (None, _) => Err(refused(&reply)),
+            (Some("master" | "primary"), _) => Err(BackendError::not_secondary(zone)),
+            (Some(_), Some(pattern)) => Ok(Some(pattern.to_owned())),
+            (Some(_), None) => {
+                Err(BackendError::Conflict { name: zone.name.clone(), reason: "nsd.conf defines it".into() })
+            }
+        }
+    }
+}
+
+#[async_trait]
+impl Backend for Nsd4 {
+    async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        let arguments = format!("{} {}", argument(zone)?, self.pattern);
+        // Most zones are new, so try that first.
+        let reply = self.run(&format!("addzone {arguments}")).await?;
+        if reply.trim() == "ok" {
+            return Ok(Effect::Changed);
+        }
+        if !reply.contains("already exists") {
+            return Err(refused(&reply));
+        }
+        match self.pattern_of(zone).await? {
+            Some(pattern) if pattern == self.pattern => Ok(Effect::Unchanged),
+            _ => self.change(&format!("changezone {arguments}")).await,
+        }
+    }
+
+    async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
+        if self.pattern_of(zone).await?.is_none() {
+            return Ok(Effect::Unchanged);
+        }
+        self.change(&format!("delzone {}", argument(zone)?)).await
+    }
+}
+
+fn argument(zone: &ZoneSpec) -> Result<&str, BackendError> {
+    let name = zone.name.as_str();
+    if is_one_word(name) { Ok(name) } else { Err(invalid("zone name for NSD", name)) }
+}
+
+fn is_one_word(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_graphic())
+}
+
+fn refused(reply: &str) -> BackendError {
+    BackendError::refused(format!("NSD replied {:?}", reply.trim()))
+}

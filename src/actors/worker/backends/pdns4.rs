@@ -1,0 +1,113 @@
+//! PowerDNS driver: manages secondary zones through the HTTP API of PowerDNS Authoritative Server 4 or later.
+//!
+//! Invariant: a zone of another kind is never changed or deleted.
+
+use async_trait::async_trait;
+use hyper::header::{HeaderName, HeaderValue};
+use hyper::{Method, StatusCode};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::options::{Options, addresses, same_set};
+use super::rest::{Response, RestClient};
+use super::{Backend, BackendError, Effect, ZoneSpec};
+use crate::domain::dns::host_port::HostPort;
+use crate::domain::pool::Target;
+
+#[derive(Debug)]
+pub(super) struct Pdns4 {
+    client: RestClient,
+    zones_url: String,
+    token: HeaderValue,
+    masters: Vec<HostPort>,
+    /// The id of the key, stored in PowerDNS, that signs its transfer requests.
+    tsig_key: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Zone {
+    kind: String,
+    #[serde(default)]
+    masters: Vec<String>,
+    #[serde(default)]
+    slave_tsig_key_ids: Vec<String>,
+}
+
+impl Pdns4 {
+    pub(super) fn new(target: &Target) -> Result<Self, BackendError> {
+        let options = Options(target);
+        let (origin, _ignored_path) = options.url("api_endpoint")?;
+        Ok(Self {
+            client: RestClient::new(options)?,
+            zones_url: format!("{origin}/api/v1/servers/localhost/zones"),
+            token: options.secret_header("api_token")?,
+            masters: options.masters()?,
+            tsig_key: options.get("tsigkey_name").map(|name| object_id(&name.to_ascii_lowercase())),
+        })
+    }
+
+    async fn send(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Response, BackendError> {
+        let credential = (HeaderName::from_static("x-api-key"), self.token.clone());
+        self.client.send(method, &format!("{}{path}", self.zones_url), Some(credential), body).await
+    }
+
+    /// Returns the zone if it exists, or a conflict if it is not a secondary zone.
+    async fn secondary(&self, zone: &ZoneSpec) -> Result<Option<Zone>, BackendError> {
+        let response = self.send(Method::GET, &format!("{}?rrsets=false", path_of(zone)), None).await?;
+        // Versions before 4.2 answer 422 for an unknown zone.
+        if response.is(StatusCode::UNPROCESSABLE_ENTITY) {
+            return Ok(None);
+        }
+        match response.json_if_found::<Zone>()? {
+            Some(found) if !matches!(found.kind.as_str(), "Slave" | "Secondary") => {
+                Err(BackendError::not_secondary(zone))
+            }
+            found => Ok(found),
+        }
+    }
+}
+
+#[async_trait]
+impl Backend for Pdns4 {
+    async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        let masters = addresses(&self.masters).await?;
+        // PowerDNS prints masters like this: without port 53.
+        let masters: Vec<String> =
+            masters.iter().map(|at| HostPort::new(at.ip().to_string(), at.port()).to_string()).collect();
+        let (keys, path) = (self.tsig_key.as_slice(), path_of(zone));
+        let wanted = json!({ "name": zone.name.key(), "kind": "Slave", "masters": masters, "slave_tsig_key_ids": keys });
+        let response = match self.secondary(zone).await? {
+            Some(found)
+                if same_set(&found.masters, &masters) && same_set(&found.slave_tsig_key_ids, keys) =>
+            {
+                return Ok(Effect::Unchanged);
+            }
+            Some(_) => self.send(Method::PUT, &path, Some(&wanted)).await?,
+            None => self.send(Method::POST, "", Some(&wanted)).await?,
+        };
+        response.success()?;
+        // Only saves time: the NOTIFY that follows, or the server's next cycle, starts the transfer too.
+        drop(self.send(Method::PUT, &format!("{path}/axfr-retrieve"), None).await);
+        Ok(Effect::Changed)
+    }
+
+    async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
+        if self.secondary(zone).await?.is_none() {
+            return Ok(Effect::Unchanged);
+        }
+        self.send(Method::DELETE, &path_of(zone), None).await?.deleted()
+    }
+}
+
+fn path_of(zone: &ZoneSpec) -> String {
+    format!("/{}", object_id(&zone.name.key()))
+}
+
+/// The id of a zone or key: its absolute name, with `=XX` for each octet that is not safe in a URL.
+fn object_id(name: &str) -> String {
+    let escape = |byte: u8| match byte {
+        b'a'..=b'z' | b'0'..=b'9' | b'.' | b'-' => char::from(byte).to_string(),
+        _ => format!("={byte:02X}"),
+    };
+    name.trim_end_matches('.').bytes().map(escape).chain([String::from(".")]).collect()
+}

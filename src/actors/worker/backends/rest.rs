@@ -1,0 +1,127 @@
+//! The JSON-over-HTTP client of the drivers that use a REST API.
+//!
+//! Invariants:
+//! - Every request has a timeout, and only a few run at a time.
+//! - Certificate files are read at the first request, because pools are validated on machines that lack them.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use bytes::Bytes;
+use hyper::header::{HeaderName, HeaderValue};
+use hyper::{Method, StatusCode};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use tokio::sync::{OnceCell, Semaphore};
+
+use super::BackendError;
+use super::options::Options;
+use crate::remote::http::{Answer, Ask, HttpClient};
+use crate::remote::tls::ClientTls;
+
+const MAX_CONCURRENT_REQUESTS: usize = 4;
+/// Characters of a server's error message that are kept.
+const MAX_MESSAGE_CHARS: usize = 300;
+
+#[derive(Debug)]
+pub(super) struct RestClient {
+    pub(super) ca_file: Option<PathBuf>,
+    /// The client's certificate and key.
+    pub(super) identity: Option<(PathBuf, PathBuf)>,
+    pub(super) timeout: Duration,
+    client: OnceCell<HttpClient>,
+    slots: Semaphore,
+}
+
+/// A response of any status.
+#[derive(Debug)]
+pub(super) struct Response {
+    /// The method and URL, for errors.
+    request: String,
+    pub(super) answer: Answer,
+}
+
+impl RestClient {
+    /// Reads the options `timeout` and `api_ca_cert`.
+    pub(super) fn new(options: Options<'_>) -> Result<Self, BackendError> {
+        Ok(Self {
+            // Designate's sample file has this placeholder.
+            ca_file: options.get("api_ca_cert").filter(|file| *file != "changeme").map(PathBuf::from),
+            identity: None,
+            timeout: options.timeout("timeout")?,
+            client: OnceCell::new(),
+            slots: Semaphore::new(MAX_CONCURRENT_REQUESTS),
+        })
+    }
+
+    pub(super) async fn http(&self) -> Result<&HttpClient, BackendError> {
+        let load = async || {
+            let identity = self.identity.as_ref().map(|(cert, key)| (cert.as_path(), key.as_path()));
+            let tls = ClientTls { authorities: self.ca_file.as_deref(), pinned: true, identity };
+            HttpClient::with_tls(tls, self.timeout).map_err(BackendError::misconfigured)
+        };
+        self.client.get_or_try_init(load).await
+    }
+
+    pub(super) async fn send(
+        &self,
+        method: Method,
+        url: &str,
+        credential: Option<(HeaderName, HeaderValue)>,
+        body: Option<&Value>,
+    ) -> Result<Response, BackendError> {
+        let (http, request) = (self.http().await?, format!("{method} {url}"));
+        let body = body.map(|body| Bytes::from(body.to_string()));
+        let ask = Ask { method, url: url.to_owned(), headers: Vec::from_iter(credential), body };
+        let _slot = self.slots.acquire().await;
+        match http.send(ask).await {
+            Ok(answer) => Ok(Response { request, answer }),
+            Err(error) => Err(BackendError::unreachable(format!("{request}: {error}"))),
+        }
+    }
+}
+
+impl Response {
+    pub(super) fn is(&self, status: StatusCode) -> bool {
+        self.answer.status == status
+    }
+
+    /// Fails unless the status is 2xx.
+    pub(super) fn success(&self) -> Result<&Self, BackendError> {
+        let status = self.answer.status;
+        if status.is_success() {
+            return Ok(self);
+        }
+        let body: Value = serde_json::from_slice(&self.answer.body).unwrap_or_default();
+        let message =
+            ["error", "message", "detail", "text", "title"].iter().find_map(|key| body.get(key)?.as_str());
+        let message: String = message.unwrap_or_default().chars().take(MAX_MESSAGE_CHARS).collect();
+        let reason = format!("{} returned {status} {message}", self.request).trim_end().to_owned();
+        Err(match status {
+            StatusCode::UNAUTHORIZED => BackendError::Misconfigured { reason },
+            _ => BackendError::Refused { reason },
+        })
+    }
+
+    /// Parses the body of a 2xx response.
+    pub(super) fn json<T: DeserializeOwned>(&self) -> Result<T, BackendError> {
+        serde_json::from_slice(&self.success()?.answer.body).map_err(|error| {
+            // The parser's own message can quote the body, which may contain a key.
+            let place = format!("line {}, column {}", error.line(), error.column());
+            BackendError::unreachable(format!("{} returned unexpected JSON at {place}", self.request))
+        })
+    }
+
+    /// Like [`Self::json`], with `None` for 404.
+    pub(super) fn json_if_found<T: DeserializeOwned>(&self) -> Result<Option<T>, BackendError> {
+        if self.is(StatusCode::NOT_FOUND) { Ok(None) } else { self.json().map(Some) }
+    }
+
+    /// The result of a DELETE, for which 404 is no error.
+    pub(super) fn deleted(&self) -> Result<super::Effect, BackendError> {
+        if self.is(StatusCode::NOT_FOUND) {
+            return Ok(super::Effect::Unchanged);
+        }
+        self.success().map(|_| super::Effect::Changed)
+    }
+}

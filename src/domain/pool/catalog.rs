@@ -1,0 +1,41 @@
+//! The content of a catalog zone (RFC 9432).
+//!
+//! Invariant: a member's label is its zone id, as in Designate. A server therefore keeps its zones when a pool moves
+//! from Designate to Ordain, and resets a zone that was deleted and created again.
+
+use crate::domain::dns::name::{Name, NameError};
+use crate::domain::ids::ZoneId;
+use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
+
+/// The name server of every catalog zone, which nobody queries.
+pub(crate) const NAME_SERVER: &str = "invalid.";
+/// The schema version, as TXT data.
+pub(crate) const VERSION: &str = "\"2\"";
+pub(crate) const TTL: u32 = 3600;
+const DEFAULT_REFRESH: u32 = 60;
+
+/// SOA timers for a catalog. It practically never expires, because a server would stop following it.
+pub(crate) fn timers(refresh: Option<u32>) -> SoaTimers {
+    let refresh = refresh.unwrap_or(DEFAULT_REFRESH);
+    SoaTimers { refresh, retry: refresh.min(600), expire: 2_147_483_646, minimum: TTL }
+}
+
+/// The owner of the version record.
+pub(crate) fn version_name(catalog: &Name) -> Result<Name, NameError> {
+    Name::parse(&format!("version.{catalog}"))
+}
+
+/// The owner of a member's PTR record. Fails if the catalog's name is too long.
+pub(crate) fn member_name(catalog: &Name, member: ZoneId) -> Result<Name, NameError> {
+    Name::parse(&format!("{member}.zones.{catalog}"))
+}
+
+/// True if the zone belongs in its pool's catalog: it has content and is not being deleted.
+pub(crate) fn is_member(zone: &Zone) -> bool {
+    !zone.progress.is_deleting()
+        && match zone.kind {
+            ZoneKind::Primary => true,
+            ZoneKind::Secondary => zone.transferred_at.is_some(),
+            ZoneKind::Catalog => false,
+        }
+}

@@ -1,0 +1,27 @@
+//! Why a zone is not on its name servers yet.
+
+use serde::{Deserialize, Serialize};
+
+use crate::domain::ids::{NameserverId, TargetId};
+
+/// Where a [`Problem`] is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Source {
+    /// A name server that is polled for its serial.
+    Nameserver(NameserverId),
+    /// A server that zones are pushed to.
+    Target(TargetId),
+    /// The masters of a secondary zone.
+    Masters,
+}
+
+/// An obstacle to a zone's propagation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Problem {
+    pub source: Source,
+    /// What is wrong, as a predicate: "does not answer". The zone's owner sees it.
+    pub summary: String,
+    /// The underlying error. Only operators see it, because it can name internal addresses and files.
+    pub detail: Option<String>,
+}

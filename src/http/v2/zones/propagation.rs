@@ -1,0 +1,94 @@
+//! `/v2/zones/{zone_id}/nameservers/status`: the state of a zone on each of its name servers.
+
+use actix_web::HttpResponse;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::actors::central::api::propagation::{GetPropagation, ServerStatus};
+use crate::domain::dns::serial::Serial;
+use crate::domain::pool::threshold::Answer as Polled;
+use crate::http::context::Ctx;
+use crate::http::error::json;
+use crate::http::extract::path_id::ZonePath;
+use crate::http::openapi::{Operation, StatusSchema};
+use crate::http::routes::Routes;
+use crate::http::timestamp::ApiTime;
+use crate::http::v2::{Answer, method_not_allowed};
+
+pub(super) fn routes(routes: &mut Routes) {
+    routes.at("/zones/{zone_id}/nameservers/status", method_not_allowed).get(show, || {
+        Operation::new("getZonePropagation", "Shows the state of a zone on each name server")
+            .answers::<PropagationView<'_>>(200)
+    });
+}
+
+/// What was last seen of a zone on its name servers.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "ZonePropagation")]
+struct PropagationView<'a> {
+    #[schemars(with = "StatusSchema")]
+    status: &'static str,
+    /// The serial that the name servers should have.
+    serial: u32,
+    /// Why the zone is not ACTIVE. Null if nothing is wrong.
+    reason: Option<&'a str>,
+    nameservers: Vec<ServerView<'a>>,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "NameserverStatus")]
+struct ServerView<'a> {
+    #[schemars(example = "192.0.2.11")]
+    host: &'a str,
+    port: u16,
+    state: State,
+    /// The serial in the server's latest answer.
+    serial: Option<u32>,
+    /// When a worker last reported on the server.
+    checked_at: Option<ApiTime>,
+    /// The latest error of the server or its pool target, until it recovers.
+    error: Option<&'a str>,
+    /// Since when the server has been failing for this zone.
+    error_since: Option<ApiTime>,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+#[schemars(inline)]
+enum State {
+    Current,
+    Behind,
+    NoZone,
+    Unknown,
+}
+
+impl<'a> ServerView<'a> {
+    fn of(server: &'a ServerStatus, wanted: Serial) -> Self {
+        let (state, serial) = match server.seen {
+            Some((Polled::Serial(serial), _)) if serial.is_at_least(wanted) => (State::Current, Some(serial)),
+            Some((Polled::Serial(serial), _)) => (State::Behind, Some(serial)),
+            Some((Polled::NoZone, _)) => (State::NoZone, None),
+            Some((Polled::Unknown, _)) | None => (State::Unknown, None),
+        };
+        Self {
+            host: &server.at.host,
+            port: server.at.port,
+            state,
+            serial: serial.map(Serial::number),
+            checked_at: server.seen.map(|(_, at)| ApiTime(at)),
+            error: server.error.as_ref().map(|(text, _)| text.as_str()),
+            error_since: server.error.as_ref().map(|(_, since)| ApiTime(*since)),
+        }
+    }
+}
+
+async fn show(ctx: Ctx, path: ZonePath) -> Answer {
+    let found = ctx.central(GetPropagation(path.zone_id)).await?;
+    let view = PropagationView {
+        status: found.status.as_str(),
+        serial: found.serial.number(),
+        reason: found.reason.as_deref(),
+        nameservers: found.nameservers.iter().map(|server| ServerView::of(server, found.serial)).collect(),
+    };
+    Ok(json(&mut HttpResponse::Ok(), &view))
+}

@@ -1,0 +1,51 @@
+//! The current obstacles to each zone's propagation.
+//!
+//! Invariants: there is one row per zone and source. It keeps its first time for as long as the source has any problem.
+
+use crate::domain::ids::ZoneId;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::problem::Problem;
+use crate::store::driver::Tx;
+use crate::store::error::StoreError;
+use crate::store::sql::Query;
+use crate::store::value::{Value, args, json};
+
+/// Returns a zone's problems, each with the time since when its source has been failing, oldest first.
+pub(crate) async fn of_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<Vec<(Problem, Timestamp)>, StoreError> {
+    let sql =
+        "SELECT source, summary, detail, since FROM zone_problems WHERE zone_id = $1 ORDER BY since, source";
+    let read = |mut row: crate::store::Row| {
+        let (source, summary, detail) = (row.json("source")?, row.text("summary")?, row.text_opt("detail")?);
+        Ok((Problem { source, summary, detail }, row.time("since")?))
+    };
+    tx.rows(sql, args![zone]).await?.into_iter().map(read).collect()
+}
+
+/// Adds a problem, or replaces the text of its source's.
+pub(crate) async fn put(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    problem: &Problem,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    let sql = "INSERT INTO zone_problems (zone_id, source, summary, detail, since) VALUES ($1, $2, $3, $4, $5) \
+               ON CONFLICT (zone_id, source) DO UPDATE SET summary = excluded.summary, detail = excluded.detail";
+    // A server's message can contain NUL, which PostgreSQL does not store.
+    let detail = problem.detail.as_ref().map(|text| text.replace(char::is_control, " "));
+    tx.defer(sql, args![zone, json(&problem.source)?, problem.summary.as_str(), detail.as_deref(), now]).await
+}
+
+pub(crate) async fn remove(tx: &mut dyn Tx, zone: ZoneId, problem: &Problem) -> Result<(), StoreError> {
+    let sql = "DELETE FROM zone_problems WHERE zone_id = $1 AND source = $2";
+    tx.defer(sql, args![zone, json(&problem.source)?]).await
+}
+
+/// Removes all problems of these zones.
+pub(crate) async fn clear(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<(), StoreError> {
+    if zones.is_empty() {
+        return Ok(());
+    }
+    let mut query = Query::new("DELETE FROM zone_problems WHERE zone_id IN ");
+    query.bind_set(zones.iter().copied().map(Value::from).collect());
+    tx.defer(query.sql, query.args).await
+}

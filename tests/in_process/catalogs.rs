@@ -1,0 +1,129 @@
+//! Catalog zones: their content, how it follows the pool's zones, and their life cycle.
+
+use std::time::Duration;
+
+use actix_web::http::Method;
+use hickory_proto::rr::RecordType;
+use ordain::actors::central::pools::apply::{Change, Options, apply};
+use ordain::actors::central::pools::catalog;
+use ordain::config::files::pool_file;
+use ordain::domain::ids::PoolId;
+use ordain::testing::{ApiClient, Failure, Spec, World, run};
+use serde_json::{Value, json};
+
+const POOL: &str = "[{ name: default, catalog_zone: { catalog_zone_fqdn: cat.example.org. } }]";
+
+async fn update(world: &World, text: &str, dry_run: bool) -> Result<Vec<Change>, Failure> {
+    let options = Options { dry_run, delete_absent: true, ..Options::default() };
+    Ok(apply(world.store(), world.clock(), &pool_file::parse(text)?, options).await?)
+}
+
+fn admin(world: &World) -> ApiClient {
+    world.api().clone().with("x-auth-all-projects", "true")
+}
+
+async fn get(client: &ApiClient, path: &str) -> Result<Value, Failure> {
+    Ok(serde_json::from_slice(&client.send(Method::GET, path, None).await?.body)?)
+}
+
+/// The names that the catalog lists for a zone id, once pending work is done.
+async fn member(world: &World, id: &str) -> Result<Vec<String>, Failure> {
+    world.advance(Duration::from_secs(60)).await;
+    let reply = world.dig(&format!("{id}.zones.cat.example.org."), RecordType::PTR).await?;
+    Ok(reply.answers.iter().map(|record| record.data.to_string()).collect())
+}
+
+#[test]
+fn members_follow_the_zones_of_the_pool() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let before = world.api().create_zone("before.example.").await?;
+        world.zone_becomes(&before.id, "ACTIVE").await?;
+        update(&world, POOL, false).await?;
+        let catalog = get(&admin(&world), "/v2/zones?type=CATALOG").await?["zones"][0].take();
+        let path = format!("/v2/zones/{}", catalog["id"].as_str().unwrap());
+        let first = get(&admin(&world), &format!("{path}/recordsets?type=PTR")).await?;
+        assert_eq!(first["recordsets"][0]["records"], json!(["before.example."]), "complete from the start");
+        assert_eq!(member(&world, &before.id).await?, ["before.example."]);
+        assert_eq!(world.resolve("version.cat.example.org.", RecordType::TXT).await?, ["2"]);
+        assert_eq!(world.resolve("cat.example.org.", RecordType::NS).await?, ["invalid."]);
+
+        // The catalog's name does not reserve its parent.
+        let parent = world.api().create_zone("example.org.").await?;
+        assert_eq!(member(&world, &parent.id).await?, ["example.org."]);
+        world.api().delete_zone(&parent.id).await?;
+        assert_eq!(member(&world, &parent.id).await?, [""; 0]);
+        world.api().send(Method::POST, &format!("/v2/zones/{}/tasks/abandon", before.id), None).await?;
+        assert_eq!(member(&world, &before.id).await?, [""; 0]);
+
+        let now = get(&admin(&world), &path).await?;
+        assert!(now["status"] == "ACTIVE" && now["serial"].as_u64() > catalog["serial"].as_u64(), "{now}");
+        assert_eq!(admin(&world).send(Method::DELETE, &path, None).await?.status, 403);
+        let transfer = format!("{path}/tasks/transfer_requests");
+        assert_eq!(admin(&world).send(Method::POST, &transfer, Some(&json!({}))).await?.status, 403);
+        Ok(())
+    });
+}
+
+#[test]
+fn moved_zone_changes_catalogs() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let other = "11111111-2222-3333-4444-555555555555";
+        let pools = format!(
+            "[{{ name: default, catalog_zone: {{ catalog_zone_fqdn: cat.example.org. }} }}, {{ name: other, id: {other}, \
+             ns_records: [{{ hostname: ns.example.net. }}], targets: [{{ type: native }}], \
+             catalog_zone: {{ catalog_zone_fqdn: other.example.org., catalog_zone_tsig_key: c2VjcmV0 }} }}]"
+        );
+        update(&world, &pools, false).await?;
+        let zone = world.api().create_zone("moved.example.").await?;
+        assert_eq!(member(&world, &zone.id).await?, ["moved.example."]);
+        let path = format!("/v2/zones/{}/tasks/pool_move", zone.id);
+        assert_eq!(
+            world.api().send(Method::POST, &path, Some(&json!({"pool_id": other}))).await?.status,
+            202
+        );
+        assert_eq!(member(&world, &zone.id).await?, [""; 0]);
+        let name = format!("{}.zones.other.example.org.", zone.id);
+        assert_eq!(world.resolve(&name, RecordType::PTR).await?, ["moved.example."]);
+        Ok(())
+    });
+}
+
+#[test]
+fn catalog_and_key_are_updated_replaced_and_removed() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let signed =
+            POOL.replace("org. }", "org., catalog_zone_refresh: 30, catalog_zone_tsig_key: c2VjcmV0 }");
+        let renamed = signed.replace("cat.", "new.");
+        for (text, zone, keys) in [
+            (POOL, "cat.example.org.", json!([])),
+            (&signed, "cat.example.org.", json!([["cat.example.org", "POOL"]])),
+            (&renamed, "new.example.org.", json!([["new.example.org", "POOL"]])),
+        ] {
+            assert_eq!(update(&world, text, true).await?.len(), 1, "{text}");
+            assert_eq!(update(&world, text, false).await?.len(), 1, "{text}");
+            for (text, dry_run) in [(text, true), (text, false), ("[{ name: default }]", false)] {
+                assert_eq!(update(&world, text, dry_run).await?, [], "{text}");
+            }
+            let zones = get(&admin(&world), "/v2/zones").await?;
+            assert_eq!(
+                (&zones["zones"][0]["name"], &zones["metadata"]["total_count"]),
+                (&json!(zone), &json!(1))
+            );
+            let found = get(&admin(&world), "/v2/tsigkeys").await?["tsigkeys"].take();
+            let found: Vec<_> =
+                found.as_array().unwrap().iter().map(|key| [&key["name"], &key["scope"]]).collect();
+            assert_eq!(json!(found), keys);
+        }
+        assert!(catalog::remove(world.store(), PoolId::DEFAULT, world.clock().now()).await?);
+        assert_eq!(get(&admin(&world), "/v2/tsigkeys").await?["tsigkeys"], json!([]));
+
+        // A pool whose only zone is its catalog can be deleted.
+        update(&world, POOL, false).await?;
+        update(&world, "[]", false).await?;
+        assert_eq!(get(&admin(&world), "/v2/zones").await?["zones"], json!([]));
+        Ok(())
+    });
+}

@@ -1,0 +1,99 @@
+//! `GET /v2/zones/{id}/nameservers/status`, and the reason of a zone in ERROR.
+
+use std::time::Duration;
+
+use actix_web::http::Method;
+use ordain::actors::central::pools::apply::{Options, apply};
+use ordain::config::files::pool_file;
+use ordain::testing::{ApiClient, Failure, Manner, Spec, World, run};
+use serde_json::{Value, json};
+
+async fn get(client: &ApiClient, zone: &str, rest: &str) -> Result<Value, Failure> {
+    Ok(serde_json::from_slice(
+        &client.send(Method::GET, &format!("/v2/zones/{zone}{rest}"), None).await?.body,
+    )?)
+}
+
+async fn status(client: &ApiClient, zone: &str) -> Result<Value, Failure> {
+    get(client, zone, "/nameservers/status").await
+}
+
+#[test]
+fn silent_server_is_named_from_its_first_failure_until_it_recovers() {
+    run(async {
+        let world = World::start(Spec::all_in_one().nameservers(2)).await?;
+        let (api, zone) = (world.api(), world.api().create_zone("example.org.").await?.id);
+        world.zone_becomes(&zone, "ACTIVE").await?;
+        let good = status(api, &zone).await?;
+        assert_eq!((&good["nameservers"][1]["serial"], &good["reason"]), (&good["serial"], &Value::Null));
+
+        world.nameserver(2).behave(Manner::Silent);
+        api.create_recordset(&zone, "www.example.org.", "A", &["192.0.2.1"]).await?;
+        world.advance(Duration::from_secs(12)).await;
+        let pending = status(api, &zone).await?;
+        let [fine, silent] = [0, 1].map(|at| &pending["nameservers"][at]);
+        assert_eq!(
+            (&pending["status"], &fine["state"], &fine["error"]),
+            (&json!("PENDING"), &json!("CURRENT"), &Value::Null)
+        );
+        let error = silent["error"].as_str().unwrap();
+        assert!(
+            error.contains(silent["host"].as_str().unwrap()) && error.contains("does not answer"),
+            "{error}"
+        );
+
+        world.advance(Duration::from_secs(600)).await;
+        let failed = status(api, &zone).await?;
+        assert_eq!(failed["nameservers"][1]["error_since"], silent["error_since"]);
+        let shown = get(api, &zone, "").await?;
+        assert_eq!((&shown["status"], &shown["status_reason"]), (&json!("ERROR"), &json!(error)));
+
+        world.nameserver(2).behave(Manner::Normal);
+        world.zone_becomes(&zone, "ACTIVE").await?;
+        let healed = status(api, &zone).await?["nameservers"][1].take();
+        assert_eq!((&healed["state"], &healed["error"]), (&json!("CURRENT"), &Value::Null));
+        assert_eq!(get(api, &zone, "").await?.get("status_reason"), None);
+        Ok(())
+    });
+}
+
+#[test]
+fn lagging_server_shows_its_serial() {
+    run(async {
+        let world = World::start(Spec::all_in_one().nameservers(1)).await?;
+        let zone = world.api().create_zone("example.org.").await?;
+        world.zone_becomes(&zone.id, "ACTIVE").await?;
+        world.nameserver(1).lag(Duration::from_secs(30));
+        world.api().create_recordset(&zone.id, "www.example.org.", "A", &["192.0.2.1"]).await?;
+        world.advance(Duration::from_secs(8)).await;
+        let found = status(world.api(), &zone.id).await?;
+        let server = &found["nameservers"][0];
+        assert_eq!((&server["state"], &server["serial"]), (&json!("BEHIND"), &json!(zone.serial)));
+        assert!(
+            found["reason"].as_str().unwrap().ends_with(&format!("still has serial {}", zone.serial)),
+            "{found}"
+        );
+        Ok(())
+    });
+}
+
+#[test]
+fn only_operators_see_the_details_of_a_target_error() {
+    run(async {
+        let world = World::start(Spec::all_in_one().nameservers(1)).await?;
+        let pools = pool_file::parse("[{ name: default, targets: [{ type: pdns4 }] }]")?;
+        apply(world.store(), world.clock(), &pools, Options::default()).await?;
+        let owner = world.api().clone().member_of("owner");
+        let zone = owner.create_zone("example.org.").await?.id;
+        world.advance(Duration::from_secs(1)).await;
+        let summary = "pdns4 target 127.0.0.1 is misconfigured";
+        assert_eq!(get(&owner, &zone, "").await?["status_reason"], summary);
+        let admin = world.api().clone().with("x-auth-all-projects", "true");
+        assert_eq!(
+            status(&admin, &zone).await?["reason"],
+            format!("{summary}: the option api_endpoint is missing")
+        );
+        assert_eq!(status(&world.api().clone().member_of("other"), &zone).await?["code"], 404);
+        Ok(())
+    });
+}
