@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep};
 use crate::http::Client;
 use crate::support::bind::{Bind, pool_of};
 use crate::support::dns::answer;
+use crate::support::nameserver::{self, NameServer, Product};
 use crate::support::server::{LIMIT, Server};
 use crate::table::Table;
 
@@ -46,6 +47,39 @@ pub(crate) async fn built_in(table: &mut Table) {
         changed.push(posted.elapsed());
     }
     table.times("`dev`: POST of a recordset until it is answered over UDP", changed);
+}
+
+/// `ordain serve` with a pool of one server, for each kind of server as the manual configures it.
+pub(crate) async fn each_name_server(table: &mut Table) {
+    let driven = [Product::Bind, Product::PowerDns, Product::Nsd].map(|product| (product, false));
+    let by_catalog = [Product::Knot, Product::Bind, Product::PowerDns].map(|product| (product, true));
+    for (product, follows_catalog) in driven.into_iter().chain(by_catalog) {
+        let (folder, mut servers) = (tempfile::tempdir().unwrap(), Vec::new());
+        let ordain = Server::serve(folder.path(), UNLIMITED, |mdns| {
+            servers.push(NameServer::start_with(product, mdns, follows_catalog, ""));
+            nameserver::pool_of(&servers)
+        });
+        let mut client = Client::connect(ordain.api()).await;
+        let (mut created, mut changed) = (Vec::new(), Vec::new());
+        for number in 0..15 {
+            let name = format!("zone{number}.example.");
+            // Random pauses keep the requests out of step with the servers' timers and the batch window.
+            let pause = || sleep(Duration::from_millis(rand::random_range(150..1150)));
+            pause().await;
+            let posted = Instant::now();
+            let zone = client.create_zone(&name).await;
+            until_active(&mut client, &zone, posted).await;
+            created.push(posted.elapsed());
+            pause().await;
+            let posted = Instant::now();
+            client.create_address(&zone, &format!("www.{name}")).await;
+            until_active(&mut client, &zone, posted).await;
+            changed.push(posted.elapsed());
+        }
+        let what = format!("{product:?}{}", if follows_catalog { " by catalog" } else { "" });
+        table.times(&format!("{what}: POST of a zone until it is ACTIVE"), created);
+        table.times(&format!("{what}: POST of a recordset until its zone is ACTIVE"), changed);
+    }
 }
 
 /// `ordain serve` with a pool of two BIND 9 servers.

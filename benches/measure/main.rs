@@ -1,7 +1,7 @@
 //! Benchmarks a whole deployment and prints the results as a Markdown table.
 //!
 //! `cargo bench --profile ci --bench measure` runs everything. To select parts, name them after `--`: `changes`,
-//! `bind`, `writes`, `dns`, `large`, `files`, `start`, `import`, `peers`, `size`. `bind`, `dns` and `large` need BIND 9
+//! `bind`, `nameservers`, `writes`, `dns`, `large`, `files`, `start`, `import`, `peers`, `size`. `bind`, `dns` and `large` need BIND 9
 //! (`scripts/lib/install.sh`).
 //!
 //! Invariants:
@@ -47,6 +47,9 @@ async fn main() {
     }
     if wanted("bind") {
         changes::two_binds(&mut table).await;
+    }
+    if wanted("nameservers") {
+        changes::each_name_server(&mut table).await;
     }
     if wanted("writes") {
         writes::measure(&mut table).await;

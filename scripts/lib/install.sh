@@ -13,6 +13,11 @@ tests() {
     need named bind9
     need dig bind9-dnsutils
     need kdig knot-dnsutils
+    need knotd knot
+    need nsd nsd
+    need pdns_server pdns-server
+    compgen -G "/usr/lib/*/pdns/libgsqlite3backend.so" >/dev/null || missing+=(pdns-backend-sqlite3)
+    need sqlite3 sqlite3
     need pgbouncer pgbouncer
     need curl curl
     need rabbitmqctl rabbitmq-server

@@ -1,13 +1,15 @@
-//! Tests that need BIND 9 or its tools.
+//! Tests that need BIND 9, its tools or other name servers.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
 
 mod driver;
 mod encrypted;
 mod imports;
 mod mdns;
+mod nameservers;
 mod records;
 mod secondary;
 mod serve;
+mod slow;
 #[path = "../support/mod.rs"]
 mod support;
 mod transfers;

@@ -14,6 +14,7 @@ pub(crate) mod dns;
 pub(crate) mod events;
 pub(crate) mod haproxy;
 pub(crate) mod keystone;
+pub(crate) mod nameserver;
 pub(crate) mod netns;
 pub(crate) mod neutron;
 pub(crate) mod part;

@@ -1,0 +1,76 @@
+//! `ordain serve` with a pool of real name servers, and a comparison of their zones with the API.
+
+use std::collections::BTreeSet;
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use crate::support::nameserver::{NameServer, pool_of};
+use crate::support::server::Server;
+
+/// Records as (name, type, data).
+type Records = BTreeSet<(String, String, String)>;
+
+pub(crate) struct Deployment {
+    pub(crate) ordain: Server,
+    pub(crate) servers: Vec<NameServer>,
+    _folder: tempfile::TempDir,
+}
+
+pub(crate) fn create_zone(server: &Server, name: &str) -> String {
+    let zone =
+        server.expect(202, "POST", "/v2/zones", Some(&json!({"name": name, "email": "admin@example.org"})));
+    format!("/v2/zones/{}", zone["id"].as_str().unwrap())
+}
+
+impl Deployment {
+    /// `start` gets the port of mdns.
+    pub(crate) fn start(start: impl FnOnce(u16) -> Vec<NameServer>) -> Self {
+        let (folder, mut servers) = (tempfile::tempdir().unwrap(), Vec::new());
+        let ordain = Server::serve(folder.path(), "[central.quotas]\nzones = -1\n", |mdns| {
+            servers = start(mdns);
+            pool_of(&servers)
+        });
+        Self { ordain, servers, _folder: folder }
+    }
+
+    /// Waits until the zone is ACTIVE or, with `gone`, deleted. A failure shows its state on the name servers.
+    pub(crate) fn settle(&self, zone: &str, gone: bool) {
+        let path = format!("{zone}/nameservers/status");
+        self.ordain
+            .until(&path, |status, found| if gone { status == 404 } else { found["status"] == "ACTIVE" });
+    }
+
+    /// Asserts that an AXFR from each server equals the API's recordsets, or fails if the zone is deleted.
+    pub(crate) fn assert_equal_to_api(&self, zone: &str, name: &str) {
+        let (status, list) = self.ordain.request("GET", &format!("{zone}/recordsets?limit=1000"), None);
+        let text = |value: &Value| value.as_str().unwrap().to_owned();
+        let records = |set: &Value| {
+            let records = set["records"].as_array().unwrap().iter();
+            records.map(|data| (text(&set["name"]), text(&set["type"]), text(data))).collect::<Vec<_>>()
+        };
+        let wanted: Records = list["recordsets"].as_array().into_iter().flatten().flat_map(records).collect();
+        assert_eq!(wanted.is_empty(), status == 404, "{list}");
+        for server in &self.servers {
+            assert_eq!(
+                transferred(server, name),
+                wanted,
+                "{name} on {:?}:\n{}",
+                server.product,
+                server.log()
+            );
+        }
+    }
+}
+
+fn transferred(server: &NameServer, zone: &str) -> Records {
+    let port = server.dns().port.to_string();
+    let mut dig = Command::new("dig");
+    let output =
+        dig.args(["@127.0.0.1", "-p", &port, "+noall", "+answer", "+time=20", zone, "AXFR"]).output();
+    let record = |line: &str| match line.split_whitespace().collect::<Vec<_>>().as_slice() {
+        [name, _ttl, "IN", kind, data @ ..] => Some(((*name).to_owned(), (*kind).to_owned(), data.join(" "))),
+        _ => None,
+    };
+    String::from_utf8(output.unwrap().stdout).unwrap().lines().filter_map(record).collect()
+}

@@ -1,0 +1,202 @@
+//! The drivers for hosted services, against `tests/support/fake_dns_services.py`.
+
+use std::net::{SocketAddr, TcpStream};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
+
+use hickory_proto::rr::RecordType;
+use ordain::actors::worker::backends::{Backend, ZoneSpec};
+use ordain::domain::dns::name::Name;
+use ordain::domain::ids::ZoneId;
+use ordain::remote::http::{Ask, HttpClient};
+use ordain::testing::driver_suite::{self, Fixture, Masters};
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::deployment::create_zone;
+use super::driver_for;
+use crate::support::dns::answer;
+use crate::support::nameserver::snippet;
+use crate::support::ports::free_port;
+use crate::support::rabbitmq::certificates;
+use crate::support::server::{LIMIT, Server};
+
+struct Fake {
+    driver: &'static str,
+    at: SocketAddr,
+    folder: tempfile::TempDir,
+    process: Child,
+}
+
+impl Fake {
+    fn start(driver: &'static str) -> Self {
+        let (at, folder) = (free_port(), tempfile::tempdir().unwrap());
+        certificates(folder.path(), at);
+        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/support/fake_dns_services.py");
+        let mut command = Command::new("python3");
+        command.arg(script).arg(at.port().to_string()).arg(folder.path()).stdin(Stdio::null());
+        let fake = Self { driver, at, folder, process: command.spawn().unwrap() };
+        let deadline = Instant::now() + LIMIT;
+        while TcpStream::connect(at).is_err() {
+            assert!(Instant::now() < deadline, "the fake does not start");
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        fake
+    }
+
+    /// The manual's target, with its API at `address`. Nothing is sent to the masters or to `host`.
+    fn target(&self, address: SocketAddr) -> Value {
+        let text = snippet("services", self.driver).unwrap();
+        let text = text.replace("api.example.net", &format!("localhost:{}", address.port()));
+        let mut target = serde_yaml_ng::from_str::<Vec<Value>>(&text).unwrap().remove(0);
+        target["options"]["api_ca_cert"] = json!(self.folder.path().join("ca.pem"));
+        target
+    }
+
+    async fn request(&self, method: &str, path: &str) -> Value {
+        let client = HttpClient::new(Some(&self.folder.path().join("ca.pem")), LIMIT).unwrap();
+        let url = format!("https://localhost:{}/test/{path}", self.at.port());
+        let answer =
+            client.send(Ask { method: method.parse().unwrap(), url, ..Ask::default() }).await.unwrap();
+        serde_json::from_slice(&answer.body).unwrap()
+    }
+}
+
+impl Drop for Fake {
+    fn drop(&mut self) {
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+impl Fixture for Fake {
+    fn driver(&self, masters: Masters) -> Arc<dyn Backend> {
+        let mut target = self.target(self.at);
+        if masters == Masters::Second {
+            target["masters"] = json!([{"host": "192.0.2.2"}, {"host": "2001:db8::2"}]);
+            target["options"]["ns_group"] = "second".into();
+        }
+        driver_for(&target)
+    }
+
+    fn driver_at(&self, address: SocketAddr) -> Arc<dyn Backend> {
+        let mut target = self.target(address);
+        target["options"]["timeout"] = 1.into();
+        driver_for(&target)
+    }
+
+    async fn masters_of(&self, zone: &Name) -> Option<Masters> {
+        let state = self.request("GET", "state").await;
+        assert_eq!(state["pending_restart"], false, "a change was not applied");
+        let stored = state["zones"].get(zone.key())?.to_string();
+        let has = |text: &str| stored.contains(text);
+        match (
+            has("192.0.2.1") || has("\"ordain\""),
+            has("192.0.2.2") && has("2001:db8::2") || has("\"second\""),
+        ) {
+            (true, false) => Some(Masters::First),
+            (false, true) => Some(Masters::Second),
+            _ => panic!("unexpected masters: {stored}"),
+        }
+    }
+
+    async fn add_primary(&self, zone: &Name) {
+        self.request("PUT", &format!("{}/{zone}", self.driver)).await;
+    }
+
+    async fn deletions(&self) -> usize {
+        serde_json::from_value(self.request("GET", "state").await["deletions"].take()).unwrap()
+    }
+}
+
+/// Runs the suite, and checks that wrong credentials and an unknown certificate are reported without the secret.
+async fn conforms(driver: &'static str) {
+    let fake = Fake::start(driver);
+    driver_suite::check(&fake).await.unwrap();
+    let zone = ZoneSpec { id: ZoneId::random(), name: "refused.example.".parse().unwrap() };
+
+    let wrong = fake.target(fake.at).to_string().replace("replace-this-secret", "hunter2");
+    let error = driver_for(&wrong.parse().unwrap()).ensure_zone(&zone).await.unwrap_err();
+    let text = error.to_string();
+    assert!(!error.is_retryable() && text.contains("401") && !text.contains("hunter2"), "{text}");
+
+    let mut untrusted = fake.target(fake.at);
+    (untrusted["options"]["api_ca_cert"], untrusted["options"]["sslverify"]) = ("".into(), false.into());
+    let error = driver_for(&untrusted).ensure_zone(&zone).await.unwrap_err().to_string();
+    assert!(error.contains("invalid peer certificate"), "{error}");
+    assert_eq!(fake.masters_of(&zone.name).await, None);
+}
+
+#[tokio::test]
+async fn designate_conforms() {
+    conforms("designate").await;
+}
+
+#[tokio::test]
+async fn infoblox_conforms() {
+    conforms("infoblox").await;
+}
+
+#[tokio::test]
+async fn akamai_v2_conforms() {
+    conforms("akamai_v2").await;
+}
+
+#[tokio::test]
+async fn ns1_conforms() {
+    conforms("ns1").await;
+}
+
+/// A pool whose target and name server are `at`.
+fn pool(target: &Value, at: &Value) -> String {
+    let ns_records = json!([{"hostname": "ns1.example.org.", "priority": 1}]);
+    json!([{"name": "default", "ns_records": ns_records, "nameservers": [at], "targets": [target]}])
+        .to_string()
+}
+
+#[tokio::test]
+async fn infoblox_gives_each_project_a_view() {
+    let (fake, folder) = (Fake::start("infoblox"), tempfile::tempdir().unwrap());
+    let server = Server::serve(folder.path(), "", |mdns| {
+        let mut target = fake.target(fake.at);
+        let options = &mut target["options"];
+        (options["multi_tenant"], options["host"], options["port"]) =
+            (true.into(), "127.0.0.1".into(), mdns.into());
+        pool(&target, &json!({"host": "127.0.0.1", "port": mdns}))
+    });
+    let zone = create_zone(&server, "example.org.");
+    let project = server.until_status(&zone, "ACTIVE")["project_id"].take();
+    let view = format!("default.default.{}", project.as_str().unwrap());
+    assert_eq!(fake.request("GET", "state").await["zones"]["example.org."]["view"], view);
+
+    server.expect(202, "DELETE", &zone, None);
+    server.until(&zone, |status, _| status == 404);
+    assert_eq!(fake.request("GET", "state").await["zones"], json!({}));
+}
+
+#[tokio::test]
+async fn designate_driver_feeds_another_ordain() {
+    let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let remote = Server::dev(folders[0].path());
+    let local = Server::serve(folders[1].path(), "", |mdns| {
+        let (at, endpoint) = (remote.dns(), format!("http://{}", remote.api()));
+        // Without authentication, the token names a user and a project.
+        let options =
+            json!({"host": at.host, "port": at.port, "endpoint": endpoint, "auth_token": "user:project"});
+        let masters = json!([{"host": "127.0.0.1", "port": mdns}]);
+        pool(&json!({"type": "designate", "masters": masters, "options": options}), &json!(at))
+    });
+    let zone = create_zone(&local, "example.org.");
+    local.until_status(&zone, "ACTIVE");
+    let set = json!({"name": "www.example.org.", "type": "A", "records": ["192.0.2.7"]});
+    local.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
+    local.until_status(&zone, "ACTIVE");
+    let found = answer(&remote.dns(), "www.example.org.", RecordType::A, false).await;
+    assert_eq!(found, Ok(vec![String::from("192.0.2.7")]));
+
+    local.expect(202, "DELETE", &zone, None);
+    local.until(&zone, |status, _| status == 404);
+    assert!(answer(&remote.dns(), "example.org.", RecordType::SOA, false).await.is_err());
+}
