@@ -95,7 +95,9 @@ async fn concurrent_calls_succeed(fixture: &impl Fixture) -> Result<(), Failure>
     let driver = fixture.driver(Masters::First);
     let zones = (0..CONCURRENT_ZONES).map(|number| zone(&format!("z{number}.example.")));
     let zones = zones.collect::<Result<Vec<_>, _>>()?;
-    futures::future::try_join_all(zones.iter().map(|zone| driver.ensure_zone(zone))).await?;
+    for together in zones.chunks(driver.max_concurrent_calls().unwrap_or(CONCURRENT_ZONES).max(1)) {
+        futures::future::try_join_all(together.iter().map(|zone| driver.ensure_zone(zone))).await?;
+    }
     for zone in &zones {
         expect(zone.name.as_str(), fixture.masters_of(&zone.name).await, Some(Masters::First))?;
     }

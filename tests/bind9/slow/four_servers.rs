@@ -24,7 +24,7 @@ fn settle(cloud: &Deployment, count: usize) {
         cloud.ordain.expect(200, "GET", &format!("/v2/zones?type=PRIMARY&limit=1{query}"), None)
     };
     let deadline = Instant::now() + SETTLE_LIMIT;
-    while ["", "&status=ACTIVE"].iter().any(|query| list(query)["metadata"]["total_count"] != count) {
+    while ["&status=ACTIVE", ""].iter().any(|query| list(query)["metadata"]["total_count"] != count) {
         if Instant::now() > deadline {
             let stuck =
                 ["&status=ERROR", "&status=PENDING"].map(|query| list(query)["zones"][0]["id"].take());
@@ -32,7 +32,7 @@ fn settle(cloud: &Deployment, count: usize) {
                 format!("/v2/zones/{}/nameservers/status", stuck.iter().find_map(|id| id.as_str()).unwrap());
             panic!("a zone is stuck: {}", cloud.ordain.request("GET", &path, None).1);
         }
-        sleep(Duration::from_millis(200));
+        sleep(Duration::from_millis(500));
     }
 }
 

@@ -16,7 +16,7 @@ use serde_json::{Map, Value, json};
 use uuid::Uuid;
 
 use super::options::{Options, addresses, same_set, secret_header};
-use super::rest::{Response, RestClient};
+use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Effect, ZoneSpec};
 use crate::clock::Clock;
 use crate::config::Password;
@@ -156,6 +156,10 @@ impl Backend for AkamaiV2 {
         fields.insert("masters".into(), json!(masters));
         fields.extend(key.map(|key| ("tsigKey".into(), key)));
         self.send(method, &path, Some(&fields.into())).await?.success().map(|_| Effect::Changed)
+    }
+
+    fn max_concurrent_calls(&self) -> Option<usize> {
+        Some(MAX_CONCURRENT_CALLS)
     }
 
     async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {

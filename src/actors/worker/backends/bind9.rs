@@ -147,6 +147,11 @@ impl Backend for Bind9 {
         }
     }
 
+    fn max_concurrent_calls(&self) -> Option<usize> {
+        // BIND runs one command at a time, so more would only wait into their timeouts.
+        Some(32)
+    }
+
     async fn ensure_absent(&self, zone: &ZoneSpec, hard_delete: bool) -> Result<Effect, BackendError> {
         let zone_arg = self.zone_arg(zone)?;
         let shown = self.run(&format!("showzone {zone_arg}")).await?;

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
 use super::options::{Options, same_set};
-use super::rest::{Response, RestClient};
+use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Effect, ZoneSpec};
 use crate::clock::Clock;
 use crate::config::{Config, KeystoneConfig, KeystoneOptions};
@@ -156,6 +156,10 @@ impl Backend for Designate {
             }
         };
         response.success().map(|_| Effect::Changed)
+    }
+
+    fn max_concurrent_calls(&self) -> Option<usize> {
+        Some(MAX_CONCURRENT_CALLS)
     }
 
     async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {

@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use super::options::{Options, boolean, secret_header};
-use super::rest::{Response, RestClient};
+use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Effect, ZoneSpec};
 use crate::domain::ids::ProjectId;
 use crate::domain::pool::Target;
@@ -213,6 +213,10 @@ impl Backend for Infoblox {
                 self.change(Method::POST, "zone_auth", Some(&body)).await
             }
         }
+    }
+
+    fn max_concurrent_calls(&self) -> Option<usize> {
+        Some(MAX_CONCURRENT_CALLS)
     }
 
     async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {

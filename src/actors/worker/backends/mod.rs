@@ -162,6 +162,11 @@ pub trait Backend: Send + Sync + fmt::Debug {
         Ok(Effect::Unchanged)
     }
 
+    /// Returns how many calls a worker may run at a time, if the server has a limit.
+    fn max_concurrent_calls(&self) -> Option<usize> {
+        None
+    }
+
     /// Returns true if the server needs a NOTIFY when a zone changes.
     fn takes_notify(&self) -> bool {
         true

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::options::{Options, addresses, same_set};
-use super::rest::{Response, RestClient};
+use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Effect, ZoneSpec};
 use crate::config::Password;
 use crate::domain::dns::host_port::HostPort;
@@ -134,6 +134,10 @@ impl Backend for Ns1 {
             "tsig": tsig,
         }});
         self.send(method, zone, Some(&body)).await?.success().map(|_| Effect::Changed)
+    }
+
+    fn max_concurrent_calls(&self) -> Option<usize> {
+        Some(MAX_CONCURRENT_CALLS)
     }
 
     async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {

@@ -15,7 +15,7 @@ use async_trait::async_trait;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use tokio::sync::{OnceCell, Semaphore};
+use tokio::sync::OnceCell;
 use tokio_rustls::TlsConnector;
 
 use super::options::{Options, invalid};
@@ -39,7 +39,6 @@ pub(super) struct Nsd4 {
     key_file: PathBuf,
     /// Loaded at the first command, because pools are validated on machines that lack the files.
     tls: OnceCell<Arc<rustls::ClientConfig>>,
-    connections: Semaphore,
 }
 
 impl Nsd4 {
@@ -63,7 +62,6 @@ impl Nsd4 {
             cert_file: file("certfile", "/etc/nsd/nsd_control.pem"),
             key_file: file("keyfile", "/etc/nsd/nsd_control.key"),
             tls: OnceCell::new(),
-            connections: Semaphore::new(MAX_CONNECTIONS),
         })
     }
 
@@ -77,7 +75,6 @@ impl Nsd4 {
             Ok::<_, BackendError>(Arc::new(config))
         };
         let connector = TlsConnector::from(Arc::clone(self.tls.get_or_try_init(load).await?));
-        let _connection = self.connections.acquire().await;
         let exchange = async {
             let stream = TcpStream::connect((self.at.host.as_str(), self.at.port)).await?;
             stream.set_nodelay(true)?;
@@ -134,6 +131,10 @@ impl Backend for Nsd4 {
             Some(pattern) if pattern == self.pattern => Ok(Effect::Unchanged),
             _ => self.change(&format!("changezone {arguments}")).await,
         }
+    }
+
+    fn max_concurrent_calls(&self) -> Option<usize> {
+        Some(MAX_CONNECTIONS)
     }
 
     async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {

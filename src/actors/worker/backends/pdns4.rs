@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::options::{Options, addresses, same_set};
-use super::rest::{Response, RestClient};
+use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Effect, ZoneSpec};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::Target;
@@ -76,19 +76,24 @@ impl Backend for Pdns4 {
             masters.iter().map(|at| HostPort::new(at.ip().to_string(), at.port()).to_string()).collect();
         let (keys, path) = (self.tsig_key.as_slice(), path_of(zone));
         let wanted = json!({ "name": zone.name.key(), "kind": "Slave", "masters": masters, "slave_tsig_key_ids": keys });
-        let response = match self.secondary(zone).await? {
-            Some(found)
-                if same_set(&found.masters, &masters) && same_set(&found.slave_tsig_key_ids, keys) =>
-            {
+        // Most zones are new, so try that first. Versions before 4.2 answer 422 if the zone exists.
+        let mut response = self.send(Method::POST, "", Some(&wanted)).await?;
+        if (response.is(StatusCode::CONFLICT) || response.is(StatusCode::UNPROCESSABLE_ENTITY))
+            && let Some(found) = self.secondary(zone).await?
+        {
+            if same_set(&found.masters, &masters) && same_set(&found.slave_tsig_key_ids, keys) {
                 return Ok(Effect::Unchanged);
             }
-            Some(_) => self.send(Method::PUT, &path, Some(&wanted)).await?,
-            None => self.send(Method::POST, "", Some(&wanted)).await?,
-        };
+            response = self.send(Method::PUT, &path, Some(&wanted)).await?;
+        }
         response.success()?;
         // Only saves time: the NOTIFY that follows, or the server's next cycle, starts the transfer too.
         drop(self.send(Method::PUT, &format!("{path}/axfr-retrieve"), None).await);
         Ok(Effect::Changed)
+    }
+
+    fn max_concurrent_calls(&self) -> Option<usize> {
+        Some(MAX_CONCURRENT_CALLS)
     }
 
     async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {

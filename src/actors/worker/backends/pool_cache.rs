@@ -11,6 +11,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tokio::sync::Semaphore;
 
 use super::{Backend, BackendError, Backends, ZoneSpec, follows_catalog};
 use crate::actors::central::api::work::PoolVersion;
@@ -41,14 +42,19 @@ pub(crate) struct BoundTarget {
     pub(crate) backend: Result<Arc<dyn Backend>, BackendError>,
     /// The server learns its zones from the pool's catalog zone.
     pub(crate) follows_catalog: bool,
+    /// One permit per call to the driver.
+    pub(crate) calls: Semaphore,
     pushed: Mutex<HashSet<ZoneId>>,
 }
 
 impl BoundTarget {
     fn new(target: &Target, has_catalog: bool, backends: &Backends) -> Self {
+        let backend = backends.build_in_pool(target, has_catalog);
+        let limit = backend.as_ref().ok().and_then(|backend| backend.max_concurrent_calls());
         Self {
             target: target.clone(),
-            backend: backends.build_in_pool(target, has_catalog),
+            backend,
+            calls: Semaphore::new(limit.unwrap_or(usize::MAX).clamp(1, Semaphore::MAX_PERMITS)),
             follows_catalog: has_catalog && follows_catalog(target) == Ok(true),
             pushed: Mutex::default(),
         }

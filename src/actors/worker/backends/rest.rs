@@ -1,7 +1,7 @@
 //! The JSON-over-HTTP client of the drivers that use a REST API.
 //!
 //! Invariants:
-//! - Every request has a timeout, and only a few run at a time.
+//! - Every request has a timeout.
 //! - Certificate files are read at the first request, because pools are validated on machines that lack them.
 
 use std::path::PathBuf;
@@ -12,14 +12,14 @@ use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Method, StatusCode};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use tokio::sync::{OnceCell, Semaphore};
+use tokio::sync::OnceCell;
 
 use super::BackendError;
 use super::options::Options;
 use crate::remote::http::{Answer, Ask, HttpClient};
 use crate::remote::tls::ClientTls;
 
-const MAX_CONCURRENT_REQUESTS: usize = 4;
+pub(super) const MAX_CONCURRENT_CALLS: usize = 4;
 /// Characters of a server's error message that are kept.
 const MAX_MESSAGE_CHARS: usize = 300;
 
@@ -30,7 +30,6 @@ pub(super) struct RestClient {
     pub(super) identity: Option<(PathBuf, PathBuf)>,
     pub(super) timeout: Duration,
     client: OnceCell<HttpClient>,
-    slots: Semaphore,
 }
 
 /// A response of any status.
@@ -50,7 +49,6 @@ impl RestClient {
             identity: None,
             timeout: options.timeout("timeout")?,
             client: OnceCell::new(),
-            slots: Semaphore::new(MAX_CONCURRENT_REQUESTS),
         })
     }
 
@@ -73,7 +71,6 @@ impl RestClient {
         let (http, request) = (self.http().await?, format!("{method} {url}"));
         let body = body.map(|body| Bytes::from(body.to_string()));
         let ask = Ask { method, url: url.to_owned(), headers: Vec::from_iter(credential), body };
-        let _slot = self.slots.acquire().await;
         match http.send(ask).await {
             Ok(answer) => Ok(Response { request, answer }),
             Err(error) => Err(BackendError::unreachable(format!("{request}: {error}"))),

@@ -15,6 +15,7 @@ use crate::dns::client::{Notify, NotifyPolicy};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::TsigKeyId;
+use crate::domain::pool::Nameserver;
 
 /// Attempts per NOTIFY. The timeout doubles each time, for 15 times the first timeout in total.
 const MAX_ATTEMPTS: u32 = 4;
@@ -75,11 +76,13 @@ impl NotifySender {
         }
     }
 
-    /// Resends to every recipient that has no NOTIFY in flight.
-    pub(crate) fn repeat(&mut self) {
+    /// Resends to every recipient that has no NOTIFY in flight, except to the name servers that are `current`.
+    pub(crate) fn repeat(&mut self, current: &[&Nameserver]) {
         for at in 0..self.recipients.len() {
             let Some((addr, key, handle)) = self.recipients.get(at) else { return };
-            if handle.is_finished() {
+            if handle.is_finished()
+                && !current.iter().any(|server| (&server.at, &server.tsigkey_id) == (addr, key))
+            {
                 let handle = self.spawn_notify(addr.clone(), *key);
                 if let Some(entry) = self.recipients.get_mut(at) {
                     entry.2 = handle;

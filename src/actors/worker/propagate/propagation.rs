@@ -90,6 +90,8 @@ struct Server {
     unwanted: Option<PollAnswer>,
     /// The server has an unmanaged zone of the same name.
     has_foreign_zone: bool,
+    /// Polling is paused until the push to its target ends.
+    awaits_push: bool,
     backoff: Backoff,
 }
 
@@ -134,6 +136,7 @@ impl Propagation {
             answers: false,
             unwanted: None,
             has_foreign_zone: false,
+            awaits_push: false,
             backoff: poll_backoff(&ctx),
         };
         let mut this = Self {
@@ -231,8 +234,7 @@ impl Propagation {
                 () = sleep_until(deadline) => {}
                 () = sleep_until(renotify_at), if renotify_at < deadline => {
                     self.fail_over_lagging();
-                    self.notifier.repeat();
-                    self.renotify_catalog();
+                    self.renotify();
                     self.renotify_at = Some(Instant::now() + self.repeat.next_delay());
                 }
             }
@@ -301,6 +303,7 @@ impl Propagation {
             let before = std::mem::replace(&mut *error.lock(), outcome.clone().err().filter(|_| !is_foreign));
             self.unreachable |= before.is_some();
         }
+        self.resume_polls();
         if is_foreign {
             self.mark_foreign(at);
         } else if outcome.is_err() {
@@ -336,8 +339,12 @@ impl Propagation {
         }
     }
 
-    /// A server that lacks a new zone, or still has a deleted one, may have missed the NOTIFY for the catalog.
-    fn renotify_catalog(&self) {
+    /// Resends NOTIFY to lagging servers. One that lacks a new zone, or still has a deleted one, may have missed the NOTIFY
+    /// for the catalog.
+    fn renotify(&mut self) {
+        let servers = self.bound_pool.pool.nameservers.iter().zip(&self.servers);
+        let current = servers.filter(|(_, server)| self.pending.satisfied_by(server.answer));
+        self.notifier.repeat(&current.map(|(known, _)| known).collect::<Vec<_>>());
         let is_unaware = |server: &Server| match server.answer {
             Answer::Serial(_) => self.removes(),
             Answer::NoZone => !self.removes(),
@@ -395,9 +402,20 @@ impl Propagation {
         self.polls.clear();
         for at in 0..self.servers.len() {
             if let Some(server) = self.servers.get_mut(at) {
-                server.backoff = poll_backoff(&self.ctx);
+                (server.backoff, server.awaits_push) = (poll_backoff(&self.ctx), false);
             }
             self.schedule_poll(at);
+        }
+    }
+
+    /// Restarts polling of the servers whose push has just ended.
+    fn resume_polls(&mut self) {
+        for at in 0..self.servers.len() {
+            let is_due = !self.is_decided() && self.own_push(at) != Some(Progress::Running);
+            if let Some(server) = self.servers.get_mut(at).filter(|server| server.awaits_push && is_due) {
+                (server.backoff, server.awaits_push) = (poll_backoff(&self.ctx), false);
+                self.schedule_poll(at);
+            }
         }
     }
 
@@ -425,14 +443,16 @@ impl Propagation {
         }));
     }
 
+    /// Returns the progress of the push to this server's own target, if it has one.
+    fn own_push(&self, at: usize) -> Option<Progress> {
+        let addr = &self.bound_pool.pool.nameservers.get(at)?.at;
+        let own = self.bound_pool.targets.iter().position(|bound| bound.target.notify_at() == *addr)?;
+        self.targets.get(own).copied()
+    }
+
     /// Returns true if this server's own target is done or, if it has none, all pushes have finished.
     fn should_have_zone(&self, at: usize) -> bool {
-        let addr = self.bound_pool.pool.nameservers.get(at).map(|server| &server.at);
-        let own = self.bound_pool.targets.iter().position(|bound| Some(&bound.target.notify_at()) == addr);
-        match own.and_then(|own| self.targets.get(own)) {
-            Some(progress) => *progress == Progress::Done,
-            None => self.pushes.is_empty(),
-        }
+        self.own_push(at).map_or(self.pushes.is_empty(), |progress| progress == Progress::Done)
     }
 
     fn on_poll_done(&mut self, at: usize, answer: PollAnswer) {
@@ -454,8 +474,14 @@ impl Propagation {
             self.bound_pool.targets.iter().for_each(|bound| bound.forget(self.zone.id));
             self.push_all(false);
         }
-        if !self.pending.satisfied_by(counts) {
-            self.schedule_poll(at);
+        if self.pending.satisfied_by(counts) {
+            return;
+        }
+        // A server does not get a new zone before its push ends, so further polls would only add to its load.
+        let awaits_push = counts == Answer::NoZone && self.own_push(at) == Some(Progress::Running);
+        match self.servers.get_mut(at) {
+            Some(server) if awaits_push => server.awaits_push = true,
+            _ => self.schedule_poll(at),
         }
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! Invariants:
 //! - Only a non-retryable error ends the retries; the caller applies the deadline.
+//! - A call's timeout starts when its turn comes. Otherwise an overloaded server would get only calls that are about to
+//!   time out, and finish none.
 //! - A zone that was deleted during its push does not stay on the target ([`OrphanGuard`]).
 
 use std::sync::Arc;
@@ -68,27 +70,33 @@ pub(crate) async fn push(
         {
             return Ok(());
         }
-        orphan_guard.armed = action == PushAction::Ensure;
+        let (is_retry, orphan_guard, removal) = (attempt > 1, &mut orphan_guard, &mut removal);
         let call = async {
-            match &mut removal {
+            orphan_guard.armed = action == PushAction::Ensure;
+            match removal {
                 None => {
                     let existed = ensure(&ctx.central, backend.as_ref(), &zone).await? == Effect::Unchanged;
-                    orphan_guard.armed = !existed || attempt > 1;
+                    orphan_guard.armed = !existed || is_retry;
                     Ok(())
                 }
                 Some(removal) => removal.attempt(&ctx.central, backend.as_ref()).await,
             }
         };
-        let error = match timeout(limit, call).await {
-            Ok(Ok(())) => {
+        let late =
+            |what: &str| Err(BackendError::Unreachable { reason: format!("{what} {} s", limit.as_secs()) });
+        let result = match timeout(limit, bound.calls.acquire()).await {
+            Ok(_turn) => timeout(limit, call).await.unwrap_or_else(|_| late("no answer within")),
+            Err(_) => late("busy with other zones for"),
+        };
+        let error = match result {
+            Ok(()) => {
                 match action {
                     PushAction::Ensure => bound.remember(zone.id),
                     PushAction::Remove { .. } => bound.forget(zone.id),
                 }
                 return Ok(());
             }
-            Ok(Err(error)) => error,
-            Err(_) => BackendError::Unreachable { reason: format!("no answer within {} s", limit.as_secs()) },
+            Err(error) => error,
         };
         // Warn only once: an unreachable server is retried many times for every zone.
         if attempt == 1 {

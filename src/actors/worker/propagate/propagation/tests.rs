@@ -11,7 +11,7 @@ use tokio_util::task::TaskTracker;
 
 use super::*;
 use crate::actors::worker::backends::pool_cache::PoolCache;
-use crate::actors::worker::backends::{Backends, FakeBackend, Script};
+use crate::actors::worker::backends::{Backend, Backends, FakeBackend, Script};
 use crate::actors::worker::central_client::CentralClient;
 use crate::actors::worker::propagate::master_health::MasterHealth;
 use crate::actors::worker::propagate::tsig::SignerCache;
@@ -424,4 +424,40 @@ async fn thousand_zones_propagate_concurrently() {
     .await;
     assert!(reports.iter().all(|report| report.is_some_and(|r| r.outcome == Outcome::Propagated)));
     assert!(start.elapsed() < Duration::from_secs(5), "{:?}", start.elapsed());
+}
+
+/// A driver that takes a second per call, one call at a time, and counts the calls that finish.
+#[derive(Debug, Default)]
+struct SlowBackend(Mutex<usize>);
+
+#[async_trait::async_trait]
+impl Backend for SlowBackend {
+    async fn ensure_zone(&self, _zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        sleep(Duration::from_secs(1)).await;
+        *self.0.lock() += 1;
+        Ok(Effect::Changed)
+    }
+
+    async fn ensure_absent(&self, _zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
+        Ok(Effect::Unchanged)
+    }
+
+    fn max_concurrent_calls(&self) -> Option<usize> {
+        Some(1)
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn overloaded_target_keeps_finishing_calls() {
+    let (mut fx, slow) = (Fixture::new(1, |_| {}).await, Arc::new(SlowBackend::default()));
+    let shared = Arc::clone(&slow);
+    fx.pool_cache = PoolCache::new(Backends::default().with("fake", move |_| Ok(shared.clone())));
+    // Ten times as many zones as the target can take, for 100 s.
+    for _ in 0..1000 {
+        fx.zone.id = crate::domain::ids::ZoneId::random();
+        let mut propagation = fx.begin(1, 10);
+        tokio::spawn(async move { all(&mut propagation).await });
+        sleep(Duration::from_millis(100)).await;
+    }
+    assert!((95..=100).contains(&*slow.0.lock()), "{slow:?}");
 }
