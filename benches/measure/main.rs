@@ -1,8 +1,8 @@
 //! Benchmarks a whole deployment and prints the results as a Markdown table.
 //!
 //! `cargo bench --profile ci --bench measure` runs everything. To select parts, name them after `--`: `changes`,
-//! `bind`, `nameservers`, `writes`, `dns`, `large`, `files`, `start`, `import`, `peers`, `size`. `bind`, `dns` and `large` need BIND 9
-//! (`scripts/lib/install.sh`).
+//! `bind`, `nameservers`, `writes`, `dns`, `large`, `files`, `start`, `import`, `peers`, `size`, `updates`. `bind`,
+//! `dns`, `large` and `updates` need BIND 9 (`scripts/lib/install.sh`).
 //!
 //! Invariants:
 //! - The server is a separate process on free ports of 127.0.0.1, with durable commits to a temporary directory.
@@ -33,6 +33,7 @@ mod steal;
 #[path = "../../tests/support/mod.rs"]
 mod support;
 mod table;
+mod updates;
 mod writes;
 
 use table::Table;
@@ -74,6 +75,9 @@ async fn main() {
     }
     if wanted("size") {
         size::measure(&mut table).await;
+    }
+    if wanted("updates") {
+        updates::measure(&mut table).await;
     }
     table.print();
 }

@@ -50,6 +50,7 @@ for program in "$@"; do
             done
             ;;
         shellcheck) need shellcheck shellcheck ;;
+        certbot) /usr/bin/python3 -c 'import certbot_dns_rfc2136' 2>/dev/null || missing+=(python3-certbot-dns-rfc2136) ;;
         etcd) need etcd etcd-server ;;
         zookeeper)
             need java default-jre-headless

@@ -9,9 +9,14 @@ pub mod client;
 pub mod fake_server;
 pub mod server;
 pub mod tsig;
+pub(crate) mod update;
 pub mod wire;
 pub mod xfr;
 pub mod zone;
+
+#[cfg(feature = "fuzzing")]
+#[doc(hidden)]
+pub use self::update::fuzz as fuzz_update;
 
 // Module paths of release 0.1.0.
 #[doc(hidden)]

@@ -71,6 +71,8 @@ uuid_ids! {
     /// An additional NOTIFY recipient of a pool.
     AlsoNotifyId;
     TsigKeyId;
+    /// A key for dynamic updates of a zone.
+    UpdateKeyId;
     TldId;
     BlacklistId;
     /// A share of a zone with another project.

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use super::http::{Ask, HttpClient, HttpError, TrustError, encoded};
 use crate::config::{PolicyConfig, QuestionForm};
 use crate::domain::auth::identity::Identity;
-use crate::domain::auth::policy::{Decision, PolicyInForce, Question, Rule, Target};
+use crate::domain::auth::policy::{AnyRule, Decision, PolicyInForce, Question, Rule, Target};
 
 /// Must exceed the duration of any operation that relies on a cached result.
 const CACHE_TTL: Duration = Duration::from_secs(10);
@@ -113,7 +113,17 @@ impl Referee {
         caller: &Identity,
         target: &Target<'_>,
     ) -> Result<Decision, Box<Question>> {
-        self.policy.load().judge(rule, caller, target, &|question| self.remote.as_ref()?.cached(question))
+        self.judge_any(rule.into(), caller, target)
+    }
+
+    /// Like [`Self::judge`], for any built-in rule.
+    pub(crate) fn judge_any(
+        &self,
+        rule: AnyRule,
+        caller: &Identity,
+        target: &Target<'_>,
+    ) -> Result<Decision, Box<Question>> {
+        self.policy.load().judge_any(rule, caller, target, &|question| self.remote.as_ref()?.cached(question))
     }
 
     /// Evaluates `rule`, running remote checks as needed.

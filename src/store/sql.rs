@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 
 use super::driver::Dialect;
 use super::value::Value;
+use crate::domain::dns::name_pattern::split_at_wildcards;
 use crate::domain::dns::record_type::RecordType;
 
 /// Maximum arguments per statement, set by SQLite, whose limit is the lower one.
@@ -112,23 +113,6 @@ impl Query {
         }
         self
     }
-}
-
-/// Splits a name pattern at each `*` that is not escaped. Other escapes are part of the name.
-fn split_at_wildcards(pattern: &str) -> Vec<String> {
-    let (mut literals, mut current, mut chars) = (Vec::new(), String::new(), pattern.chars());
-    while let Some(c) = chars.next() {
-        match c {
-            '*' => literals.push(std::mem::take(&mut current)),
-            '\\' => match chars.next() {
-                Some('*') => current.push('*'),
-                next => current.extend(std::iter::once(c).chain(next)),
-            },
-            _ => current.push(c),
-        }
-    }
-    literals.push(current);
-    literals
 }
 
 /// Returns the smallest string greater than every string with the prefix `start`.

@@ -12,7 +12,7 @@ use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::{
     AlsoNotifyId, BlacklistId, FloatingIpId, InstanceId, NameserverId, NsRecordId, PoolId, ProjectId,
     RecordsetId, ServiceStatusId, ShareId, StaticTokenId, TargetId, TaskId, TldId, TransferAcceptId,
-    TransferRequestId, TsigKeyId, ZoneId,
+    TransferRequestId, TsigKeyId, UpdateKeyId, ZoneId,
 };
 use crate::domain::service::shard::Shard;
 use crate::domain::time::Timestamp;
@@ -95,6 +95,7 @@ ids!(
     TldId,
     BlacklistId,
     ShareId,
+    UpdateKeyId,
     TransferRequestId,
     TransferAcceptId,
     TaskId,

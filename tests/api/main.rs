@@ -22,6 +22,7 @@ mod shares;
 mod standard_forms;
 mod support;
 mod transfers;
+mod update_keys;
 mod validation;
 mod zone_tasks;
 mod zones;

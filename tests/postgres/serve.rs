@@ -87,3 +87,9 @@ async fn database_of_designate_is_left_unchanged() {
     assert!(refusal.contains("OpenStack Designate") && refusal.lines().count() == 1, "{refusal}");
     assert_eq!(run("SELECT 1 FROM pg_tables WHERE schemaname = current_schema()").await, 2);
 }
+
+#[tokio::test]
+async fn concurrent_dynamic_updates_are_atomic() {
+    let (postgres, folder) = (Postgres::shared(), tempfile::tempdir().unwrap());
+    crate::support::update::race(&Server::on_database(folder.path(), &postgres.database().await)).await;
+}

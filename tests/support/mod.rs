@@ -25,4 +25,5 @@ pub(crate) mod rabbitmq;
 pub(crate) mod region;
 pub(crate) mod server;
 pub(crate) mod signals;
+pub(crate) mod update;
 pub(crate) mod works;

@@ -66,6 +66,7 @@ pub struct CentralService {
     /// Limits them per project.
     jobs_per_project: Arc<KeyedSemaphore<Option<ProjectId>>>,
     changes: Queues<recordsets::batch::ChangeQueue>,
+    updates: Queues<recordsets::dynamic_update::UpdateQueue>,
     new_zones: Queues<zones::create_batch::CreateQueue>,
     lookups: Queues<batched_reads::LookupQueue>,
     reports: Queues<zones::status::ReportQueue>,
@@ -94,6 +95,7 @@ impl CentralService {
             jobs: Arc::new(Semaphore::new(zone_files::jobs::MAX_CONCURRENT_JOBS)),
             jobs_per_project: Arc::new(KeyedSemaphore::new(zone_files::jobs::MAX_CONCURRENT_JOBS / 2)),
             changes: Batcher::default(),
+            updates: Batcher::default(),
             new_zones: Batcher::default(),
             lookups: Batcher::default(),
             reports: Batcher::default(),

@@ -2,6 +2,7 @@
 //!
 //! Invariants: each error type is spelled in one place. Resources invisible to the caller are reported as not found.
 
+use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dns::tsig_key::TsigScope;
 use crate::domain::ids::PoolId;
@@ -49,6 +50,24 @@ pub(super) fn duplicate_tsigkey() -> Fault {
 pub(super) fn tsigkey_resource_missing(scope: TsigScope) -> Fault {
     let message = format!("There is no {} with this resource_id", scope.as_str().to_ascii_lowercase());
     Fault::invalid("invalid_tsigkey", message)
+}
+
+pub(super) fn update_key_not_found() -> Fault {
+    Fault::not_found("update_key_not_found", "Could not find UpdateKey")
+}
+
+pub(super) fn duplicate_update_key() -> Fault {
+    Fault::conflict("duplicate_update_key", "The zone has an update key of this name")
+}
+
+pub(super) fn too_many_update_keys(limit: u64) -> Fault {
+    Fault::too_large("over_quota", format!("A zone can have at most {limit} update keys"))
+}
+
+pub(super) fn pattern_outside_zone(pattern: &str, zone: &Name) -> Fault {
+    bad_request(&format!(
+        "'{pattern}' in names matches no name in {zone}; a pattern covers the whole name, with its final dot"
+    ))
 }
 
 pub(super) fn share_not_found() -> Fault {

@@ -17,9 +17,11 @@ mod keys;
 mod load;
 mod notify_in;
 mod read;
+mod updates;
 
 use std::sync::Arc;
 
+use crate::actors::central::api::Central;
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
 use crate::config::MdnsConfig;
@@ -37,6 +39,7 @@ use ixfr::IxfrReader;
 use keys::Keys;
 use load::Loader;
 use notify_in::NotifyHandler;
+use updates::UpdateForwarder;
 
 /// Limit on concurrent transfers when records are not held in memory.
 const MAX_DATABASE_TRANSFERS: usize = 8;
@@ -55,6 +58,18 @@ impl MdnsService {
     /// `worker`, if given. `clock` supplies the time for TSIG.
     #[must_use]
     pub fn new(store: Store, clock: Clock, config: MdnsConfig, worker: Option<ServiceRef<Worker>>) -> Self {
+        Self::with_central(store, clock, config, worker, None)
+    }
+
+    /// Like [`Self::new`], but dynamic updates are forwarded to `central`, if given.
+    pub(crate) fn with_central(
+        store: Store,
+        clock: Clock,
+        config: MdnsConfig,
+        worker: Option<ServiceRef<Worker>>,
+        central: Option<ServiceRef<Central>>,
+    ) -> Self {
+        let updates = central.map(|central| Arc::new(UpdateForwarder::new(store.clone(), central)) as _);
         let catalog = Arc::new(Catalog::default());
         let loader = Arc::new(Loader::new(store, Arc::clone(&catalog), config.answer_queries));
         let allowed = config.allow_transfer.clone();
@@ -70,8 +85,9 @@ impl MdnsService {
         // A transfer from the database holds a connection until its client has read it all.
         let transfers = if config.answer_queries { usize::MAX } else { MAX_DATABASE_TRANSFERS };
         let transfers = config.max_transfers.min(transfers);
-        let responder =
-            Responder::new(authority, backing, transfers, config.max_message_size).with_clock(clock);
+        let responder = Responder::new(authority, backing, transfers, config.max_message_size)
+            .with_clock(clock)
+            .with_updates(updates);
         let follower = Arc::new(Follower::new(Arc::clone(&loader), keys));
         Self { loader, follower, responder: Arc::new(responder), config }
     }

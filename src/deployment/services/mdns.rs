@@ -22,10 +22,11 @@ use crate::transport::{Fault, Service, TransportExt};
 
 impl Assembly {
     pub(super) async fn mdns(&self, store: &Store, condition: &Condition) -> Result<(), StartError> {
-        let service = Arc::new(MdnsService::new(
+        let service = Arc::new(MdnsService::with_central(
             store.clone(),
             self.edges.clock,
             self.config.mdns.clone(),
+            Some(self.transport.service_ref()),
             Some(self.transport.service_ref()),
         ));
         let zones = retry_with_backoff(condition, || async { Ok(service.load().await?) }).await?;

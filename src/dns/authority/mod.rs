@@ -142,6 +142,24 @@ impl Authority {
         Writer::reply(out, &mut names, request, usize::from(u16::MAX), self.max_udp).finish(rcode);
     }
 
+    /// Like [`Self::fail`], for any response code below 16.
+    pub(crate) fn fail_with_number(&self, request: &Request<'_>, rcode: u16, out: &mut Vec<u8>) {
+        let mut names = Names::<NAME_SLOTS>::any_case();
+        Writer::reply(out, &mut names, request, usize::from(u16::MAX), self.max_udp)
+            .finish_with_number(rcode);
+    }
+
+    /// Answers a SOA query below the apex of a zone whose records are not in memory, which would be refused. Update
+    /// clients find the zone of a name in that way. Returns false, and appends nothing, for any other request.
+    pub(crate) fn name_enclosing_zone(&self, request: &Request<'_>, peer: &Peer, out: &mut Vec<u8>) -> bool {
+        let question = &request.question;
+        let is_below = |zone: &Arc<ZoneData>| zone.origin_labels() < question.name.labels();
+        let zone = self.check(request).ok().filter(|zone| question.kind == kind::SOA && !zone.is_complete());
+        let Some(zone) = zone.filter(is_below) else { return false };
+        self.write(request, peer, out, |reply| reply.deny(&zone, Rcode::NoError));
+        true
+    }
+
     /// The error code for an invalid NOTIFY, or `None` if it is valid.
     #[must_use]
     pub fn notify_flaw(&self, request: &Request<'_>) -> Option<Rcode> {

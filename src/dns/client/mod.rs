@@ -22,6 +22,7 @@ pub use self::socket::SocketExchange;
 #[doc(hidden)]
 pub use self::transfer::fuzzing;
 pub use self::transfer::{Arrived, ArrivedSet, Assembly, TransferError, TransferLimits, Transfers};
+pub(crate) use self::transfer::{Incoming, RecordHead};
 use crate::domain::dns::name::Name;
 
 /// Converts a name to hickory's type.

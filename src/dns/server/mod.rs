@@ -11,6 +11,7 @@ pub(crate) mod encrypted;
 mod in_memory;
 mod pending_soa;
 mod responder;
+mod signed;
 mod tcp;
 mod udp;
 
@@ -34,6 +35,7 @@ pub use connection::serve_connection;
 #[cfg(feature = "testing")]
 pub use in_memory::Unplugged;
 pub use responder::{Backing, BackingError, InMemory, Reply, Responder, Sets, ZoneReader};
+pub(crate) use signed::{Updates, ZoneKey};
 
 use crate::config::MdnsConfig;
 

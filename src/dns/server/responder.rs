@@ -10,9 +10,10 @@ use async_trait::async_trait;
 use thiserror::Error;
 use tokio::sync::{Semaphore, mpsc};
 
+use super::signed::Updates;
 use crate::clock::Clock;
 use crate::dns::authority::{Authority, Carrier, Outcome, Peer};
-use crate::dns::tsig::{Keyring, Rejection, Verified, verify};
+use crate::dns::tsig::Keyring;
 use crate::dns::wire::{Opcode, QName, Rcode, Request, Unreadable, kind};
 use crate::dns::xfr::axfr_cache::PackedZones;
 use crate::dns::xfr::ixfr::Difference;
@@ -98,10 +99,12 @@ pub enum Reply {
 
 pub struct Responder {
     authority: Authority,
-    backing: Arc<dyn Backing>,
+    pub(super) backing: Arc<dyn Backing>,
+    /// Without it, updates get NOTIMP.
+    pub(super) updates: Option<Arc<dyn Updates>>,
     transfers: Semaphore,
     message_size: u16,
-    clock: Clock,
+    pub(super) clock: Clock,
     packed: PackedZones,
 }
 
@@ -118,6 +121,7 @@ impl Responder {
         Self {
             authority,
             backing,
+            updates: None,
             transfers,
             message_size,
             clock: Clock::system(),
@@ -130,6 +134,11 @@ impl Responder {
     pub const fn with_clock(mut self, clock: Clock) -> Self {
         self.clock = clock;
         self
+    }
+
+    /// Sets the destination of dynamic updates.
+    pub(crate) fn with_updates(self, updates: Option<Arc<dyn Updates>>) -> Self {
+        Self { updates, ..self }
     }
 
     /// The part that answers from memory.
@@ -146,6 +155,7 @@ impl Responder {
             }
             Ok(request) => Some(self.authority.answer_request(&request, peer, out)),
             Err(Unreadable::Silent) => Some(Outcome::Silent),
+            Err(Unreadable::Refuse(_)) if self.updates.is_some() && Request::is_update(message) => None,
             Err(Unreadable::Refuse(refusal)) => {
                 refusal.write(out);
                 Some(Outcome::Answered)
@@ -168,6 +178,9 @@ impl Responder {
 
     /// Answers a request, checking the database first if needed. The response starts after `prefix` unused octets.
     pub async fn respond(&self, message: &[u8], peer: &Peer, prefix: usize) -> Reply {
+        if let Some(updates) = self.updates.as_deref().filter(|_| Request::is_update(message)) {
+            return self.update(updates, message, peer, prefix).await;
+        }
         let mut out = vec![0; prefix];
         let mut request = match Request::read(message) {
             Ok(request) => request,
@@ -177,27 +190,16 @@ impl Responder {
                 return Reply::Message(out);
             }
         };
-        let mut signer = None;
+        let (mut signer, mut by_update_key) = (None, false);
         if request.signed {
-            match self.verify(message).await {
-                Ok(verified) => {
-                    request.scope = Some(verified.scope);
-                    request.reserve = verified.signer.room();
-                    signer = Some(verified.signer);
-                }
-                Err(rejection) => {
-                    tracing::info!(from = %peer.address, error = rejection.error(), "TSIG verification failed");
-                    let rcode = match &rejection {
-                        Rejection::Malformed => Rcode::FormErr,
-                        _ => Rcode::NotAuth,
-                    };
-                    self.authority.fail(&request, rcode, &mut out);
-                    rejection.seal(&mut out, prefix);
-                    return Reply::Message(out);
-                }
-            }
+            let Some((verified, key)) = self.authenticate(message, &request, peer, &mut out).await else {
+                return Reply::Message(out);
+            };
+            request.scope = Some(verified.scope);
+            request.reserve = verified.signer.room();
+            (signer, by_update_key) = (Some(verified.signer), key.is_some());
         }
-        match self.answer(&request, peer, &mut out).await {
+        match self.answer(&request, by_update_key, peer, &mut out).await {
             Outcome::Silent => Reply::Silent,
             Outcome::Answered => {
                 if let Some(signer) = &mut signer {
@@ -217,17 +219,13 @@ impl Responder {
         }
     }
 
-    /// Verifies a request's TSIG, reloading the keys once if its key or MAC is rejected.
-    async fn verify(&self, message: &[u8]) -> Result<Verified, Rejection> {
-        let mut verified = verify(message, &self.backing.keys(), self.clock);
-        if verified.as_ref().is_err_and(Rejection::concerns_key) {
-            self.backing.refresh_keys().await;
-            verified = verify(message, &self.backing.keys(), self.clock);
-        }
-        verified?.ok_or(Rejection::Malformed)
-    }
-
-    async fn answer(&self, request: &Request<'_>, peer: &Peer, out: &mut Vec<u8>) -> Outcome {
+    async fn answer(
+        &self,
+        request: &Request<'_>,
+        by_update_key: bool,
+        peer: &Peer,
+        out: &mut Vec<u8>,
+    ) -> Outcome {
         let name = &request.question.name;
         if request.opcode == Opcode::Notify {
             let rcode = match self.authority.notify_flaw(request) {
@@ -239,6 +237,9 @@ impl Responder {
         }
         if shows_serial(request) {
             self.backing.refresh(name).await;
+        }
+        if by_update_key && self.authority.name_enclosing_zone(request, peer, out) {
+            return Outcome::Answered;
         }
         self.authority.answer_request(request, peer, out)
     }

@@ -79,6 +79,21 @@ pub struct Refusal<'a> {
 impl<'a> Request<'a> {
     /// Parses a request. The error says how to respond to a malformed one.
     pub fn read(message: &'a [u8]) -> Result<Self, Unreadable<'a>> {
+        Self::read_with(message, Opcode::of)
+    }
+
+    /// True for a request with the opcode UPDATE (RFC 2136).
+    pub(crate) const fn is_update(message: &[u8]) -> bool {
+        matches!(message, [_, _, high, _, ..] if u16::from_be_bytes([*high, 0]) & (flag::QR | flag::OPCODE) == 5 << 11)
+    }
+
+    /// Parses the framing of an update, with its zone as the question. [`Opcode`] is released without UPDATE, so only
+    /// `flags` tells it from a query.
+    pub(crate) fn read_update(message: &'a [u8]) -> Result<Self, Unreadable<'a>> {
+        Self::read_with(message, |_| Some(Opcode::Query))
+    }
+
+    fn read_with(message: &'a [u8], opcode: impl Fn(u16) -> Option<Opcode>) -> Result<Self, Unreadable<'a>> {
         let mut cursor = Cursor { message, at: 0 };
         let mut word = || cursor.u16();
         let (Some(id), Some(flags), Some(questions), Some(answers), Some(authorities), Some(additionals)) =
@@ -90,7 +105,7 @@ impl<'a> Request<'a> {
             return Err(Unreadable::Silent);
         }
         let refuse = |rcode, question| Err(Unreadable::Refuse(Refusal { id, flags, rcode, question }));
-        let Some(opcode) = Opcode::of(flags) else {
+        let Some(opcode) = opcode(flags) else {
             return refuse(Rcode::NotImp, &[]);
         };
         if questions != 1 {

@@ -130,6 +130,12 @@ impl<'o, const SLOTS: usize> Writer<'o, SLOTS> {
         self.flags |= flag::TC;
     }
 
+    /// Completes the message with a response code below 16 that [`Rcode`] may lack.
+    pub(crate) fn finish_with_number(mut self, rcode: u16) {
+        self.flags |= rcode & 0xf;
+        self.finish(Rcode::NoError);
+    }
+
     /// Completes the message.
     pub fn finish(mut self, rcode: Rcode) {
         if let Some((edns, payload)) = self.edns {

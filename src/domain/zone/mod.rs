@@ -14,6 +14,7 @@ pub mod recordset;
 pub mod recordset_rules;
 pub mod status;
 pub mod task;
+pub mod update;
 
 use std::collections::BTreeMap;
 

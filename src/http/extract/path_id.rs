@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use crate::domain::ids::{
     BlacklistId, PoolId, RecordsetId, ServiceStatusId, ShareId, TaskId, TldId, TransferAcceptId,
-    TransferRequestId, TsigKeyId, ZoneId,
+    TransferRequestId, TsigKeyId, UpdateKeyId, ZoneId,
 };
 use crate::http::error::ApiError;
 use crate::transport::Fault;
@@ -79,6 +79,8 @@ paths! {
     ZoneExportPath { zone_export_id: TaskId }
     /// `/zones/{zone_id}/shares/{zone_share_id}`
     SharePath { zone_id: ZoneId, zone_share_id: ShareId }
+    /// `/zones/{zone_id}/update_keys/{update_key_id}`
+    UpdateKeyPath { zone_id: ZoneId, update_key_id: UpdateKeyId }
     /// `/zones/tasks/transfer_requests/{zone_transfer_request_id}`
     TransferRequestPath { zone_transfer_request_id: TransferRequestId }
     /// `/zones/tasks/transfer_accepts/{transfer_accept_id}`

@@ -9,7 +9,7 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigScope};
 use crate::domain::ids::{
     BlacklistId, PoolId, ProjectId, RecordsetId, ServiceStatusId, ShareId, TaskId, TldId, TransferAcceptId,
-    TransferRequestId, TsigKeyId, ZoneId,
+    TransferRequestId, TsigKeyId, UpdateKeyId, ZoneId,
 };
 use crate::domain::service::status::Health;
 use crate::domain::tenancy::ownership_transfer::TransferStatus;
@@ -56,6 +56,7 @@ inline! {
     [] TldId => id();
     [] BlacklistId => id();
     [] ShareId => id();
+    [] UpdateKeyId => id();
     [] TransferRequestId => id();
     [] TransferAcceptId => id();
     [] TaskId => id();

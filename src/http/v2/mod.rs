@@ -67,6 +67,7 @@ pub(super) fn routes() -> Routes {
     changesets::routes(&mut routes);
     changes::routes(&mut routes);
     shares::routes(&mut routes);
+    zones::update_keys::routes(&mut routes);
     zones::routes(&mut routes);
     routes
 }

@@ -25,7 +25,7 @@ use crate::store::value::{Value, args, json};
 const INSERT: &str = "INSERT INTO zone_journal (zone_id, generation, seq, name, kind, before_ttl, before_records, \
      after_ttl, after_records, at, request_id, user_id, project_id) VALUES";
 
-/// A journal entry to insert, which is the only one of its generation.
+/// A journal entry to insert, for a generation that has no stored entry yet.
 #[derive(Debug)]
 pub struct Line {
     pub zone: ZoneId,
@@ -34,10 +34,12 @@ pub struct Line {
     pub author: Author,
 }
 
-/// Appends entries with a deferred insert. The caller must have locked the zones and given each entry its own
-/// generation.
+/// Appends entries with a deferred insert. The caller must have locked the zones. The entries of one generation must be
+/// adjacent.
 pub async fn add(tx: &mut dyn Tx, lines: &[Line]) -> Result<(), StoreError> {
-    let rows = lines.iter().map(|Line { zone, entry, at, author }| values(*zone, entry, 0, *at, author));
+    let generations = lines.chunk_by(|a, b| (a.zone, a.entry.generation) == (b.zone, b.entry.generation));
+    let rows = generations.flat_map(|lines| lines.iter().zip(0..));
+    let rows = rows.map(|(Line { zone, entry, at, author }, seq)| values(*zone, entry, seq, *at, author));
     let rows = rows.collect::<Result<_, _>>()?;
     tx.insert_later(INSERT.into(), rows).await
 }

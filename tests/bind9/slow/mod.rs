@@ -1,4 +1,5 @@
 //! Tests that run only in `scripts/test --full`.
 
+mod certbot;
 mod four_servers;
 mod large_catalog;

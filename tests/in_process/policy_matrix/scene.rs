@@ -199,11 +199,11 @@ impl Scene {
         self.world.until("the task to finish", over).await.unwrap();
     }
 
-    /// The zone with its recordsets and shares, as an all-projects admin sees them.
+    /// The zone with its recordsets, shares and update keys, as an all-projects admin sees them.
     async fn everything(&self, props: &Props) -> Vec<Value> {
         let admin = self.world.api().clone().with("X-Auth-All-Projects", "true");
         let mut all = Vec::new();
-        for below in ["", "/recordsets", "/shares"] {
+        for below in ["", "/recordsets", "/shares", "/update_keys"] {
             let path = format!("/v2/zones/{}{below}", props.zone);
             all.push(admin.json(Method::GET, &path, None).await.unwrap().1);
         }

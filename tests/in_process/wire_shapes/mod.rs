@@ -33,6 +33,7 @@ fn every_table<V: Visit>(visit: &mut V) {
     central::api::imports::describe(visit);
     central::api::lookups::describe(visit);
     central::api::propagation::describe(visit);
+    central::api::updates::describe(visit);
     mdns::api::describe(visit);
     producer::api::describe(visit);
     ordain::actors::sink::api::describe(visit);

@@ -26,6 +26,7 @@ pub mod tasks;
 pub mod tlds;
 pub mod transfers;
 pub mod tsig_keys;
+pub mod updates;
 pub mod work;
 pub mod zones;
 
@@ -84,9 +85,12 @@ tables! {
     changes
 }
 
-/// Returns the routes of [`imports`], [`lookups`] and [`propagation`], which the API needs besides [`routes`]. They are separate because
-/// they would add supertraits to the released `Handlers`.
+/// Returns the routes that were added after the release. They are separate from [`routes`] because they would add
+/// supertraits to the released `Handlers`.
 #[must_use]
-pub fn added_routes<H: imports::Handlers + lookups::Handlers + propagation::Handlers>() -> Routes<H> {
-    imports::routes().and(lookups::routes()).and(propagation::routes())
+pub fn added_routes<H>() -> Routes<H>
+where
+    H: imports::Handlers + lookups::Handlers + propagation::Handlers + updates::Handlers,
+{
+    imports::routes().and(lookups::routes()).and(propagation::routes()).and(updates::routes())
 }

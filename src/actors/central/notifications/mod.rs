@@ -261,6 +261,8 @@ impl Notices {
 fn context(cx: &Cx) -> Vec<(&'static str, Value)> {
     let caller = &cx.caller;
     let project = caller.project.as_ref().map(ProjectId::as_str);
+    // An update key bypasses the policy as the service does, but has a user name.
+    let is_service = caller.system && caller.user.is_none();
     vec![
         ("request_id", json!(cx.request.to_string())),
         ("user_id", json!(caller.user)),
@@ -268,7 +270,7 @@ fn context(cx: &Cx) -> Vec<(&'static str, Value)> {
         ("project_id", json!(project)),
         ("tenant", json!(project)),
         ("roles", json!(caller.roles)),
-        ("is_admin", json!(caller.system || caller.has_role("admin"))),
+        ("is_admin", json!(is_service || caller.has_role("admin"))),
         ("all_tenants", json!(caller.flags.all_projects)),
         ("edit_managed_records", json!(caller.flags.edit_managed_records)),
         ("hard_delete", json!(caller.flags.hard_delete)),

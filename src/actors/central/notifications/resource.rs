@@ -13,6 +13,7 @@ use crate::domain::tenancy::ownership_transfer::{TransferAccept, TransferRequest
 use crate::domain::tenancy::share::Share;
 use crate::domain::tenancy::tld::Tld;
 use crate::domain::zone::task::Task;
+use crate::domain::zone::update::key::UpdateKey;
 
 pub(crate) fn tld(tld: &Tld) -> Value {
     json!({
@@ -46,6 +47,21 @@ pub(crate) fn tsig_key(key: &TsigKey) -> Value {
         "version": key.version,
         "created_at": payload_time(key.created_at),
         "updated_at": key.updated_at.map(payload_time),
+    })
+}
+
+pub(crate) fn update_key(key: &UpdateKey) -> Value {
+    let types =
+        key.grant.types.as_ref().map(|types| types.iter().map(ToString::to_string).collect::<Vec<_>>());
+    json!({
+        "id": key.id.to_string(),
+        "zone_id": key.zone_id.to_string(),
+        "project_id": key.project_id.as_str(),
+        "name": key.name,
+        "algorithm": key.algorithm.as_str(),
+        "names": key.grant.names,
+        "types": types,
+        "created_at": payload_time(key.created_at),
     })
 }
 

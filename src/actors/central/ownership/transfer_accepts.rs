@@ -105,6 +105,7 @@ impl CentralService {
         }
         if zone.project_id.as_ref() != Some(owner) {
             admission::within_quota(tx, &self.limits(), owner, 0).await?;
+            zones::update_keys::delete_all(tx, zone.id).await?;
         }
         zone.project_id = Some(owner.clone());
         zones::update(tx, &mut zone, now).await?;

@@ -24,6 +24,7 @@ use crate::domain::time::Timestamp;
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::domain::zone::Zone;
 use crate::domain::zone::changeset::{Applied, Effect, Effected, Item, Step, Subject};
+use crate::domain::zone::delta::JournalEntry;
 use crate::domain::zone::record_rules::{Held, check_records};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules::{
@@ -49,6 +50,13 @@ struct Transition<'i> {
     item: &'i Item,
     before: Option<Recordset>,
     after: Option<Recordset>,
+}
+
+/// The writes that [`CentralService::stage_in`] leaves to its caller, who must also save the zone.
+#[derive(Debug, Default)]
+pub(crate) struct Staged {
+    pub(crate) new: Vec<Recordset>,
+    pub(crate) entries: Vec<JournalEntry>,
 }
 
 /// An error in one item or, with `None`, in the change set as a whole.
@@ -93,9 +101,35 @@ impl CentralService {
         dry_run: bool,
         lag: &Lag,
     ) -> Result<Applied, CentralError> {
+        let mut staged = Staged::default();
+        let mut applied =
+            self.stage_in(tx, cx, zone, &existing, items, error_path, dry_run, &mut staged).await?;
+        if !dry_run && applied.effects.iter().any(|one| one.effect != Effect::Unchanged) {
+            let now = self.clock.now();
+            recordsets::insert_many(tx, &staged.new).await?;
+            journal::append_by(tx, applied.zone.id, &staged.entries, now, &author(cx)).await?;
+            zones::advance(tx, &mut applied.zone, now).await?;
+            lag.note(applied.zone.progress);
+        }
+        Ok(applied)
+    }
+
+    /// Validates `items`, then updates and deletes rows and adds the other writes to `staged`. A refusal writes nothing.
+    #[expect(clippy::too_many_arguments, reason = "takes both the zone state and the request")]
+    pub(crate) async fn stage_in(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        mut zone: Zone,
+        existing: &Spread,
+        items: &[Item],
+        error_path: ErrorPath,
+        dry_run: bool,
+        Staged { new, entries }: &mut Staged,
+    ) -> Result<Applied, CentralError> {
         let now = self.clock.now();
-        let (transitions, mut errors) = self.evaluate_items(cx, &zone, &existing, items, error_path, now);
-        self.check_result(&zone, &existing, &transitions, &mut errors);
+        let (transitions, mut errors) = self.evaluate_items(cx, &zone, existing, items, error_path, now);
+        self.check_result(&zone, existing, &transitions, &mut errors);
         if let Some(fault) = combine_errors(errors, error_path) {
             return Err(fault.into());
         }
@@ -103,10 +137,6 @@ impl CentralService {
         let is_change = effects.iter().any(Effected::changes_zone);
         let progress = if is_change { zone.progress.changed() } else { zone.progress };
         let generation = progress.generation;
-        let mut zone = zone;
-        let mut entries = Vec::new();
-        let mut new = Vec::new();
-        let mut events = Vec::new();
         zone.progress = progress;
         let mut done = Vec::with_capacity(effects.len());
         for (Transition { before, after, .. }, Effected { step, effect, recordset }) in
@@ -141,23 +171,16 @@ impl CentralService {
             if effect != Effect::Unchanged {
                 update_counts(&mut zone, before.as_ref(), after.as_ref());
                 entries.extend(entry(generation, before.as_ref(), after.as_ref()));
-                events.push((effect, before, set.clone()));
+                let event = match (effect, &before) {
+                    (Effect::Deleted, _) => Event::RecordsetDeleted(&set),
+                    (_, Some(before)) => Event::RecordsetUpdated(before, &set),
+                    _ => Event::RecordsetCreated(&set),
+                };
+                if !dry_run {
+                    self.emit(tx, cx, event, now).await?;
+                }
             }
             done.push(Effected { step, effect, recordset: set });
-        }
-        if !dry_run && !events.is_empty() {
-            recordsets::insert_many(tx, &new).await?;
-            journal::append_by(tx, zone.id, &entries, now, &author(cx)).await?;
-            zones::advance(tx, &mut zone, now).await?;
-            lag.note(progress);
-            for (effect, before, set) in &events {
-                let event = match (effect, before) {
-                    (Effect::Deleted, _) => Event::RecordsetDeleted(set),
-                    (_, Some(before)) => Event::RecordsetUpdated(before, set),
-                    _ => Event::RecordsetCreated(set),
-                };
-                self.emit(tx, cx, event, now).await?;
-            }
         }
         Ok(Applied { zone, dry_run, effects: done })
     }

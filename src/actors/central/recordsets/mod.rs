@@ -1,7 +1,8 @@
-//! Recordsets: single changes, change sets, history, rollback, floating IP PTR records and the sink's records.
+//! Recordsets: single changes, change sets, dynamic updates, history, rollback, floating IP PTR records and the sink's records.
 
 pub(crate) mod batch;
 pub(crate) mod changeset;
+pub(crate) mod dynamic_update;
 pub(crate) mod floating_ips;
 pub(crate) mod handlers;
 pub(crate) mod history;

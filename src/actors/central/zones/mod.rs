@@ -8,5 +8,6 @@ pub(crate) mod propagation;
 pub(crate) mod relocate;
 pub(crate) mod secondary;
 pub(crate) mod status;
+mod update_keys;
 pub(crate) mod wakeup;
 pub(crate) mod writes;

@@ -1,4 +1,4 @@
-//! Parses the messages of a transfer and decompresses the names in their record data.
+//! Parses the messages of a transfer or an update, and decompresses the names in their record data.
 //!
 //! Invariants: compression pointers only point backwards, so parsing terminates. No read passes the end of the message
 //! or of a record.
@@ -17,14 +17,28 @@ const META: std::ops::RangeInclusive<u16> = 128..=255;
 
 /// A message whose header has been parsed.
 #[derive(Debug)]
-pub(super) struct Incoming<'m> {
+pub(crate) struct Incoming<'m> {
     message: &'m [u8],
     at: usize,
-    left: u16,
+    /// The unread records of the answer section.
+    pub(crate) answers: u16,
+    /// The size of the authority section.
+    pub(crate) authorities: u16,
     pub(super) id: u16,
     pub(super) flags: u16,
     /// The questions: name, type, class.
-    pub(super) questions: Vec<(Name, u16, u16)>,
+    pub(crate) questions: Vec<(Name, u16, u16)>,
+}
+
+/// The fields of a record that precede its data.
+#[derive(Debug)]
+pub(crate) struct RecordHead {
+    pub(crate) name: Name,
+    pub(crate) kind: u16,
+    pub(crate) class: u16,
+    pub(crate) ttl: u32,
+    /// The length of the data.
+    pub(crate) length: usize,
 }
 
 /// A part of the data of a type that may hold a compressed name (RFC 3597, section 4).
@@ -67,13 +81,14 @@ const fn parts(kind: u16) -> &'static [Part] {
 
 impl<'m> Incoming<'m> {
     /// Reads the header and the questions.
-    pub(super) fn read(message: &'m [u8]) -> Result<Self, TransferError> {
-        let mut incoming = Self { message, at: 0, left: 0, id: 0, flags: 0, questions: Vec::new() };
+    pub(crate) fn read(message: &'m [u8]) -> Result<Self, TransferError> {
+        let mut incoming =
+            Self { message, at: 0, answers: 0, authorities: 0, id: 0, flags: 0, questions: Vec::new() };
         incoming.id = incoming.u16()?;
         incoming.flags = incoming.u16()?;
         let questions = incoming.u16()?;
-        incoming.left = incoming.u16()?;
-        let _others = (incoming.u16()?, incoming.u16()?);
+        (incoming.answers, incoming.authorities) = (incoming.u16()?, incoming.u16()?);
+        let _additionals = incoming.u16()?;
         for _ in 0..questions {
             let name = incoming.name()?;
             let question = (name, incoming.u16()?, incoming.u16()?);
@@ -84,21 +99,33 @@ impl<'m> Incoming<'m> {
 
     /// The next record of the answer section.
     pub(super) fn record(&mut self) -> Result<Option<(Name, Ttl, RData)>, TransferError> {
-        if self.left == 0 {
+        if self.answers == 0 {
             return Ok(None);
         }
-        self.left -= 1;
-        let name = self.name()?;
-        let (kind, class) = (self.u16()?, self.u16()?);
-        let ttl = Ttl::from_wire(u32::from(self.u16()?) << 16 | u32::from(self.u16()?));
-        let length = usize::from(self.u16()?);
-        let end = self.at + length;
-        if end > self.message.len() {
-            return Err(malformed("a record is longer than the message"));
-        }
-        if class != IN {
+        self.answers -= 1;
+        let head = self.head()?;
+        if head.class != IN {
             return Err(malformed("a record is not of class IN"));
         }
+        let data = self.data(&head)?;
+        Ok(Some((head.name, Ttl::from_wire(head.ttl), data)))
+    }
+
+    /// Reads the next record up to its data. Unless that is empty, [`Self::data`] must follow.
+    pub(crate) fn head(&mut self) -> Result<RecordHead, TransferError> {
+        let name = self.name()?;
+        let (kind, class) = (self.u16()?, self.u16()?);
+        let ttl = u32::from(self.u16()?) << 16 | u32::from(self.u16()?);
+        let length = usize::from(self.u16()?);
+        if self.at + length > self.message.len() {
+            return Err(malformed("a record is longer than the message"));
+        }
+        Ok(RecordHead { name, kind, class, ttl, length })
+    }
+
+    /// Reads the data of the record whose head was read last.
+    pub(crate) fn data(&mut self, head: &RecordHead) -> Result<RData, TransferError> {
+        let (kind, length, end) = (head.kind, head.length, self.at + head.length);
         if kind == 0 || kind == OPT || META.contains(&kind) {
             return Err(malformed("a record has a meta-type"));
         }
@@ -118,9 +145,8 @@ impl<'m> Incoming<'m> {
         if self.at != end {
             return Err(malformed("a record's data does not match its length"));
         }
-        let data = RData::from_wire(RecordType::from_number(kind), &data)
-            .map_err(|_| malformed("a record's data is invalid for its type"))?;
-        Ok(Some((name, ttl, data)))
+        RData::from_wire(RecordType::from_number(kind), &data)
+            .map_err(|_| malformed("a record's data is invalid for its type"))
     }
 
     fn take(&mut self, count: usize) -> Result<&'m [u8], TransferError> {

@@ -21,6 +21,7 @@ use hickory_proto::op::ResponseCode;
 use thiserror::Error;
 
 pub use self::assemble::{Arrived, ArrivedSet, Assembly};
+pub(crate) use self::message::{Incoming, RecordHead};
 pub(super) use self::stream::transfer_from;
 use crate::dns::tsig::{AnswerError, SignedBy};
 use crate::domain::dns::host_port::HostPort;

@@ -3,6 +3,7 @@
 //! Invariants: every `Rule` is defined; a loaded policy has no unknown references or cycles, so checks cannot fail; a
 //! policy is immutable and cheap to share.
 
+mod added;
 mod defaults;
 mod eval;
 mod in_force;
@@ -13,6 +14,7 @@ mod target;
 
 use std::collections::BTreeMap;
 
+pub(crate) use added::{AddedRule, AnyRule};
 pub use defaults::Rule;
 pub use in_force::PolicyInForce;
 pub use parse::{ParseError, ParseErrorKind};
@@ -20,13 +22,14 @@ pub use question::Question;
 pub use target::{Attribute, Target};
 
 use super::identity::{Identity, TokenScope};
+use added::BUILT_IN;
 use eval::EvalContext;
 use parse::Check;
 
 /// A complete, compiled set of rules.
 #[derive(Debug, Clone)]
 pub struct Policy {
-    /// The built-in rules in the order of `Rule::ALL`, followed by the operator's own.
+    /// The built-in rules in the order of `Rule::ALL` and `AddedRule::ALL`, followed by the operator's own.
     checks: Vec<Check>,
     /// Rule names and expressions, in the same order.
     texts: Vec<(String, String)>,
@@ -144,7 +147,7 @@ impl Policy {
         }
         let mut referred = Vec::new();
         checks.iter().for_each(|check| check.references(&mut referred));
-        let own = names.iter().enumerate().skip(Rule::ALL.len());
+        let own = names.iter().enumerate().skip(BUILT_IN);
         if let Some((_, rule)) = own.into_iter().find(|(at, _)| !referred.contains(at)) {
             return Err(PolicyError::Unused { rule: rule.clone() });
         }
@@ -174,9 +177,7 @@ impl Policy {
         let mut checks: Vec<Check> = names.iter().zip(&texts).map(compile).collect();
         let mut referred = Vec::new();
         checks.iter().for_each(|check| check.references(&mut referred));
-        for (_, name) in
-            names.iter().enumerate().skip(Rule::ALL.len()).filter(|(at, _)| !referred.contains(at))
-        {
+        for (_, name) in names.iter().enumerate().skip(BUILT_IN).filter(|(at, _)| !referred.contains(at)) {
             warn(
                 name,
                 "is unknown and has no effect: it is not a built-in rule, and no rule refers to it".into(),
@@ -217,15 +218,26 @@ impl Policy {
         target: &Target<'_>,
         answers: &dyn Fn(&Question) -> Option<bool>,
     ) -> Result<Decision, Box<Question>> {
-        let wrong_scope = caller.scope != TokenScope::Project && rule.wants_project_scope();
+        self.judge_any(rule.into(), caller, target, answers)
+    }
+
+    /// Like [`Self::judge`], for any built-in rule.
+    pub(crate) fn judge_any(
+        &self,
+        rule: AnyRule,
+        caller: &Identity,
+        target: &Target<'_>,
+        answers: &dyn Fn(&Question) -> Option<bool>,
+    ) -> Result<Decision, Box<Question>> {
+        let wrong_scope = caller.scope != TokenScope::Project && rule.wants_project_scope;
         if caller.system {
             return Ok(Decision::Allowed);
         }
         if self.enforce_scope && wrong_scope {
             return Ok(Decision::WrongScope);
         }
-        let context = EvalContext { rule: rule.name(), caller, target, answers };
-        Ok(match self.checks.get(rule as usize) {
+        let context = EvalContext { rule: rule.name, caller, target, answers };
+        Ok(match self.checks.get(rule.index) {
             Some(check) if self.evaluate(check, &context)? == Some(true) => Decision::Allowed,
             _ => Decision::Forbidden,
         })
@@ -263,6 +275,8 @@ impl Definitions {
         };
         let mut names: Vec<String> = Rule::ALL.iter().map(|rule| rule.name().to_owned()).collect();
         let mut texts: Vec<String> = Rule::ALL.iter().map(built_in).collect();
+        names.extend(AddedRule::ALL.iter().map(|rule| rule.name().to_owned()));
+        texts.extend(AddedRule::ALL.iter().map(|rule| rule.default_text().to_owned()));
         let mut index: BTreeMap<String, usize> =
             names.iter().enumerate().map(|(at, name)| (name.clone(), at)).collect();
         let mut has_own_default = false;

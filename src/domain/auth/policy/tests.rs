@@ -187,6 +187,21 @@ fn rule_names_are_unique_and_round_trip() {
 }
 
 #[test]
+fn added_rule_follows_older_rules_unless_overridden() {
+    let (member, project) = (caller("p1", &["member"]), ProjectId::new("p1"));
+    let target = Target { zone_type: Some("PRIMARY"), ..Target::owned_by(Some(&project)) };
+    let is_allowed = |overrides: &[(&str, &str)]| {
+        let policy = Policy::with_overrides(overrides.iter().copied()).unwrap();
+        policy.judge_any(AddedRule::CreateUpdateKey.into(), &member, &target, &|_| None)
+            == Ok(Decision::Allowed)
+    };
+    assert!(is_allowed(&[]));
+    assert!(!is_allowed(&[("delete_recordset", "role:admin")]));
+    assert!(!is_allowed(&[("create_update_key", "!")]));
+    assert!(is_allowed(&[("delete_recordset", "role:admin"), ("create_update_key", "role:member")]));
+}
+
+#[test]
 fn system_identity_passes_every_rule() {
     let closed = Policy::with_overrides([("get_zone", "!")]).unwrap();
     assert!(closed.check(Rule::GetZone, &Identity::system(), &Target::default()));

@@ -5,6 +5,7 @@
 pub(crate) mod body;
 mod propagation;
 pub(crate) mod tasks;
+pub(super) mod update_keys;
 pub(crate) mod view;
 
 use crate::http::openapi::{self, Body, Operation, Parameter};

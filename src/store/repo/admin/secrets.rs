@@ -4,7 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::domain::ids::{TargetId, TsigKeyId};
+use uuid::Uuid;
+
+use crate::domain::ids::{TargetId, TsigKeyId, UpdateKeyId};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::value::{args, json};
@@ -25,6 +27,11 @@ fn option_context(target: TargetId, option: &str) -> String {
 /// The encryption context of a TSIG key's secret.
 pub(crate) fn tsig_context(key: TsigKeyId) -> String {
     format!("tsig_keys.secret.{key}")
+}
+
+/// The encryption context of an update key's secret.
+pub(crate) fn update_key_context(key: UpdateKeyId) -> String {
+    format!("update_keys.secret.{key}")
 }
 
 /// Encrypts the secret options of a target for storage.
@@ -64,15 +71,8 @@ fn decrypt_options(vault: &Vault, target: TargetId, stored: Options) -> Result<O
 /// configured. Fails if a secret cannot be decrypted.
 pub async fn seal_all(tx: &mut dyn Tx) -> Result<u64, StoreError> {
     let vault = tx.vault().clone();
-    let mut done = 0;
-    for mut row in tx.rows("SELECT id, secret FROM tsig_keys ORDER BY id", args![]).await? {
-        let (id, stored): (TsigKeyId, String) = (row.id("id")?, row.text("secret")?);
-        if vault.is_outdated(&stored) {
-            let context = tsig_context(id);
-            let stored = vault.seal(&context, &vault.open(&context, &stored)?)?;
-            done += tx.run("UPDATE tsig_keys SET secret = $1 WHERE id = $2", args![stored, id]).await?;
-        }
-    }
+    let mut done = seal_keys(tx, "tsig_keys", |id| tsig_context(id.into())).await?;
+    done += seal_keys(tx, "update_keys", |id| update_key_context(id.into())).await?;
     for mut row in tx.rows("SELECT id, options FROM pool_targets ORDER BY id", args![]).await? {
         let (id, stored): (TargetId, Options) = (row.id("id")?, row.json("options")?);
         let outdated = |(option, text): &(&String, &String)| is_secret(option) && vault.is_outdated(text);
@@ -82,6 +82,20 @@ pub async fn seal_all(tx: &mut dyn Tx) -> Result<u64, StoreError> {
             let sql = "UPDATE pool_targets SET options = $1 WHERE id = $2";
             tx.run(sql, args![json(&options)?, id]).await?;
             done += u64::try_from(secrets).unwrap_or(u64::MAX);
+        }
+    }
+    Ok(done)
+}
+
+/// Encrypts the outdated values of a table's `secret` column, and returns their number.
+async fn seal_keys(tx: &mut dyn Tx, table: &str, context: fn(Uuid) -> String) -> Result<u64, StoreError> {
+    let (vault, mut done) = (tx.vault().clone(), 0);
+    for mut row in tx.rows(format!("SELECT id, secret FROM {table} ORDER BY id"), args![]).await? {
+        let (id, stored): (Uuid, String) = (row.id("id")?, row.text("secret")?);
+        if vault.is_outdated(&stored) {
+            let stored = vault.seal(&context(id), &vault.open(&context(id), &stored)?)?;
+            done +=
+                tx.run(format!("UPDATE {table} SET secret = $1 WHERE id = $2"), args![stored, id]).await?;
         }
     }
     Ok(done)

@@ -12,6 +12,7 @@ mod locks;
 mod maintenance;
 mod row;
 mod tree;
+pub(crate) mod update_keys;
 
 pub use self::create_context::{Plot, Wish, plots};
 pub use self::find::find;
@@ -373,6 +374,7 @@ pub async fn mark_gone(tx: &mut dyn Tx, zone: &Zone, at: Timestamp) -> Result<()
         "UPDATE zones SET parent_id = $1, version = version + 1 WHERE parent_id = $2 AND deleted = '0'";
     tx.run(children, args![zone.parent_id, zone.id]).await?;
     tx.run("DELETE FROM shares WHERE zone_id = $1", args![zone.id]).await?;
+    update_keys::delete_all(tx, zone.id).await?;
     tx.run("DELETE FROM zone_claims WHERE zone_id = $1", args![zone.id]).await?;
     tx.run("DELETE FROM nameserver_states WHERE zone_id = $1", args![zone.id]).await?;
     tx.run("DELETE FROM zone_refreshes WHERE zone_id = $1", args![zone.id]).await?;

@@ -1,0 +1,218 @@
+//! Applies dynamic updates (RFC 2136). Concurrent updates of a zone share a transaction.
+//!
+//! Invariants:
+//! - An update's key and prerequisites are checked under the zone's lock, against the result of the updates before it.
+//! - Each update is one change set with its own generation. A rejected one writes nothing.
+//! - No outcome is reported before the whole batch is durable, because a rejection may depend on an earlier update.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use tokio::sync::oneshot;
+
+use super::changeset::{ErrorPath, Staged};
+use super::writes::author;
+use crate::actors::central::api::updates::ApplyUpdate;
+use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
+use crate::actors::central::error::CentralError;
+use crate::actors::central::zones::wakeup::Lag;
+use crate::actors::central::{CentralService, refusals};
+use crate::domain::auth::identity::Identity;
+use crate::domain::dns::name::Name;
+use crate::domain::ids::ZoneId;
+use crate::domain::violation::PathElement;
+use crate::domain::zone::Zone;
+use crate::domain::zone::changeset::{Applied, Effect, Effected, Item, Step, Subject};
+use crate::domain::zone::update::key::UpdateKey;
+use crate::domain::zone::update::{Rules, UpdateError};
+use crate::store::repo::journal::{self, Line};
+use crate::store::repo::recordsets::{self, Place, Spread};
+use crate::store::repo::zones::{self, update_keys};
+use crate::store::{StoreError, Tx};
+use crate::transport::{Cx, Fault, Handle};
+
+/// Whether an update changed the zone, or why it was rejected.
+type Outcome = Result<bool, UpdateError>;
+
+#[derive(Debug)]
+pub(crate) struct Job {
+    cx: Cx,
+    message: ApplyUpdate,
+    lag: Lag,
+}
+
+type Queued = (Arc<Job>, oneshot::Sender<Result<Outcome, Fault>>);
+
+/// The queue of one zone's updates.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct UpdateQueue(ZoneId);
+
+impl BatchKey for UpdateQueue {
+    type Item = Queued;
+
+    fn queues(central: &CentralService) -> &Queues<Self> {
+        &central.updates
+    }
+
+    fn serve(
+        self,
+        central: &CentralService,
+        batch: Vec<Queued>,
+        guard: BatchGuard<Self>,
+    ) -> BoxFuture<'_, ()> {
+        Box::pin(central.update_zone(self.0, batch, guard))
+    }
+}
+
+impl Handle<ApplyUpdate> for CentralService {
+    async fn handle(&self, cx: &Cx, message: ApplyUpdate) -> Result<Option<UpdateError>, Fault> {
+        if !cx.caller.system {
+            return Err(Fault::forbidden("forbidden", "Only mdns may send this message"));
+        }
+        let (zone, (reply, outcome)) = (message.zone_id, oneshot::channel());
+        let job = Arc::new(Job { cx: cx.clone(), message, lag: Lag::default() });
+        self.run_batched(UpdateQueue(zone), (Arc::clone(&job), reply)).await;
+        let outcome = batching::outcome(outcome).await?;
+        if outcome == Ok(true) {
+            self.nudge_for(cx, zone, &job.lag).await;
+        }
+        Ok(outcome.err())
+    }
+}
+
+impl CentralService {
+    async fn update_zone(&self, zone: ZoneId, batch: Vec<Queued>, guard: BatchGuard<UpdateQueue>) {
+        let jobs: Vec<&Job> = batch.iter().map(|(job, _)| job.as_ref()).collect();
+        let done = self.store.transact_within(guard, |tx| Box::pin(self.update_in(tx, zone, &jobs))).await;
+        let mut done = batching::split_results(done, jobs.iter().map(|job| &job.cx)).into_iter();
+        for (job, reply) in batch {
+            let outcome = match done.next().flatten() {
+                Some(outcome) => outcome,
+                None => self.update_alone(zone, &job).await,
+            };
+            // The caller may have been cancelled.
+            drop(reply.send(outcome));
+        }
+    }
+
+    async fn update_alone(&self, zone: ZoneId, job: &Job) -> Result<Outcome, Fault> {
+        if job.cx.is_expired() {
+            return Err(Fault::expired());
+        }
+        let jobs = [job];
+        let done = self.store.transact(|tx| Box::pin(self.update_in(tx, zone, &jobs))).await;
+        done.map_err(CentralError::Store)?.pop().flatten().ok_or_else(Fault::expired)
+    }
+
+    /// Applies the updates in order. `None` marks one whose deadline has passed.
+    async fn update_in(
+        &self,
+        tx: &mut dyn Tx,
+        id: ZoneId,
+        jobs: &[&Job],
+    ) -> Result<Vec<Option<Outcome>>, StoreError> {
+        tx.expect_few();
+        let Some(zone) = zones::lock(tx, id).await? else {
+            return Ok(vec![Some(Err(UpdateError::UnknownKey)); jobs.len()]);
+        };
+        let key_ids: BTreeSet<_> = jobs.iter().map(|job| job.message.key).collect();
+        let keys = update_keys::get_all(tx, id, key_ids).await?;
+        let names: Vec<_> = jobs.iter().flat_map(|job| job.message.update.names()).collect();
+        let existing =
+            recordsets::spread(tx, &zone, names.into_iter(), &[], self.config.quota_rules()).await?;
+        let mut batch = Batch { central: self, zone, existing, staged: Staged::default(), lines: Vec::new() };
+        let mut done = Vec::with_capacity(jobs.len());
+        for job in jobs {
+            done.push(match keys.iter().find(|key| key.id == job.message.key) {
+                _ if job.cx.is_expired() => None,
+                Some(key) => Some(batch.apply(tx, job, key).await?),
+                None => Some(Err(UpdateError::UnknownKey)),
+            });
+        }
+        if done.contains(&Some(Ok(true))) {
+            batch.insert_staged(tx).await?;
+            journal::add(tx, &batch.lines).await?;
+            zones::advance(tx, &mut batch.zone, self.clock.now()).await?;
+        }
+        Ok(done)
+    }
+}
+
+/// A locked zone, with the updates of this transaction so far.
+struct Batch<'a> {
+    central: &'a CentralService,
+    zone: Zone,
+    existing: Spread,
+    staged: Staged,
+    lines: Vec<Line>,
+}
+
+impl Batch<'_> {
+    async fn apply(&mut self, tx: &mut dyn Tx, job: &Job, key: &UpdateKey) -> Result<Outcome, StoreError> {
+        let (central, config) = (self.central, &self.central.config);
+        let rules = Rules {
+            zone: &self.zone.name,
+            default_ttl: self.zone.ttl,
+            grant: &key.grant,
+            min_ttl: config.min_ttl,
+            supported: &config.supported_record_type,
+        };
+        let items = match job.message.update.evaluate(&rules, self.existing.rows.values()) {
+            Ok(items) if items.is_empty() => return Ok(Ok(false)),
+            Ok(items) if items.len() > config.max_changeset_items => {
+                return Ok(Err(refused(refusals::changeset_size(config.max_changeset_items), &[])));
+            }
+            Ok(items) => items,
+            Err(error) => return Ok(Err(error)),
+        };
+        let is_staged = |subject: &Subject| {
+            let is_it =
+                |name: &Name, kind| self.staged.new.iter().any(|set| set.name == *name && set.kind == kind);
+            matches!(subject, Subject::Named(name, kind) if is_it(name, *kind))
+        };
+        if items.iter().any(|item| item.step != Step::Create && is_staged(&item.subject)) {
+            self.insert_staged(tx).await?;
+        }
+        // The key's grant replaces the policy rules. Managed records stay closed, since no flag is set.
+        let (user, project) = (Some(format!("update-key:{}", key.name)), Some(key.project_id.clone()));
+        let cx = Cx { caller: Arc::new(Identity { user, project, ..Identity::system() }), ..job.cx.clone() };
+        // Only this path validates the items as a client's.
+        let (zone, path) = (self.zone.clone(), ErrorPath::ByIndex);
+        let staged = central.stage_in(tx, &cx, zone, &self.existing, &items, path, false, &mut self.staged);
+        let Applied { zone, effects, .. } = match staged.await {
+            Ok(applied) => applied,
+            Err(CentralError::Refused(fault)) => return Ok(Err(refused(fault, &items))),
+            Err(CentralError::Store(error)) => return Err(error),
+        };
+        let (at, author) = (central.clock.now(), author(&cx));
+        let line = |entry| Line { zone: zone.id, entry, at, author: author.clone() };
+        self.lines.extend(self.staged.entries.drain(..).map(line));
+        for Effected { effect, recordset, .. } in effects {
+            match effect {
+                Effect::Deleted => self.existing.rows.remove(&Place::from(&recordset)),
+                _ => self.existing.rows.insert(Place::from(&recordset), recordset),
+            };
+        }
+        job.lag.note(zone.progress);
+        self.zone = zone;
+        Ok(Ok(true))
+    }
+
+    async fn insert_staged(&mut self, tx: &mut dyn Tx) -> Result<(), StoreError> {
+        let new = std::mem::take(&mut self.staged.new);
+        recordsets::add(tx, &new.iter().collect::<Vec<_>>()).await
+    }
+}
+
+/// Reduces a change set's fault to its first error.
+fn refused(fault: Fault, items: &[Item]) -> UpdateError {
+    let Some(first) = fault.details.first() else {
+        return UpdateError::Refused(fault.message.unwrap_or_else(|| fault.kind.into_owned()));
+    };
+    let item = items.iter().find(|item| first.path.get(1) == Some(&PathElement::Index(item.at)));
+    UpdateError::Refused(match item.map(|item| &item.subject) {
+        Some(Subject::Named(name, kind)) => format!("{name} {kind}: {}", first.message),
+        _ => first.message.clone(),
+    })
+}

@@ -1,0 +1,100 @@
+//! Reads update keys on demand, and forwards updates to central.
+//!
+//! Invariants:
+//! - A deleted key passes verification for at most [`CACHE_TIME`]. Central checks the key of each update itself.
+//! - Database reads and the cache are bounded, whatever key names clients send.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout};
+
+use crate::actors::central::api::Central;
+use crate::actors::central::api::updates::ApplyUpdate;
+use crate::dns::server::{BackingError, Updates, ZoneKey};
+use crate::dns::tsig::{Key, Keyring, Scope};
+use crate::dns::update::Failure;
+use crate::dns::wire::QName;
+use crate::domain::dns::name::Name;
+use crate::domain::zone::update::Update;
+use crate::store::Store;
+use crate::store::repo::zones::update_keys;
+use crate::transport::{Cx, ServiceRef};
+
+const CACHE_TIME: Duration = Duration::from_secs(1);
+const MAX_CACHE_ENTRIES: usize = 4096;
+const MAX_CONCURRENT_LOOKUPS: usize = 4;
+/// Includes the wait for other lookups.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
+const UPDATE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Keys and the start of their read, by key name followed by queried name, both in wire form.
+type Cache = HashMap<Vec<u8>, (Instant, Vec<Arc<ZoneKey>>)>;
+
+#[derive(Debug)]
+pub(super) struct UpdateForwarder {
+    store: Store,
+    central: ServiceRef<Central>,
+    lookups: Semaphore,
+    cache: Mutex<Cache>,
+}
+
+impl UpdateForwarder {
+    pub(super) fn new(store: Store, central: ServiceRef<Central>) -> Self {
+        Self { store, central, lookups: Semaphore::new(MAX_CONCURRENT_LOOKUPS), cache: Mutex::default() }
+    }
+}
+
+#[async_trait]
+impl Updates for UpdateForwarder {
+    fn cached_keys(&self, key_name: &[u8], name: &QName) -> Vec<Arc<ZoneKey>> {
+        let cache = self.cache.lock();
+        let entry = cache.get(&[key_name, name.key()].concat());
+        entry
+            .filter(|(read, _)| read.elapsed() < CACHE_TIME)
+            .map(|(_, keys)| keys.clone())
+            .unwrap_or_default()
+    }
+
+    async fn load_keys(&self, key_name: &[u8], name: &QName) -> Result<Vec<Arc<ZoneKey>>, BackingError> {
+        let (Ok((key, _)), Ok((within, _))) = (Name::from_wire(key_name), Name::from_wire(name.key())) else {
+            return Ok(Vec::new());
+        };
+        let started = Instant::now();
+        let lookup = async {
+            let _permit = self.lookups.acquire().await;
+            self.store.read(|tx| Box::pin(update_keys::enclosing(tx, &key, &within))).await
+        };
+        let found = match timeout(LOOKUP_TIMEOUT, lookup).await {
+            Ok(found) => found.map_err(|error| BackingError { reason: error.to_string() })?,
+            Err(_) => return Err(BackingError { reason: "the database did not answer in time".to_owned() }),
+        };
+        let mut keys = Vec::new();
+        for (zone, stored, secret) in found {
+            let key = Key::new(&stored.name, stored.algorithm, secret.reveal());
+            let ring = Keyring::new(key.map(|key| (key, Scope::Zone(stored.zone_id))));
+            keys.push(Arc::new(ZoneKey { id: stored.id, zone_id: stored.zone_id, zone, ring }));
+        }
+        if !keys.is_empty() {
+            let mut cache = self.cache.lock();
+            if cache.len() >= MAX_CACHE_ENTRIES {
+                cache.clear();
+            }
+            cache.insert([key_name, name.key()].concat(), (started, keys.clone()));
+        }
+        Ok(keys)
+    }
+
+    async fn apply(&self, key: &ZoneKey, update: Update) -> Result<(), Failure> {
+        let message = ApplyUpdate { zone_id: key.zone_id, key: key.id, update };
+        match self.central.call(&Cx::system(UPDATE_TIMEOUT), message).await {
+            Ok(None) => Ok(()),
+            Ok(Some(error)) => Err(Failure::Rejected(error)),
+            Err(fault) => Err(Failure::Unavailable(fault.to_string())),
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! Verifies signed requests, against the operator's TSIG keys and the update keys of zones, and answers updates.
+//!
+//! Invariants:
+//! - Only an update key may update, and only its own zone. In queries and transfers it opens that zone and no other.
+//! - Nothing but the framing of an update is parsed before its signature is verified.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+
+use super::responder::{BackingError, Reply, Responder};
+use crate::dns::authority::Peer;
+use crate::dns::tsig::{Keyring, Rejection, Signature, Verified, verify};
+use crate::dns::update::{self, Failure};
+use crate::dns::wire::{Opcode, QName, Rcode, Request, Unreadable};
+use crate::domain::dns::name::Name;
+use crate::domain::ids::{UpdateKeyId, ZoneId};
+use crate::domain::zone::update::Update;
+
+/// An update key, ready for verification.
+#[derive(Debug)]
+pub(crate) struct ZoneKey {
+    pub(crate) id: UpdateKeyId,
+    pub(crate) zone_id: ZoneId,
+    pub(crate) zone: Name,
+    /// Holds only this key, with its zone as the scope.
+    pub(crate) ring: Keyring,
+}
+
+/// The source of update keys and the destination of updates.
+#[async_trait]
+pub(crate) trait Updates: Send + Sync + 'static {
+    /// The recent result of [`Self::load_keys`], if there is one.
+    fn cached_keys(&self, key_name: &[u8], name: &QName) -> Vec<Arc<ZoneKey>>;
+
+    /// Reads the keys with this name, in wire form, of the zones that enclose `name`.
+    async fn load_keys(&self, key_name: &[u8], name: &QName) -> Result<Vec<Arc<ZoneKey>>, BackingError>;
+
+    /// Returns once the update is durable.
+    async fn apply(&self, key: &ZoneKey, update: Update) -> Result<(), Failure>;
+}
+
+/// A verified signature, with its key if that is an update key.
+type Signer = (Verified, Option<Arc<ZoneKey>>);
+
+impl Responder {
+    /// Verifies a request's TSIG. If that fails, it appends the error response, which starts at the end of `out`.
+    pub(super) async fn authenticate(
+        &self,
+        message: &[u8],
+        request: &Request<'_>,
+        peer: &Peer,
+        out: &mut Vec<u8>,
+    ) -> Option<Signer> {
+        let (rejection, start) = match self.verify(message, request).await {
+            Ok(Ok(signer)) => return Some(signer),
+            Ok(Err(rejection)) => (rejection, out.len()),
+            Err(error) => {
+                tracing::warn!(%error, "failed to load update keys");
+                self.authority().fail(request, Rcode::ServFail, out);
+                return None;
+            }
+        };
+        tracing::info!(from = %peer.address, error = rejection.error(), "TSIG verification failed");
+        let rcode = match &rejection {
+            Rejection::Malformed => Rcode::FormErr,
+            _ => Rcode::NotAuth,
+        };
+        self.authority().fail(request, rcode, out);
+        rejection.seal(out, start);
+        None
+    }
+
+    /// Tries the keys in memory, then the update keys in the database, then the reloaded TSIG keys.
+    async fn verify(
+        &self,
+        message: &[u8],
+        request: &Request<'_>,
+    ) -> Result<Result<Signer, Rejection>, BackingError> {
+        let Ok(Some(signature)) = Signature::find(message) else { return Ok(Err(Rejection::Malformed)) };
+        let (key_name, name) = (&*signature.key, &request.question.name);
+        let updates = self.updates.as_ref().filter(|_| request.opcode != Opcode::Notify);
+        let is_final =
+            |outcome: &Result<Signer, Rejection>| !outcome.as_ref().is_err_and(Rejection::concerns_key);
+        let cached = updates.map(|updates| updates.cached_keys(key_name, name)).unwrap_or_default();
+        let outcome = self.verify_with(message, &cached);
+        if is_final(&outcome) {
+            return Ok(outcome);
+        }
+        let loaded = match updates {
+            Some(updates) => updates.load_keys(key_name, name).await,
+            None => Ok(Vec::new()),
+        };
+        let zone_keys = loaded.as_deref().unwrap_or_default();
+        let mut outcome = self.verify_with(message, zone_keys);
+        if !is_final(&outcome) {
+            self.backing.refresh_keys().await;
+            outcome = self.verify_with(message, zone_keys);
+        }
+        match loaded {
+            Err(error) if !is_final(&outcome) => Err(error),
+            _ => Ok(outcome),
+        }
+    }
+
+    /// Key names are unique only within a zone, so the MAC decides between keys of one name.
+    fn verify_with(&self, message: &[u8], zone_keys: &[Arc<ZoneKey>]) -> Result<Signer, Rejection> {
+        let check = |ring: &Keyring| verify(message, ring, self.clock)?.ok_or(Rejection::Malformed);
+        let mut outcome = check(&self.backing.keys()).map(|verified| (verified, None));
+        for key in zone_keys {
+            if outcome.as_ref().is_err_and(Rejection::concerns_key) {
+                outcome = check(&key.ring).map(|verified| (verified, Some(Arc::clone(key))));
+            }
+        }
+        outcome
+    }
+
+    /// Answers an UPDATE message. The response starts after `prefix` unused octets.
+    pub(super) async fn update(
+        &self,
+        updates: &dyn Updates,
+        message: &[u8],
+        peer: &Peer,
+        prefix: usize,
+    ) -> Reply {
+        let mut out = vec![0; prefix];
+        let request = match Request::read_update(message) {
+            Ok(request) => request,
+            Err(Unreadable::Silent) => return Reply::Silent,
+            Err(Unreadable::Refuse(refusal)) => {
+                refusal.write(&mut out);
+                return Reply::Message(out);
+            }
+        };
+        let (verified, key) = match request.signed {
+            true => match self.authenticate(message, &request, peer, &mut out).await {
+                Some((verified, key)) => (Some(verified), key),
+                None => return Reply::Message(out),
+            },
+            false => (None, None),
+        };
+        if request.edns.is_some_and(|edns| edns.version > 0) {
+            self.authority().fail(&request, Rcode::BadVers, &mut out);
+        } else {
+            let applied = async {
+                let key = key.as_ref().ok_or(Failure::NoUpdateKey)?;
+                updates.apply(key, update::parse(message, &key.zone)?).await
+            };
+            let rcode = applied.await.map_or_else(|failure| log(&failure, &request, peer), |()| 0);
+            self.authority().fail_with_number(&request, rcode, &mut out);
+        }
+        if let Some(mut verified) = verified {
+            verified.signer.sign(&mut out, prefix);
+        }
+        Reply::Message(out)
+    }
+}
+
+/// Logs a failure and returns its response code. Failed prerequisites are routine, and anyone can send unsigned updates.
+fn log(failure: &Failure, request: &Request<'_>, peer: &Peer) -> u16 {
+    let (zone, from, rcode) = (&request.question.name, peer.address, failure.rcode());
+    match failure {
+        Failure::Unavailable(_) => tracing::warn!(%zone, %from, %failure, "update failed"),
+        _ if !request.signed || failure.is_prerequisite() => {
+            tracing::debug!(%zone, %from, %failure, "update refused");
+        }
+        _ => tracing::info!(%zone, %from, %failure, "update refused"),
+    }
+    rcode
+}

@@ -1,0 +1,43 @@
+//! Update keys: TSIG keys that may change the records of one zone.
+
+use serde::{Deserialize, Serialize};
+
+use crate::domain::dns::name::Name;
+use crate::domain::dns::name_pattern;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::tsig_key::TsigAlgorithm;
+use crate::domain::ids::{ProjectId, UpdateKeyId, ZoneId};
+use crate::domain::time::Timestamp;
+
+/// An update key, without its secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UpdateKey {
+    pub id: UpdateKeyId,
+    pub zone_id: ZoneId,
+    /// The zone's owner. The key is void under any other.
+    pub project_id: ProjectId,
+    /// The name in TSIG records, as given. It is unique within the zone.
+    pub name: String,
+    pub algorithm: TsigAlgorithm,
+    pub grant: Grant,
+    pub created_at: Timestamp,
+}
+
+/// The RRsets that a key may change.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Grant {
+    /// Patterns for owner names, or `None` for all.
+    pub names: Option<Vec<String>>,
+    /// `None` stands for all types.
+    pub types: Option<Vec<RecordType>>,
+}
+
+impl Grant {
+    pub(crate) fn covers_name(&self, name: &Name) -> bool {
+        self.names.as_ref().is_none_or(|all| all.iter().any(|pattern| name_pattern::matches(pattern, name)))
+    }
+
+    pub(crate) fn covers_type(&self, kind: RecordType) -> bool {
+        self.types.as_ref().is_none_or(|all| all.contains(&kind))
+    }
+}

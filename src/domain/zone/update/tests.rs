@@ -1,0 +1,151 @@
+//! Tests of the prerequisites and operations of RFC 2136, section 3.
+
+use super::*;
+use crate::domain::ids::{RecordsetId, ZoneId};
+use crate::domain::time::Timestamp;
+use crate::domain::zone::status::{Action, Progress, Status};
+
+use Operation::{DeleteName, DeleteRecord, DeleteSet};
+use RecordType::{A, Cname, Mx, Ns, Soa, Txt};
+
+fn name(label: &str) -> Name {
+    Name::parse(&format!("{label}.example.org.").replace("@.", "")).unwrap()
+}
+
+fn data(kind: RecordType, text: &str) -> RData {
+    read_stored(kind, text).unwrap()
+}
+
+fn add(ttl: u32, kind: RecordType, text: &str) -> Operation {
+    Operation::Add(Ttl::from_wire(ttl), data(kind, text))
+}
+
+fn zone() -> Vec<Recordset> {
+    let set = |label, kind, records: &[&str]| Recordset {
+        id: RecordsetId::random(),
+        zone_id: ZoneId::random(),
+        zone_name: name("@"),
+        project_id: None,
+        name: name(label),
+        kind,
+        ttl: None,
+        description: None,
+        records: records.iter().map(|text| (*text).to_owned()).collect(),
+        managed: false,
+        generation: Progress::created().generation,
+        change: Action::Create,
+        action: Action::None,
+        status: Status::Active,
+        version: 1,
+        created_at: Timestamp::default(),
+        updated_at: None,
+    };
+    vec![
+        set("@", Soa, &["ns.example.net. admin.example.org. 1 2 3 4 5"]),
+        set("@", Ns, &["ns.example.net."]),
+        set("@", Mx, &["10 mail.example.org."]),
+        set("www", A, &["192.0.2.1", "192.0.2.2"]),
+        set("www", Txt, &["bare"]),
+        set("alias", Cname, &["www.example.org."]),
+        set("empty", A, &[]),
+    ]
+}
+
+/// Evaluates an update and prints each item as `STEP LABEL TYPE TTL RECORDS`.
+fn run(
+    grant: &Grant,
+    prerequisites: Vec<(&str, Prerequisite)>,
+    operations: Vec<(&str, Operation)>,
+) -> Result<Vec<String>, UpdateError> {
+    let update = Update {
+        prerequisites: prerequisites.into_iter().map(|(label, one)| (name(label), one)).collect(),
+        operations: operations.into_iter().map(|(label, one)| (name(label), one)).collect(),
+    };
+    let rules = Rules {
+        zone: &name("@"),
+        default_ttl: Ttl::from_wire(3600),
+        grant,
+        min_ttl: 60,
+        supported: &[A, Cname, Mx, Ns, Soa, Txt],
+    };
+    let print = |item: Item| {
+        let Subject::Named(owner, kind) = &item.subject else { panic!("{item:?}") };
+        let (label, ttl) = (owner.labels().next().unwrap(), item.ttl.map_or(0, Ttl::seconds));
+        format!("{} {label} {kind} {ttl} {}", item.step.as_str(), item.records.join(",")).trim().to_owned()
+    };
+    Ok(update.evaluate(&rules, &zone())?.into_iter().map(print).collect())
+}
+
+fn changes(operations: Vec<(&str, Operation)>) -> Vec<String> {
+    run(&Grant::default(), Vec::new(), operations).unwrap()
+}
+
+#[test]
+fn prerequisites_have_their_own_errors() {
+    use Prerequisite::{NameInUse, NameUnused, SetAbsent, SetExists, SetHolds};
+    let holds = |text| ("WWW", SetHolds(data(A, text)));
+    for (prerequisites, expected) in [
+        (vec![("www", NameInUse), ("www", SetExists(A)), ("www", SetAbsent(Mx))], None),
+        (vec![("new", NameUnused), ("empty", NameUnused), ("empty", SetAbsent(A))], None),
+        (vec![holds("192.0.2.2"), holds("192.0.2.1"), holds("192.0.2.1")], None),
+        (vec![("www", SetHolds(data(Txt, "\"bare\"")))], None),
+        (vec![("empty", NameInUse)], Some(UpdateError::NameUnused)),
+        (vec![("www", NameUnused)], Some(UpdateError::NameInUse)),
+        (vec![("www", SetAbsent(A))], Some(UpdateError::SetExists)),
+        (vec![("alias", SetExists(A))], Some(UpdateError::SetDiffers)),
+        (vec![holds("192.0.2.1")], Some(UpdateError::SetDiffers)),
+        (vec![holds("192.0.2.1"), holds("192.0.2.2"), holds("192.0.2.3")], Some(UpdateError::SetDiffers)),
+    ] {
+        let shown = format!("{prerequisites:?}");
+        assert_eq!(run(&Grant::default(), prerequisites, Vec::new()).err(), expected, "{shown}");
+    }
+}
+
+#[test]
+fn operations_apply_in_order_and_give_one_item_per_set() {
+    let replace =
+        vec![("www", DeleteSet(A)), ("www", add(60, A, "192.0.2.8")), ("WWW", add(90, A, "192.0.2.9"))];
+    assert_eq!(changes(replace), ["replace www A 90 192.0.2.8,192.0.2.9"]);
+    assert_eq!(changes(vec![("www", add(3600, Txt, "more"))]), ["replace www TXT 0 bare,\"more\""]);
+    assert_eq!(changes(vec![("www", DeleteRecord(data(Txt, "\"bare\"")))]), ["delete www TXT 0"]);
+    assert_eq!(changes(vec![("empty", add(60, A, "192.0.2.1"))]), ["replace empty A 60 192.0.2.1"]);
+    let to_alias = vec![("www", DeleteName), ("www", add(60, Cname, "example.net."))];
+    assert_eq!(changes(to_alias), ["delete www A 0", "create www CNAME 60 example.net.", "delete www TXT 0"]);
+    assert_eq!(changes(vec![("alias", add(60, Cname, "a.example."))]), ["replace alias CNAME 60 a.example."]);
+    assert_eq!(changes(vec![("@", DeleteName)]), ["delete example MX 0"]);
+}
+
+#[test]
+fn operations_without_effect_give_no_item() {
+    for operations in [
+        vec![("www", add(3600, A, "192.0.2.1"))],
+        vec![("www", DeleteRecord(data(A, "192.0.2.1"))), ("www", add(3600, A, "192.0.2.1"))],
+        vec![("new", add(60, A, "192.0.2.1")), ("new", DeleteName)],
+        vec![("new", DeleteSet(A)), ("empty", DeleteName), ("www", DeleteRecord(data(A, "192.0.2.3")))],
+        vec![("www", add(60, Cname, "example.net.")), ("alias", add(60, A, "192.0.2.1"))],
+        vec![("@", DeleteSet(Ns)), ("@", DeleteSet(Soa))],
+    ] {
+        let shown = format!("{operations:?}");
+        assert_eq!(changes(operations), [""; 0], "{shown}");
+    }
+}
+
+#[test]
+fn refusals_name_their_cause() {
+    let grant = Grant { names: Some(vec!["w*".to_owned()]), types: Some(vec![Txt, RecordType::Spf]) };
+    for (label, operation, cause) in [
+        ("alias", add(60, Txt, "x"), "key's names"),
+        ("www", add(60, A, "192.0.2.1"), "key's types"),
+        ("www", DeleteSet(A), "key's types"),
+        ("www", DeleteName, "key's types"),
+        ("www", add(59, Txt, "x"), "below the minimum"),
+        ("www", add(60, RecordType::Spf, "x"), "not a supported record type"),
+        ("w!", add(60, Txt, "x"), "labels consist of"),
+    ] {
+        let error =
+            run(&grant, Vec::new(), vec![("web", add(60, Txt, "x")), (label, operation)]).unwrap_err();
+        assert!(matches!(&error, UpdateError::Refused(why) if why.contains(cause)), "{error}");
+    }
+    let allowed = run(&grant, vec![("alias", Prerequisite::NameInUse)], vec![("www", DeleteSet(Txt))]);
+    assert_eq!(allowed.unwrap(), ["delete www TXT 0"]);
+}

@@ -1,0 +1,185 @@
+//! `/v2/zones/{zone_id}/update_keys`: keys for RFC 2136 updates. Only the response to a key's creation has its secret.
+
+use actix_web::HttpResponse;
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::Value;
+
+use super::locate;
+use crate::actors::central::api::updates::{CreateUpdateKey, DeleteUpdateKey, FindUpdateKeys, GetUpdateKey};
+use crate::domain::dns::hostname::is_label;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::ids::{ProjectId, UpdateKeyId, ZoneId};
+use crate::domain::page::NamedSortKey;
+use crate::domain::zone::update::key::{Grant, UpdateKey};
+use crate::http::context::Ctx;
+use crate::http::error::{ApiError, json};
+use crate::http::extract::body::Object;
+use crate::http::extract::fields::{Access, FieldSet, required};
+use crate::http::extract::path_id::{UpdateKeyPath, ZonePath};
+use crate::http::extract::value::{bad_value, text};
+use crate::http::openapi::{Body, Count, Operation, TsigAlgorithmSchema};
+use crate::http::routes::Routes;
+use crate::http::timestamp::ApiTime;
+use crate::http::v2::collection::{Collection, filter, page_request};
+use crate::http::v2::{Answer, method_not_allowed};
+
+/// In characters, as for TSIG keys.
+const MAX_NAME: usize = 160;
+const MAX_PATTERN: usize = 255;
+/// Maximum entries of `names` and of `types`.
+const MAX_ENTRIES: usize = 64;
+const FIELDS: FieldSet = FieldSet {
+    resource: "update_key",
+    members: &[("name", Access::Write), ("names", Access::Write), ("types", Access::Write)],
+};
+const FILTERS: [&str; 1] = ["name"];
+const SORT_KEYS: [(&str, NamedSortKey); 3] =
+    [("created_at", NamedSortKey::CreatedAt), ("id", NamedSortKey::Id), ("name", NamedSortKey::Name)];
+
+pub(in crate::http::v2) fn routes(routes: &mut Routes) {
+    routes
+        .at("/zones/{zone_id}/update_keys", method_not_allowed)
+        .get(find, || {
+            Operation::new("listUpdateKeys", "Lists a zone's keys for dynamic updates")
+                .lists::<View<'_>>("update_keys", Count::Never)
+                .sorted(&SORT_KEYS)
+                .filtered(&FILTERS)
+        })
+        .post(create, || {
+            Operation::new("createUpdateKey", "Creates a key for dynamic updates (RFC 2136)")
+                .takes(Body::new::<View<'_>>(&FIELDS, &["name"]))
+                .answers::<View<'_>>(201)
+                .located()
+                .fails(&[409, 413])
+        });
+    routes
+        .at("/zones/{zone_id}/update_keys/{update_key_id}", method_not_allowed)
+        .get(show, || Operation::new("getUpdateKey", "Shows an update key").answers::<View<'_>>(200))
+        .delete(delete, || Operation::new("deleteUpdateKey", "Deletes an update key").done(204));
+}
+
+async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
+    let (mut name, mut grant) = (None, Grant::default());
+    let record_type = |text: &str| {
+        let kind = RecordType::from_uppercase(text).filter(|kind| kind.is_data());
+        kind.ok_or_else(|| bad_value(format_args!("'{text}' in types is not a record type")))
+    };
+    FIELDS.read(
+        &object,
+        || Value::Null,
+        |member, value| {
+            match member {
+                "name" => name = Some(key_name(value)?),
+                "names" => grant.names = list(value, "names", |pattern| Ok(pattern.to_owned()))?,
+                _ => grant.types = list(value, "types", record_type)?,
+            }
+            Ok(())
+        },
+    )?;
+    let [name] = required([("name", name)])?;
+    let (key, secret) = ctx.central(CreateUpdateKey { zone_id: path.zone_id, name, grant }).await?;
+    let view = View { secret: Some(secret.reveal()), ..View::of(&key, &ctx.base) };
+    let mut response = HttpResponse::Created();
+    locate(&mut response, &view.links.own);
+    response.insert_header(("Cache-Control", "no-store"));
+    Ok(json(&mut response, &view))
+}
+
+fn key_name(value: &Value) -> Result<String, ApiError> {
+    let name = text(value, "name", MAX_NAME)?;
+    match name.strip_suffix('.').unwrap_or(&name).split('.').all(is_label) {
+        true => Ok(name.into_owned()),
+        false => {
+            Err(bad_value("name must consist of labels of 1 to 63 letters, digits, _ and inner hyphens"))
+        }
+    }
+}
+
+/// Parses a restriction. An empty list is refused, so that a client's empty result never grants everything.
+fn list<T>(
+    value: &Value,
+    field: &str,
+    parse: impl Fn(&str) -> Result<T, ApiError>,
+) -> Result<Option<Vec<T>>, ApiError> {
+    match value {
+        Value::Null => Ok(None),
+        Value::Array(items) if (1..=MAX_ENTRIES).contains(&items.len()) => items
+            .iter()
+            .map(|item| parse(&text(item, field, MAX_PATTERN)?))
+            .collect::<Result<_, _>>()
+            .map(Some),
+        _ => Err(bad_value(format_args!(
+            "{field} must be a list of 1 to {MAX_ENTRIES} strings; omit it to allow all {field}"
+        ))),
+    }
+}
+
+async fn find(ctx: Ctx, path: ZonePath) -> Answer {
+    let page = page_request(&ctx, &SORT_KEYS, NamedSortKey::CreatedAt, &FILTERS)?;
+    let (limit, name) = (page.limit, filter(&ctx, "name"));
+    let found = ctx.central(FindUpdateKeys { zone_id: path.zone_id, name, page }).await?;
+    let path = format!("/v2/zones/{}/update_keys", path.zone_id);
+    let list = Collection { collection: "update_keys", path: &path, counted: false };
+    Ok(list.page(&ctx, limit, &found, |key| key.id.uuid(), |key| View::of(key, &ctx.base)))
+}
+
+async fn show(ctx: Ctx, path: UpdateKeyPath) -> Answer {
+    let key = ctx.central(GetUpdateKey { zone_id: path.zone_id, id: path.update_key_id }).await?;
+    Ok(json(&mut HttpResponse::Ok(), &View::of(&key, &ctx.base)))
+}
+
+async fn delete(ctx: Ctx, path: UpdateKeyPath) -> Answer {
+    ctx.central(DeleteUpdateKey { zone_id: path.zone_id, id: path.update_key_id }).await?;
+    Ok(HttpResponse::NoContent().finish())
+}
+
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "UpdateKey")]
+struct View<'a> {
+    id: UpdateKeyId,
+    zone_id: ZoneId,
+    project_id: &'a ProjectId,
+    /// The key's name in TSIG records. It is unique within the zone.
+    #[schemars(length(max = 160), example = "certbot-key")]
+    name: &'a str,
+    #[schemars(with = "TsigAlgorithmSchema")]
+    algorithm: &'static str,
+    /// In base64. Only the response to the key's creation has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    secret: Option<&'a str>,
+    /// Patterns for the names that the key may change, in which `*` matches any characters. Null allows all.
+    #[schemars(length(min = 1, max = 64), example = ["_acme-challenge.*"])]
+    names: Option<&'a [String]>,
+    /// The record types that the key may change. Null allows all.
+    #[schemars(length(min = 1, max = 64), example = ["TXT"])]
+    types: Option<Vec<String>>,
+    created_at: ApiTime,
+    links: Links,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
+struct Links {
+    #[serde(rename = "self")]
+    own: String,
+    zone: String,
+}
+
+impl<'a> View<'a> {
+    fn of(key: &'a UpdateKey, base: &str) -> Self {
+        let zone = format!("{base}/v2/zones/{}", key.zone_id);
+        Self {
+            id: key.id,
+            zone_id: key.zone_id,
+            project_id: &key.project_id,
+            name: &key.name,
+            algorithm: key.algorithm.as_str(),
+            secret: None,
+            names: key.grant.names.as_deref(),
+            types: key.grant.types.as_ref().map(|types| types.iter().map(ToString::to_string).collect()),
+            created_at: ApiTime(key.created_at),
+            links: Links { own: format!("{zone}/update_keys/{}", key.id), zone },
+        }
+    }
+}

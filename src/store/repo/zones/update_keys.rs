@@ -1,0 +1,145 @@
+//! The update keys of zones.
+//!
+//! Invariants:
+//! - A key is returned only while its project owns the zone and the zone is not being deleted. That also covers a
+//!   transfer or deletion by a central of an earlier release, which leaves the rows behind.
+//! - Secrets are stored encrypted, and errors never contain them.
+
+use crate::domain::dns::name::Name;
+use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigSecret};
+use crate::domain::ids::{ProjectId, UpdateKeyId, ZoneId};
+use crate::domain::page::{NamedSortKey, Page, PageRequest};
+use crate::domain::zone::update::key::{Grant, UpdateKey};
+use crate::store::driver::Tx;
+use crate::store::error::StoreError;
+use crate::store::repo::admin::secrets::update_key_context;
+use crate::store::repo::list::List;
+use crate::store::row::Row;
+use crate::store::sql::Query;
+use crate::store::value::{Value, args, json};
+
+const COLUMNS: &str = "k.id, k.zone_id, k.project_id, k.name, k.algorithm, k.names, k.types, k.created_at";
+const FROM: &str = "update_keys k JOIN zones z ON z.id = k.zone_id AND z.project_id = k.project_id \
+     AND z.deleted = '0' AND z.action <> 'DELETE'";
+/// The unique constraint on zone and key name.
+pub(crate) const TAKEN: &str = "update_keys_zone_id_name_key";
+
+/// Inserts a key. Violates [`TAKEN`] if the zone has one whose name differs only in case or the final dot.
+pub(crate) async fn insert(tx: &mut dyn Tx, key: &UpdateKey, secret: &TsigSecret) -> Result<(), StoreError> {
+    let sql = "INSERT INTO update_keys (id, zone_id, project_id, name, name_key, algorithm, secret, names, types, \
+               created_at) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)";
+    let args = args![
+        key.id,
+        key.zone_id,
+        &key.project_id,
+        key.name.as_str(),
+        name_key(&key.name),
+        key.algorithm.as_str(),
+        tx.vault().seal(&update_key_context(key.id), secret.reveal())?,
+        json(&key.grant.names)?,
+        json(&key.grant.types)?,
+        key.created_at,
+    ];
+    tx.run(sql, args).await.map(drop)
+}
+
+pub(crate) async fn count(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError> {
+    tx.count(format!("SELECT count(*) AS n FROM {FROM} WHERE k.zone_id = $1"), args![zone]).await
+}
+
+/// Returns those of the keys that belong to the zone.
+pub(crate) async fn get_all(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    ids: impl IntoIterator<Item = UpdateKeyId> + Send,
+) -> Result<Vec<UpdateKey>, StoreError> {
+    let mut query = Query::new(&format!("SELECT {COLUMNS} FROM {FROM} WHERE k.zone_id = "));
+    query.bind(zone).push(" AND k.id IN ").bind_set(ids.into_iter().map(Value::from).collect());
+    tx.rows(query.sql, query.args).await?.iter_mut().map(read).collect()
+}
+
+/// Returns a key with its secret.
+pub(crate) async fn with_secret(
+    tx: &mut dyn Tx,
+    id: UpdateKeyId,
+) -> Result<Option<(UpdateKey, TsigSecret)>, StoreError> {
+    let row = tx.row(format!("SELECT {COLUMNS}, k.secret FROM {FROM} WHERE k.id = $1"), args![id]).await?;
+    row.map(|row| read_with_secret(tx, row)).transpose()
+}
+
+/// Returns the keys called `key_name` of all zones that enclose `name`, with their zones' names and their secrets. A
+/// key that cannot be decrypted is logged and skipped.
+pub(crate) async fn enclosing(
+    tx: &mut dyn Tx,
+    key_name: &Name,
+    name: &Name,
+) -> Result<Vec<(Name, UpdateKey, TsigSecret)>, StoreError> {
+    let zones = std::iter::successors(Some(name.clone()), Name::parent).map(|zone| Value::from(zone.key()));
+    let mut query = Query::new(&format!(
+        "SELECT {COLUMNS}, k.secret, z.name AS zone_name FROM {FROM} WHERE k.name_key = "
+    ));
+    query.bind(name_key(key_name.as_str())).push(" AND z.name_key IN ").bind_set(zones.collect());
+    let mut keys = Vec::new();
+    for mut row in tx.rows(query.sql, query.args).await? {
+        let zone = row.name("zone_name")?;
+        match read_with_secret(tx, row) {
+            Ok((key, secret)) => keys.push((zone, key, secret)),
+            Err(error) => tracing::error!(%zone, %error, "skipping unreadable update key"),
+        }
+    }
+    Ok(keys)
+}
+
+/// Returns a page of the zone's keys. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
+pub(crate) async fn find(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    name: Option<&str>,
+    page: &PageRequest<NamedSortKey>,
+) -> Result<Page<UpdateKey>, StoreError> {
+    let sort = match page.sort_key {
+        NamedSortKey::CreatedAt | NamedSortKey::UpdatedAt => "k.created_at",
+        NamedSortKey::Id => "k.id",
+        NamedSortKey::Name => "k.name_key",
+    };
+    let mut of_zone = Query::new(" WHERE k.zone_id = ");
+    of_zone.bind(zone);
+    let list = List { columns: COLUMNS, from: FROM, id: "k.id", sort, former: of_zone.clone() };
+    let (dialect, name) = (tx.dialect(), name.map(name_key));
+    let (mut rows, total) = list
+        .page(tx, of_zone, page, |query| {
+            query.and_text(dialect, "k.name_key", name.as_deref());
+        })
+        .await?;
+    Ok(Page { items: rows.iter_mut().map(read).collect::<Result<_, _>>()?, total: Some(total) })
+}
+
+pub(crate) async fn delete(tx: &mut dyn Tx, id: UpdateKeyId) -> Result<(), StoreError> {
+    tx.defer("DELETE FROM update_keys WHERE id = $1", args![id]).await
+}
+
+pub(crate) async fn delete_all(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
+    tx.defer("DELETE FROM update_keys WHERE zone_id = $1", args![zone]).await
+}
+
+fn name_key(name: &str) -> String {
+    name.strip_suffix('.').unwrap_or(name).to_ascii_lowercase()
+}
+
+fn read_with_secret(tx: &dyn Tx, mut row: Row) -> Result<(UpdateKey, TsigSecret), StoreError> {
+    let key = read(&mut row)?;
+    let secret = tx.vault().open(&update_key_context(key.id), &row.text("secret")?)?;
+    Ok((key, TsigSecret::new(secret)))
+}
+
+fn read(row: &mut Row) -> Result<UpdateKey, StoreError> {
+    Ok(UpdateKey {
+        id: row.id("id")?,
+        zone_id: row.id("zone_id")?,
+        project_id: ProjectId::new(row.text("project_id")?),
+        name: row.text("name")?,
+        algorithm: row.parsed("algorithm", TsigAlgorithm::from_text)?,
+        grant: Grant { names: row.json("names")?, types: row.json("types")? },
+        created_at: row.time("created_at")?,
+    })
+}
