@@ -46,7 +46,11 @@ impl MdnsTlsConfig {
                 &PathBuf::from("/etc/ordain/dns-key.pem"),
                 "PEM private key for cert_file.",
             ),
-            listen_tls: s.get("listen_tls", Vec::new(), "TCP addresses for DNS over TLS, usually port 853."),
+            listen_tls: s.get(
+                "listen_tls",
+                Vec::new(),
+                "TCP addresses for queries, updates and zone transfers over TLS, usually port 853.",
+            ),
             listen_https: s.get(
                 "listen_https",
                 Vec::new(),

@@ -14,6 +14,7 @@ pub mod designate;
 pub mod files;
 mod health;
 pub mod load;
+mod masters;
 mod mdns;
 mod mdns_tls;
 mod neutron;
@@ -46,6 +47,7 @@ pub use central::{CentralConfig, QuotaDriver, SchedulerFilter, SoaConfig};
 pub use cors::CorsConfig;
 pub use database::{DatabaseConfig, DatabaseUrl, PostgresUrl};
 pub use health::HealthConfig;
+pub use masters::MastersConfig;
 pub use mdns::MdnsConfig;
 pub use mdns_tls::MdnsTlsConfig;
 pub use neutron::{Interface, NeutronConfig, RegionUrl};
@@ -138,6 +140,7 @@ impl Config {
 
     fn read(root: &mut Section<'_>) -> Settings {
         let (keystone, mdns_tls, notification_quorum_queue);
+        let masters;
         let config = Self {
             node: root.section("node", "Process identity and shutdown.", NodeConfig::read),
             api: root.section("api", "REST API.", ApiConfig::read),
@@ -155,7 +158,12 @@ impl Config {
                 "Neutron client, used for floating IP PTR records.",
                 NeutronConfig::read,
             ),
-            worker: root.section("worker", "Publishing zone changes to name servers.", WorkerConfig::read),
+            worker: {
+                let worker;
+                (worker, masters) =
+                    root.section("worker", "Publishing zone changes to name servers.", WorkerConfig::read);
+                worker
+            },
             producer: root.section("producer", "Periodic tasks.", ProducerConfig::read),
             mdns: {
                 let mdns;
@@ -200,7 +208,7 @@ impl Config {
         };
         let sink =
             root.section("sink", "Records from the notifications of Nova and Neutron.", SinkConfig::read);
-        Settings { config, keystone, mdns_tls, notification_quorum_queue, sink }
+        Settings { config, keystone, masters, mdns_tls, notification_quorum_queue, sink }
     }
 }
 

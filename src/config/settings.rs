@@ -8,7 +8,7 @@ use std::ops::{Deref, DerefMut};
 use serde_json::{Map, Value};
 
 use super::parse::reader::read_tree;
-use super::{Config, KeystoneOptions, MdnsTlsConfig, Mistake, SinkConfig};
+use super::{Config, KeystoneOptions, MastersConfig, MdnsTlsConfig, Mistake, SinkConfig};
 
 /// The complete configuration. Dereferences to [`Config`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,6 +18,8 @@ pub struct Settings {
     pub config: Config,
     /// The further keys of `[auth.keystone]`.
     pub keystone: KeystoneOptions,
+    /// The further keys of `[worker.xfr]`.
+    pub masters: MastersConfig,
     /// The encrypted listeners of the built-in name server.
     pub mdns_tls: MdnsTlsConfig,
     /// `[notifications] quorum_queue`: create missing queues as quorum or as classic queues, or not at all.

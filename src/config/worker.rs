@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use super::MastersConfig;
 use super::parse::reader::Section;
 
 /// `[worker]`
@@ -59,7 +60,8 @@ pub struct XfrConfig {
 }
 
 impl WorkerConfig {
-    pub(super) fn read(s: &mut Section<'_>) -> Self {
+    pub(super) fn read(s: &mut Section<'_>) -> (Self, MastersConfig) {
+        let masters;
         let millis = Duration::from_millis;
         let seconds = Duration::from_secs;
         let worker = Self {
@@ -131,11 +133,14 @@ impl WorkerConfig {
                 seconds(15),
                 "Maximum backoff between retries of a command to a pool target.",
             ),
-            xfr: s.section(
-                "xfr",
-                "Inbound transfers of SECONDARY zones from their masters.",
-                XfrConfig::read,
-            ),
+            xfr: {
+                let xfr;
+                (xfr, masters) =
+                    s.section("xfr", "Inbound transfers of SECONDARY zones from their masters.", |s| {
+                        (XfrConfig::read(s), MastersConfig::read(s))
+                    });
+                xfr
+            },
         };
         s.check("batch_window_max", worker.batch_window <= worker.batch_window_max, || {
             String::from("must be at least batch_window")
@@ -149,7 +154,7 @@ impl WorkerConfig {
         s.check("target_retry_first", worker.target_retry_first <= worker.target_retry_max, || {
             String::from("must not exceed target_retry_max")
         });
-        worker
+        (worker, masters)
     }
 }
 

@@ -1,8 +1,9 @@
 //! DNS over TLS, HTTPS and QUIC, queried with kdig.
 
+use std::io::{Read as _, Write as _};
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde_json::json;
@@ -27,6 +28,26 @@ fn kdig(at: SocketAddr, options: &[&str]) -> Result<Vec<String>, String> {
     };
     let lines = text.lines().filter(kept).filter(|line| !line.is_empty());
     Ok(lines.map(|line| line.split("; id:").next().unwrap().to_owned()).collect())
+}
+
+/// Asks for a type of `example.org.` with one TLS version, and returns the code of the first response.
+fn rcode_through_openssl(at: SocketAddr, version: &str, kind: u8) -> u8 {
+    let mut client = Command::new("openssl")
+        .args(["s_client", "-quiet", version, "-connect", &at.to_string()])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
+    let header = [29_u16, 7, 0, 1, 0, 0, 0].map(u16::to_be_bytes);
+    let query = [header.as_flattened(), b"\x07example\x03org\0", &[0, kind, 0, 1]].concat();
+    client.stdin.as_mut().unwrap().write_all(&query).unwrap();
+    let mut start = [0; 6];
+    let read = client.stdout.as_mut().unwrap().read_exact(&mut start);
+    client.kill().unwrap();
+    client.wait().unwrap();
+    read.unwrap();
+    start[5] & 0xf
 }
 
 fn settings(folder: &Path, [tls, https, quic]: [SocketAddr; 3]) -> String {
@@ -92,7 +113,11 @@ fn encrypted_answers_equal_those_over_udp() {
             assert_eq!(secure(at, &query).as_ref(), Ok(&over_udp), "{query:?} on listener {at}");
         }
     }
-    assert!(secure(0, &["example.org", "AXFR"]).unwrap_err().contains("REFUSED"));
+    assert!(secure(1, &["example.org", "AXFR"]).unwrap_err().contains("REFUSED"));
+    // TLS 1.2 carries queries, but no transfers.
+    for (version, kind, rcode) in [("-tls1_3", 252, 0), ("-tls1_2", 252, 5), ("-tls1_2", 6, 0)] {
+        assert_eq!(rcode_through_openssl(ports[0], version, kind), rcode, "{version} {kind}");
+    }
 
     // A certificate from a new authority is trusted only once the server has loaded it.
     certificates(&tls_folder, ports[0]);

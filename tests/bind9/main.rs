@@ -3,6 +3,7 @@
 
 mod driver;
 mod encrypted;
+mod following;
 mod imports;
 mod mdns;
 mod nameservers;

@@ -31,13 +31,13 @@ fn serve(bind: &Bind, tells: Option<u16>) {
     bind.control(&["addzone", "example.org", &body]).unwrap();
 }
 
-fn create(server: &Server, masters: &[String]) -> String {
+pub(crate) fn create(server: &Server, masters: &[String]) -> String {
     let zone = json!({"name": "example.org.", "type": "SECONDARY", "masters": masters});
     let zone = server.expect(202, "POST", "/v2/zones", Some(&zone));
     format!("/v2/zones/{}", zone["id"].as_str().unwrap())
 }
 
-fn until_serial(server: &Server, zone: &str, serial: u32) -> Value {
+pub(crate) fn until_serial(server: &Server, zone: &str, serial: u32) -> Value {
     server.until(zone, |_, zone| zone["serial"] == json!(serial) && zone["status"] == "ACTIVE")
 }
 

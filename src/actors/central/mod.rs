@@ -40,7 +40,7 @@ pub(crate) use self::work::ZoneWork;
 use self::zones::wakeup::Lag;
 use crate::actors::worker::api::{PublishZone, Worker};
 use crate::clock::Clock;
-use crate::config::{CentralConfig, NotificationsConfig};
+use crate::config::{CentralConfig, MastersConfig, NotificationsConfig};
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::remote::policy::Referee;
 use crate::store::Store;
@@ -58,6 +58,7 @@ pub struct CentralService {
     clock: Clock,
     policy: Referee,
     config: Arc<CentralConfig>,
+    masters: Arc<MastersConfig>,
     worker: ServiceRef<Worker>,
     emitter: Option<Arc<Emitter>>,
     outbox_age: Duration,
@@ -89,6 +90,7 @@ impl CentralService {
             clock,
             policy: policy.into(),
             config: Arc::new(config),
+            masters: Arc::default(),
             worker,
             emitter: None,
             outbox_age: Duration::from_secs(86_400),
@@ -107,6 +109,11 @@ impl CentralService {
     pub fn notifying(self, config: &NotificationsConfig, host: &str) -> Self {
         let emitter = Emitter::new(config, host).map(Arc::new);
         Self { emitter, outbox_age: config.outbox_age, ..self }
+    }
+
+    /// Restricts the masters that secondary zones may name.
+    pub(crate) fn with_masters(self, masters: MastersConfig) -> Self {
+        Self { masters: Arc::new(masters), ..self }
     }
 
     /// Replaces the handler of the workers' messages.

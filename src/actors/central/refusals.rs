@@ -2,6 +2,7 @@
 //!
 //! Invariants: each error type is spelled in one place. Resources invisible to the caller are reported as not found.
 
+use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dns::tsig_key::TsigScope;
@@ -235,6 +236,11 @@ pub(super) fn zone_is_deleting() -> Fault {
 
 pub(super) fn not_a_secondary() -> Fault {
     Fault::invalid("bad_request", "Only SECONDARY zones are transferred from masters")
+}
+
+pub(super) fn master_not_allowed(master: &HostPort) -> Fault {
+    let message = format!("The master {master} has no address that the operator allows (allow_masters)");
+    Fault::invalid("master_not_allowed", message)
 }
 
 pub(super) fn zone_is_shared() -> Fault {

@@ -35,6 +35,7 @@ use self::propagate::master_health::MasterHealth;
 use self::propagate::tsig::SignerCache;
 use self::publish::queue::PublishQueue;
 use self::publish::throttle::Throttle;
+pub(crate) use self::secondary::MasterAccess;
 use self::secondary::Secondaries;
 use self::task_registry::{TaskGuard, TaskRegistry, WakeResult};
 use self::zone_task::ZoneTask;
@@ -89,6 +90,7 @@ pub(crate) struct WorkerSetup {
     pub(crate) recovery: RecoveryConfig,
     pub(crate) exchange: Arc<dyn Exchange>,
     pub(crate) transfers: Arc<dyn Transfers>,
+    pub(crate) master_access: MasterAccess,
     pub(crate) backends: Backends,
     /// Handles the messages of [`work`](crate::actors::central::api::work).
     pub(crate) work: ServiceRef<Central>,
@@ -109,7 +111,8 @@ impl WorkerService {
     pub(crate) fn with_setup(parts: WorkerSetup) -> Self {
         let limit = parts.config.max_propagations.clamp(1, Semaphore::MAX_PERMITS);
         let throttle = Throttle::new(parts.config.batch_window_max);
-        let secondaries = Secondaries::new(parts.transfers, parts.config.xfr.max_running);
+        let secondaries =
+            Secondaries::new(parts.transfers, parts.master_access, parts.config.xfr.max_running);
         let central = CentralClient::new(parts.work);
         let ctx = Arc::new(PropagationContext {
             exchange: parts.exchange,

@@ -27,6 +27,7 @@ impl Assembly {
             self.transport.service_ref(),
         )
         .notifying(&self.config.notifications, host)
+        .with_masters(self.config.masters.clone())
         .with_work(work.mounted_as(at.instance));
         let service = Arc::new(Inquiring::from(service));
         self.mount(Tier::Central, at, service, routes()).await

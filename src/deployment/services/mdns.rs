@@ -13,9 +13,9 @@ use crate::actors::reconcile::{Cadence, Reconciler};
 use crate::config::Settings;
 use crate::deployment::StartError;
 use crate::deployment::startup_retry::retry_with_backoff;
-use crate::dns::server::Responder;
 use crate::dns::server::certificate::Certificate;
 use crate::dns::server::encrypted::{EncryptedAddresses, EncryptedServer};
+use crate::dns::server::{Limits, Responder, Server};
 use crate::health::Condition;
 use crate::store::Store;
 use crate::transport::{Fault, Service, TransportExt};
@@ -52,24 +52,28 @@ impl Assembly {
     fn listen_encrypted(&self, responder: &Arc<Responder>) -> Result<(), StartError> {
         let Some(certificate) = load_certificate(&self.config)?.map(Arc::new) else { return Ok(()) };
         let (tls, idle) = (&self.config.mdns_tls, self.config.mdns.tcp_recv_timeout);
-        let listen =
-            EncryptedAddresses { tls: &tls.listen_tls, https: &tls.listen_https, quic: &tls.listen_quic };
-        let server =
-            EncryptedServer::bind(listen, &(Arc::clone(&certificate) as _), Arc::clone(responder), idle)?;
+        let resolver = Arc::clone(&certificate) as _;
+        let over_tls =
+            Server::bind_tls(&tls.listen_tls, &resolver, responder, Limits::from(&self.config.mdns))?;
+        tracing::info!(addresses = ?over_tls.addresses(), "answering DNS over TLS");
+        let listen = EncryptedAddresses { https: &tls.listen_https, quic: &tls.listen_quic };
+        let server = EncryptedServer::bind(listen, &resolver, Arc::clone(responder), idle)?;
+        let grace = self.config.node.graceful_shutdown_timeout;
         let following = AbortOnDropHandle::new(self.runtime().spawn(certificate.follow()));
         self.on_shutdown(Tier::Mdns, "encrypted dns listeners", async move {
             drop(following);
-            server.close().await;
+            tokio::join!(server.close(), over_tls.drain(Instant::now() + grace));
         });
         Ok(())
     }
 }
 
-/// Checks the certificate and key of `[mdns.tls]`, if it has a listener.
+/// Checks the certificate and key of `[mdns.tls]`, if it has a listener, and `[worker.xfr] tls_ca_file`.
 ///
 /// # Errors
 /// If a file is unreadable or invalid, or the two do not belong together.
 pub fn check_certificate(settings: &Settings) -> Result<(), StartError> {
+    super::worker::master_access(settings)?;
     load_certificate(settings).map(drop)
 }
 

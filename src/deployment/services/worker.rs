@@ -6,9 +6,10 @@ use super::Assembly;
 use crate::actors::central::ZoneWork;
 use crate::actors::lifecycle::Tier;
 use crate::actors::worker::api::Worker;
-use crate::actors::worker::{self, WorkerParts, WorkerService, WorkerSetup};
+use crate::actors::worker::{self, MasterAccess, WorkerParts, WorkerService, WorkerSetup};
+use crate::config::Settings;
 use crate::deployment::StartError;
-use crate::transport::{Service, TransportExt};
+use crate::transport::{Fault, Service, TransportExt};
 
 impl Assembly {
     pub(super) async fn worker(&self) -> Result<(), StartError> {
@@ -20,6 +21,7 @@ impl Assembly {
             recovery: self.config.producer.recovery,
             exchange: Arc::clone(&self.edges.exchange),
             transfers: Arc::clone(&self.edges.transfers),
+            master_access: master_access(&self.config)?,
             work: self.transport.service_ref(),
             backends: self.edges.backends.clone(),
             central: self.transport.service_ref(),
@@ -31,6 +33,13 @@ impl Assembly {
         self.on_shutdown(Tier::Worker, "worker propagations", async move { stopped.stop().await });
         self.mount(Tier::Worker, at, service, worker::api::routes()).await
     }
+}
+
+pub(super) fn master_access(settings: &Settings) -> Result<MasterAccess, StartError> {
+    MasterAccess::new(&settings.masters).map_err(|error| StartError::Service {
+        service: Worker::NAME,
+        fault: Fault::invalid("certificate", error.to_string()),
+    })
 }
 
 impl WorkerService {
@@ -45,6 +54,7 @@ impl WorkerService {
             recovery: parts.recovery,
             exchange: parts.exchange,
             transfers: parts.transfers,
+            master_access: MasterAccess::default(),
             backends: parts.backends,
             work: ZoneWork::new(parts.store, parts.clock).notifying(notifications, host).into_service(),
             central: parts.central,

@@ -21,8 +21,10 @@ pub use self::socket::SocketExchange;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub use self::transfer::fuzzing;
-pub use self::transfer::{Arrived, ArrivedSet, Assembly, TransferError, TransferLimits, Transfers};
-pub(crate) use self::transfer::{Incoming, RecordHead};
+pub(crate) use self::transfer::{ALPN_DOT, Incoming, RecordHead};
+pub use self::transfer::{
+    Arrived, ArrivedSet, Assembly, Delta, Fetch, Fetched, TlsClient, TransferError, TransferLimits, Transfers,
+};
 use crate::domain::dns::name::Name;
 
 /// Converts a name to hickory's type.

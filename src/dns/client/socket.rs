@@ -24,7 +24,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::exchange::{Ask, Exchange, ExchangeError, mismatch, written};
-use super::transfer::{Arrived, TransferError, TransferLimits, Transfers, transfer_from};
+use super::transfer::{Arrived, Fetch, Fetched, TransferError, TransferLimits, Transfers, fetch};
 use crate::dns::tsig::{AnswerError, Answers, SignedBy};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -90,7 +90,12 @@ impl Transfers for SocketExchange {
         limits: &TransferLimits,
         signed_by: Option<&SignedBy>,
     ) -> Result<Arrived, TransferError> {
-        transfer_from(master, zone, limits, signed_by).await
+        let request = Fetch { master, zone, limits, signed_by, known: None, incremental: false, tls: None };
+        fetch(request).await?.into_zone()
+    }
+
+    async fn fetch(&self, request: Fetch<'_>) -> Result<Fetched, TransferError> {
+        fetch(request).await
     }
 }
 

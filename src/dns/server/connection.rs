@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 use super::Limits;
 use super::responder::{Reply, Responder};
 use crate::dns::authority::{Outcome, Peer};
+use crate::dns::wire::{Rcode, Request, kind};
 
 /// The most concurrent transfers and database-backed requests of one connection.
 const MAX_IN_FLIGHT: usize = 32;
@@ -39,10 +40,24 @@ pub async fn serve_connection<S>(
 ) where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
+    serve(stream, peer, responder, limits, stop, true).await;
+}
+
+/// Like [`serve_connection`]. Unless `may_transfer`, transfers are refused.
+pub(super) async fn serve<S>(
+    stream: S,
+    peer: Peer,
+    responder: Arc<Responder>,
+    limits: Limits,
+    stop: CancellationToken,
+    may_transfer: bool,
+) where
+    S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
+{
     let (input, output) = tokio::io::split(stream);
     let (answers, queue) = mpsc::channel(QUEUE);
     let mut sending = std::pin::pin!(send_answers(output, queue, limits.send));
-    let connection = Connection { peer, responder: &responder, answers, limits };
+    let connection = Connection { peer, responder: &responder, answers, limits, may_transfer };
     tokio::select! {
         ended = &mut sending => log_end(&peer, ended),
         () = connection.answer_all(input, &stop) => log_end(&peer, sending.await),
@@ -60,6 +75,7 @@ struct Connection<'r> {
     responder: &'r Responder,
     answers: mpsc::Sender<Vec<u8>>,
     limits: Limits,
+    may_transfer: bool,
 }
 
 impl Connection<'_> {
@@ -114,7 +130,11 @@ impl Connection<'_> {
     }
 
     async fn answer_later(&self, request: BytesMut) {
-        match self.responder.respond(&request, &self.peer, PREFIX).await {
+        let reply = match self.transfer_refusal(&request) {
+            Some(refusal) => Reply::Message(refusal),
+            None => self.responder.respond(&request, &self.peer, PREFIX).await,
+        };
+        match reply {
             Reply::Silent => {}
             Reply::Message(mut answer) => {
                 prefix(&mut answer);
@@ -123,6 +143,19 @@ impl Connection<'_> {
             }
             Reply::Transfer(transfer) => self.responder.transfer(&transfer, &self.answers).await,
         }
+    }
+
+    /// The response to a transfer request that this connection may not carry.
+    fn transfer_refusal(&self, message: &[u8]) -> Option<Vec<u8>> {
+        if self.may_transfer {
+            return None;
+        }
+        let request = Request::read(message).ok()?;
+        matches!(request.question.kind, kind::AXFR | kind::IXFR).then(|| {
+            let mut refusal = vec![0; PREFIX];
+            self.responder.authority().fail(&request, Rcode::Refused, &mut refusal);
+            refusal
+        })
     }
 }
 
@@ -166,6 +199,8 @@ async fn send_answers<W: AsyncWrite + Unpin>(
             }
             rest = later;
         }
+        // TLS buffers what the socket did not take at once.
+        timeout(limit, output.flush()).await??;
         waiting.clear();
     }
     timeout(limit, output.shutdown()).await?

@@ -1,4 +1,4 @@
-//! DNS over TLS (RFC 7858), HTTPS (RFC 8484) and QUIC (RFC 9250), served by hickory-server in front of a [`Responder`].
+//! DNS over HTTPS (RFC 8484) and QUIC (RFC 9250), served by hickory-server in front of a [`Responder`].
 //!
 //! Invariants:
 //! - A query gets the same records as over TCP.
@@ -20,7 +20,7 @@ use hickory_server::zone_handler::MessageResponseBuilder;
 use rustls::server::ResolvesServerCert;
 use tokio::net::UdpSocket;
 
-use super::{BindError, Reply, Responder, listen_tcp};
+use super::{BindError, Reply, Responder, listen_tcp, only_v6};
 use crate::dns::authority::{Carrier, Peer};
 
 const HTTPS_PATH: &str = "/dns-query";
@@ -28,7 +28,6 @@ const HTTPS_PATH: &str = "/dns-query";
 /// The addresses of the encrypted listeners.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct EncryptedAddresses<'a> {
-    pub(crate) tls: &'a [SocketAddr],
     pub(crate) https: &'a [SocketAddr],
     pub(crate) quic: &'a [SocketAddr],
 }
@@ -46,14 +45,6 @@ impl EncryptedServer {
     ) -> Result<Self, BindError> {
         let mut server = hickory_server::Server::new(Handler(responder));
         let failed = |address, protocol| move |source: io::Error| BindError { address, protocol, source };
-        let only_v6 = |address: SocketAddr, all: &[SocketAddr]| {
-            address.is_ipv6() && all.iter().any(|other| other.is_ipv4() && other.port() == address.port())
-        };
-        for &address in listen.tls {
-            listen_tcp(address, only_v6(address, listen.tls))
-                .and_then(|socket| server.register_tls_listener(socket, idle, Arc::clone(certificate)))
-                .map_err(failed(address, "TLS"))?;
-        }
         for &address in listen.https {
             let (certificate, path) = (Arc::clone(certificate), HTTPS_PATH.to_owned());
             listen_tcp(address, only_v6(address, listen.https))
@@ -65,7 +56,7 @@ impl EncryptedServer {
                 .and_then(|socket| server.register_quic_listener(socket, idle, Arc::clone(certificate)))
                 .map_err(failed(address, "QUIC"))?;
         }
-        tracing::info!(tls = ?listen.tls, https = ?listen.https, quic = ?listen.quic, "answering encrypted DNS");
+        tracing::info!(https = ?listen.https, quic = ?listen.quic, "answering encrypted DNS");
         Ok(Self(server))
     }
 

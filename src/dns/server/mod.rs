@@ -1,4 +1,4 @@
-//! The UDP and TCP listeners in front of a [`Responder`].
+//! The UDP, TCP and TLS listeners in front of a [`Responder`].
 //!
 //! Invariants: malformed packets and slow clients cannot stop a listener or starve other clients. Work in flight is
 //! bounded. TCP_NODELAY is set, so a transfer never waits for an ACK.
@@ -20,6 +20,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rustls::ServerConfig;
+use rustls::server::ResolvesServerCert;
 use socket2::SockRef;
 use thiserror::Error;
 use tokio::net::{TcpListener, TcpSocket};
@@ -38,6 +40,7 @@ pub use responder::{Backing, BackingError, InMemory, Reply, Responder, Sets, Zon
 pub(crate) use signed::{Updates, ZoneKey};
 
 use crate::config::MdnsConfig;
+use crate::dns::client::ALPN_DOT;
 
 /// Connections that may wait to be accepted.
 const BACKLOG: u32 = 1024;
@@ -99,10 +102,7 @@ impl Server {
     ) -> Result<Self, BindError> {
         let mut sockets = Vec::with_capacity(listen.len());
         for address in listen {
-            // The IPv6 wildcard includes IPv4 unless an IPv4 address with that port is listed too.
-            let only_v6 = address.is_ipv6()
-                && listen.iter().any(|other| other.is_ipv4() && other.port() == address.port());
-            sockets.push(bind_both(*address, only_v6)?);
+            sockets.push(bind_both(*address, only_v6(*address, listen))?);
         }
         let mut server =
             Self { addresses: Vec::new(), stop: CancellationToken::new(), tasks: TaskTracker::new() };
@@ -125,6 +125,7 @@ impl Server {
             }
             let acceptor = tcp::Acceptor {
                 listener: tcp,
+                tls: None,
                 responder: Arc::clone(&responder),
                 admission: Arc::clone(&admission),
                 limits,
@@ -133,6 +134,40 @@ impl Server {
             server.tasks.spawn(acceptor.run(server.stop.clone()));
         }
         tracing::info!(addresses = ?server.addresses, "answering DNS");
+        Ok(server)
+    }
+
+    /// Listens for DNS over TLS (RFC 7858, RFC 9103), which serves everything that TCP does.
+    pub(crate) fn bind_tls(
+        listen: &[SocketAddr],
+        certificate: &Arc<dyn ResolvesServerCert>,
+        responder: &Arc<Responder>,
+        limits: Limits,
+    ) -> Result<Self, BindError> {
+        let mut server =
+            Self { addresses: Vec::new(), stop: CancellationToken::new(), tasks: TaskTracker::new() };
+        let admission = tcp::Admission::new(limits.connections);
+        for &address in listen {
+            let failed = |source| BindError { address, protocol: "TLS", source };
+            let mut config =
+                ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+                    .with_safe_default_protocol_versions()
+                    .map_err(|error| failed(io::Error::other(error)))?
+                    .with_no_client_auth()
+                    .with_cert_resolver(Arc::clone(certificate));
+            config.alpn_protocols = vec![ALPN_DOT.to_vec()];
+            let listener = listen_tcp(address, only_v6(address, listen)).map_err(failed)?;
+            server.addresses.push(listener.local_addr().map_err(failed)?);
+            let acceptor = tcp::Acceptor {
+                listener,
+                tls: Some(Arc::new(config).into()),
+                responder: Arc::clone(responder),
+                admission: Arc::clone(&admission),
+                limits,
+                tasks: server.tasks.clone(),
+            };
+            server.tasks.spawn(acceptor.run(server.stop.clone()));
+        }
         Ok(server)
     }
 
@@ -160,6 +195,11 @@ impl Drop for Server {
     fn drop(&mut self) {
         self.stop.cancel();
     }
+}
+
+/// The IPv6 wildcard includes IPv4 unless an IPv4 address with that port is listed too.
+fn only_v6(address: SocketAddr, all: &[SocketAddr]) -> bool {
+    address.is_ipv6() && all.iter().any(|other| other.is_ipv4() && other.port() == address.port())
 }
 
 /// Binds UDP and TCP to one address and port.

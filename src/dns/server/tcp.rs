@@ -1,4 +1,4 @@
-//! Accepts TCP connections.
+//! Accepts TCP connections, with or without TLS.
 //!
 //! Invariants: connections are bounded, and one IPv4 address or IPv6 /64 (one subscriber) gets at most half of them.
 //! Excess connections are closed immediately.
@@ -9,12 +9,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use rustls::ProtocolVersion;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::time::timeout;
+use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::Limits;
-use super::connection::serve_connection;
+use super::connection::{serve, serve_connection};
 use super::responder::Responder;
 use crate::dns::authority::{Carrier, Peer};
 
@@ -80,6 +83,7 @@ impl Drop for Admitted {
 /// The task that accepts on one address.
 pub(super) struct Acceptor {
     pub(super) listener: TcpListener,
+    pub(super) tls: Option<TlsAcceptor>,
     pub(super) responder: Arc<Responder>,
     pub(super) admission: Arc<Admission>,
     pub(super) limits: Limits,
@@ -113,11 +117,35 @@ impl Acceptor {
             return;
         }
         let peer = Peer { address: from, carrier: Carrier::Tcp };
-        let serving = serve_connection(stream, peer, Arc::clone(&self.responder), self.limits, stop.clone());
+        let (tls, responder, limits, stop) =
+            (self.tls.clone(), Arc::clone(&self.responder), self.limits, stop.clone());
         self.tasks.spawn(async move {
-            serving.await;
+            match tls {
+                // Boxed to keep the tasks of plain connections small.
+                Some(tls) => Box::pin(serve_tls(tls, stream, peer, responder, limits, stop)).await,
+                None => serve_connection(stream, peer, responder, limits, stop).await,
+            }
             drop(admitted);
         });
+    }
+}
+
+async fn serve_tls(
+    tls: TlsAcceptor,
+    stream: TcpStream,
+    peer: Peer,
+    responder: Arc<Responder>,
+    limits: Limits,
+    stop: CancellationToken,
+) {
+    match stop.run_until_cancelled(timeout(limits.receive, tls.accept(stream))).await {
+        Some(Ok(Ok(stream))) => {
+            // RFC 9103, section 7.2: queries may use TLS 1.2, transfers may not.
+            let may_transfer = stream.get_ref().1.protocol_version() == Some(ProtocolVersion::TLSv1_3);
+            serve(stream, peer, responder, limits, stop, may_transfer).await;
+        }
+        Some(Ok(Err(error))) => tracing::debug!(from = %peer.address, %error, "TLS handshake failed"),
+        Some(Err(_)) | None => {}
     }
 }
 

@@ -197,7 +197,8 @@ macro_rules! store_suite {
                 older_tokens_are_fenced, an_outcome_is_kept_once, notifications_wait_in_order, notifications_of_a_priority_leave_room_to_others, a_zone_is_claimed_by_one_worker,
                 newest_observations_count, shares_are_once_per_project;
             refreshes: a_refresh_is_asked_for_once, what_is_due_comes_longest_due_first,
-                a_due_time_is_moved_by_who_set_it, a_zone_from_elsewhere_is_withheld_until_it_came;
+                a_due_time_is_moved_by_who_set_it, a_zone_from_elsewhere_is_withheld_until_it_came,
+                text_size_counts_one_zone;
             names: tlds_are_kept, patterns_are_kept, tsig_keys_are_kept, a_plot_has_all_that_a_new_zone_is_decided_on;
             tasks: jobs_are_seen_by_their_project, a_job_is_held_by_one, a_hidden_zone_is_shown_whole_or_not_at_all,
                 pools_come_by_pages;

@@ -153,3 +153,14 @@ pub async fn a_zone_from_elsewhere_is_withheld_until_it_came(bench: Bench) {
     let (withheld, third) = seen(second.unwrap()).await;
     assert!(withheld && third > second);
 }
+
+/// The size that bounds a zone's growth by IXFR is that of its names and its JSON lists of records.
+pub async fn text_size_counts_one_zone(bench: Bench) {
+    let (filled, empty) = (secondary(&bench, "a.example.").await, secondary(&bench, "b.example.").await);
+    let sets =
+        &["x.a.example.", "y.a.example."].map(|name| set(&filled, name, RecordType::A, &["192.0.2.1"]));
+    bench.write(|tx| Box::pin(recordsets::insert_many(tx, sets))).await;
+    for (zone, expected) in [(filled.id, 2 * (12 + 13)), (empty.id, 0)] {
+        assert_eq!(bench.read(|tx| Box::pin(recordsets::text_size(tx, zone))).await, expected);
+    }
+}

@@ -31,6 +31,7 @@ fn every_table<V: Visit>(visit: &mut V) {
     central::api::sink::describe(visit);
     central::api::work::describe(visit);
     central::api::imports::describe(visit);
+    central::api::ixfr::describe(visit);
     central::api::lookups::describe(visit);
     central::api::propagation::describe(visit);
     central::api::updates::describe(visit);

@@ -9,6 +9,7 @@ pub mod changes;
 pub mod floating_ips;
 pub mod imports;
 pub mod inbox;
+pub mod ixfr;
 pub mod leases;
 pub mod lookups;
 pub mod outbox;
@@ -90,7 +91,11 @@ tables! {
 #[must_use]
 pub fn added_routes<H>() -> Routes<H>
 where
-    H: imports::Handlers + lookups::Handlers + propagation::Handlers + updates::Handlers,
+    H: imports::Handlers + ixfr::Handlers + lookups::Handlers + propagation::Handlers + updates::Handlers,
 {
-    imports::routes().and(lookups::routes()).and(propagation::routes()).and(updates::routes())
+    imports::routes()
+        .and(ixfr::routes())
+        .and(lookups::routes())
+        .and(propagation::routes())
+        .and(updates::routes())
 }

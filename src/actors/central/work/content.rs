@@ -15,7 +15,7 @@ use crate::domain::zone::generation::Generation;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::status::{Action, Status};
 
-/// The transferred content of a zone.
+/// The transferred content of a zone, or of the recordsets that an IXFR changes.
 #[derive(Debug)]
 pub(super) struct Content {
     pub(super) soa: TransferredSoa,
@@ -56,7 +56,7 @@ impl Content {
         self.sets.iter().map(|set| set.records.len() as u64).sum()
     }
 
-    /// Computes the changes that turn `rows`, all recordsets of the zone, into this content.
+    /// Computes the changes that turn `rows` into this content.
     pub(super) fn difference(
         &self,
         zone: &Zone,

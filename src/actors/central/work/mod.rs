@@ -2,6 +2,7 @@
 
 mod content;
 mod due;
+mod ixfr;
 mod lookup;
 mod publish;
 mod recovery;

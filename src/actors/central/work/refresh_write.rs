@@ -35,43 +35,65 @@ pub(super) struct Finish<'a> {
     pub(super) min_interval: Duration,
 }
 
+/// The rows that transferred content replaces, including the SOA, and the zone's counts afterwards.
+#[derive(Debug)]
+pub(super) struct Replacement {
+    pub(super) rows: Vec<Recordset>,
+    pub(super) recordsets: u64,
+    pub(super) records: u64,
+}
+
 impl Finish<'_> {
     /// Replaces the zone with the transferred content.
     pub(super) async fn content(self, content: &Content, forced: bool) -> Result<RefreshOutcome, StoreError> {
-        let Self { work, id, held, min_interval } = self;
-        let written = work.store.transact(|tx| {
+        let written = self.work.store.transact(|tx| {
             Box::pin(async move {
-                let now = work.clock.now();
-                let Some((mut zone, stored)) = lock_secondary(tx, id).await? else {
+                let Some((zone, stored)) = lock_secondary(tx, self.id).await? else {
                     return Ok(RefreshOutcome::Unchanged);
                 };
-                let is_first = zone.transferred_at.is_none();
-                if !is_first && !forced && !content.soa.serial.is_newer_than(zone.serial) {
+                if zone.transferred_at.is_some() && !forced && !content.soa.serial.is_newer_than(zone.serial)
+                {
                     return self.record_contact(tx, zone, stored, false).await;
                 }
-                let before = zone.clone();
-                let changed = replace(tx, &mut zone, content, now).await?;
-                if !changed && stored.expired {
-                    zone.progress = zone.progress.heard_of_again();
-                }
-                zones::update(tx, &mut zone, now).await?;
-                if is_first || stored.expired {
-                    zones::tell_feed(tx, id, now).await?;
-                }
-                let next = checked_state(now, due::refresh(zone.timers, min_interval));
-                refreshes::put(tx, id, &merge_state(next, stored, held, forced)).await?;
-                if changed && let Some(emitter) = &work.emitter {
-                    let cx = Cx::system(Duration::ZERO);
-                    emitter.emit(tx, &cx, Event::ZoneUpdated(&before, &zone), now).await?;
-                }
-                Ok(match (changed, stored.expired) {
-                    (true, _) => RefreshOutcome::Changed,
-                    (false, true) => RefreshOutcome::AvailabilityChanged,
-                    (false, false) => RefreshOutcome::Unchanged,
-                })
+                let rows = all_rows(tx, &zone).await?;
+                let all = Replacement { rows, recordsets: content.recordsets(), records: content.records() };
+                self.write(tx, zone, stored, content, all, forced).await
             })
         });
         written.await
+    }
+
+    /// Stores a new version of a locked zone, and schedules the next refresh.
+    pub(super) async fn write(
+        self,
+        tx: &mut dyn Tx,
+        mut zone: Zone,
+        stored: Refresh,
+        content: &Content,
+        replacement: Replacement,
+        forced: bool,
+    ) -> Result<RefreshOutcome, StoreError> {
+        let Self { work, id, held, min_interval } = self;
+        let (now, before) = (work.clock.now(), zone.clone());
+        let changed = replace(tx, &mut zone, content, replacement, now).await?;
+        if !changed && stored.expired {
+            zone.progress = zone.progress.heard_of_again();
+        }
+        zones::update(tx, &mut zone, now).await?;
+        if before.transferred_at.is_none() || stored.expired {
+            zones::tell_feed(tx, id, now).await?;
+        }
+        let next = checked_state(now, due::refresh(zone.timers, min_interval));
+        refreshes::put(tx, id, &merge_state(next, stored, held, forced)).await?;
+        if changed && let Some(emitter) = &work.emitter {
+            let cx = Cx::system(Duration::ZERO);
+            emitter.emit(tx, &cx, Event::ZoneUpdated(&before, &zone), now).await?;
+        }
+        Ok(match (changed, stored.expired) {
+            (true, _) => RefreshOutcome::Changed,
+            (false, true) => RefreshOutcome::AvailabilityChanged,
+            (false, false) => RefreshOutcome::Unchanged,
+        })
     }
 
     /// Records that a master has nothing newer. If `behind`, another master does, so the retry interval applies.
@@ -176,12 +198,12 @@ async fn replace(
     tx: &mut dyn Tx,
     zone: &mut Zone,
     content: &Content,
+    Replacement { rows, recordsets, records }: Replacement,
     now: Timestamp,
 ) -> Result<bool, StoreError> {
     let is_first = zone.transferred_at.is_none();
     let progress = zone.progress.changed();
     let generation = progress.generation;
-    let rows = all_rows(tx, zone).await?;
     let soa = rows.iter().find(|row| row.kind == RecordType::Soa && row.name == zone.name).cloned();
     let difference = content.difference(zone, rows, generation, now);
     let shows_same_ttl = zone.ttl == content.soa.ttl;
@@ -213,8 +235,7 @@ async fn replace(
     zone.serial = content.soa.serial;
     zone.progress = progress.published();
     zone.published_at = Some(now);
-    zone.recordset_count = content.recordsets();
-    zone.record_count = content.records();
+    (zone.recordset_count, zone.record_count) = (recordsets, records);
     versions::record(tx, zone.id, zone.serial, generation, now).await?;
     Ok(true)
 }

@@ -34,6 +34,7 @@ impl Handle<CreateZone> for CentralService {
             return Err(refusals::catalog_is_read_only());
         }
         let project = cx.caller.project.clone().ok_or_else(refusals::missing_project)?;
+        self.check_masters(&m.masters).await?;
         let now = self.clock.now();
         let new = NewZone {
             id: ZoneId::made_at(now),
@@ -82,6 +83,7 @@ impl Handle<FindZones> for CentralService {
 
 impl Handle<UpdateZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: UpdateZone) -> Result<Zone, Fault> {
+        self.check_added_masters(cx, m.id, &m.changes).await?;
         let changed = self
             .once::<UpdateZone, _, _>(cx, |tx| {
                 Box::pin(async {

@@ -1,6 +1,6 @@
 //! One refresh of a secondary zone: queries its masters in turn until one transfers a newer version.
 //!
-//! Invariant: the zone has a next due time whatever the outcome.
+//! Invariants: the zone has a next due time whatever the outcome. Changes that central cannot apply lead to an AXFR.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,24 +8,33 @@ use std::time::Duration;
 use rand::seq::SliceRandom as _;
 use tokio::time::sleep;
 
-use super::upload;
+use super::upload::{self, Pending};
+use crate::actors::central::api::ixfr::FinishIxfr;
 use crate::actors::central::api::work::{
     BeginRefresh, ExtendRefresh, FinishRefresh, RefreshJob, RefreshOutcome, RefreshResult,
 };
 use crate::actors::mdns::api::ZonePublished;
 use crate::actors::worker::context::WorkerContext;
 use crate::actors::worker::schedule_zone;
-use crate::dns::client::{Arrived, PollAnswer, TransferLimits};
+use crate::dns::client::{Delta, Fetch, Fetched, PollAnswer, TransferLimits};
 use crate::dns::tsig::SignedBy;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
 use crate::domain::rng;
+use crate::domain::time::Timestamp;
 use crate::transport::{Cx, Fault};
 
 /// Interval at which central is asked to keep other workers off the zone.
 const HOLD_RENEW_INTERVAL: Duration = Duration::from_secs(5);
 const RPC_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// What central has yet to store.
+enum Received {
+    /// The changes since a serial.
+    Delta(Serial, Delta),
+    Result(Pending),
+}
 
 /// Refreshes a zone, trying the master `hint` first, has central store the result, and propagates it.
 pub(super) async fn attempt(
@@ -33,28 +42,29 @@ pub(super) async fn attempt(
     id: ZoneId,
     hint: Option<HostPort>,
 ) -> Result<(), Fault> {
-    let central = &core.ctx.central;
-    let Some(job) = central.call(BeginRefresh(id)).await? else { return Ok(()) };
-    let mut held = job.held;
-    let mut fetching = std::pin::pin!(async {
-        match query_masters(core, id, &job, hint).await {
-            Ok(arrived) => upload::send_parts(&central.service, arrived, job.forced).await,
-            Err(result) => Ok(upload::Pending::without_parts(&central.service, result)),
+    let Some(job) = core.ctx.central.call(BeginRefresh(id)).await? else { return Ok(()) };
+    let (mut held, mut incremental, config) = (job.held, true, core.ctx.config.xfr);
+    let min_interval = config.min_interval;
+    let outcome = loop {
+        let receiving = receive(core, id, &job, hint.as_ref(), incremental);
+        let (since, Delta { soa, soa_ttl, changes }) = match holding(core, id, &mut held, receiving).await? {
+            Received::Delta(since, delta) => (since, delta),
+            Received::Result(Pending { result, central, timeout }) => {
+                let finish = FinishRefresh { zone: id, held, min_interval, result };
+                break central.call(&Cx::system(timeout), finish).await?;
+            }
+        };
+        let (max_records, max_size) = (config.max_records as u64, config.max_size as u64);
+        let soa = upload::soa(&soa, soa_ttl);
+        let finish = FinishIxfr { zone: id, held, min_interval, since, soa, changes, max_records, max_size };
+        match core.ctx.central.service.call(&Cx::system(upload::CALL_TIMEOUT), finish).await {
+            Ok(outcome) => break outcome,
+            Err(fault) if !incremental => return Err(fault),
+            Err(fault) => tracing::info!(zone = %job.name, %fault, "failed to apply IXFR; trying AXFR"),
         }
-    });
-    let pending = loop {
-        tokio::select! {
-            biased;
-            pending = &mut fetching => break pending?,
-            () = sleep(HOLD_RENEW_INTERVAL) => match central.call(ExtendRefresh { zone: id, held }).await {
-                Ok(until) => held = until.unwrap_or(held),
-                Err(fault) => tracing::debug!(%fault, "failed to extend the refresh hold"),
-            },
-        }
+        incremental = false;
     };
-    let min_interval = core.ctx.config.xfr.min_interval;
-    let finish = FinishRefresh { zone: id, held, min_interval, result: pending.result };
-    match pending.central.call(&Cx::system(pending.timeout), finish).await? {
+    match outcome {
         RefreshOutcome::Changed => {
             if schedule_zone(core, id).is_err() {
                 tracing::info!("worker overloaded; leaving propagation of the zone to recovery");
@@ -71,18 +81,43 @@ pub(super) async fn attempt(
     Ok(())
 }
 
-/// Returns the transferred zone, or why there is none.
-async fn query_masters(
+/// Runs `work` while keeping the zone's due time, `held`, ahead.
+async fn holding<T>(
+    core: &WorkerContext,
+    id: ZoneId,
+    held: &mut Timestamp,
+    work: impl Future<Output = T>,
+) -> T {
+    let mut work = std::pin::pin!(work);
+    loop {
+        tokio::select! {
+            biased;
+            done = &mut work => return done,
+            () = sleep(HOLD_RENEW_INTERVAL) => {
+                match core.ctx.central.call(ExtendRefresh { zone: id, held: *held }).await {
+                    Ok(until) => *held = until.unwrap_or(*held),
+                    Err(fault) => tracing::debug!(%fault, "failed to extend the refresh hold"),
+                }
+            }
+        }
+    }
+}
+
+/// Queries the masters. Of a whole zone, it sends all parts but the last to central.
+async fn receive(
     core: &WorkerContext,
     id: ZoneId,
     zone: &RefreshJob,
-    hint: Option<HostPort>,
-) -> Result<Arrived, RefreshResult> {
+    hint: Option<&HostPort>,
+    incremental: bool,
+) -> Result<Received, Fault> {
+    let central = &core.ctx.central.service;
+    let without_zone = |result| Ok(Received::Result(Pending::without_parts(central, result)));
     let mut masters = zone.masters.clone();
     masters.shuffle(&mut rng::here());
-    masters.sort_by_key(|master| Some(master) != hint.as_ref());
-    let config = core.ctx.config.xfr;
-    let limits = TransferLimits {
+    masters.sort_by_key(|master| Some(master) != hint);
+    let (config, access) = (core.ctx.config.xfr, &core.secondaries.access);
+    let limits = &TransferLimits {
         wait: config.timeout,
         total: config.total_timeout,
         octets: config.max_size,
@@ -92,30 +127,46 @@ async fn query_masters(
         Ok(by) => by,
         Err(error) => {
             tracing::warn!(zone = %zone.name, %error, "failed to load the TSIG key for the zone's masters");
-            return Err(RefreshResult::Failed);
+            return without_zone(RefreshResult::Failed);
         }
     };
+    let (known, signed_by) = (zone.serial.filter(|_| !zone.forced), by.as_ref());
     let (mut answered, mut behind) = (false, false);
-    for master in &masters {
-        if let Some(stored) = zone.serial.filter(|_| !zone.forced) {
-            match serial_at(core, master, zone, by.as_ref()).await {
-                Some(serial) if serial.is_newer_than(stored) => behind = true,
-                Some(_) => {
-                    answered = true;
-                    continue;
+    for named in &masters {
+        let endpoints = access.endpoints(named, config.timeout).await.unwrap_or_else(|error| {
+            tracing::warn!(zone = %zone.name, master = %named, %error, "master skipped");
+            Vec::new()
+        });
+        let tls = access.tls(named);
+        for master in &endpoints {
+            // Over TLS, the first record of the transfer replaces the SOA query.
+            if let Some(stored) = known.filter(|_| tls.is_none()) {
+                match serial_at(core, master, zone, signed_by).await {
+                    Some(serial) if serial.is_newer_than(stored) => behind = true,
+                    Some(_) => {
+                        answered = true;
+                        continue;
+                    }
+                    None => continue,
                 }
-                None => continue,
             }
-        }
-        match core.secondaries.transfers.transfer(master, &zone.name, &limits, by.as_ref()).await {
-            Ok(arrived) => {
-                tracing::info!(zone = %zone.name, %master, serial = %arrived.soa.serial, "zone transferred");
-                return Ok(arrived);
+            let fetch = Fetch { master, zone: &zone.name, limits, signed_by, known, incremental, tls };
+            match (core.secondaries.transfers.fetch(fetch).await, known) {
+                (Ok(Fetched::Zone(arrived)), _) => {
+                    tracing::info!(zone = %zone.name, %master, serial = %arrived.soa.serial, "zone transferred");
+                    return upload::send_parts(central, arrived, zone.forced).await.map(Received::Result);
+                }
+                (Ok(Fetched::Delta(delta)), Some(since)) => {
+                    let (serial, changes) = (delta.soa.serial, delta.changes.len());
+                    tracing::info!(zone = %zone.name, %master, %serial, changes, "zone transferred by IXFR");
+                    return Ok(Received::Delta(since, delta));
+                }
+                (Ok(_), _) => answered = true,
+                (Err(error), _) => tracing::warn!(zone = %zone.name, %master, %error, "zone transfer failed"),
             }
-            Err(error) => tracing::warn!(zone = %zone.name, %master, %error, "zone transfer failed"),
         }
     }
-    Err(match (answered, behind) {
+    without_zone(match (answered, behind) {
         (false, _) => RefreshResult::Failed,
         (true, false) => RefreshResult::UpToDate,
         (true, true) => RefreshResult::Behind,

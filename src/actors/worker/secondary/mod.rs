@@ -3,7 +3,7 @@
 //! ```text
 //!   create, new masters, tasks/xfr ──► central ──┐
 //!   SOA timers ──► producer finds due zones ─────┤
-//!   NOTIFY ──► mdns ─────────────────────────────┴─► task ─► SOA query ─► AXFR ─► central ─► push
+//!   NOTIFY ──► mdns ─────────────────────────────┴─► task ─► SOA query ─► IXFR or AXFR ─► central ─► push
 //! ```
 //!
 //! Invariants:
@@ -13,6 +13,7 @@
 //! - One project's slow masters cannot use up the capacity for other projects.
 
 mod attempt;
+mod masters;
 mod upload;
 
 use std::collections::HashMap;
@@ -22,6 +23,7 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tracing::Instrument as _;
 
+pub(crate) use self::masters::MasterAccess;
 use super::WorkerService;
 use super::api::{Recovered, RefreshShards, RefreshZone, Worker};
 use super::context::WorkerContext;
@@ -39,6 +41,7 @@ const TASKS_PER_PERMIT: usize = 512;
 #[derive(Debug)]
 pub(super) struct Secondaries {
     transfers: Arc<dyn Transfers>,
+    access: MasterAccess,
     registry: Arc<TaskRegistry>,
     /// Per-project limit on refresh tasks.
     project_tasks: KeyedSemaphore<Option<ProjectId>>,
@@ -51,11 +54,12 @@ pub(super) struct Secondaries {
 }
 
 impl Secondaries {
-    pub(super) fn new(transfers: Arc<dyn Transfers>, max_running: usize) -> Self {
+    pub(super) fn new(transfers: Arc<dyn Transfers>, access: MasterAccess, max_running: usize) -> Self {
         let max_running = max_running.clamp(1, Semaphore::MAX_PERMITS);
         let max_tasks = max_running.saturating_mul(TASKS_PER_PERMIT);
         Self {
             transfers,
+            access,
             registry: TaskRegistry::new(max_tasks),
             project_tasks: KeyedSemaphore::new(max_tasks / 4),
             permits: Semaphore::new(max_running),

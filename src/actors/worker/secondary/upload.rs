@@ -11,6 +11,8 @@ use crate::actors::central::api::work::{
     AddZonePart, RefreshResult, Transferred, TransferredSet, TransferredSoa,
 };
 use crate::dns::client::{Arrived, ArrivedSet};
+use crate::domain::dns::rdata::Soa;
+use crate::domain::dns::ttl::Ttl;
 use crate::domain::dns::zonefile::to_stored;
 use crate::domain::zone::SoaTimers;
 use crate::transport::{Cx, Fault, ServiceRef};
@@ -18,7 +20,7 @@ use crate::transport::{Cx, Fault, ServiceRef};
 const PART_BYTES: usize = 1 << 20;
 /// Allowance for the type, TTL and lengths of a recordset, and for the length of a record.
 const OVERHEAD: usize = 16;
-const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout for storing a zone of several parts.
 const LARGE_ZONE_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -37,22 +39,19 @@ impl Pending {
     }
 }
 
+pub(super) fn soa(soa: &Soa, ttl: Ttl) -> TransferredSoa {
+    let timers =
+        SoaTimers { refresh: soa.refresh, retry: soa.retry, expire: soa.expire, minimum: soa.minimum };
+    TransferredSoa { text: soa.to_string(), ttl, serial: soa.serial, timers, email: soa.email() }
+}
+
 /// Sends all parts but the last.
 pub(super) async fn send_parts(
     central: &ServiceRef<Central>,
     zone: Arrived,
     forced: bool,
 ) -> Result<Pending, Fault> {
-    let Arrived { soa, soa_ttl, sets, .. } = zone;
-    let timers =
-        SoaTimers { refresh: soa.refresh, retry: soa.retry, expire: soa.expire, minimum: soa.minimum };
-    let soa = TransferredSoa {
-        text: soa.to_string(),
-        ttl: soa_ttl,
-        serial: soa.serial,
-        timers,
-        email: soa.email(),
-    };
+    let (soa, sets) = (soa(&zone.soa, zone.soa_ttl), zone.sets);
     // Converting a large zone to text is CPU-bound.
     let parts = tokio::task::spawn_blocking(move || split(sets, PART_BYTES)).await;
     let mut parts = parts.map_err(|error| Fault::internal("unknown", error.to_string()))?;

@@ -133,7 +133,7 @@ impl Assembly {
 }
 
 /// An upper bound for the record data's size in text form.
-fn text_of(data: &RData) -> usize {
+pub(super) fn text_of(data: &RData) -> usize {
     data.to_wire().iter().map(|octet| if octet.is_ascii_graphic() { 1 } else { 4 }).sum()
 }
 

@@ -1,16 +1,18 @@
-//! The AXFR client (RFC 5936).
+//! The client for AXFR (RFC 5936) and IXFR (RFC 1995), over TCP or TLS.
 //!
-//! Invariants: the result is one complete version of the zone, with only in-zone records of class IN, or an error. Time
-//! and memory are bounded whatever the master sends.
+//! Invariants: the result is one complete version of the zone or all changes up to one, with only in-zone records of
+//! class IN, or an error. Time and memory are bounded whatever the master sends.
 
 mod assemble;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]
 pub mod fuzzing;
 mod message;
+mod response;
 mod stream;
 #[cfg(test)]
 mod tests;
+mod tls;
 
 use std::fmt;
 use std::io;
@@ -22,10 +24,14 @@ use thiserror::Error;
 
 pub use self::assemble::{Arrived, ArrivedSet, Assembly};
 pub(crate) use self::message::{Incoming, RecordHead};
-pub(super) use self::stream::transfer_from;
+pub use self::response::{Delta, Fetched};
+pub(super) use self::stream::fetch;
+pub(crate) use self::tls::ALPN_DOT;
+pub use self::tls::TlsClient;
 use crate::dns::tsig::{AnswerError, SignedBy};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
+use crate::domain::dns::serial::Serial;
 
 /// Limits of one transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,6 +86,22 @@ pub enum TransferError {
     },
 }
 
+/// A request for a zone's newest version.
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub struct Fetch<'a> {
+    pub master: &'a HostPort,
+    pub zone: &'a Name,
+    pub limits: &'a TransferLimits,
+    pub signed_by: Option<&'a SignedBy>,
+    /// The stored serial, if only a newer version is wanted.
+    pub known: Option<Serial>,
+    /// Try IXFR from `known` first.
+    pub incremental: bool,
+    /// Connect only over TLS, to a master with a certificate for this name or address.
+    pub tls: Option<(&'a TlsClient, &'a str)>,
+}
+
 /// Transfers zones from masters.
 #[async_trait]
 pub trait Transfers: Send + Sync + fmt::Debug {
@@ -91,4 +113,12 @@ pub trait Transfers: Send + Sync + fmt::Debug {
         limits: &TransferLimits,
         signed_by: Option<&SignedBy>,
     ) -> Result<Arrived, TransferError>;
+
+    /// Like [`Self::transfer`], with IXFR and TLS. The default transfers the whole zone, and fails if TLS is required.
+    async fn fetch(&self, request: Fetch<'_>) -> Result<Fetched, TransferError> {
+        let Fetch { master, zone, limits, signed_by, tls: None, .. } = request else {
+            return Err(io::Error::new(io::ErrorKind::Unsupported, "this transfer client has no TLS").into());
+        };
+        self.transfer(master, zone, limits, signed_by).await.map(Fetched::Zone)
+    }
 }

@@ -3,22 +3,27 @@
 //! Invariants: every wait has a timeout, and nothing is read after the closing SOA. With a key, all returned data is
 //! covered by a signature.
 
+use std::io;
 use std::net::SocketAddr;
 
 use hickory_proto::op::ResponseCode;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
+use tokio_rustls::client::TlsStream;
+use tokio_util::either::Either;
 
-use super::assemble::{Arrived, Assembly};
 use super::message::Incoming;
-use super::{TransferError, TransferLimits};
+use super::response::{Fetched, Response};
+use super::{Fetch, TransferError, TransferLimits};
 use crate::dns::tsig::{AnswerError, SignedBy};
-use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
+use crate::domain::dns::serial::Serial;
 
 /// The size of the TCP length prefix.
 const PREFIX: usize = 2;
+const SOA: u16 = 6;
+const IXFR: u16 = 251;
 const AXFR: u16 = 252;
 const IN: u16 = 1;
 /// Header flag masks.
@@ -28,18 +33,14 @@ const TC: u16 = 0x0200;
 const RCODE: u16 = 0x000f;
 
 /// Transfers a zone, trying each of the master's addresses in turn.
-pub(in crate::dns::client) async fn transfer_from(
-    master: &HostPort,
-    zone: &Name,
-    limits: &TransferLimits,
-    signed_by: Option<&SignedBy>,
-) -> Result<Arrived, TransferError> {
+pub(in crate::dns::client) async fn fetch(request: Fetch<'_>) -> Result<Fetched, TransferError> {
+    let Fetch { master, limits, .. } = request;
     let deadline = Instant::now() + limits.total;
     let found = tokio::net::lookup_host((master.host.as_str(), master.port));
     let addresses: Vec<SocketAddr> = within(limits, deadline, found).await??.collect();
     let mut outcome = Err(TransferError::NoAddress { host: master.host.clone() });
     for address in addresses {
-        outcome = connect_and_read(address, zone, limits, deadline, signed_by).await;
+        outcome = fetch_at(address, request, deadline).await;
         if outcome.is_ok() {
             break;
         }
@@ -47,16 +48,35 @@ pub(in crate::dns::client) async fn transfer_from(
     outcome
 }
 
-async fn connect_and_read(
+/// Repeats a failed IXFR as AXFR on a new connection, unless the master was sending the whole zone already.
+async fn fetch_at(
     address: SocketAddr,
-    zone: &Name,
-    limits: &TransferLimits,
+    request: Fetch<'_>,
     deadline: Instant,
-    signed_by: Option<&SignedBy>,
-) -> Result<Arrived, TransferError> {
-    let stream = within(limits, deadline, TcpStream::connect(address)).await??;
+) -> Result<Fetched, TransferError> {
+    let Fetch { zone, limits, signed_by, known, mut incremental, .. } = request;
+    loop {
+        let mut response = Response::new(zone, known, incremental, limits);
+        let stream = within(limits, deadline, connect(address, request)).await??;
+        match read_response(stream, &mut response, rand::random(), limits, deadline, signed_by).await {
+            Ok(()) => return response.finish(),
+            Err(error) if response.since.is_none() || response.is_whole_zone() => return Err(error),
+            Err(error) => tracing::info!(%zone, %address, %error, "IXFR failed; trying AXFR"),
+        }
+        incremental = false;
+    }
+}
+
+async fn connect(
+    address: SocketAddr,
+    request: Fetch<'_>,
+) -> io::Result<Either<TcpStream, TlsStream<TcpStream>>> {
+    let stream = TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
-    read_zone(stream, zone, rand::random(), limits, deadline, signed_by).await
+    match request.tls {
+        Some((client, host)) => client.connect(host, stream).await.map(Either::Right),
+        None => Ok(Either::Left(stream)),
+    }
 }
 
 /// Applies the step and total timeouts to one step.
@@ -71,28 +91,43 @@ async fn within<T>(
     timeout_at(until, step).await.map_err(|_| TransferError::TimedOut { limit })
 }
 
-/// Requests the zone on a connection and reads it.
+/// Requests the whole zone on a connection and reads it.
+#[cfg(any(test, feature = "fuzzing"))]
 pub(super) async fn read_zone<S: AsyncRead + AsyncWrite + Unpin>(
-    mut stream: S,
+    stream: S,
     zone: &Name,
     id: u16,
     limits: &TransferLimits,
     deadline: Instant,
     signed_by: Option<&SignedBy>,
-) -> Result<Arrived, TransferError> {
-    let mut question = question(zone, id);
+) -> Result<super::Arrived, TransferError> {
+    let mut response = Response::new(zone, None, false, limits);
+    read_response(stream, &mut response, id, limits, deadline, signed_by).await?;
+    response.finish()?.into_zone()
+}
+
+/// Sends the request for `response` on a connection, and reads until that is complete.
+pub(super) async fn read_response<S: AsyncRead + AsyncWrite + Unpin>(
+    mut stream: S,
+    response: &mut Response,
+    id: u16,
+    limits: &TransferLimits,
+    deadline: Instant,
+    signed_by: Option<&SignedBy>,
+) -> Result<(), TransferError> {
+    let mut question = question(&response.zone, response.since, id);
     let mut answers = signed_by.map(|by| by.sign(&mut question, PREFIX));
     let length = u16::try_from(question.len().saturating_sub(PREFIX)).unwrap_or_default();
     if let Some(front) = question.first_chunk_mut() {
         *front = length.to_be_bytes();
     }
     within(limits, deadline, stream.write_all(&question)).await??;
-    let mut assembly = Assembly::new(zone.clone(), limits.records, limits.octets);
+    within(limits, deadline, stream.flush()).await??;
     let (mut octets, mut message, mut is_first) = (0, Vec::new(), true);
-    while !assembly.is_complete() {
+    while !response.is_complete() {
         let received = within(limits, deadline, receive(&mut stream, &mut message)).await??;
         if !received {
-            return Err(TransferError::CutShort { records: assembly.records() });
+            return Err(TransferError::CutShort { records: response.records });
         }
         octets += message.len();
         if octets > limits.octets {
@@ -103,31 +138,34 @@ pub(super) async fn read_zone<S: AsyncRead + AsyncWrite + Unpin>(
             answers.check(&message)?;
         }
         let mut incoming = Incoming::read(&message)?;
-        check(&incoming, zone, id, is_first)?;
+        check(&incoming, response, id, is_first)?;
         is_first = false;
-        let before = assembly.records();
-        while let Some((name, ttl, data)) = incoming.record()? {
-            assembly.add(name, ttl, data)?;
-        }
-        if assembly.records() == before && !assembly.is_complete() {
+        if incoming.answers == 0 {
             return Err(TransferError::Malformed { reason: "it holds no records" });
+        }
+        while let Some((name, ttl, data)) = incoming.record()? {
+            response.add(name, ttl, data)?;
         }
     }
     if answers.is_some_and(|answers| !answers.is_complete()) {
         return Err(AnswerError::Unsigned.into());
     }
-    assembly.finish()
+    Ok(())
 }
 
-/// Encodes the AXFR query, after a placeholder for its length.
-fn question(zone: &Name, id: u16) -> Vec<u8> {
+/// Encodes the query, after a placeholder for its length. With a serial it is for IXFR.
+fn question(zone: &Name, since: Option<Serial>, id: u16) -> Vec<u8> {
     let mut message = vec![0, 0];
-    for word in [id, 0, 1, 0, 0, 0] {
-        message.extend(word.to_be_bytes());
-    }
+    message.extend([id, 0, 1, 0, u16::from(since.is_some()), 0].map(u16::to_be_bytes).as_flattened());
     zone.write_wire(&mut message);
-    message.extend(AXFR.to_be_bytes());
-    message.extend(IN.to_be_bytes());
+    message.extend([if since.is_some() { IXFR } else { AXFR }, IN].map(u16::to_be_bytes).as_flattened());
+    if let Some(serial) = since {
+        // Only the serial of this SOA counts, so its names are the root and its timers zero.
+        let data = [&[0, 0][..], &serial.number().to_be_bytes(), &[0; 16]].concat();
+        zone.write_wire(&mut message);
+        message.extend([SOA, IN, 0, 0, 22].map(u16::to_be_bytes).as_flattened());
+        message.extend(data);
+    }
     message
 }
 
@@ -145,14 +183,14 @@ async fn receive<S: AsyncRead + Unpin>(stream: &mut S, message: &mut Vec<u8>) ->
     message.resize(usize::from(u16::from_be_bytes(length)), 0);
     match stream.read_exact(message).await {
         Ok(_) => Ok(true),
-        Err(error) if error.kind() == std::io::ErrorKind::UnexpectedEof => Ok(false),
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(false),
         Err(error) => Err(error.into()),
     }
 }
 
 /// Validates a response header (RFC 5936, sections 2.2.1 and 2.2.2). Only the first message needs the question. The AA
 /// bit is ignored, because Knot DNS does not set it.
-fn check(incoming: &Incoming<'_>, zone: &Name, id: u16, is_first: bool) -> Result<(), TransferError> {
+fn check(incoming: &Incoming<'_>, response: &Response, id: u16, is_first: bool) -> Result<(), TransferError> {
     let not_ours = |reason| Err(TransferError::NotOurs { reason });
     let flags = incoming.flags;
     if flags & QR == 0 || flags & OPCODE != 0 {
@@ -166,7 +204,9 @@ fn check(incoming: &Incoming<'_>, zone: &Name, id: u16, is_first: bool) -> Resul
         let code = ResponseCode::from(0, u8::try_from(code).unwrap_or_default());
         return Err(TransferError::Refused { code });
     }
-    let is_question = |(name, kind, class): &(Name, u16, u16)| name == zone && (*kind, *class) == (AXFR, IN);
+    let asked = if response.since.is_some() { IXFR } else { AXFR };
+    let is_question =
+        |(name, kind, class): &(Name, u16, u16)| *name == response.zone && (*kind, *class) == (asked, IN);
     match incoming.questions.as_slice() {
         [] if !is_first => {}
         [question] if is_question(question) => {}

@@ -327,3 +327,30 @@ proptest! {
         let _ = runtime.block_on(arrives(&[message]));
     }
 }
+
+#[tokio::test]
+async fn master_without_ixfr_is_asked_for_axfr() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let master = &HostPort::new("127.0.0.1", listener.local_addr().unwrap().port());
+    let serve = async {
+        for kind in [HickoryType::IXFR, HickoryType::AXFR] {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            let mut request = vec![0; usize::from(stream.read_u16().await.unwrap())];
+            stream.read_exact(&mut request).await.unwrap();
+            let request = Message::from_vec(&request).unwrap();
+            assert_eq!(request.queries[0].query_type(), kind);
+            let mut response = answer(records(&[SOA, NS, SOA]));
+            response.metadata.id = request.metadata.id;
+            if kind == HickoryType::IXFR {
+                assert!(matches!(&request.authorities[0].data, HickoryData::SOA(soa) if soa.serial == 4));
+                response.metadata.response_code = ResponseCode::NotImp;
+            }
+            stream.write_all(&framed(&[response.to_vec().unwrap()])).await.unwrap();
+        }
+    };
+    let (zone, known) = (&origin(), Some(Serial::new(4)));
+    let request =
+        Fetch { master, zone, limits: &LIMITS, signed_by: None, known, incremental: true, tls: None };
+    let (fetched, ()) = tokio::join!(fetch(request), serve);
+    assert!(matches!(fetched, Ok(Fetched::Zone(zone)) if zone.soa.serial == Serial::new(5)));
+}

@@ -191,6 +191,13 @@ pub async fn delete_all(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError
     tx.run("DELETE FROM recordsets WHERE zone_id = $1", args![zone]).await
 }
 
+/// The length of all names and record text of a zone.
+pub(crate) async fn text_size(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError> {
+    let sql = "SELECT CAST(COALESCE(SUM(length(name) + length(records)), 0) AS BIGINT) AS n FROM recordsets \
+               WHERE zone_id = $1";
+    tx.count(sql, args![zone]).await
+}
+
 /// Counts a project's recordsets in a zone.
 pub async fn count_of_project(tx: &mut dyn Tx, zone: ZoneId, project: &ProjectId) -> Result<u64, StoreError> {
     let sql = "SELECT count(*) AS n FROM recordsets WHERE zone_id = $1 AND project_id = $2";

@@ -1,0 +1,130 @@
+//! Applies an incremental transfer to the stored recordsets of a secondary zone.
+//!
+//! Invariants:
+//! - Changes apply only to the very version that the last transfer stored, so local edits never survive a new serial.
+//! - A series of small changes cannot grow a zone beyond the limits of a full transfer.
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+
+use super::ZoneWork;
+use super::content::Content;
+use super::refresh_write::{Finish, Replacement, lock_secondary};
+use crate::actors::central::CentralService;
+use crate::actors::central::api::ixfr::FinishIxfr;
+use crate::actors::central::api::work::{RefreshOutcome, TransferredSet};
+use crate::actors::central::error::CentralError;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::rdata::RData;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::ttl::Ttl;
+use crate::domain::dns::zonefile::{read_stored, to_stored};
+use crate::domain::zone::Zone;
+use crate::domain::zone::recordset::Recordset;
+use crate::store::repo::recordsets::{self, Place};
+use crate::transport::{Cx, Fault, Handle};
+
+const RRSIG: RecordType = RecordType::Other(46);
+
+impl Handle<FinishIxfr> for CentralService {
+    async fn handle(&self, cx: &Cx, m: FinishIxfr) -> Result<RefreshOutcome, Fault> {
+        if !cx.caller.system {
+            return Err(Fault::forbidden("forbidden", "Only workers may send this message"));
+        }
+        let (work, m): (&ZoneWork, _) = (&self.work, &m);
+        // This reads the whole zone, so it runs before the lock is taken. A newer version fails the serial check.
+        let size = work.store.read(|tx| Box::pin(recordsets::text_size(tx, m.zone))).await;
+        let size = size.map_err(CentralError::Store)?;
+        let finish = Finish { work, id: m.zone, held: m.held, min_interval: m.min_interval };
+        let written = work.store.transact(|tx| {
+            Box::pin(async move {
+                let Some((zone, stored)) = lock_secondary(tx, m.zone).await? else {
+                    return Ok(RefreshOutcome::Unchanged);
+                };
+                let names: Vec<&Name> = m.changes.iter().map(|(name, ..)| name).chain([&zone.name]).collect();
+                let rows = recordsets::spread(tx, &zone, names.into_iter(), &[], self.config.quota_rules())
+                    .await?
+                    .rows;
+                let (content, replacement) =
+                    apply(&zone, size, rows, m).map_err(|why| Fault::conflict("ixfr_mismatch", why))?;
+                Ok::<_, CentralError>(finish.write(tx, zone, stored, &content, replacement, false).await?)
+            })
+        });
+        Ok(written.await?)
+    }
+}
+
+/// An RRset that the transfer changes.
+struct Set<'m> {
+    name: Name,
+    ttl: Ttl,
+    /// Each record's position, which keeps the stored order.
+    records: HashMap<Cow<'m, RData>, usize>,
+}
+
+/// Returns the new content of the changed RRsets and the rows that it replaces, or why the changes do not fit. `size`
+/// is the zone's size as text.
+fn apply(
+    zone: &Zone,
+    size: u64,
+    mut rows: HashMap<Place, Recordset>,
+    m: &FinishIxfr,
+) -> Result<(Content, Replacement), &'static str> {
+    if zone.transferred_at.is_none() || zone.serial != m.since {
+        return Err("the zone has another serial");
+    }
+    // Only a transfer writes a secondary zone's SOA.
+    let soa = rows.remove(&Place::of(&zone.name, RecordType::Soa));
+    let soa = soa.filter(|soa| soa.generation == zone.progress.generation).ok_or("the zone was edited")?;
+    let (mut sets, mut replaced, mut position) = (HashMap::new(), Vec::new(), 0..);
+    for (name, ttl, data) in &m.changes {
+        let kind = data.record_type();
+        let set = sets.entry((name, kind)).or_insert_with(|| {
+            let mut set = Set { name: name.clone(), ttl: Ttl::ZERO, records: HashMap::new() };
+            if let Some(row) = rows.remove(&Place::of(name, kind)) {
+                let stored = row.records.iter().filter_map(|text| read_stored(kind, text).ok());
+                set.records.extend(stored.map(Cow::Owned).zip(&mut position));
+                (set.name, set.ttl) = (row.name.clone(), row.ttl.unwrap_or(zone.ttl));
+                replaced.push(row);
+            }
+            set
+        });
+        let Some(ttl) = *ttl else {
+            set.records.remove(data).ok_or("a deleted record is not in the zone")?;
+            continue;
+        };
+        if set.records.is_empty() {
+            (set.name, set.ttl) = (name.clone(), ttl);
+        }
+        // The signatures of a name have the TTLs of different RRsets, and get the highest as in a full transfer.
+        set.ttl = if kind == RRSIG { set.ttl.max(ttl) } else { ttl };
+        set.records.extend([Cow::Borrowed(data)].into_iter().zip(&mut position));
+    }
+    if sets.get(&(&zone.name, RecordType::Ns)).is_some_and(|set| set.records.is_empty()) {
+        return Err("the zone would have no NS record");
+    }
+    let mut sets: Vec<_> = sets.into_iter().filter(|(_, set)| !set.records.is_empty()).map(to_text).collect();
+    sets.sort_by_cached_key(|set| Place::of(&set.name, set.kind));
+
+    let size_of = |name: &Name, records: &[String]| {
+        records.iter().map(String::len).sum::<usize>() + name.as_str().len()
+    };
+    let added: usize = sets.iter().map(|set| size_of(&set.name, &set.records)).sum();
+    let removed: usize = replaced.iter().map(|row| size_of(&row.name, &row.records)).sum();
+    let content = Content::new(m.soa.clone(), sets.into_iter());
+    let old_records: usize = replaced.iter().map(|row| row.records.len()).sum();
+    let records = (zone.record_count + content.records()).saturating_sub(old_records as u64);
+    if records >= m.max_records || (size + added as u64).saturating_sub(removed as u64) > m.max_size {
+        return Err("the zone would exceed max_records or max_size");
+    }
+    replaced.push(soa);
+    let recordsets = (zone.recordset_count + content.recordsets()).saturating_sub(replaced.len() as u64);
+    Ok((content, Replacement { rows: replaced, recordsets, records }))
+}
+
+fn to_text(((_, kind), set): ((&Name, RecordType), Set<'_>)) -> TransferredSet {
+    let mut records: Vec<_> = set.records.into_iter().collect();
+    records.sort_unstable_by_key(|(_, position)| *position);
+    let records = records.iter().map(|(data, _)| to_stored(data)).collect();
+    TransferredSet { name: set.name, kind, ttl: set.ttl, records }
+}
