@@ -97,3 +97,29 @@ fn only_operators_see_the_details_of_a_target_error() {
         Ok(())
     });
 }
+
+#[test]
+fn secondary_zone_says_that_its_masters_fail() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let master = world.master("192.0.2.10")?;
+        let body = json!({"name": "example.org.", "type": "SECONDARY", "masters": ["192.0.2.10"]});
+        let created: Value =
+            serde_json::from_slice(&world.api().send(Method::POST, "/v2/zones", Some(&body)).await?.body)?;
+        let zone = created["id"].as_str().unwrap();
+        world.advance(Duration::from_secs(2)).await;
+        let reason = status(world.api(), zone).await?["reason"].take();
+        assert!(
+            reason.as_str().unwrap().starts_with("the masters gave no usable answer: 192.0.2.10: "),
+            "{reason}"
+        );
+
+        master.serve(
+            "example.org.",
+            "@ 60 SOA ns.example.net. a.example.org. 1 60 10 300 60\n@ 60 NS ns.example.net.\n",
+        )?;
+        world.zone_becomes(zone, "ACTIVE").await?;
+        assert_eq!(status(world.api(), zone).await?["reason"], Value::Null);
+        Ok(())
+    });
+}

@@ -350,7 +350,7 @@ impl ZoneTask {
         match self.core.central.call(&Cx::system(PROBLEM_INTERVAL), message).await {
             Ok(()) => self.problems = problems,
             Err(fault) => {
-                tracing::debug!(%zone_id, %fault, "failed to report propagation problems to central")
+                tracing::debug!(%zone_id, %fault, "failed to report propagation problems to central");
             }
         }
     }

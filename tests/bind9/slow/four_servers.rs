@@ -85,7 +85,7 @@ fn all_servers_equal_the_api_after_each_phase_despite_kills() {
     compare(&cloud, ZONES);
 
     with_faults(&mut cloud, ZONES, |cloud, number| {
-        drop(cloud.ordain.expect(202, "DELETE", &zones[number].0, None))
+        drop(cloud.ordain.expect(202, "DELETE", &zones[number].0, None));
     });
     compare(&cloud, 0);
 }

@@ -269,8 +269,8 @@ pub enum RefreshResult {
     UpToDate,
     /// One has nothing newer; another has a newer serial, but its transfer failed.
     Behind,
-    /// None gave a usable response.
-    Failed,
+    /// None gave a usable response, for these reasons.
+    Failed(String),
 }
 
 /// A transferred zone.

@@ -194,7 +194,7 @@ async fn put_key(
             zone.attributes.remove(KEY_ATTRIBUTE);
         }
         (Some(old), Some(secret)) => {
-            tsig_keys::update(tx, &mut TsigKey { algorithm, secret, ..old }, now).await?
+            tsig_keys::update(tx, &mut TsigKey { algorithm, secret, ..old }, now).await?;
         }
         (None, Some(secret)) => {
             let key = TsigKey {

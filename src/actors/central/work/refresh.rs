@@ -106,7 +106,7 @@ impl Handle<FinishRefresh> for ZoneWork {
             }
             RefreshResult::UpToDate => finish.unchanged(false).await,
             RefreshResult::Behind => finish.unchanged(true).await,
-            RefreshResult::Failed => finish.failure().await,
+            RefreshResult::Failed(errors) => finish.failure(errors).await,
         };
         outcome.map_err(fault)
     }

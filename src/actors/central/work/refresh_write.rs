@@ -14,11 +14,12 @@ use crate::actors::central::notifications::Event;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
+use crate::domain::zone::problem::{Problem, Source};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::recordsets::Place;
 use crate::store::repo::refreshes::{self, Refresh};
-use crate::store::repo::{journal, recordsets, versions, zones};
+use crate::store::repo::{journal, recordsets, versions, zone_problems, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::Cx;
 
@@ -110,7 +111,9 @@ impl Finish<'_> {
     }
 
     /// Records a failed refresh, and expires the zone if no master has responded within its expire time.
-    pub(super) async fn failure(self) -> Result<RefreshOutcome, StoreError> {
+    pub(super) async fn failure(self, errors: String) -> Result<RefreshOutcome, StoreError> {
+        let summary = "gave no usable answer".to_owned();
+        let problem = &Problem { source: Source::Masters, summary, detail: Some(errors) };
         let Self { work, id, held, min_interval } = self;
         let written = work.store.transact(|tx| {
             Box::pin(async move {
@@ -119,6 +122,7 @@ impl Finish<'_> {
                     return Ok(RefreshOutcome::Unchanged);
                 };
                 let attempts = stored.attempts.saturating_add(1);
+                zone_problems::put(tx, id, problem, now).await?;
                 let Some(transferred_at) = zone.transferred_at else {
                     let due_at = now.plus(due::retry_first(attempts, min_interval));
                     let next = Refresh { due_at, attempts, ..stored };

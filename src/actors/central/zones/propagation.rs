@@ -1,7 +1,7 @@
 //! Handlers for [`crate::actors::central::api::propagation`].
 //!
-//! Invariants: a zone in ERROR always has a reason. Only callers who may read pools see the errors of pool targets in
-//! full.
+//! Invariants: a zone in ERROR always has a reason. Only callers who may read pools see the underlying errors: those of
+//! targets name internal addresses, and those of masters would let a tenant probe the workers' network.
 
 use crate::actors::central::CentralService;
 use crate::actors::central::api::propagation::{
@@ -131,20 +131,19 @@ impl Observations<'_> {
     /// Describes a problem, unless its source has left the pool or has recovered.
     fn sentence(&self, problem: &Problem) -> Option<String> {
         let pool = self.pool.as_ref()?;
-        let (subject, is_public) = match problem.source {
+        let subject = match problem.source {
             Source::Nameserver(id) => {
-                (format!("name server {}", pool.nameservers.iter().find(|one| one.id == id)?.at), false)
+                format!("name server {}", pool.nameservers.iter().find(|one| one.id == id)?.at)
             }
             Source::Target(id) => {
                 let target = pool.targets.iter().find(|one| one.id == id)?;
-                (format!("{} target {}", target.driver, target.notify_at()), false)
+                format!("{} target {}", target.driver, target.notify_at())
             }
-            // The zone's owner has chosen the masters.
             Source::Masters => {
-                (self.refresh.filter(|refresh| refresh.attempts > 0).map(|_| "the masters".into())?, true)
+                self.refresh.filter(|refresh| refresh.attempts > 0).map(|_| "the masters".into())?
             }
         };
-        Some(match problem.detail.as_ref().filter(|_| self.with_details || is_public) {
+        Some(match problem.detail.as_ref().filter(|_| self.with_details) {
             Some(detail) => format!("{subject} {}: {detail}", problem.summary),
             None => format!("{subject} {}", problem.summary),
         })

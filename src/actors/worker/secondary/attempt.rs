@@ -127,14 +127,15 @@ async fn receive(
         Ok(by) => by,
         Err(error) => {
             tracing::warn!(zone = %zone.name, %error, "failed to load the TSIG key for the zone's masters");
-            return without_zone(RefreshResult::Failed);
+            return without_zone(RefreshResult::Failed(error.to_string()));
         }
     };
     let (known, signed_by) = (zone.serial.filter(|_| !zone.forced), by.as_ref());
-    let (mut answered, mut behind) = (false, false);
+    let (mut answered, mut behind, mut errors) = (false, false, Vec::new());
     for named in &masters {
         let endpoints = access.endpoints(named, config.timeout).await.unwrap_or_else(|error| {
             tracing::warn!(zone = %zone.name, master = %named, %error, "master skipped");
+            errors.push(format!("{named}: {error}"));
             Vec::new()
         });
         let tls = access.tls(named);
@@ -147,7 +148,10 @@ async fn receive(
                         answered = true;
                         continue;
                     }
-                    None => continue,
+                    None => {
+                        errors.push(format!("{master}: the SOA query failed"));
+                        continue;
+                    }
                 }
             }
             let fetch = Fetch { master, zone: &zone.name, limits, signed_by, known, incremental, tls };
@@ -162,12 +166,15 @@ async fn receive(
                     return Ok(Received::Delta(since, delta));
                 }
                 (Ok(_), _) => answered = true,
-                (Err(error), _) => tracing::warn!(zone = %zone.name, %master, %error, "zone transfer failed"),
+                (Err(error), _) => {
+                    tracing::warn!(zone = %zone.name, %master, %error, "zone transfer failed");
+                    errors.push(format!("{master}: {error}"));
+                }
             }
         }
     }
     without_zone(match (answered, behind) {
-        (false, _) => RefreshResult::Failed,
+        (false, _) => RefreshResult::Failed(errors.join(", ")),
         (true, false) => RefreshResult::UpToDate,
         (true, true) => RefreshResult::Behind,
     })
