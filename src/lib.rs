@@ -31,6 +31,8 @@ pub mod health;
 #[doc(hidden)]
 pub mod http;
 #[doc(hidden)]
+pub mod migration;
+#[doc(hidden)]
 pub mod remote;
 pub mod store;
 mod sync;

@@ -10,7 +10,7 @@ use crate::support::server::Server;
 use crate::table::Table;
 
 /// The quotas of `UNLIMITED`, plus an import size limit that fits the largest file.
-const SETTINGS: &str = "api.max_import_size = 100000000\n[central.quotas]\nzones = -1\nzone_recordsets = -1\nzone_records = -1\n";
+pub(crate) const SETTINGS: &str = "api.max_import_size = 100000000\n[central.quotas]\nzones = -1\nzone_recordsets = -1\nzone_records = -1\n";
 
 /// Imports files of two sizes into empty SQLite and PostgreSQL databases.
 pub(crate) async fn measure(table: &mut Table) {
@@ -23,7 +23,7 @@ pub(crate) async fn measure(table: &mut Table) {
     }
 }
 
-async fn one(table: &mut Table, server: &Server, database: &str, records: usize) {
+pub(crate) async fn one(table: &mut Table, server: &Server, database: &str, records: usize) {
     let file = file("large.example.", records);
     let mut client = Client::connect(server.api()).await;
     let begun = Instant::now();

@@ -1,8 +1,8 @@
 //! Benchmarks a whole deployment and prints the results as a Markdown table.
 //!
 //! `cargo bench --profile ci --bench measure` runs everything. To select parts, name them after `--`: `changes`,
-//! `bind`, `nameservers`, `writes`, `dns`, `large`, `files`, `start`, `import`, `peers`, `size`, `updates`. `bind`,
-//! `dns`, `large` and `updates` need BIND 9 (`scripts/lib/install.sh`).
+//! `bind`, `nameservers`, `writes`, `dns`, `large`, `files`, `start`, `import`, `migrate`, `peers`, `size`, `updates`.
+//! `bind`, `dns`, `large` and `updates` need BIND 9, and `migrate` needs MariaDB (`scripts/lib/install.sh`).
 //!
 //! Invariants:
 //! - The server is a separate process on free ports of 127.0.0.1, with durable commits to a temporary directory.
@@ -23,6 +23,7 @@ mod files;
 mod http;
 mod import;
 mod large;
+mod migrate;
 mod peers;
 mod powerdns;
 mod seasoned;
@@ -69,6 +70,9 @@ async fn main() {
     }
     if wanted("import") {
         import::measure(&mut table).await;
+    }
+    if wanted("migrate") {
+        migrate::measure(&mut table).await;
     }
     if wanted("peers") {
         peers::measure(&mut table).await;

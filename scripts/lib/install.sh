@@ -19,6 +19,7 @@ tests() {
     compgen -G "/usr/lib/*/pdns/libgsqlite3backend.so" >/dev/null || missing+=(pdns-backend-sqlite3)
     need sqlite3 sqlite3
     need pgbouncer pgbouncer
+    need mariadbd mariadb-server
     need curl curl
     need rabbitmqctl rabbitmq-server
     need haproxy haproxy
@@ -38,6 +39,7 @@ tests() {
 for program in "$@"; do
     case "$program" in
         named) need named bind9 ;;
+        mariadbd) need mariadbd mariadb-server ;;
         nsd) need nsd nsd ;;
         knotd) need knotd knot ;;
         dnsperf) need dnsperf dnsperf ;;

@@ -9,6 +9,7 @@ mod config;
 mod configured;
 mod db;
 mod dev;
+mod migrate;
 mod policy;
 mod pool;
 mod serve;
@@ -50,6 +51,9 @@ enum Command {
     /// Manage the database schema and stored secrets.
     #[command(subcommand)]
     Db(db::Db),
+    /// Move an installation of another DNS service to Ordain.
+    #[command(subcommand)]
+    Migrate(migrate::MigrateCommand),
     /// Validate, print or convert the configuration.
     #[command(subcommand)]
     Config(config::ConfigCommand),
@@ -88,6 +92,7 @@ pub(crate) fn run() -> ExitCode {
         Command::Dev(dev) => dev.run().map(success),
         Command::Serve(serve) => serve.run().map(success),
         Command::Db(db) => db.run().map(success),
+        Command::Migrate(migrate) => migrate.run().map(success),
         Command::Config(config) => config.run().map(success),
         Command::Pool(pool) => pool.run().map(success),
         Command::Policy(policy) => policy.run(),

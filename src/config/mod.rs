@@ -19,7 +19,7 @@ mod mdns;
 mod mdns_tls;
 mod neutron;
 mod notifications;
-mod parse;
+pub(crate) mod parse;
 mod policy;
 mod process;
 mod producer;

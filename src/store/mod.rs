@@ -6,6 +6,7 @@
 //! - `read` sees a single snapshot.
 
 mod connections;
+pub(crate) mod copy;
 pub mod driver;
 mod error;
 mod migrate;

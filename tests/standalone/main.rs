@@ -1,10 +1,12 @@
-//! Tests of the `ordain` binary as a single process on SQLite. Only `slow::keystone` needs a server.
+//! Tests of the `ordain` binary as a single process. `migrate` needs MariaDB, modules named `postgres` need
+//! PostgreSQL, and those in `slow` need OpenStack services.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
 
 mod command_line;
 mod designate_conf;
 mod dev;
 mod floating_ips;
+mod migrate;
 mod policy_servers;
 mod slow;
 #[path = "../support/mod.rs"]

@@ -10,10 +10,12 @@
 pub(crate) mod asking;
 pub(crate) mod bind;
 pub(crate) mod central;
+pub(crate) mod designate;
 pub(crate) mod dns;
 pub(crate) mod events;
 pub(crate) mod haproxy;
 pub(crate) mod keystone;
+pub(crate) mod mariadb;
 pub(crate) mod nameserver;
 pub(crate) mod netns;
 pub(crate) mod neutron;

@@ -77,6 +77,11 @@ impl Server {
         Self::start(&["serve", "--config", &config], api, dns, folder)
     }
 
+    /// Starts `ordain serve` with the configuration that [`configure`] wrote into `folder` for these addresses.
+    pub(crate) fn configured(folder: &Path, api: SocketAddr, dns: SocketAddr) -> Self {
+        Self::start(&["serve", "--config", &folder.join("ordain.toml").to_string_lossy()], api, dns, folder)
+    }
+
     fn start(arguments: &[&str], api: SocketAddr, dns: SocketAddr, folder: &Path) -> Self {
         let arguments = arguments.iter().map(|argument| (*argument).to_owned()).collect();
         let log = folder.join("ordain.log");
@@ -207,7 +212,14 @@ pub(crate) fn configure(folder: &Path, api: SocketAddr, dns: SocketAddr, setting
     configure_on(folder, api, dns, &format!("sqlite:{}/ordain.db", folder.display()), settings)
 }
 
-fn configure_on(folder: &Path, api: SocketAddr, dns: SocketAddr, database: &str, settings: &str) -> PathBuf {
+/// Like [`configure`], for the database at a URL.
+pub(crate) fn configure_on(
+    folder: &Path,
+    api: SocketAddr,
+    dns: SocketAddr,
+    database: &str,
+    settings: &str,
+) -> PathBuf {
     let file = folder.join("ordain.toml");
     let text = format!(
         "api.listen = [\"{api}\"]\nmdns.listen = [\"{dns}\"]\ndatabase.url = \"{database}\"\ncoordinator.state_path = \"{}\"\n{settings}",

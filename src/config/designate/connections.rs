@@ -18,7 +18,7 @@ const TLS_FILES: [(&str, &str); 3] = [
 ];
 const MYSQL: &str = "Ordain does not use MySQL or MariaDB, and its tables differ from Designate's. Create an empty \
     PostgreSQL database, set connection = postgresql://USER:PASSWORD@HOST/DATABASE (or sqlite:////PATH for a single \
-    host), run `ordain db migrate`, and move the zones there: see \"Moving from MySQL\" in docs/designate-conf.md";
+    host), and copy the data there with `ordain migrate designate`: see \"Moving from MySQL\" in docs/designate-conf.md";
 
 pub(super) fn map(m: &mut Mapper) {
     broker(m);

@@ -1,6 +1,6 @@
 //! Import rules: a module may import lower layers, and its own layer only through a contract.
 //!
-//! - Layer 5: deployment, main, testing
+//! - Layer 5: deployment, migration, main, testing
 //! - Layer 4: http, actors, dns (server side)
 //! - Layer 3: store, transport, remote, dns::client, dns::convert
 //! - Layer 2: domain, clock, telemetry, health, config
@@ -14,7 +14,7 @@ const DNS_BELOW: [&str; 4] = ["client", "convert", "fake_server", "tsig"];
 /// The layer of a module path, or `None` for an item at the crate root.
 fn layer(path: &[String]) -> Option<u8> {
     Some(match path.first()?.as_str() {
-        "deployment" | "main" | "testing" | "cli" => 5,
+        "deployment" | "migration" | "main" | "testing" | "cli" => 5,
         "dns" if path.get(1).is_some_and(|part| DNS_BELOW.contains(&part.as_str())) => 3,
         "http" | "actors" | "dns" => 4,
         "store" | "transport" | "remote" => 3,

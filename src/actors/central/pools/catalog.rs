@@ -25,7 +25,7 @@ use crate::store::repo::{catalogs, pools, recordsets, versions, zones};
 use crate::store::{Store, StoreError, Tx};
 
 /// The attribute of a catalog zone that holds the id of its TSIG key.
-const KEY_ATTRIBUTE: &str = "tsigkey_id";
+pub(crate) const KEY_ATTRIBUTE: &str = "tsigkey_id";
 const CONTACT: &str = "hostmaster@catalog.invalid";
 
 /// Returns a pool's catalog as a pool file would specify it, including the key's secret.

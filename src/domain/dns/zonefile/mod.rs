@@ -33,6 +33,7 @@ pub use self::error::{Problem, ZoneFileError};
 pub(crate) use self::lexer::split_record;
 pub use self::parser::{Reader, parse};
 pub use self::report::{Finding, Findings, MAX_FINDINGS, Report};
+pub(crate) use self::stored::parse_zone_file_rdata;
 pub use self::stored::{read_stored, to_stored, to_text, to_zone_file};
 pub use self::writer::{write_header, write_record};
 

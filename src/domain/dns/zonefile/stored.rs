@@ -60,7 +60,8 @@ pub fn to_zone_file(rtype: RecordType, text: &str) -> Cow<'_, str> {
     Cow::Owned(if is_equivalent(&text) { text } else { data.to_generic() })
 }
 
-fn parse_zone_file_rdata(rtype: RecordType, text: &str) -> Option<RData> {
+/// Parses record data as one line of a zone file without an origin.
+pub(crate) fn parse_zone_file_rdata(rtype: RecordType, text: &str) -> Option<RData> {
     let (mut lexer, mut fields) = (Lexer::at(text, 0, 1), Vec::new());
     lexer.next_entry(&mut fields).ok()??;
     let data = RData::from_fields(rtype, &fields, None).ok()?;

@@ -20,7 +20,7 @@ use crate::store::value::args;
 /// Value of the `resource_type` column.
 pub(crate) const FLOATING_IP: &str = "ptr:floatingip";
 /// Value of the `plugin` column.
-const PLUGIN: &str = "floatingip";
+pub(crate) const PLUGIN: &str = "floatingip";
 /// Maximum names per query.
 const BATCH_SIZE: usize = 500;
 

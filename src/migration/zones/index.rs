@@ -1,0 +1,76 @@
+//! The ids and names of all zones, which are read before the zones themselves.
+
+use std::collections::{HashMap, HashSet};
+
+use crate::domain::dns::name::Name;
+use crate::domain::ids::{PoolId, ZoneId};
+use crate::domain::zone::ZoneKind;
+use crate::migration::MigrationError;
+use crate::migration::findings::Findings;
+use crate::migration::pools::Pools;
+use crate::migration::source::Source;
+
+#[derive(Debug, Default)]
+pub(in crate::migration) struct ZoneIndex {
+    by_name: HashMap<(PoolId, String), ZoneId>,
+    migrated: HashSet<ZoneId>,
+    /// Deleted and refused zones, and catalogs.
+    others: HashSet<ZoneId>,
+}
+
+impl ZoneIndex {
+    /// Decides which zones are migrated.
+    pub(in crate::migration) async fn read(
+        source: &mut Source,
+        pools: &Pools,
+        findings: &Findings<'_>,
+    ) -> Result<Self, MigrationError> {
+        let mut index = Self::default();
+        let mut rows =
+            source.stream("zones", "SELECT id, name, type, pool_id, deleted FROM zones", &[]).await?;
+        while let Some(mut row) = rows.next().await? {
+            let (id, name, kind) = (row.id("id")?, row.text("name")?, row.text("type")?);
+            let pool = row.id_opt("pool_id")?;
+            // `deleted` is text: "0", or the zone's id.
+            if row.text("deleted")? != "0" || kind == ZoneKind::Catalog.as_str() {
+                index.others.insert(id);
+            } else if let Err(problem) =
+                index.add(id, &name, &kind, pool.and_then(|id| pools.get(id).map(|_| id)))
+            {
+                findings.error(format!("zone {name}"), problem);
+                index.others.insert(id);
+            }
+        }
+        Ok(index)
+    }
+
+    fn add(&mut self, id: ZoneId, name: &str, kind: &str, pool: Option<PoolId>) -> Result<(), String> {
+        ZoneKind::from_text(kind).ok_or_else(|| format!("unknown type {kind}"))?;
+        let name = Name::parse(name).map_err(|error| error.to_string())?;
+        let pool = pool.ok_or("its pool does not exist or is refused")?;
+        let first = *self.by_name.entry((pool, name.key())).or_insert(id);
+        if first != id {
+            return Err(format!("zone {first} has the same name and pool"));
+        }
+        self.migrated.insert(id);
+        Ok(())
+    }
+
+    pub(super) fn len(&self) -> u64 {
+        self.migrated.len() as u64
+    }
+
+    /// True if the zone is migrated.
+    pub(in crate::migration) fn contains(&self, id: ZoneId) -> bool {
+        self.migrated.contains(&id)
+    }
+
+    pub(in crate::migration) fn was_in_source(&self, id: ZoneId) -> bool {
+        self.contains(id) || self.others.contains(&id)
+    }
+
+    /// The closest parent in the pool. Designate's own column may name a deleted zone.
+    pub(super) fn parent(&self, pool: PoolId, name: &Name) -> Option<ZoneId> {
+        name.ancestors().find_map(|ancestor| self.by_name.get(&(pool, ancestor.key())).copied())
+    }
+}

@@ -1,0 +1,128 @@
+//! The statements that only a migration from Designate needs.
+//!
+//! Invariant: the caller makes all of them in one transaction, while no service uses the database.
+
+use crate::domain::dns::tsig_key::TsigKey;
+use crate::domain::ids::{PoolId, ZoneId};
+use crate::domain::service::shard::Shard;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::Zone;
+use crate::domain::zone::generation::Generation;
+use crate::store::driver::Tx;
+use crate::store::error::StoreError;
+use crate::store::value::args;
+
+/// The tables that a migration replaces. Their dependent rows are deleted with them.
+const REPLACED: [&str; 7] = ["zones", "pools", "tsig_keys", "tlds", "blacklists", "quotas", "tasks"];
+
+/// Counts the services that have sent a heartbeat since `since` and have not stopped.
+pub(crate) async fn running_services(tx: &mut dyn Tx, since: Timestamp) -> Result<u64, StoreError> {
+    let sql = "SELECT count(*) AS n FROM service_statuses WHERE status IN ('UP', 'WARNING') AND heartbeated_at >= $1";
+    tx.count(sql, args![since]).await
+}
+
+/// Returns the id and name of each primary and secondary zone.
+pub(crate) async fn zone_names(tx: &mut dyn Tx) -> Result<Vec<(ZoneId, String)>, StoreError> {
+    let sql = "SELECT id, name FROM zones WHERE deleted = '0' AND kind <> 'CATALOG' ORDER BY name";
+    let rows = tx.rows(sql, args![]).await?;
+    rows.into_iter().map(|mut row| Ok((row.id("id")?, row.text("name")?))).collect()
+}
+
+/// Returns the name of a zone that Ordain has changed or deleted since it was written in `generation`.
+pub(crate) async fn changed_zone(
+    tx: &mut dyn Tx,
+    generation: Generation,
+) -> Result<Option<String>, StoreError> {
+    let sql = "SELECT name FROM zones WHERE generation > $1 AND (kind = 'PRIMARY' OR deleted <> '0') LIMIT 1";
+    tx.row(sql, args![generation]).await?.map(|mut row| row.text("name")).transpose()
+}
+
+/// Returns the tables that [`clear`] would delete rows from, with their numbers of rows.
+pub(crate) async fn replaced_rows(tx: &mut dyn Tx) -> Result<Vec<(&'static str, u64)>, StoreError> {
+    let mut found = Vec::new();
+    for table in REPLACED {
+        found.push((table, tx.count(format!("SELECT count(*) AS n FROM {table}"), args![]).await?));
+    }
+    found.retain(|(_, rows)| *rows > 0);
+    Ok(found)
+}
+
+/// Deletes everything that a migration writes.
+pub(crate) async fn clear(tx: &mut dyn Tx) -> Result<(), StoreError> {
+    for table in REPLACED.into_iter().chain(["tombstones"]) {
+        tx.run(format!("DELETE FROM {table}"), args![]).await?;
+    }
+    Ok(())
+}
+
+/// Deletes a zone with its recordsets, and leaves no tombstone.
+pub(crate) async fn erase_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
+    tx.run("DELETE FROM zones WHERE id = $1", args![zone]).await?;
+    tx.run("DELETE FROM tombstones WHERE id = $1", args![zone]).await.map(drop)
+}
+
+/// Sets the columns of a pool that a pool file cannot express.
+pub(crate) async fn set_pool_history(
+    tx: &mut dyn Tx,
+    pool: PoolId,
+    project: Option<&str>,
+    version: u64,
+    (created_at, updated_at): (Timestamp, Option<Timestamp>),
+) -> Result<(), StoreError> {
+    let sql =
+        "UPDATE pools SET project_id = $2, version = $3, created_at = $4, updated_at = $5 WHERE id = $1";
+    tx.run(sql, args![pool, project, version, created_at, updated_at]).await.map(drop)
+}
+
+/// Sets the column that inserting a key leaves NULL.
+pub(crate) async fn set_key_updated_at(tx: &mut dyn Tx, key: &TsigKey) -> Result<(), StoreError> {
+    tx.run("UPDATE tsig_keys SET updated_at = $2 WHERE id = $1", args![key.id, key.updated_at])
+        .await
+        .map(drop)
+}
+
+/// Saves the columns of a zone that depend on its recordsets, for a zone that had to be inserted before them.
+pub(crate) async fn complete_zone(tx: &mut dyn Tx, zone: &Zone) -> Result<(), StoreError> {
+    let sql = "UPDATE zones SET serial = $2, action = $3, status = $4, propagated_generation = $5, \
+               recordset_count = $6, record_count = $7, refresh = $8, retry = $9, expire = $10, minimum = $11 \
+               WHERE id = $1";
+    let (progress, timers) = (zone.progress, zone.timers);
+    let args = args![
+        zone.id,
+        zone.serial,
+        progress.action.as_str(),
+        progress.status.as_str(),
+        progress.propagated,
+        zone.recordset_count,
+        zone.record_count,
+        timers.refresh,
+        timers.retry,
+        timers.expire,
+        timers.minimum,
+    ];
+    tx.run(sql, args).await.map(drop)
+}
+
+/// Records each zone's serial as a version that is no IXFR base, because a name server's copy came from Designate.
+pub(crate) async fn record_versions(
+    tx: &mut dyn Tx,
+    zones: &[&Zone],
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    let row =
+        |zone: &&Zone| args![zone.id, zone.serial, -2 - zone.progress.generation.number().cast_signed(), now];
+    let columns = &["zone_id", "serial", "generation", "published_at"];
+    tx.insert_all("zone_versions", columns, zones.iter().map(row).collect()).await
+}
+
+/// Makes a refresh of a secondary zone due. Its expire timer starts now.
+pub(crate) async fn schedule_refresh(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    forced: bool,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    let sql = "INSERT INTO zone_refreshes (zone_id, shard, due_at, forced, attempts, checked_at) \
+               VALUES ($1, $2, $3, $4, 0, $3)";
+    tx.defer(sql, args![zone, Shard::of(zone), now, forced]).await
+}

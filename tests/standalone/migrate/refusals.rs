@@ -1,0 +1,150 @@
+//! Dry runs, refused rows, schemas, targets and interruptions.
+
+use std::process::{Child, Stdio};
+use std::time::Duration;
+
+use mysql_async::Conn;
+use mysql_async::prelude::Queryable as _;
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use super::{Move, assert_lines};
+use crate::support::ports::free_port;
+use crate::support::rabbitmq::certificates;
+use crate::support::server::{LIMIT, Server};
+
+const ZONES: &str = "SELECT count(*) FROM zones";
+
+#[tokio::test]
+async fn errors_are_listed_and_stop_the_migration_unless_forced() {
+    let moved = Move::new().await;
+    let rows = "SET @pool = RPAD('99', 32, '0'), @zone = RPAD('a1', 32, '0');
+        INSERT INTO pools (id, name) VALUES (@pool, 'exotic');
+        INSERT INTO pool_targets (pool_id, type) VALUES (@pool, 'homemade');
+        INSERT INTO zones (name, pool_id) VALUES ('exotic.example.', @pool);
+        INSERT INTO zones (name) VALUES ('a..example.');
+        INSERT INTO recordsets (zone_id, name, type) VALUES (@zone, 'x.example.net.', 'A'), (@zone, 'x.example.org.', 'NEW');
+        INSERT INTO records (recordset_id, data) VALUES (RPAD('b1', 32, '0'), '192.0.2.300');
+        INSERT INTO blacklists (pattern) VALUES ('(')";
+    moved.source.run(rows).await;
+    let expected = [
+        "error: pool exotic: targets[0].type: ",
+        "error: zone exotic.example.: its pool does not exist or is refused",
+        "error: zone a..example.: ",
+        "error: zone Example.org.: x.example.net. A: the name is outside the zone",
+        "error: zone Example.org.: x.example.org. NEW: unknown record type",
+        "error: zone Example.org.: www.example.org. A: cannot parse 192.0.2.300",
+        "error: blacklist entry (: ",
+        " 7 errors\n",
+    ];
+    assert_lines(&moved.migrate(1, &["--dry-run"]), &expected);
+    assert_lines(&moved.migrate(0, &["--dry-run", "--force"]), &["dry run: nothing was written"]);
+    assert!(!moved.folder.path().join("ordain.db").exists());
+    assert_lines(&moved.migrate(1, &[]), &expected);
+    assert_eq!(moved.number(ZONES) + moved.number("SELECT count(*) FROM pools"), 0);
+
+    let file = moved.folder.path().join("pools.yaml");
+    let options = ["--force", "--pools", file.to_str().unwrap()];
+    std::fs::write(&file, "- {name: other}").unwrap();
+    assert_lines(&moved.migrate(1, &options), &["Designate has no pool named other"]);
+    std::fs::write(
+        &file,
+        "- {name: exotic, targets: [{type: native}], ns_records: [{hostname: ns.example.}]}",
+    )
+    .unwrap();
+    assert_lines(
+        &moved.migrate(0, &options),
+        &[" 5 errors\nmigrated", "are replaced by the pool's [ns.example.]"],
+    );
+    assert_lines(&moved.migrate(0, &options), &["pool exotic: accepts no new zones until it has a TSIG key"]);
+    assert_eq!(moved.number(ZONES), 7);
+    assert_eq!(moved.number("SELECT recordset_count FROM zones WHERE name = 'exotic.example.'"), 2);
+}
+
+#[tokio::test]
+async fn schemas_from_yoga_on_are_read() {
+    let moved = Move::new().await;
+    let source = &moved.source;
+    source.run("UPDATE zones SET increment_serial = 1 WHERE name = 'example.org.'").await;
+    assert_lines(&moved.migrate(0, &["--dry-run"]), &[" 3 zones with a new serial"]);
+
+    source.run("UPDATE alembic_version SET version_num = 'future'; ALTER TABLE zones ADD signed BOOL").await;
+    assert_lines(&moved.migrate(1, &["--dry-run"]), &["the revision future is not one", "zones.signed"]);
+
+    let yoga = "DROP TABLE alembic_version, shared_zones; ALTER TABLE zones DROP increment_serial;
+        ALTER TABLE pool_nameservers DROP tsigkey_id";
+    source.run(yoga).await;
+    assert_lines(&moved.migrate(1, &[]), &["it is not a database of Designate"]);
+    source.run("CREATE TABLE migrate_version AS SELECT 'Designate' AS repository_id, 102 AS version").await;
+    assert_lines(&moved.migrate(1, &[]), &["version 102 is older than Yoga's 103"]);
+    source.run("UPDATE migrate_version SET version = 103").await;
+    assert_lines(&moved.migrate(0, &[]), &[" 6 zones\n", "migrated"]);
+}
+
+#[tokio::test]
+async fn connects_over_tls_or_a_socket_and_reports_failures() {
+    let keys = tempfile::tempdir().unwrap();
+    certificates(keys.path(), free_port());
+    let file = |name: &str| keys.path().join(name).display().to_string();
+    let tls = [format!("--ssl-cert={}", file("cert.pem")), format!("--ssl-key={}", file("key.pem"))];
+    let moved = Move::with(None, &[&tls[0], &tls[1], "--require-secure-transport"]).await;
+    let url = moved.source.reader_url();
+    let check =
+        |url: String, code, text| assert_lines(&moved.migrate_from(&url, code, &["--dry-run"]), &[text]);
+    check(url.clone(), 1, "cannot read the source database: designate at 127.0.0.1 port");
+    check(format!("{url}&ssl=true"), 1, "certificate");
+    check(format!("{url}&ssl_ca={}", file("ca.pem")), 0, " 6 zones\n");
+    check(format!("{url}&unix_socket={}", moved.source.socket()), 0, " 6 zones\n");
+    check(format!("{url}&read_default_file=my.cnf"), 1, "invalid --from: the parameter read_default_file");
+}
+
+#[tokio::test]
+async fn target_in_use_or_with_other_zones_is_refused() {
+    let moved = Move::new().await;
+    let server = Server::configured(moved.folder.path(), moved.api, moved.dns);
+    server.until("/v2/service_statuses", |_, list| list["service_statuses"][0]["status"] == "UP");
+    assert_lines(&moved.migrate(1, &[]), &["stop them first"]);
+    server.expect(202, "POST", "/v2/zones", Some(&json!({"name": "own.example.", "email": "a@example.org"})));
+    drop(server);
+    for options in [&["--dry-run"], &["--force"]] {
+        assert_lines(
+            &moved.migrate(1, options),
+            &["it has zones that are not in the source, such as own.example."],
+        );
+    }
+    assert_eq!(moved.number(ZONES), 1);
+}
+
+/// Starts a migration, and returns once it waits for its last table, which the returned session has locked.
+async fn blocked(moved: &Move) -> (Child, Conn) {
+    let mut session = moved.source.session().await;
+    session.query_drop("LOCK TABLES zone_tasks WRITE").await.unwrap();
+    let waiting = "SELECT max(id) FROM information_schema.processlist WHERE state LIKE 'Waiting for table%'";
+    let before: Option<Option<u64>> = session.query_first(waiting).await.unwrap();
+    let mut migration = moved.command(&moved.source.reader_url(), &[]).stdout(Stdio::null()).spawn().unwrap();
+    let deadline = Instant::now() + LIMIT;
+    while session.query_first::<Option<u64>, _>(waiting).await.unwrap() <= before {
+        assert!(migration.try_wait().unwrap().is_none() && Instant::now() < deadline);
+        sleep(Duration::from_millis(10)).await;
+    }
+    (migration, session)
+}
+
+#[tokio::test]
+async fn interruption_leaves_nothing_and_each_run_copies_one_snapshot() {
+    let moved = Move::new().await;
+    let (mut migration, session) = blocked(&moved).await;
+    migration.kill().unwrap();
+    migration.wait().unwrap();
+    session.disconnect().await.unwrap();
+    assert_eq!(moved.number(ZONES) + moved.number("SELECT count(*) FROM pools"), 0);
+
+    let (mut migration, mut session) = blocked(&moved).await;
+    session.query_drop("DELETE FROM zone_tasks; UNLOCK TABLES").await.unwrap();
+    assert!(migration.wait().unwrap().success());
+    assert_eq!((moved.number(ZONES), moved.number("SELECT count(*) FROM tasks")), (6, 2));
+
+    moved.source.run("UPDATE zones SET deleted = id WHERE name = 'dkim.example.'").await;
+    assert_lines(&moved.migrate(0, &[]), &["the 6 existing rows of zones are replaced"]);
+    assert_eq!((moved.number(ZONES), moved.number("SELECT count(*) FROM tasks")), (5, 0));
+}
