@@ -48,7 +48,7 @@ enum Command {
     Dev(dev::Dev),
     /// Run all or some of the services from a configuration file.
     Serve(serve::Serve),
-    /// Manage the database schema and stored secrets.
+    /// Manage the database: its schema, stored secrets, backups and the move to PostgreSQL.
     #[command(subcommand)]
     Db(db::Db),
     /// Move an installation of another DNS service to Ordain.

@@ -1,4 +1,4 @@
-//! Moves data between databases: from OpenStack Designate to Ordain.
+//! Moves data between databases: from OpenStack Designate to Ordain, and from SQLite to PostgreSQL.
 //!
 //! Invariants:
 //! - The source is read in one read-only snapshot.
@@ -14,6 +14,7 @@ mod pools;
 mod source;
 mod tables;
 mod target;
+mod to_postgres;
 mod zones;
 
 use futures::future::try_join;
@@ -27,6 +28,7 @@ use self::pools::Pools;
 use self::source::Source;
 pub use self::source::url::SourceUrl;
 use self::target::{Output, Target};
+pub use self::to_postgres::to_postgres;
 use self::zones::ZoneIndex;
 use crate::clock::Clock;
 use crate::config::Config;

@@ -87,6 +87,11 @@ impl Table {
         Ok(tx.row(format!("SELECT 1 AS n FROM {} LIMIT 1", self.name), args![]).await?.is_none())
     }
 
+    /// Deletes this table's rows in the target.
+    pub(crate) async fn clear(&self, target: &mut dyn Tx) -> Result<(), StoreError> {
+        target.run(format!("DELETE FROM {}", self.name), args![]).await.map(drop)
+    }
+
     /// Copies all rows and returns their number.
     pub(crate) async fn copy(&self, source: &mut dyn Tx, target: &mut dyn Tx) -> Result<u64, StoreError> {
         let types = self.target_types(target).await?;

@@ -5,6 +5,7 @@
 //! - The closure passed to `transact` must only run SQL, because it is rerun after a conflict.
 //! - `read` sees a single snapshot.
 
+mod backup;
 mod connections;
 pub(crate) mod copy;
 pub mod driver;
@@ -26,6 +27,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use rand::Rng as _;
 
+pub use self::backup::backup_sqlite;
 pub use self::connections::Connections;
 pub use self::driver::{Dialect, Driver, Mode, Must, Tx};
 pub use self::error::StoreError;

@@ -2,6 +2,7 @@
 //! PostgreSQL, and those in `slow` need OpenStack services.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
 
+mod backup;
 mod command_line;
 mod designate_conf;
 mod dev;

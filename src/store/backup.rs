@@ -1,0 +1,32 @@
+//! Backups of a SQLite database that is in use.
+//!
+//! Invariants:
+//! - A backup is one snapshot in one file, which only its owner can read. Taking it does not block writers.
+//! - It appears under its name only once it is complete and durable, and never replaces a file.
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+use rusqlite::{Connection, OpenFlags};
+
+/// Writes a backup of the SQLite file `database` to `file`. Blocks until it is durable.
+///
+/// # Errors
+/// If `file` exists or cannot be written, or `database` is not a readable database.
+pub fn backup_sqlite(database: &Path, file: &Path) -> io::Result<()> {
+    if file.symlink_metadata().is_ok() {
+        return Err(io::Error::new(io::ErrorKind::AlreadyExists, "the file exists"));
+    }
+    // An absolute path cannot be mistaken for an SQLite URI.
+    let file = std::path::absolute(file)?;
+    let folder = file.parent().unwrap_or(&file);
+    let partial = tempfile::Builder::new().prefix(".ordain-backup-").tempfile_in(folder)?;
+    let name = partial.path().to_str().ok_or_else(|| io::Error::other("the path is not UTF-8"))?;
+    Connection::open_with_flags(database, OpenFlags::SQLITE_OPEN_READ_ONLY)
+        .and_then(|connection| connection.execute("VACUUM INTO ?1", [name]))
+        .map_err(|error| io::Error::other(error.to_string()))?;
+    partial.as_file().sync_all()?;
+    partial.persist_noclobber(&file)?;
+    File::open(folder)?.sync_all()
+}
