@@ -1,6 +1,6 @@
 //! The options that locate the configuration: Ordain's TOML file, and Designate's files and directories.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use ordain::config::designate::{Files, Input, Loaded, Needs};
@@ -23,6 +23,15 @@ pub(super) struct Configured {
 }
 
 impl Configured {
+    /// Reads /etc/designate even if no option names one of Designate's files.
+    pub(super) fn with_designate_defaults(mut self) -> Self {
+        if self.designate.0.is_empty() && self.data_dir.is_none() {
+            self.designate.0 =
+                default_inputs(&Files::new(Vec::new()).default_directory, self.config.is_some());
+        }
+        self
+    }
+
     /// Loads the configuration for a command that opens the database.
     pub(super) fn load(&self) -> Result<Config, ConfigError> {
         self.settings(Needs::DATABASE).map(|settings| settings.config)
@@ -84,6 +93,14 @@ impl Configured {
     }
 }
 
+/// The default file and directory. The file may be missing only if there is other configuration, so that a service
+/// never starts on Designate's defaults alone.
+fn default_inputs(directory: &Path, has_own_file: bool) -> Vec<Input> {
+    let (file, more) = (directory.join("designate.conf"), directory.join("designate.conf.d"));
+    let file = (file.exists() || !(has_own_file || more.exists())).then_some(Input::File(file));
+    file.into_iter().chain(more.exists().then_some(Input::Directory(more))).collect()
+}
+
 /// `--config-file` and `--config-dir` in the order given, which a derived parser would lose.
 #[derive(Debug)]
 struct DesignateInputs(Vec<Input>);
@@ -123,5 +140,22 @@ impl FromArgMatches for DesignateInputs {
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
         *self = Self::from_arg_matches(matches)?;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn default_file_is_required_unless_there_is_other_configuration() {
+        let folder = tempfile::tempdir().unwrap();
+        let (file, more) = (folder.path().join("designate.conf"), folder.path().join("designate.conf.d"));
+        assert_eq!(default_inputs(folder.path(), false), [Input::File(file.clone())]);
+        assert_eq!(default_inputs(folder.path(), true), []);
+        std::fs::create_dir(&more).unwrap();
+        assert_eq!(default_inputs(folder.path(), false), [Input::Directory(more.clone())]);
+        std::fs::write(&file, "").unwrap();
+        assert_eq!(default_inputs(folder.path(), true), [Input::File(file), Input::Directory(more)]);
     }
 }

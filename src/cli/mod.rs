@@ -8,6 +8,7 @@ mod cluster;
 mod config;
 mod configured;
 mod db;
+mod designate;
 mod dev;
 mod migrate;
 mod policy;
@@ -87,8 +88,12 @@ struct InvalidConfigFile(StartError);
 
 /// Parses the command line and runs the command.
 pub(crate) fn run() -> ExitCode {
-    let cli = Cli::parse();
-    let outcome = match cli.command {
+    let as_designate = std::env::args_os().next().and_then(|program| designate::run(&program));
+    exit_code(as_designate.map_or_else(|| run_command(Cli::parse().command), |outcome| outcome.map(success)))
+}
+
+fn run_command(command: Command) -> anyhow::Result<ExitCode> {
+    match command {
         Command::Dev(dev) => dev.run().map(success),
         Command::Serve(serve) => serve.run().map(success),
         Command::Db(db) => db.run().map(success),
@@ -101,7 +106,11 @@ pub(crate) fn run() -> ExitCode {
         Command::Sink(sink) => sink.run(),
         Command::Token(token) => token.run().map(success),
         Command::Zone(zone) => zone.run(),
-    };
+    }
+}
+
+/// Prints the error, if there is one.
+fn exit_code(outcome: anyhow::Result<ExitCode>) -> ExitCode {
     match outcome {
         Ok(code) => code,
         Err(error) => {

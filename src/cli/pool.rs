@@ -11,7 +11,7 @@ use ordain::actors::central::pools::apply::{self, Change, Notices, Options};
 use ordain::actors::central::pools::{catalog, recheck};
 use ordain::clock::Clock;
 use ordain::config::Config;
-use ordain::config::files::pool_file::CatalogSpec;
+use ordain::config::files::pool_file::{CatalogSpec, PoolSpec};
 use ordain::config::files::pool_text;
 use ordain::deployment::{StartError, open_store, read_pools, singleton};
 use ordain::domain::ids::PoolId;
@@ -89,22 +89,13 @@ impl PoolCommand {
             }
             Self::Show(show) => {
                 let config = show.from.load()?;
-                super::run_in_system(async move {
-                    let known = list(&config).await?;
-                    let wanted = show.pool_id.unwrap_or(config.central.default_pool_id);
-                    let shown: Vec<_> = known
-                        .into_iter()
-                        .filter(|(pool, _)| show.all || pool.id == wanted)
-                        .map(masked)
-                        .collect();
-                    anyhow::ensure!(show.all || !shown.is_empty(), "there is no pool {wanted}");
-                    super::print_stdout(pool_text::print_with_catalogs(&shown))
-                })
+                let print = async { super::print_stdout(self::show(&config, show.pool_id, show.all).await?) };
+                super::run_in_system(print)
             }
             Self::Generate(generate) => {
                 let config = generate.from.load()?;
                 super::run_in_system(async move {
-                    let text = pool_text::print_with_catalogs(&list(&config).await?);
+                    let text = self::generate(&config).await?;
                     match generate.file {
                         Some(path) => write_private(&path, &text)
                             .with_context(|| format!("failed to write {}", path.display()))?,
@@ -139,23 +130,7 @@ impl Update {
         let file = self.file.as_ref().or(config.pools_file.as_ref());
         let file = file.context("no pool file: pass --file or set one in [pools] of the configuration")?;
         let specs = read_pools(&super::read(file)?)?;
-        let store = open(config).await?;
-        let default_pool = config.central.default_pool_id;
-        let options = Options {
-            dry_run: self.dry_run,
-            delete_absent: self.delete,
-            default_pool,
-            token: None,
-            notices: Notices::new(&config.notifications, &config.node.host),
-        };
-        let arbiter = if self.dry_run { None } else { singleton::arbiter(config).await? };
-        let ttl = config.coordinator.lease_ttl;
-        let apply = async |token| {
-            let changes =
-                apply::apply(&store, Clock::system(), &specs, Options { token, ..options.clone() }).await;
-            changes.map_err(StartError::from)
-        };
-        let changes = singleton::alone(arbiter.as_deref(), &singleton::POOLS, ttl, apply).await?;
+        let changes = apply_specs(config, &specs, self.dry_run, self.delete).await?;
         let would = if self.dry_run { "would be " } else { "" };
         for change in &changes {
             super::print_stdout(match change {
@@ -174,6 +149,46 @@ impl Update {
     }
 }
 
+/// Applies a pool file under the cluster's lock. With `delete`, other pools are deleted.
+pub(super) async fn apply_specs(
+    config: &Config,
+    specs: &[PoolSpec],
+    dry_run: bool,
+    delete: bool,
+) -> anyhow::Result<Vec<Change>> {
+    let store = open(config).await?;
+    let default_pool = config.central.default_pool_id;
+    let options = Options {
+        dry_run,
+        delete_absent: delete,
+        default_pool,
+        token: None,
+        notices: Notices::new(&config.notifications, &config.node.host),
+    };
+    let arbiter = if dry_run { None } else { singleton::arbiter(config).await? };
+    let ttl = config.coordinator.lease_ttl;
+    let apply = async |token| {
+        let changes =
+            apply::apply(&store, Clock::system(), specs, Options { token, ..options.clone() }).await;
+        changes.map_err(StartError::from)
+    };
+    Ok(singleton::alone(arbiter.as_deref(), &singleton::POOLS, ttl, apply).await?)
+}
+
+/// Renders one pool, by default the default one, or all of them. Secrets are masked.
+pub(super) async fn show(config: &Config, id: Option<PoolId>, all: bool) -> anyhow::Result<String> {
+    let wanted = id.unwrap_or(config.central.default_pool_id);
+    let known = list(config).await?.into_iter();
+    let shown: Vec<_> = known.filter(|(pool, _)| all || pool.id == wanted).map(masked).collect();
+    anyhow::ensure!(all || !shown.is_empty(), "there is no pool {wanted}");
+    Ok(pool_text::print_with_catalogs(&shown))
+}
+
+/// Renders all pools with their secrets.
+pub(super) async fn generate(config: &Config) -> anyhow::Result<String> {
+    Ok(pool_text::print_with_catalogs(&list(config).await?))
+}
+
 /// Masks secrets. `generate` does not, because its output must be usable.
 fn masked((mut pool, mut catalog): (Pool, Option<CatalogSpec>)) -> (Pool, Option<CatalogSpec>) {
     if let Some(secret) = catalog.as_mut().and_then(|catalog| catalog.tsig_key.as_mut()) {
@@ -188,7 +203,7 @@ fn masked((mut pool, mut catalog): (Pool, Option<CatalogSpec>)) -> (Pool, Option
 }
 
 /// Writes a file with mode 0600, because it contains target secrets.
-fn write_private(path: &Path, text: &str) -> std::io::Result<()> {
+pub(super) fn write_private(path: &Path, text: &str) -> std::io::Result<()> {
     let mut options = OpenOptions::new();
     let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(path)?;
     // `mode` only applies to newly created files.
@@ -202,7 +217,7 @@ async fn open(config: &Config) -> anyhow::Result<Store> {
     Ok(store)
 }
 
-async fn list(config: &Config) -> anyhow::Result<Vec<(Pool, Option<CatalogSpec>)>> {
+pub(super) async fn list(config: &Config) -> anyhow::Result<Vec<(Pool, Option<CatalogSpec>)>> {
     let (store, mut found) = (open(config).await?, Vec::new());
     for pool in store.read(|tx| Box::pin(repo::pools::list(tx))).await? {
         let catalog = store.read(|tx| Box::pin(catalog::spec_of(tx, pool.id))).await?;

@@ -21,13 +21,17 @@ pub(super) struct Serve {
 
 const SINK: &str = "sink";
 
-fn service_name(name: &str) -> Result<&'static str, String> {
+pub(super) fn service_name(name: &str) -> Result<&'static str, String> {
     let known = [ServiceKind::ALL.map(ServiceKind::as_str).as_slice(), &[SINK]].concat();
     let found = known.iter().copied().find(|known| *known == name);
     found.ok_or_else(|| format!("unknown service {name}; known: {}", known.join(", ")))
 }
 
 impl Serve {
+    pub(super) fn one(service: &'static str, from: Configured) -> Self {
+        Self { from, services: vec![service] }
+    }
+
     pub(super) fn run(self) -> anyhow::Result<()> {
         let all = self.services.is_empty();
         let names = if all { ServiceKind::ALL.map(ServiceKind::as_str).to_vec() } else { self.services };

@@ -80,7 +80,7 @@ fn call_api<M: Message<To = Api, Reply = Traffic>>(
 }
 
 /// Prints the service statuses or, with `clean`, removes the stale ones.
-fn list_or_clean(from: &Configured, clean: bool) -> anyhow::Result<()> {
+pub(super) fn list_or_clean(from: &Configured, clean: bool) -> anyhow::Result<()> {
     let config = from.load()?;
     super::run_in_system(async move {
         let store = open_store(&config).await?;

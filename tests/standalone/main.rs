@@ -5,6 +5,7 @@
 mod backup;
 mod command_line;
 mod designate_conf;
+mod designate_names;
 mod dev;
 mod floating_ips;
 mod migrate;

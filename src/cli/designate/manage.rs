@@ -1,0 +1,184 @@
+//! `designate-manage`, with the options and the output that deployment tools and OpenStack's functional tests read.
+
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use clap::{Parser, Subcommand};
+use ordain::actors::central::pools::apply::Change;
+use ordain::config::Config;
+use ordain::config::files::pool_file::PoolSpec;
+use ordain::deployment::{open_store, read_pools};
+use ordain::domain::ids::PoolId;
+use ordain::store::Store;
+use serde_yaml_ng::Value;
+
+use crate::cli::{self, Configured, pool, print_stdout, service};
+
+const POOL_FILE: &str = "/etc/designate/pools.yaml";
+
+/// Manage Ordain with Designate's commands, by default from /etc/designate/designate.conf.
+#[derive(Debug, Parser)]
+#[command(name = "designate-manage", version, max_term_width = 110, infer_long_args = true)]
+pub(super) struct Manage {
+    #[command(flatten)]
+    from: Configured,
+    #[command(subcommand)]
+    category: Category,
+}
+
+#[derive(Debug, Subcommand)]
+enum Category {
+    /// Manage the database schema.
+    #[command(subcommand)]
+    Database(Database),
+    /// Manage name server pools.
+    #[command(subcommand)]
+    Pool(PoolAction),
+    /// Manage service statuses.
+    #[command(subcommand)]
+    Service(ServiceAction),
+}
+
+#[derive(Debug, Subcommand)]
+enum Database {
+    /// Migrate the schema to this binary's version.
+    Sync,
+    /// Print the current and the latest schema version.
+    Version,
+}
+
+#[derive(Debug, Subcommand)]
+#[command(rename_all = "snake_case")]
+enum PoolAction {
+    /// Create and update pools to match a pool file.
+    Update {
+        /// The pool file.
+        #[arg(long, default_value = POOL_FILE)]
+        file: PathBuf,
+        /// Delete pools that are not in the file. Fails if such a pool still has zones.
+        #[arg(long)]
+        delete: bool,
+        /// Print the pools that would be created, updated or deleted.
+        #[arg(long = "dry-run")]
+        dry_run: bool,
+        /// Has no effect: drivers are always checked.
+        #[arg(long = "skip-verify-drivers")]
+        _skip_verify_drivers: bool,
+    },
+    /// Print pools, with secrets masked.
+    ShowConfig {
+        /// Pool id. Defaults to the default pool.
+        #[arg(long = "pool_id")]
+        pool_id: Option<PoolId>,
+        /// Show all pools.
+        #[arg(long = "all_pools")]
+        all_pools: bool,
+    },
+    /// Write all pools to a pool file, including secrets.
+    GenerateFile {
+        /// The file to write.
+        #[arg(long, default_value = POOL_FILE)]
+        file: PathBuf,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+enum ServiceAction {
+    /// Remove the statuses of instances that have missed two heartbeats.
+    Clean,
+}
+
+impl Manage {
+    pub(super) fn run(self) -> anyhow::Result<()> {
+        let from = self.from.with_designate_defaults();
+        match self.category {
+            Category::Service(ServiceAction::Clean) => service::list_or_clean(&from, true),
+            Category::Database(action) => {
+                let config = from.load()?;
+                cli::run_in_system(action.run(&config))
+            }
+            Category::Pool(action) => {
+                let config = from.load()?;
+                cli::run_in_system(action.run(&config))
+            }
+        }
+    }
+}
+
+impl Database {
+    async fn run(self, config: &Config) -> anyhow::Result<()> {
+        let store = open_store(config).await?;
+        match self {
+            Self::Sync => Ok(cli::migrate(config, &store).await?),
+            Self::Version => {
+                let (current, latest) = (store.schema_version().await?, Store::latest_version());
+                let head = if current == Some(latest) { " (head)" } else { "" };
+                let current = current.map(|version| format!("{version}{head} ")).unwrap_or_default();
+                print_stdout(format_args!("Current: {current} Latest: {latest} (head)\n"))
+            }
+        }
+    }
+}
+
+impl PoolAction {
+    async fn run(self, config: &Config) -> anyhow::Result<()> {
+        match self {
+            Self::Update { file, delete, dry_run, .. } => update(config, &file, delete, dry_run).await,
+            Self::ShowConfig { pool_id, all_pools } => {
+                let pools = sorted(&pool::show(config, pool_id, all_pools).await?)?;
+                print_stdout(format_args!("Pool Configuration:\n-------------------\n{pools}\n"))
+            }
+            Self::GenerateFile { file } => {
+                pool::write_private(&file, &sorted(&pool::generate(config).await?)?)
+                    .with_context(|| format!("failed to write {}", file.display()))
+            }
+        }
+    }
+}
+
+async fn update(config: &Config, file: &Path, delete: bool, dry_run: bool) -> anyhow::Result<()> {
+    let mut specs = read_pools(&cli::read(file)?)?;
+    // The first new pool gets the default pool's id, which in Designate belongs to the pool of this name.
+    specs.sort_by_key(|spec| spec.name != "default");
+    let known: Vec<_> = pool::list(config).await?.into_iter().map(|(pool, _)| pool).collect();
+    let changes = pool::apply_specs(config, &specs, dry_run, delete).await?;
+    let mut text = String::from("Updating Pools Configuration\n****************************\n");
+    if dry_run {
+        text += "The following changes will occur:\n*********************************\n";
+        // Tools read the ids of all pools from these lines, so unchanged ones are listed too.
+        let default = config.central.default_pool_id;
+        let mut unused = Some(default).filter(|_| known.iter().all(|pool| pool.id != default));
+        for PoolSpec { id, name, .. } in &specs {
+            let (verb, id) = match known.iter().find(|pool| Some(pool.id) == *id || pool.name == *name) {
+                Some(pool) => ("Update", Some(pool.id)),
+                None => ("Create", id.or(unused)),
+            };
+            unused = unused.filter(|_| id != Some(default));
+            let id = id.map_or_else(|| String::from("None"), |id| id.to_string());
+            writeln!(text, "{verb} Pool: <Pool id:'{id}' name:'{name}'>")?;
+        }
+        for change in &changes {
+            if let Change::Deleted(pool) = change {
+                writeln!(text, "Delete Pool: {}", pool.name)?;
+            }
+        }
+    }
+    print_stdout(text)
+}
+
+/// Sorts the keys of a pool file as Designate does. Readers look for `- also_notifies:` as the first line.
+fn sorted(text: &str) -> anyhow::Result<String> {
+    fn sort(value: Value) -> Value {
+        match value {
+            Value::Sequence(items) => Value::Sequence(items.into_iter().map(sort).collect()),
+            Value::Mapping(map) => {
+                let mut entries: Vec<_> = map.into_iter().map(|(key, value)| (key, sort(value))).collect();
+                entries.sort_by(|(one, _), (other, _)| one.as_str().cmp(&other.as_str()));
+                Value::Mapping(entries.into_iter().collect())
+            }
+            scalar => scalar,
+        }
+    }
+    Ok(serde_yaml_ng::to_string(&sort(serde_yaml_ng::from_str(text)?))?)
+}
