@@ -4,6 +4,7 @@
 //! - Nothing starts until the whole configuration has been validated.
 //! - Command output goes to stdout, logs go to stderr.
 
+mod client;
 mod cluster;
 mod config;
 mod configured;
@@ -76,9 +77,12 @@ enum Command {
     /// Try the sink's notification handlers.
     #[command(subcommand)]
     Sink(sink::SinkCommand),
-    /// Check zone files without a running service.
+    /// Manage zones over the API, or check a zone file offline.
     #[command(subcommand)]
     Zone(zone::ZoneCommand),
+    /// Manage recordsets over the API.
+    #[command(subcommand)]
+    Record(client::record::RecordCommand),
 }
 
 /// A file referenced by the configuration is unreadable or invalid.
@@ -106,6 +110,7 @@ fn run_command(command: Command) -> anyhow::Result<ExitCode> {
         Command::Sink(sink) => sink.run(),
         Command::Token(token) => token.run().map(success),
         Command::Zone(zone) => zone.run(),
+        Command::Record(record) => record.run().map(success),
     }
 }
 

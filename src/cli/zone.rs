@@ -1,4 +1,4 @@
-//! `ordain zone`: checks a zone file as an import would, without a database.
+//! `ordain zone`: checks a zone file as an import would, without a database. Its other commands are in `client`.
 
 use std::fmt::Write as _;
 use std::io::Read as _;
@@ -15,9 +15,12 @@ use ordain::domain::dns::zonefile::import::{Apex, Import, Rules};
 use ordain::domain::dns::zonefile::{Report, decode};
 
 use super::Configured;
+use super::client::zone::ZoneRequest;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum ZoneCommand {
+    #[command(flatten)]
+    Request(ZoneRequest),
     /// Report the errors and warnings that importing a zone file would give. Exits with 1 if there are errors.
     Check(Check),
 }
@@ -38,7 +41,10 @@ pub(super) struct Check {
 
 impl ZoneCommand {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let Self::Check(check) = self;
+        let check = match self {
+            Self::Request(request) => return request.run().map(super::success),
+            Self::Check(check) => check,
+        };
         let central = check.from.settings(Needs::NOTHING)?.config.central;
         let mut rules = Rules::default();
         rules.supported = central.supported_record_type;

@@ -27,6 +27,7 @@ const MAX_IDLE_PER_HOST: usize = 8;
 pub struct HttpClient {
     client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
     timeout: Duration,
+    response_limit: usize,
 }
 
 /// A caller's token, forwarded to other OpenStack services. Redacted in `Debug` output.
@@ -111,7 +112,13 @@ impl HttpClient {
             .pool_idle_timeout(POOL_IDLE_TIMEOUT)
             .pool_max_idle_per_host(MAX_IDLE_PER_HOST)
             .build(connector);
-        Ok(Self { client, timeout })
+        Ok(Self { client, timeout, response_limit: MAX_RESPONSE_BYTES })
+    }
+
+    /// Sets the maximum size of a response body, which is 4 MiB by default.
+    #[must_use]
+    pub fn with_response_limit(self, bytes: usize) -> Self {
+        Self { response_limit: bytes, ..self }
     }
 
     /// Sends one request. Must be called inside a tokio runtime.
@@ -125,7 +132,10 @@ impl HttpClient {
         *request.method_mut() = method;
         *request.uri_mut() = url;
         request.headers_mut().extend(headers);
-        request.headers_mut().insert(hyper::header::ACCEPT, HeaderValue::from_static("application/json"));
+        request
+            .headers_mut()
+            .entry(hyper::header::ACCEPT)
+            .or_insert(HeaderValue::from_static("application/json"));
         if body.is_some() {
             let json = HeaderValue::from_static("application/json");
             request.headers_mut().entry(hyper::header::CONTENT_TYPE).or_insert(json);
@@ -133,7 +143,7 @@ impl HttpClient {
         let exchange = async {
             let (head, body) = self.client.request(request).await.map_err(|e| failed(&e))?.into_parts();
             let body =
-                Limited::new(body, MAX_RESPONSE_BYTES).collect().await.map_err(|e| failed(&*e))?.to_bytes();
+                Limited::new(body, self.response_limit).collect().await.map_err(|e| failed(&*e))?.to_bytes();
             Ok(Answer { status: head.status, headers: head.headers, body })
         };
         let limit = self.timeout;

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
 
 mod backup;
+mod client;
 mod command_line;
 mod designate_conf;
 mod designate_names;

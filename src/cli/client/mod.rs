@@ -1,0 +1,246 @@
+//! The commands that are clients of the REST API.
+//!
+//! Invariants:
+//! - The token is sent only to `--url`: links in responses are not followed.
+//! - A zone name selects exactly one zone, and is never a pattern.
+
+mod output;
+pub(super) mod record;
+pub(super) mod zone;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use bytes::Bytes;
+use clap::Args;
+use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderName, HeaderValue};
+use hyper::{Method, StatusCode};
+use ordain::domain::ids::ZoneId;
+use ordain::remote::http::{Answer, Ask, HttpClient, Token, encoded};
+use serde_json::Value;
+use tokio::time::{Instant, sleep};
+
+use self::output::{Column, printable, table, text};
+
+const MAX_RESPONSE_BYTES: usize = 1 << 30;
+const FIRST_POLL_DELAY: Duration = Duration::from_millis(10);
+const MAX_POLL_DELAY: Duration = Duration::from_secs(1);
+const ZONE_FILE: HeaderValue = HeaderValue::from_static("text/dns");
+
+/// Where the API is, and how to print its answers.
+#[derive(Debug, Args)]
+#[command(next_help_heading = "API options")]
+pub(super) struct Connection {
+    /// The API's address.
+    #[arg(long, env = "ORDAIN_URL", default_value = "http://127.0.0.1:9001")]
+    url: String,
+    /// A token from `ordain token create` or from Keystone.
+    #[arg(long, env = "ORDAIN_TOKEN", hide_env_values = true)]
+    token: Option<String>,
+    /// PEM certificates to trust instead of the system's.
+    #[arg(long, env = "ORDAIN_CA_FILE", value_name = "FILE")]
+    ca_file: Option<PathBuf>,
+    /// Time limit for each request and each wait.
+    #[arg(long, default_value_t = 300, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..))]
+    timeout: u32,
+    /// Print the API's JSON instead of a table.
+    #[arg(long)]
+    json: bool,
+}
+
+/// The options of a command that changes a zone.
+#[derive(Debug, Args)]
+pub(super) struct Changing {
+    /// Return only when the name servers have the change.
+    #[arg(long)]
+    wait: bool,
+    #[command(flatten)]
+    api: Connection,
+}
+
+impl Connection {
+    fn run(self, command: impl AsyncFnOnce(&Client) -> anyhow::Result<()>) -> anyhow::Result<()> {
+        let base = self.url.trim_end_matches('/').trim_end_matches("/v2");
+        ensure!(
+            base.starts_with("http://") || base.starts_with("https://"),
+            "--url must start with http:// or https://"
+        );
+        let token = self.token.filter(|token| !token.is_empty());
+        let token = token.map(|token| Token::new(token.trim()).context("the token has invalid characters"));
+        let timeout = Duration::from_secs(self.timeout.into());
+        let client = Client {
+            http: HttpClient::new(self.ca_file.as_deref(), timeout)?.with_response_limit(MAX_RESPONSE_BYTES),
+            base: format!("{base}/v2"),
+            token: token.transpose()?,
+            timeout,
+            json: self.json,
+        };
+        super::run_in_system(command(&client))
+    }
+}
+
+/// Paths are relative to `/v2`.
+struct Client {
+    http: HttpClient,
+    base: String,
+    token: Option<Token>,
+    timeout: Duration,
+    json: bool,
+}
+
+impl Client {
+    async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        header: Option<(HeaderName, HeaderValue)>,
+        body: Option<Bytes>,
+    ) -> anyhow::Result<Answer> {
+        let headers = self.token.iter().map(Token::header).chain(header).collect();
+        let answer = self.http.send(Ask { method, url: format!("{}{path}", self.base), headers, body }).await;
+        answer.with_context(|| format!("no answer from {}", self.base))
+    }
+
+    async fn call(&self, method: Method, path: &str, body: Option<Value>) -> anyhow::Result<Value> {
+        parse(self.send(method, path, None, body.map(|body| body.to_string().into())).await?)
+    }
+
+    async fn get(&self, path: &str) -> anyhow::Result<Value> {
+        self.call(Method::GET, path, None).await
+    }
+
+    async fn upload_zone_file(&self, path: &str, file: Vec<u8>) -> anyhow::Result<Value> {
+        parse(self.send(Method::POST, path, Some((CONTENT_TYPE, ZONE_FILE)), Some(file.into())).await?)
+    }
+
+    async fn download_zone_file(&self, path: &str) -> anyhow::Result<Bytes> {
+        accepted(self.send(Method::GET, path, Some((ACCEPT, ZONE_FILE)), None).await?)
+    }
+
+    /// Reads all pages of a list. `key` names its items, and `marker` the field that pages continue after.
+    async fn list(
+        &self,
+        path: &str,
+        filters: &[(&str, Option<&str>)],
+        (key, marker): (&str, &str),
+    ) -> anyhow::Result<Vec<Value>> {
+        let filters =
+            filters.iter().filter_map(|(name, value)| Some(format!("&{name}={}", encoded((*value)?))));
+        let first = format!("{path}?limit=max{}", filters.collect::<String>());
+        let (mut items, mut next) = (Vec::new(), first.clone());
+        loop {
+            let page = self.get(&next).await?;
+            let found = page
+                .get(key)
+                .and_then(Value::as_array)
+                .with_context(|| format!("the answer has no {key}"))?;
+            items.extend_from_slice(found);
+            match found.last().filter(|_| page.pointer("/links/next").is_some()) {
+                Some(last) => next = format!("{first}&marker={}", encoded(&text(last, marker))),
+                None => return Ok(items),
+            }
+        }
+    }
+
+    /// Finds a zone by its id or name.
+    async fn zone(&self, name: &str) -> anyhow::Result<Value> {
+        if let Ok(id) = name.parse::<ZoneId>() {
+            return self.get(&format!("/zones/{id}")).await;
+        }
+        let name = absolute(name);
+        let mut found = self.list("/zones", &[("name", Some(&name))], ("zones", "id")).await?;
+        found.retain(|zone| text(zone, "name").eq_ignore_ascii_case(&name));
+        ensure!(found.len() < 2, "{} zones are named {name}; use an id from `ordain zone list`", found.len());
+        found.pop().with_context(|| format!("there is no zone {name}"))
+    }
+
+    /// Polls a resource while its status is PENDING. Returns `None` if it is gone.
+    async fn poll(&self, path: &str) -> anyhow::Result<Option<Value>> {
+        let (deadline, mut delay) = (Instant::now() + self.timeout, FIRST_POLL_DELAY);
+        loop {
+            let answer = self.send(Method::GET, path, None, None).await?;
+            if answer.status == StatusCode::NOT_FOUND {
+                return Ok(None);
+            }
+            let resource = parse(answer)?;
+            if text(&resource, "status") != "PENDING" {
+                return Ok(Some(resource));
+            }
+            ensure!(
+                Instant::now() < deadline,
+                "accepted, but still PENDING after {} s",
+                self.timeout.as_secs()
+            );
+            sleep(delay).await;
+            delay = MAX_POLL_DELAY.min(delay * 2);
+        }
+    }
+
+    /// Waits until a zone is ACTIVE, and returns it.
+    async fn until_active(&self, zone: &str) -> anyhow::Result<Value> {
+        let zone = self.poll(zone).await?.context("the zone was deleted in the meantime")?;
+        let status = text(&zone, "status");
+        ensure!(
+            status == "ACTIVE",
+            "accepted, but the zone is {status}: it has not reached the name servers"
+        );
+        Ok(zone)
+    }
+
+    /// Posts a change set or a rollback to `action` of a zone, and prints what changed.
+    async fn change(&self, zone: &Value, action: &str, body: Value, wait: bool) -> anyhow::Result<()> {
+        const COLUMNS: [Column; 5] = [
+            ("RESULT", "result"),
+            ("NAME", "recordset/name"),
+            ("TYPE", "recordset/type"),
+            ("TTL", "recordset/ttl"),
+            ("RECORDS", "recordset/records"),
+        ];
+        let zone = path("/zones", zone);
+        let done = self.call(Method::POST, &format!("{zone}/{action}"), Some(body)).await?;
+        if wait {
+            self.until_active(&zone).await?;
+        }
+        let changes = done.get("changes").and_then(Value::as_array).map(Vec::as_slice);
+        self.print(&done, || table(&COLUMNS, changes.unwrap_or_default()))
+    }
+
+    fn print(&self, json: &impl serde::Serialize, plain: impl FnOnce() -> String) -> anyhow::Result<()> {
+        super::print_stdout(if self.json { serde_json::to_string_pretty(json)? + "\n" } else { plain() })
+    }
+}
+
+/// The path of a resource in its collection.
+fn path(collection: &str, resource: &Value) -> String {
+    format!("{collection}/{}", encoded(&text(resource, "id")))
+}
+
+fn absolute(name: &str) -> String {
+    format!("{}.", name.strip_suffix('.').unwrap_or(name))
+}
+
+/// Returns the body of a successful response, or the API's reasons as an error.
+fn accepted(answer: Answer) -> anyhow::Result<Bytes> {
+    if answer.status.is_success() {
+        return Ok(answer.body);
+    }
+    let error: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
+    let details = error.pointer("/errors/errors").and_then(Value::as_array).into_iter().flatten();
+    let mut parts = vec![answer.status.to_string(), text(&error, "type"), text(&error, "message")];
+    parts.extend(details.map(|detail| text(detail, "message")));
+    if answer.status == StatusCode::UNAUTHORIZED {
+        parts.push(String::from("pass a valid --token or set ORDAIN_TOKEN"));
+    }
+    parts.retain(|part| !part.is_empty());
+    bail!("{}", printable(&parts.join(": ")))
+}
+
+fn parse(answer: Answer) -> anyhow::Result<Value> {
+    let body = accepted(answer)?;
+    if body.is_empty() {
+        Ok(Value::Null)
+    } else {
+        serde_json::from_slice(&body).context("the answer is not JSON")
+    }
+}

@@ -1,0 +1,61 @@
+//! Formats the API's JSON as tables.
+//!
+//! Invariant: control characters, which other users may have stored, never reach the terminal.
+
+use serde_json::Value;
+
+/// A heading, and the path of its field with `/` between the levels.
+pub(super) type Column = (&'static str, &'static str);
+
+/// A field as text, which is empty if it is null or missing.
+pub(super) fn text(item: &Value, path: &str) -> String {
+    item.pointer(&format!("/{path}")).map(plain).unwrap_or_default()
+}
+
+fn plain(value: &Value) -> String {
+    match value {
+        Value::Null => String::new(),
+        Value::String(text) => text.clone(),
+        Value::Array(items) => items.iter().map(plain).collect::<Vec<_>>().join(", "),
+        other => other.to_string(),
+    }
+}
+
+pub(super) fn printable(text: &str) -> String {
+    text.chars()
+        .map(|c| if c.is_control() { c.escape_default().to_string() } else { c.to_string() })
+        .collect()
+}
+
+/// One line for each item, below the headings.
+pub(super) fn table(columns: &[Column], items: &[Value]) -> String {
+    let headings = columns.iter().map(|(heading, _)| (*heading).to_owned()).collect();
+    let row = |item| columns.iter().map(|(_, path)| text(item, path)).collect();
+    aligned(std::iter::once(headings).chain(items.iter().map(row)))
+}
+
+/// One line for each field of a resource, except its links.
+pub(super) fn fields(item: &Value) -> String {
+    let fields = item.as_object().into_iter().flatten().filter(|(name, _)| *name != "links");
+    aligned(fields.map(|(name, value)| vec![name.clone(), plain(value)]))
+}
+
+fn aligned(rows: impl Iterator<Item = Vec<String>>) -> String {
+    let cell = |text: &String| if text.is_empty() { String::from("-") } else { printable(text) };
+    let rows: Vec<Vec<String>> = rows.map(|row| row.iter().map(cell).collect()).collect();
+    let mut widths = vec![0; rows.first().map_or(0, Vec::len)];
+    for row in &rows {
+        widths.iter_mut().zip(row).for_each(|(width, cell)| *width = cell.chars().count().max(*width));
+    }
+    let mut out = String::new();
+    for row in &rows {
+        for (at, (cell, width)) in row.iter().zip(&widths).enumerate() {
+            out += cell;
+            if at + 1 < row.len() {
+                out.extend(std::iter::repeat_n(' ', width - cell.chars().count() + 2));
+            }
+        }
+        out.push('\n');
+    }
+    out
+}

@@ -1,0 +1,151 @@
+//! `ordain zone` and `ordain record` against a running server.
+
+use std::process::Command;
+
+use hickory_proto::rr::RecordType;
+use serde_json::Value;
+
+use crate::support::dns::answer;
+use crate::support::part::program;
+use crate::support::ports::free_port;
+use crate::support::server::{Server, run};
+
+struct Shell {
+    server: Server,
+    token: String,
+    folder: tempfile::TempDir,
+}
+
+impl Shell {
+    /// Pages have two items, so that most lists take several.
+    fn new() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let settings = "auth.strategy = \"token\"\napi.max_limit_v2 = 2\napi.default_limit_v2 = 2\n";
+        let server = Server::serve_natively(folder.path(), settings);
+        let config = folder.path().join("ordain.toml");
+        let token =
+            run(&["token", "create", "ci", "--project", "p1", "--config", config.to_str().unwrap()]).unwrap();
+        Self { server, token, folder }
+    }
+
+    /// Runs a command, in which `~` is a space within an argument. Asserts its exit code, and returns stdout and stderr.
+    #[track_caller]
+    fn run(&self, code: i32, arguments: &str) -> String {
+        let output = Command::new(program())
+            .args(arguments.split(' ').map(|argument| argument.replace('~', " ")))
+            .env_clear()
+            .env("ORDAIN_URL", format!("http://{}/v2/", self.server.api()))
+            .env("ORDAIN_TOKEN", &self.token)
+            .current_dir(self.folder.path())
+            .output()
+            .unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert_eq!(output.status.code(), Some(code), "{arguments}: {text}");
+        assert!(!text.contains(self.token.trim()), "{text}");
+        text
+    }
+
+    #[track_caller]
+    fn expect(&self, code: i32, arguments: &str, expected: &str) {
+        let text = self.run(code, arguments);
+        assert!(text.contains(expected), "{arguments}: {text}");
+    }
+
+    #[track_caller]
+    fn json(&self, arguments: &str) -> Value {
+        serde_json::from_str(&self.run(0, &format!("{arguments} --json"))).unwrap()
+    }
+}
+
+#[tokio::test]
+async fn zone_and_records_are_changed_and_rolled_back() {
+    let shell = Shell::new();
+    let www = async || answer(&shell.server.dns(), "www.example.org.", RecordType::A, false).await.ok();
+    let zone = shell.json("zone create example.org --ttl 60 --description a\u{1b}b --wait");
+    assert_eq!((&zone["status"], &zone["email"]), (&"ACTIVE".into(), &"hostmaster@example.org".into()));
+    shell.expect(0, &format!("zone show {}", zone["id"].as_str().unwrap()), "description     a\\u{1b}b\n");
+
+    assert_eq!(
+        shell.run(0, "record set example.org www a 192.0.2.1 192.0.2.2 --ttl 30 --wait"),
+        "RESULT   NAME              TYPE  TTL  RECORDS\ncreated  www.example.org.  A     30   192.0.2.1, 192.0.2.2\n"
+    );
+    let serial = shell.json("zone show Example.org.")["serial"].clone();
+    shell.expect(
+        0,
+        "record set example.org @ MX 10~mail.example.org.",
+        "created  example.org.  MX    -    10 mail",
+    );
+    shell.expect(0, "record set example.org www.example.org. A 192.0.2.3 --wait", "updated");
+    assert_eq!(www().await.unwrap(), ["192.0.2.3"]);
+    assert_eq!(shell.json("record list example.org").as_array().unwrap().len(), 4);
+    assert_eq!(shell.run(0, "record list example.org --name w* --type a").lines().count(), 2);
+    shell.expect(0, "record delete example.org www A --wait", "deleted");
+    assert_eq!(www().await, None);
+
+    let history = shell.run(0, "zone history example.org");
+    assert!(
+        history.lines().count() == 5 && history.contains("192.0.2.1, 192.0.2.2 (TTL 30)  192.0.2.3\n"),
+        "{history}"
+    );
+    assert_eq!(
+        shell.json(&format!("zone history example.org --since {serial}")).as_array().unwrap().len(),
+        3
+    );
+    shell.expect(0, &format!("zone rollback example.org {serial} --dry-run"), "created  www.example.org.");
+    assert_eq!(shell.json("record list example.org --name www"), Value::Array(Vec::new()));
+    shell.run(0, &format!("zone rollback example.org {serial} --wait"));
+    assert_eq!(www().await.unwrap(), ["192.0.2.1", "192.0.2.2"]);
+
+    shell.expect(1, "zone delete *.org", "there is no zone *.org.");
+    shell.expect(0, "zone delete example.org --wait", "example.org. is deleted\n");
+    assert_eq!(shell.run(0, "zone list"), "NAME  TYPE  SERIAL  STATUS  ID\n");
+}
+
+#[test]
+fn many_files_are_imported_and_exported() {
+    let shell = Shell::new();
+    let records = "$TTL 60\n@ SOA ns.example. a.example.org. 1 2 3 4 5\n@ NS ns.example.\nwww A 192.0.2.1\n";
+    let write = |name: &str, text: &str| std::fs::write(shell.folder.path().join(name), text).unwrap();
+    for name in ["b", "a"] {
+        write(name, &format!("$ORIGIN {name}.example.\n{records}"));
+    }
+    write("bad", &format!("$ORIGIN bad.example.\n{records}www A nonsense\n"));
+    write("relative", records);
+    let output = shell.run(1, "zone import b bad missing a --wait");
+    for expected in
+        ["b        COMPLETE", "bad      ERROR", "line 6", "failed to read", "2 of 4 imports failed"]
+    {
+        assert!(output.contains(expected), "{expected}: {output}");
+    }
+    shell.expect(1, "zone import a b --name c.example", "--name needs exactly one file");
+    shell.run(0, "zone import relative --name c.example");
+    let zones = shell.json("zone list");
+    let names: Vec<&Value> = zones.as_array().unwrap().iter().map(|zone| &zone["name"]).collect();
+    assert_eq!(names, ["a.example.", "b.example.", "c.example."]);
+
+    write("exported", &shell.run(0, "zone export a.example"));
+    shell.run(0, "zone delete a.example --wait");
+    shell.run(0, "zone import exported");
+    shell.expect(0, "record list a.example --type A", "192.0.2.1");
+}
+
+#[test]
+fn failures_name_their_cause() {
+    let (shell, closed) = (Shell::new(), free_port());
+    shell.expect(1, "zone list --token wrong", "401 Unauthorized");
+    shell.expect(
+        1,
+        &format!("zone list --url http://{closed}"),
+        &format!("no answer from http://{closed}/v2"),
+    );
+    shell.expect(1, &format!("zone list --url {closed}"), "--url must start with http://");
+    shell.run(0, "zone create example.org");
+    shell.expect(1, "zone create example.org", "409 Conflict: duplicate_zone");
+    shell.expect(1, "record set example.org www A 192.0.2.300", "'192.0.2.300' is not a 'A' Record");
+    shell.expect(1, "record delete example.org www A", "Could not find RecordSet");
+    shell.expect(
+        1,
+        &format!("zone create example.net --master {closed} --wait --timeout 1"),
+        "still PENDING after 1 s",
+    );
+}
