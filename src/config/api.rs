@@ -3,6 +3,7 @@
 //! Invariants: the default page size does not exceed the maximum; there is at least one listen address.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use super::parse::network::Network;
@@ -19,6 +20,35 @@ choices! {
         /// Zone files.
         Zones = "zones",
     } later {}
+}
+
+/// `[api] tls_cert_file` and `tls_key_file`
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ApiTls {
+    /// PEM certificate chain.
+    pub cert_file: PathBuf,
+    /// PEM private key for `cert_file`.
+    pub key_file: PathBuf,
+}
+
+impl ApiTls {
+    pub(super) fn read(s: &mut Section<'_>) -> Option<Self> {
+        let cert_file = s.optional(
+            "tls_cert_file",
+            &PathBuf::from("/etc/ordain/api-chain.pem"),
+            "PEM certificate chain. If set, the API accepts only TLS. Reloaded on SIGHUP.",
+        );
+        let key_file = s.optional(
+            "tls_key_file",
+            &PathBuf::from("/etc/ordain/api-key.pem"),
+            "PEM private key for tls_cert_file.",
+        );
+        let (has_cert, has_key) = (cert_file.is_some(), key_file.is_some());
+        s.check("tls_cert_file", has_cert || !has_key, || String::from("is required with tls_key_file"));
+        s.check("tls_key_file", has_key || !has_cert, || String::from("is required with tls_cert_file"));
+        Some(Self { cert_file: cert_file?, key_file: key_file? })
+    }
 }
 
 /// `[api]`

@@ -41,7 +41,7 @@ use serde_json::Value;
 
 pub use self::coordinator::{CoordinatorConfig, CoordinatorKind, RaftConfig, SharedSecret};
 pub use amqp::{AmqpConfig, BrokerUrl};
-pub use api::{AdminExtension, ApiConfig};
+pub use api::{AdminExtension, ApiConfig, ApiTls};
 pub use auth::{AuthConfig, AuthStrategy, KeystoneConfig, KeystoneOptions, Password};
 pub use central::{CentralConfig, QuotaDriver, SchedulerFilter, SoaConfig};
 pub use cors::CorsConfig;
@@ -140,10 +140,14 @@ impl Config {
 
     fn read(root: &mut Section<'_>) -> Settings {
         let (keystone, mdns_tls, notification_quorum_queue);
-        let masters;
+        let (api_tls, masters);
         let config = Self {
             node: root.section("node", "Process identity and shutdown.", NodeConfig::read),
-            api: root.section("api", "REST API.", ApiConfig::read),
+            api: {
+                let api;
+                (api, api_tls) = root.section("api", "REST API.", |s| (ApiConfig::read(s), ApiTls::read(s)));
+                api
+            },
             cors: root.section("cors", "Cross-origin (CORS) access to the API.", CorsConfig::read),
             health: root.section("health", "The /healthcheck endpoint.", HealthConfig::read),
             auth: {
@@ -208,7 +212,7 @@ impl Config {
         };
         let sink =
             root.section("sink", "Records from the notifications of Nova and Neutron.", SinkConfig::read);
-        Settings { config, keystone, masters, mdns_tls, notification_quorum_queue, sink }
+        Settings { config, api_tls, keystone, masters, mdns_tls, notification_quorum_queue, sink }
     }
 }
 

@@ -8,7 +8,7 @@ use std::ops::{Deref, DerefMut};
 use serde_json::{Map, Value};
 
 use super::parse::reader::read_tree;
-use super::{Config, KeystoneOptions, MastersConfig, MdnsTlsConfig, Mistake, SinkConfig};
+use super::{ApiTls, Config, KeystoneOptions, MastersConfig, MdnsTlsConfig, Mistake, SinkConfig};
 
 /// The complete configuration. Dereferences to [`Config`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,6 +16,8 @@ use super::{Config, KeystoneOptions, MastersConfig, MdnsTlsConfig, Mistake, Sink
 pub struct Settings {
     /// The keys of release 0.1.0.
     pub config: Config,
+    /// The certificate of the API, if it serves TLS.
+    pub api_tls: Option<ApiTls>,
     /// The further keys of `[auth.keystone]`.
     pub keystone: KeystoneOptions,
     /// The further keys of `[worker.xfr]`.

@@ -8,10 +8,11 @@ use tokio_util::sync::CancellationToken;
 use super::StartError;
 use super::services::Assembly;
 use crate::actors::lifecycle::Tier;
-use crate::config::AuthStrategy;
+use crate::config::{AuthStrategy, Settings};
+use crate::dns::server::certificate::Certificate;
 use crate::http::{Api, ApiServer, ApiSettings, Authentication, HealthCheck, HealthServer};
 use crate::remote::neutron::Neutron;
-use crate::transport::TransportExt as _;
+use crate::transport::{Fault, TransportExt as _};
 
 /// Fails if a health check address cannot be bound. Runs before anything is started that would need stopping.
 pub(super) fn check_addresses_free(listen: &[SocketAddr]) -> Result<(), StartError> {
@@ -19,9 +20,29 @@ pub(super) fn check_addresses_free(listen: &[SocketAddr]) -> Result<(), StartErr
     bound.map_err(|source| StartError::Health { addresses: join_addresses(listen), source })
 }
 
+/// Loads the API's certificate, if it has one.
+pub(super) fn load_api_certificate(settings: &Settings) -> Result<Option<Certificate>, StartError> {
+    let tls = settings.api_tls.as_ref();
+    let loaded = tls.map(|tls| Certificate::load_as("api.tls_", &tls.cert_file, &tls.key_file));
+    loaded.transpose().map_err(|error| invalid_certificate(&error))
+}
+
+fn invalid_certificate(error: &std::io::Error) -> StartError {
+    StartError::Service { service: "api", fault: Fault::invalid("certificate", error.to_string()) }
+}
+
 impl Assembly {
-    /// Builds the API, which accepts in-process calls from then on. Fails if a TLS trust file cannot be loaded.
+    /// Reads the API's certificate again. Open connections are not affected.
+    pub(super) fn reload_api_certificate(&self) -> Result<(), StartError> {
+        let certificate = self.state.lock().api_certificate.clone();
+        certificate
+            .map_or(Ok(()), |certificate| certificate.reload())
+            .map_err(|error| invalid_certificate(&error))
+    }
+
+    /// Builds the API, which accepts in-process calls from then on. Fails if a TLS file cannot be loaded.
     pub(super) fn make_api(&self) -> Result<Arc<Api>, StartError> {
+        self.state.lock().api_certificate = load_api_certificate(&self.config)?.map(Arc::new);
         let auth = self.authentication()?;
         let neutron = Neutron::new(self.config.neutron.clone(), self.runtime().clone())?;
         let settings = ApiSettings::from(&*self.config);
@@ -60,8 +81,13 @@ impl Assembly {
         }
         let drain = self.config.node.graceful_shutdown_timeout;
         let threads = std::thread::available_parallelism().map_or(1, usize::from);
-        let server = ApiServer::bind(api, listen, threads, drain)
-            .map_err(|source| StartError::Api { addresses: join_addresses(listen), source })?;
+        let certificate = self.state.lock().api_certificate.clone();
+        let server = match certificate {
+            Some(certificate) => ApiServer::bind_tls(api, listen, threads, drain, certificate),
+            None => ApiServer::bind(api, listen, threads, drain),
+        };
+        let server =
+            server.map_err(|source| StartError::Api { addresses: join_addresses(listen), source })?;
         let addresses = server.addresses().to_vec();
         let handle = server.handle();
         let running = self.runtime().spawn(server.run());

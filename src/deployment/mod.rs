@@ -306,13 +306,15 @@ impl Deployment {
         self.assembly.transport()
     }
 
-    /// Reloads the policy and pool files.
+    /// Reloads the policy and pool files, and the API's certificate.
     ///
     /// # Errors
-    /// If a file is invalid, in which case nothing changes. A database failure can leave the reload partly applied.
+    /// If a file is invalid, in which case its settings stay. A database failure can leave the reload partly applied.
     pub async fn reload(&self) -> Result<(), StartError> {
+        // A renewed certificate must not wait for an unrelated file to be corrected, nor the reverse.
+        let certificate = self.assembly.reload_api_certificate();
         self.assembly.reload_policy()?;
-        self.assembly.reconcile_pools().await
+        self.assembly.reconcile_pools().await.and(certificate)
     }
 
     /// Shuts down gracefully: reports not ready, waits `api.drain_delay` for clients to move away, stops accepting

@@ -9,6 +9,9 @@ use actix_web::http::uri::Authority;
 use super::middleware::forwarded::{Origin, is_host};
 use super::settings::ApiSettings;
 
+/// Application data of a listener with TLS.
+pub(super) struct ServedOverTls;
+
 /// Returns a URL such as `http://dns.example:9001` or `https://cloud.example/dns`.
 pub(super) fn base(request: &HttpRequest, settings: &ApiSettings) -> String {
     let origin = Origin::of(request.headers(), request.peer_addr(), &settings.trusted_proxies);
@@ -35,7 +38,11 @@ fn has_port(host: &str) -> bool {
 }
 
 fn request_scheme(request: &HttpRequest) -> &'static str {
-    if request.app_config().secure() { "https" } else { "http" }
+    if request.app_config().secure() || request.app_data::<ServedOverTls>().is_some() {
+        "https"
+    } else {
+        "http"
+    }
 }
 
 fn request_host(request: &HttpRequest) -> Option<&str> {

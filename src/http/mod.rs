@@ -22,6 +22,7 @@ mod routes;
 mod server;
 mod settings;
 mod timestamp;
+mod tls_server;
 mod v2;
 
 use std::sync::Arc;

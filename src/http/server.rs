@@ -18,15 +18,15 @@ use super::middleware::connections::{Connections, in_use};
 use super::middleware::cors;
 use super::{Api, configure};
 
-const BACKLOG: u32 = 4096;
+pub(super) const BACKLOG: u32 = 4096;
 /// Time allowed for a client to acknowledge connection shutdown.
-const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A bound API server. Call [`Self::run`] to serve.
 pub struct ApiServer {
-    server: Server,
-    connections: Arc<Connections>,
-    addresses: Vec<SocketAddr>,
+    pub(super) server: Server,
+    pub(super) connections: Arc<Connections>,
+    pub(super) addresses: Vec<SocketAddr>,
 }
 
 impl std::fmt::Debug for ApiServer {

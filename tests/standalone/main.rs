@@ -2,6 +2,7 @@
 //! PostgreSQL, and those in `slow` need OpenStack services.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
 
+mod api_tls;
 mod backup;
 mod client;
 mod command_line;

@@ -58,12 +58,14 @@ fn api(m: &mut Mapper) {
         }
         m.set_from(key, &place, known);
     }
-    // Serving plain HTTP in its place would expose tokens.
-    if let Some(Found { place, .. }) = m.get(("ssl", "cert_file"), "api.tls", text) {
+    m.copy(("ssl", "cert_file"), "api.tls_cert_file", text);
+    m.copy(("ssl", "key_file"), "api.tls_key_file", text);
+    // Ignoring it would admit clients that Designate refused.
+    if let Some(Found { place, .. }) = m.get(("ssl", "ca_file"), "api.tls", text) {
         m.fail(
             "api.tls",
             &place,
-            "the API does not serve TLS; terminate TLS in a proxy and remove this option",
+            "the API does not check client certificates; do that in a proxy and remove this option",
         );
     }
     m.copy(("network_api:neutron", "endpoint_type"), "neutron.endpoint_type", |given| {

@@ -181,14 +181,21 @@ fn a_problem_stops_only_the_services_that_need_the_option() {
 #[test]
 fn errors_name_the_file_line_and_option() {
     let text =
-        "[DEFAULT]\ndefault_ttl = 0\ndebug = y\n[service:api]\nauth_strategy = noauth\n[ssl]\ncert_file = /c";
+        "[DEFAULT]\ndefault_ttl = 0\ndebug = y\n[service:api]\nauth_strategy = noauth\n[ssl]\nca_file = /c";
     let error = load(text, Needs::CHECK).unwrap_err();
     for part in
-        ["3 error", "d.conf:2: [DEFAULT] default_ttl", "d.conf:3: [DEFAULT] debug", "does not serve TLS"]
+        ["3 error", "d.conf:2: [DEFAULT] default_ttl", "d.conf:3: [DEFAULT] debug", "client certificates"]
     {
         assert!(error.contains(part), "{error}");
     }
     assert!(load("[DEFAULT]\ndebug", Needs::CHECK).unwrap_err().contains("d.conf:2: expected key = value"));
+}
+
+#[test]
+fn ssl_section_turns_tls_on() {
+    let text = "[service:api]\nauth_strategy = noauth\n[ssl]\ncert_file = /c\nkey_file = /k";
+    let tls = load(text, Needs::CHECK).unwrap().settings.api_tls.unwrap();
+    assert_eq!((tls.cert_file.to_str(), tls.key_file.to_str()), (Some("/c"), Some("/k")));
 }
 
 #[test]

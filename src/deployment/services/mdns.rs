@@ -68,11 +68,12 @@ impl Assembly {
     }
 }
 
-/// Checks the certificate and key of `[mdns.tls]`, if it has a listener, and `[worker.xfr] tls_ca_file`.
+/// Checks the certificates and keys of the API and of `[mdns.tls]`, if they are used, and `[worker.xfr] tls_ca_file`.
 ///
 /// # Errors
 /// If a file is unreadable or invalid, or the two do not belong together.
 pub fn check_certificate(settings: &Settings) -> Result<(), StartError> {
+    crate::deployment::http::load_api_certificate(settings)?;
     super::worker::master_access(settings)?;
     load_certificate(settings).map(drop)
 }

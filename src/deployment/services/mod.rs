@@ -27,6 +27,7 @@ use super::{Edges, ServiceKind, StartError, connect, health_probe, pools, single
 use crate::actors::lifecycle::{Ended, Lifecycle, Tier};
 use crate::config::{CoordinatorKind, Settings};
 use crate::dns::server::Responder;
+use crate::dns::server::certificate::Certificate;
 use crate::domain::auth::policy::PolicyInForce;
 use crate::health::{Condition, Health};
 use crate::http::Api;
@@ -55,6 +56,7 @@ pub(super) struct Assembly {
 #[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) lifecycle: Lifecycle,
+    pub(super) api_certificate: Option<Arc<Certificate>>,
     store: Option<Store>,
     /// Reachability of central, if it runs in another process.
     central: Option<Condition>,

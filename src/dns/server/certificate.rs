@@ -19,6 +19,8 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(crate) struct Certificate {
+    /// What precedes `cert_file` and `key_file` in the names of the configuration keys.
+    prefix: &'static str,
     cert_file: PathBuf,
     key_file: PathBuf,
     current: ArcSwap<CertifiedKey>,
@@ -27,8 +29,18 @@ pub(crate) struct Certificate {
 impl Certificate {
     /// Reads a PEM certificate chain and its PEM key.
     pub(crate) fn load(cert_file: &Path, key_file: &Path) -> io::Result<Self> {
-        let current = ArcSwap::from_pointee(read(cert_file, key_file)?);
-        Ok(Self { cert_file: cert_file.to_owned(), key_file: key_file.to_owned(), current })
+        Self::load_as("mdns.tls.", cert_file, key_file)
+    }
+
+    /// Like [`Self::load`], for configuration keys with another prefix.
+    pub(crate) fn load_as(prefix: &'static str, cert_file: &Path, key_file: &Path) -> io::Result<Self> {
+        let current = ArcSwap::from_pointee(read(prefix, cert_file, key_file)?);
+        Ok(Self { prefix, cert_file: cert_file.to_owned(), key_file: key_file.to_owned(), current })
+    }
+
+    /// Reads the files again.
+    pub(crate) fn reload(&self) -> io::Result<()> {
+        read(self.prefix, &self.cert_file, &self.key_file).map(|new| self.current.store(Arc::new(new)))
     }
 
     /// Picks up changes of the files. Never returns.
@@ -37,7 +49,9 @@ impl Certificate {
         loop {
             tokio::time::sleep(RELOAD_INTERVAL).await;
             let this = Arc::clone(&self);
-            match tokio::task::spawn_blocking(move || read(&this.cert_file, &this.key_file)).await {
+            match tokio::task::spawn_blocking(move || read(this.prefix, &this.cert_file, &this.key_file))
+                .await
+            {
                 Ok(Ok(new)) => {
                     readable.fine();
                     if new.cert != self.current.load().cert {
@@ -58,9 +72,9 @@ impl ResolvesServerCert for Certificate {
     }
 }
 
-fn read(cert_file: &Path, key_file: &Path) -> io::Result<CertifiedKey> {
+fn read(prefix: &str, cert_file: &Path, key_file: &Path) -> io::Result<CertifiedKey> {
     let invalid = |key: &str, file: &Path, why: &dyn std::fmt::Display| {
-        io::Error::other(format!("mdns.tls.{key} {}: {why}", file.display()))
+        io::Error::other(format!("{prefix}{key} {}: {why}", file.display()))
     };
     let chain: Vec<_> = CertificateDer::pem_file_iter(cert_file)
         .and_then(Iterator::collect)

@@ -1,0 +1,106 @@
+//! The API's server over TLS, with the timeouts and limits of the plain one.
+//!
+//! It is not built on actix-web's TLS listener, which always offers HTTP/2: [`Connections`] assumes one request at a
+//! time on each connection.
+//!
+//! Invariant: a handshake has the same time limit as the head of a request, and counts as a connection.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use actix_http::HttpService;
+use actix_http::error::DispatchError;
+use actix_service::{IntoServiceFactory as _, ServiceFactoryExt as _, fn_service, map_config};
+use actix_web::App;
+use actix_web::dev::{AppConfig, Server};
+use actix_web::middleware::from_fn;
+use rustls::ServerConfig;
+use rustls::server::ResolvesServerCert;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
+
+use super::links::ServedOverTls;
+use super::middleware::connections::{Connections, in_use};
+use super::middleware::cors;
+use super::server::{ApiServer, BACKLOG, DISCONNECT_TIMEOUT};
+use super::{Api, configure};
+
+impl ApiServer {
+    /// Like [`Self::bind`], for listeners that accept only TLS 1.2 and 1.3.
+    pub(crate) fn bind_tls(
+        api: &Arc<Api>,
+        addresses: &[SocketAddr],
+        workers: usize,
+        drain: Duration,
+        certificate: Arc<dyn ResolvesServerCert>,
+    ) -> io::Result<Self> {
+        let acceptor = acceptor(certificate)?;
+        let (keep_alive, client_timeout) = (api.settings.keep_alive, api.settings.client_timeout);
+        let connections = Arc::new(Connections::new(keep_alive + client_timeout, Arc::clone(&api.counters)));
+        let mut server = Server::build()
+            .workers(workers.max(1))
+            .max_concurrent_connections(api.settings.max_connections)
+            .shutdown_timeout(drain.as_secs())
+            .disable_signals();
+        let mut bound = Vec::new();
+        for address in addresses {
+            let listener = listen(*address)?;
+            bound.push(listener.local_addr()?);
+            let (api, connections, acceptor) = (Arc::clone(api), Arc::clone(&connections), acceptor.clone());
+            server = server.listen("api", listener, move || {
+                let app = App::new()
+                    .app_data(ServedOverTls)
+                    .configure(configure(Arc::clone(&api)))
+                    .wrap(from_fn(cors::run))
+                    .wrap(from_fn(in_use))
+                    .into_factory()
+                    .map_err(|error: actix_web::Error| error.error_response());
+                let (connections, acceptor) = (Arc::clone(&connections), acceptor.clone());
+                let http = HttpService::build()
+                    .keep_alive(keep_alive)
+                    .client_request_timeout(client_timeout)
+                    .client_disconnect_timeout(DISCONNECT_TIMEOUT)
+                    .on_connect_ext(move |io: &TlsStream<TcpStream>, data| {
+                        connections.opened(io.get_ref().0, data);
+                    })
+                    .h1(map_config(app, |()| AppConfig::default()));
+                fn_service(move |stream| handshake(acceptor.clone(), stream, client_timeout)).and_then(http)
+            })?;
+        }
+        Ok(Self { server: server.run(), connections, addresses: bound })
+    }
+}
+
+fn acceptor(certificate: Arc<dyn ResolvesServerCert>) -> io::Result<TlsAcceptor> {
+    let mut config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .map_err(io::Error::other)?
+        .with_no_client_auth()
+        .with_cert_resolver(certificate);
+    config.alpn_protocols = vec![b"http/1.1".to_vec(), b"http/1.0".to_vec()];
+    Ok(Arc::new(config).into())
+}
+
+fn listen(address: SocketAddr) -> io::Result<std::net::TcpListener> {
+    let socket = socket2::Socket::new(socket2::Domain::for_address(address), socket2::Type::STREAM, None)?;
+    socket.set_reuse_address(true)?;
+    socket.bind(&address.into())?;
+    socket.listen(BACKLOG.cast_signed())?;
+    Ok(socket.into())
+}
+
+async fn handshake(
+    acceptor: TlsAcceptor,
+    stream: TcpStream,
+    limit: Duration,
+) -> Result<(TlsStream<TcpStream>, Option<SocketAddr>), DispatchError> {
+    let peer = stream.peer_addr().ok();
+    stream.set_nodelay(true)?;
+    let accepted =
+        timeout(limit, acceptor.accept(stream)).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
+    Ok((accepted.inspect_err(|error| tracing::debug!(?peer, %error, "TLS handshake failed"))?, peer))
+}
