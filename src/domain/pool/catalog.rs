@@ -7,7 +7,7 @@ use crate::domain::dns::name::{Name, NameError};
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
 
-/// The name server of every catalog zone, which nobody queries.
+/// The placeholder NS target of every catalog zone (RFC 9432, section 4).
 pub(crate) const NAME_SERVER: &str = "invalid.";
 /// The schema version, as TXT data.
 pub(crate) const VERSION: &str = "\"2\"";
