@@ -1,8 +1,8 @@
 //! Runs simulated cluster schedules and reports those that violate an invariant.
 //!
 //! ```text
-//! cargo run --profile ci -p coordinator --example simulate -- --seeds 0..100000
-//! cargo run --profile ci -p coordinator --example simulate -- --seed 17 --trace
+//! cargo run --profile ci -p ordain-coordinator --example simulate -- --seeds 0..100000
+//! cargo run --profile ci -p ordain-coordinator --example simulate -- --seed 17 --trace
 //! ```
 //!
 //! `--threads` defaults to the number of CPUs. `--mutant NAME` injects a defect and stops at the first schedule that
@@ -163,7 +163,7 @@ fn tell(options: &Options, report: &Report) {
     report.violations.iter().for_each(|violation| println!("  {violation}"));
     if !report.violations.is_empty() {
         let mutant = options.mutant.map_or_else(String::new, |mutant| format!(" --mutant {mutant}"));
-        let command = "cargo run --profile ci -p coordinator --example simulate --";
+        let command = "cargo run --profile ci -p ordain-coordinator --example simulate --";
         println!("  replay: {command} --seed {}{mutant}", report.seed);
     }
 }

@@ -46,7 +46,7 @@ fn schedules_violate_no_invariants() {
     let wrong = first_failure(0..seeds, None);
     assert!(
         wrong.is_none(),
-        "{:#?}\nreplay: cargo run -p coordinator --features testing --example simulate -- --seed {}",
+        "{:#?}\nreplay: cargo run -p ordain-coordinator --features testing --example simulate -- --seed {}",
         wrong.as_ref().unwrap().violations,
         wrong.as_ref().unwrap().seed
     );
