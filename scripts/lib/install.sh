@@ -12,6 +12,8 @@ tests() {
     echo 'int main(void) { return 0; }' | cc -x c - -o /dev/null >/dev/null 2>&1 || missing+=(gcc libc6-dev)
     need named bind9
     need dig bind9-dnsutils
+    need delv bind9-dnsutils
+    need dnssec-signzone bind9-utils
     need kdig knot-dnsutils
     need knotd knot
     need nsd nsd

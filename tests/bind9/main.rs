@@ -7,6 +7,7 @@ mod following;
 mod imports;
 mod mdns;
 mod nameservers;
+mod presigned;
 mod records;
 mod secondary;
 mod serve;

@@ -39,7 +39,7 @@ pub fn locate<'z>(zone: &'z ZoneData, name: &QName) -> Located<'z> {
         if here.set(kind::DNAME).is_some() {
             return Located::Redirect { node: here, labels: labels - 1 };
         }
-        let Some(node) = zone.node(name.last(labels)) else {
+        let Some(node) = zone.visible_node(name.last(labels)) else {
             let wildcard = name.with_wildcard(labels - 1, |key| zone.node(key));
             return wildcard.map_or(Located::Nowhere, Located::Wildcard);
         };
@@ -49,4 +49,10 @@ pub fn locate<'z>(zone: &'z ZoneData, name: &QName) -> Located<'z> {
         here = node;
     }
     Located::Here(here)
+}
+
+/// The label count of the longest ancestor of `name` that exists.
+pub(super) fn closest_encloser(zone: &ZoneData, name: &QName) -> usize {
+    let below = zone.origin_labels() + 1..=name.labels();
+    zone.origin_labels() + below.take_while(|labels| zone.visible_node(name.last(*labels)).is_some()).count()
 }

@@ -6,24 +6,20 @@
 //! - A UDP response never exceeds the client's payload size. The question is echoed byte for byte.
 
 pub mod lookup;
+mod proof;
+mod reply;
 pub mod unavailable;
 pub mod zone_table;
 
-use std::borrow::Cow;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use self::lookup::{Located, locate};
+use self::reply::Reply;
 use self::zone_table::Catalog;
-use super::wire::{Full, Names, Opcode, QName, Rcode, Request, Section, Unreadable, Writer, class, kind};
+use super::wire::{Full, Names, Opcode, Rcode, Request, Unreadable, Writer, class, kind};
 use super::xfr::TransferRequest;
-use super::zone::{Node, RrSet, ZoneData};
-use crate::domain::dns::name::MAX_WIRE;
+use super::zone::ZoneData;
 
-/// The longest CNAME chain that is followed.
-const MAX_ALIASES: usize = 16;
-/// The most hosts whose addresses go into the additional section.
-const MAX_HOSTS: usize = 16;
 /// Entries for name compression in one answer.
 const NAME_SLOTS: usize = 64;
 /// The UDP payload size without EDNS (RFC 1035, section 4.2.1).
@@ -121,16 +117,15 @@ impl Authority {
         if request.opcode == Opcode::Query && matches!(request.question.kind, kind::AXFR | kind::IXFR) {
             match self.transfer(request, peer) {
                 Ok(Transfer::Versions(transfer)) => return Outcome::Transfer(Box::new(transfer)),
-                Ok(Transfer::OnlySoa(zone)) => self.write(request, peer, out, |reply| {
-                    reply.soa(&zone, zone.soa().ttl(), Section::Answer)?;
-                    Ok(Rcode::NoError)
-                }),
+                Ok(Transfer::OnlySoa(zone)) => {
+                    self.write(request, &zone, peer, out, |reply| reply.only_soa())
+                }
                 Err(rcode) => self.fail(request, rcode, out),
             }
             return Outcome::Answered;
         }
         match self.check(request) {
-            Ok(zone) => self.write(request, peer, out, |reply| reply.resolve(&zone, &self.catalog)),
+            Ok(zone) => self.write(request, &zone, peer, out, |reply| reply.resolve(&self.catalog)),
             Err(rcode) => self.fail(request, rcode, out),
         }
         Outcome::Answered
@@ -156,7 +151,7 @@ impl Authority {
         let is_below = |zone: &Arc<ZoneData>| zone.origin_labels() < question.name.labels();
         let zone = self.check(request).ok().filter(|zone| question.kind == kind::SOA && !zone.is_complete());
         let Some(zone) = zone.filter(is_below) else { return false };
-        self.write(request, peer, out, |reply| reply.deny(&zone, Rcode::NoError));
+        self.write(request, &zone, peer, out, |reply| reply.deny(Rcode::NoError));
         true
     }
 
@@ -256,219 +251,36 @@ impl Authority {
     fn write(
         &self,
         request: &Request<'_>,
+        zone: &ZoneData,
         peer: &Peer,
         out: &mut Vec<u8>,
-        fill: impl FnOnce(&mut Reply<'_, '_>) -> Result<Rcode, Full>,
+        fill: impl FnOnce(&mut Reply<'_, '_, '_>) -> Result<Rcode, Full>,
     ) {
         let limit = match peer.carrier {
             Carrier::Udp => self.udp_limit(request),
             Carrier::Tcp => u16::MAX,
         };
         let mut names = Names::any_case();
-        let writer = Writer::reply(out, &mut names, request, usize::from(limit), self.max_udp);
-        let mut reply = Reply { request, writer };
-        reply.writer.authoritative();
-        let rcode = fill(&mut reply).unwrap_or_else(|Full| match peer.carrier {
+        let mut writer = Writer::reply(out, &mut names, request, usize::from(limit), self.max_udp);
+        writer.authoritative();
+        let filled = fill(&mut Reply::new(request, zone, &mut writer));
+        let rcode = filled.unwrap_or_else(|Full| match peer.carrier {
             Carrier::Udp => {
-                reply.writer.truncate();
+                writer.truncate();
                 Rcode::NoError
             }
             Carrier::Tcp => {
-                reply.writer.clear();
+                writer.clear();
                 Rcode::ServFail
             }
         });
-        reply.writer.finish(rcode);
+        writer.finish(rcode);
     }
 }
 
 enum Transfer {
     Versions(TransferRequest),
     OnlySoa(Arc<ZoneData>),
-}
-
-/// A response being built from one zone.
-struct Reply<'r, 'o> {
-    request: &'r Request<'r>,
-    writer: Writer<'o, NAME_SLOTS>,
-}
-
-impl<'r> Reply<'r, '_> {
-    /// Fills in the answer to the question.
-    fn resolve<'a>(&mut self, zone: &'a ZoneData, catalog: &Catalog) -> Result<Rcode, Full>
-    where
-        'r: 'a,
-    {
-        if !zone.is_complete() {
-            return self.resolve_soa(zone);
-        }
-        let question = &self.request.question;
-        let wanted = question.kind;
-        let mut name = Cow::Borrowed(&question.name);
-        let mut owner: Cow<'a, [u8]> = Cow::Borrowed(question.asked_name());
-        // Stop following aliases that lead into a closer zone; the resolver continues from there.
-        let scope = self.request.scope;
-        let is_missing = |name: &QName| catalog.missing().is_between(zone.origin_labels(), name, scope);
-        let is_here = |name: &QName| {
-            let nearest = catalog.enclosing_in(name, scope);
-            nearest.is_some_and(|nearest| nearest.origin_key() == zone.origin_key()) && !is_missing(name)
-        };
-        let mut aliases: [Option<&Node>; MAX_ALIASES] = [None; MAX_ALIASES];
-        for at in 0..MAX_ALIASES {
-            let located = locate(zone, &name);
-            if at == 0 && !matches!(located, Located::Cut { .. }) && is_missing(&name) {
-                return Ok(Rcode::ServFail);
-            }
-            let node = match located {
-                Located::Here(node) | Located::Wildcard(node) => node,
-                Located::Cut { node, labels } if wanted == kind::DS && labels == name.labels() => node,
-                Located::Cut { node, labels } => return self.refer(zone, node, labels, at > 0),
-                Located::Redirect { node, labels } => {
-                    let Some(alias) = self.redirect(&owner, &name, node, labels)? else {
-                        return Ok(Rcode::YxDomain);
-                    };
-                    let Some(key) = QName::read(&alias) else { return Ok(Rcode::ServFail) };
-                    if matches!(wanted, kind::CNAME | kind::ANY) || !is_here(&key) {
-                        return Ok(Rcode::NoError);
-                    }
-                    (owner, name) = (Cow::Owned(alias), Cow::Owned(key));
-                    continue;
-                }
-                Located::Nowhere => return self.deny(zone, Rcode::NxDomain),
-            };
-            if wanted == kind::ANY {
-                // RFC 8482, section 4.1: answer ANY with a single RRset.
-                return match node.sets().iter().min_by_key(|set| set.size()) {
-                    Some(set) => self.set(&owner, set).map(|()| Rcode::NoError),
-                    None => self.deny(zone, Rcode::NoError),
-                };
-            }
-            if let Some(set) = node.set(wanted) {
-                self.set(&owner, set)?;
-                self.add_addresses(zone, set);
-                return Ok(Rcode::NoError);
-            }
-            let Some(alias) = node.set(kind::CNAME) else {
-                return self.deny(zone, Rcode::NoError);
-            };
-            if aliases.iter().flatten().any(|seen| std::ptr::eq(*seen, node)) {
-                return Ok(Rcode::ServFail);
-            }
-            if let Some(slot) = aliases.get_mut(at) {
-                *slot = Some(node);
-            }
-            self.set(&owner, alias)?;
-            let Some((target, key)) = alias.records().next().and_then(|t| Some((t, QName::read(t)?))) else {
-                return Ok(Rcode::ServFail);
-            };
-            if !is_here(&key) {
-                return Ok(Rcode::NoError);
-            }
-            owner = Cow::Borrowed(target);
-            name = Cow::Owned(key);
-        }
-        Ok(Rcode::NoError)
-    }
-
-    /// Adds the DNAME and its synthesized CNAME, and returns the target. `None` if the target name is too long.
-    fn redirect(
-        &mut self,
-        owner: &[u8],
-        name: &QName,
-        node: &Node,
-        labels: usize,
-    ) -> Result<Option<Vec<u8>>, Full> {
-        let Some(set) = node.set(kind::DNAME) else { return Ok(None) };
-        self.set(node.owner(), set)?;
-        let below = owner.len() - name.last(labels).len();
-        let mut alias = owner.get(..below).unwrap_or_default().to_vec();
-        alias.extend(set.records().next().unwrap_or_default());
-        if alias.len() > MAX_WIRE {
-            return Ok(None);
-        }
-        self.writer.record(Section::Answer, owner, kind::CNAME, set.ttl(), &alias)?;
-        Ok(Some(alias))
-    }
-
-    /// Answers for a zone of which only the SOA record is in memory.
-    fn resolve_soa(&mut self, zone: &ZoneData) -> Result<Rcode, Full> {
-        let question = &self.request.question;
-        if question.kind == kind::SOA && question.name.labels() == zone.origin_labels() {
-            self.soa(zone, zone.soa().ttl(), Section::Answer)?;
-            return Ok(Rcode::NoError);
-        }
-        self.writer.unauthoritative();
-        Ok(Rcode::Refused)
-    }
-
-    fn set(&mut self, owner: &[u8], set: &RrSet) -> Result<(), Full> {
-        self.writer.set(Section::Answer, owner, set)
-    }
-
-    fn soa(&mut self, zone: &ZoneData, ttl: u32, section: Section) -> Result<(), Full> {
-        let owner = zone.apex().owner();
-        zone.soa().records().try_for_each(|data| self.writer.record(section, owner, kind::SOA, ttl, data))
-    }
-
-    /// A negative answer (RFC 2308, section 2).
-    fn deny(&mut self, zone: &ZoneData, rcode: Rcode) -> Result<Rcode, Full> {
-        self.soa(zone, zone.negative_ttl(), Section::Authority)?;
-        Ok(rcode)
-    }
-
-    /// Adds a referral: the delegation's NS records and the required in-domain glue (RFC 9471).
-    fn refer(
-        &mut self,
-        zone: &ZoneData,
-        cut: &Node,
-        labels: usize,
-        after_alias: bool,
-    ) -> Result<Rcode, Full> {
-        if !after_alias {
-            self.writer.unauthoritative();
-        }
-        let Some(servers) = cut.set(kind::NS) else { return Ok(Rcode::ServFail) };
-        self.writer.set(Section::Authority, cut.owner(), servers)?;
-        let (inside, elsewhere): (Vec<_>, Vec<_>) =
-            servers.records().filter_map(QName::read).partition(|host| host.last(labels) == cut.key());
-        inside.iter().try_for_each(|host| self.addresses(zone, host))?;
-        let _: Result<(), Full> = elsewhere.iter().try_for_each(|host| self.addresses(zone, host));
-        Ok(Rcode::NoError)
-    }
-
-    /// Adds the addresses of an RRset's target hosts while there is room. They are optional.
-    fn add_addresses(&mut self, zone: &ZoneData, set: &RrSet) {
-        let before_host = match set.kind() {
-            kind::NS => 0,
-            kind::MX => 2,
-            kind::SRV => 6,
-            _ => return,
-        };
-        let hosts = set.records().filter_map(|data| QName::read(data.get(before_host..)?));
-        let mut added: [Option<&Node>; MAX_HOSTS] = [None; MAX_HOSTS];
-        for node in hosts.filter_map(|host| zone.node(host.key())) {
-            if added.iter().flatten().any(|seen| std::ptr::eq(*seen, node)) {
-                continue;
-            }
-            let Some(slot) = added.iter_mut().find(|slot| slot.is_none()) else { return };
-            *slot = Some(node);
-            if self.addresses_at(node).is_err() {
-                return;
-            }
-        }
-    }
-
-    /// Adds the addresses of one host, each set whole or not at all.
-    fn addresses(&mut self, zone: &ZoneData, host: &QName) -> Result<(), Full> {
-        zone.node(host.key()).map_or(Ok(()), |node| self.addresses_at(node))
-    }
-
-    fn addresses_at(&mut self, node: &Node) -> Result<(), Full> {
-        for set in [kind::A, kind::AAAA].into_iter().filter_map(|kind| node.set(kind)) {
-            self.writer.set(Section::Additional, node.owner(), set)?;
-        }
-        Ok(())
-    }
 }
 
 #[cfg(test)]

@@ -46,6 +46,14 @@ pub mod kind {
     pub const OPT: u16 = 41;
     /// Delegation signer: the one type that the parent answers (RFC 4035, section 3.1.4.1).
     pub const DS: u16 = 43;
+    /// Signature of an RRset (RFC 4034).
+    pub const RRSIG: u16 = 46;
+    /// Next name of a signed zone (RFC 4034).
+    pub const NSEC: u16 = 47;
+    /// Next hashed name of a signed zone (RFC 5155).
+    pub const NSEC3: u16 = 50;
+    /// The parameters of a zone's NSEC3 records.
+    pub const NSEC3PARAM: u16 = 51;
     /// The first query type or meta-type (RFC 6895, section 3.1).
     pub const FIRST_META: u16 = 128;
     /// Signature of a message (RFC 8945).

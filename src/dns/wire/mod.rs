@@ -7,6 +7,7 @@ mod compress;
 mod header;
 mod qname;
 mod request;
+pub(crate) mod rrsig;
 mod writer;
 
 pub use compress::Names;

@@ -6,6 +6,7 @@
 use super::compress::Names;
 use super::header::{Rcode, class, flag, kind};
 use super::request::{Edns, Refusal, Request};
+use super::rrsig;
 use crate::dns::zone::RrSet;
 
 /// Octets of an OPT record without options.
@@ -111,7 +112,9 @@ impl<'o, const SLOTS: usize> Writer<'o, SLOTS> {
         let mark = self.buffer.len();
         let counts = self.counts;
         set.records()
-            .try_for_each(|data| self.record(section, owner, set.kind(), set.ttl(), data))
+            .try_for_each(|data| {
+                self.record(section, owner, set.kind(), rrsig::ttl(set.kind(), set.ttl(), data), data)
+            })
             .inspect_err(|Full| {
                 self.buffer.truncate(mark);
                 self.counts = counts;

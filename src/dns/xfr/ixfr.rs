@@ -6,6 +6,7 @@ use std::any::Any;
 use std::collections::HashSet;
 use std::fmt;
 
+use crate::dns::wire::kind;
 use crate::dns::zone::RrSet;
 use crate::domain::dns::name::Name;
 
@@ -25,7 +26,9 @@ impl SetChange {
     #[must_use]
     pub fn between(owner: &Name, before: Option<&RrSet>, after: Option<&RrSet>) -> Option<Self> {
         let without = |set: &RrSet, other: Option<&RrSet>| {
-            let Some(other) = other.filter(|other| other.ttl() == set.ttl()) else {
+            // Signatures carry their own TTLs.
+            let Some(other) = other.filter(|other| other.ttl() == set.ttl() || set.kind() == kind::RRSIG)
+            else {
                 return Some(set.clone());
             };
             let known: HashSet<&[u8]> = other.records().collect();
@@ -95,6 +98,13 @@ mod tests {
         assert_eq!((change.gone, change.new), (Some(set(60, &[b"\x01a"])), Some(set(60, &[b"\x01c"]))));
         assert_eq!(SetChange::between(&owner, Some(&one), Some(&set(60, &[b"\x01b", b"\x01a"]))), None);
         assert_eq!(SetChange::between(&owner, None, None), None);
+    }
+
+    #[test]
+    fn ttl_of_a_signature_set_is_ignored() {
+        let owner = Name::parse("w.example.org.").unwrap();
+        let [one, two] = [60, 61].map(|ttl| RrSet::new(kind::RRSIG, ttl, [[0; 20].as_slice()]));
+        assert_eq!(SetChange::between(&owner, one.as_ref(), two.as_ref()), None);
     }
 
     #[test]

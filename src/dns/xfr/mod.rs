@@ -13,7 +13,7 @@ use thiserror::Error;
 use self::ixfr::Difference;
 use super::authority::{Carrier, Peer};
 use super::tsig::ReplySigner;
-use super::wire::{Edns, Names, Rcode, Request, append_record, flag, head, kind, opt, put};
+use super::wire::{Edns, Names, Rcode, Request, append_record, flag, head, kind, opt, put, rrsig};
 use super::zone::{Node, Part, ZoneData};
 use crate::domain::dns::serial::Serial;
 
@@ -210,7 +210,8 @@ impl Frames {
         }
     }
 
-    /// Adds a record and returns the previous message if it became full. Fails if the record fits no message.
+    /// Adds a record and returns the previous message if it became full. Fails if the record fits no message. A
+    /// signature gets its Original TTL instead of `ttl`.
     pub fn push(
         &mut self,
         owner: &[u8],
@@ -219,7 +220,15 @@ impl Frames {
         data: &[u8],
     ) -> Result<Option<Vec<u8>>, TooLarge> {
         let mark = self.frame.len();
-        append_record(&mut self.frame, &mut self.names, PREFIX, owner, kind, ttl, data);
+        append_record(
+            &mut self.frame,
+            &mut self.names,
+            PREFIX,
+            owner,
+            kind,
+            rrsig::ttl(kind, ttl, data),
+            data,
+        );
         let size = self.frame.len() - PREFIX + self.room;
         if size <= self.limit || self.records == 0 && size <= MAX_MESSAGE {
             self.records += 1;

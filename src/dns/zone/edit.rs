@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use thiserror::Error;
 
+use super::chain::{Chains, Denial};
 use super::node::{Node, NodeRef, RrSet};
 use super::{ZoneData, ZoneVersion, is_meta, soa_minimum};
 use crate::dns::wire::{QName, kind};
@@ -57,6 +58,7 @@ impl ZoneEdit {
             complete: true,
             shards: empty_shards(expected),
             apex: apex.clone(),
+            chains: Chains::default(),
         };
         insert(&mut data, apex);
         Self { data }
@@ -86,6 +88,7 @@ impl ZoneEdit {
         for depth in 0..=path.depth {
             self.ensure(&path.name, self.data.origin_labels + depth);
         }
+        self.relink(&path.name, kind, Some(&set));
         let added = set.records().count();
         let owner = name.to_wire();
         let removed = self.change(path.name.key(), |node| {
@@ -106,6 +109,7 @@ impl ZoneEdit {
         if self.data.node(path.name.key()).and_then(|node| node.set(kind)).is_none() {
             return Ok(());
         }
+        self.relink(&path.name, kind, None);
         let removed = self.change(path.name.key(), |node| take(node, kind));
         self.data.records = self.data.records.saturating_sub(removed);
         for depth in (1..=path.depth).rev() {
@@ -155,6 +159,25 @@ impl ZoneEdit {
             return Err(out());
         }
         Ok(Path { name: key, depth })
+    }
+
+    /// Updates the order of denial records before a set is replaced by `new`.
+    fn relink(&mut self, owner: &QName, kind: u16, new: Option<&RrSet>) {
+        if !matches!(kind, kind::NSEC | kind::NSEC3) {
+            return;
+        }
+        let link = |set| Some(Denial::of(set)?.link(owner, self.data.origin_labels));
+        let old = self.data.node(owner.key()).and_then(|node| node.set(kind)).and_then(link);
+        let new = new.and_then(link);
+        if old == new {
+            return;
+        }
+        if let Some(old) = old {
+            self.data.chains.remove(&old);
+        }
+        if let Some(new) = new {
+            self.data.chains.insert(&new);
+        }
     }
 
     /// Creates the node for the name's last `labels` labels. Its parent must exist.

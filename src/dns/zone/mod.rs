@@ -3,6 +3,7 @@
 //! Invariants: a version is immutable and shares unchanged data with its predecessor, so small changes to large zones
 //! are cheap. All ancestors of a name exist, up to the apex (RFC 4592, section 2.2.2).
 
+mod chain;
 mod edit;
 mod node;
 mod part;
@@ -10,6 +11,8 @@ mod part;
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use chain::Chains;
+pub(crate) use chain::Denial;
 pub use edit::{EditError, ZoneEdit};
 use node::NodeRef;
 pub use node::{Node, RrSet};
@@ -53,6 +56,8 @@ pub struct ZoneData {
     records: usize,
     complete: bool,
     shards: Box<[Arc<HashSet<NodeRef>>]>,
+    /// Empty, and without an allocation, in an unsigned zone.
+    chains: Chains,
 }
 
 impl ZoneData {
@@ -113,6 +118,27 @@ impl ZoneData {
     /// All nodes, in no particular order.
     pub fn nodes(&self) -> impl Iterator<Item = &Node> + Send {
         all_nodes(&self.shards)
+    }
+
+    /// The kind of denial in use: the first NSEC3 chain that an NSEC3PARAM record announces (RFC 5155, section 7.3), or
+    /// else NSEC.
+    pub(crate) fn denial(&self) -> Denial<'_> {
+        let announced = self.apex.set(kind::NSEC3PARAM).into_iter().flat_map(RrSet::records);
+        // Records with flags are ignored (RFC 5155, section 4.1.2).
+        let mut usable = announced.filter(|data| data.get(1) == Some(&0)).filter_map(Denial::nsec3);
+        usable.find(|denial| self.chains.has(*denial)).unwrap_or(Denial::Nsec)
+    }
+
+    /// The owner of the record that matches (`true`) or covers (`false`) a name, given as a key.
+    pub(crate) fn denial_owner(&self, denial: Denial<'_>, key: &[u8]) -> Option<(&Node, bool)> {
+        let wanted = denial.link_for(key, self.origin_labels);
+        let found = self.chains.at_or_before(&wanted)?;
+        Some((self.node(&chain::owner(found, &self.origin_key))?, *found == *wanted))
+    }
+
+    /// Like [`Self::node`], but a name that only owns an NSEC3 record does not exist (RFC 5155, section 7.2.8).
+    pub(crate) fn visible_node(&self, key: &[u8]) -> Option<&Node> {
+        self.node(key).filter(|node| self.chains.is_empty() || !node.is_only_hashed())
     }
 
     /// The hash is not keyed: a tenant that provokes collisions only slows down changes to its own zone.

@@ -10,6 +10,7 @@ use std::hint::black_box;
 use std::ops::Deref;
 use std::sync::Arc;
 
+use crate::dns::wire::kind;
 use crate::domain::dns::rdata::RDataError;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
@@ -53,6 +54,13 @@ impl Node {
     #[must_use]
     pub fn sets(&self) -> &[RrSet] {
         &self.sets
+    }
+
+    /// True if the name exists only as the owner of an NSEC3 record.
+    pub(super) fn is_only_hashed(&self) -> bool {
+        self.children == 0
+            && self.set(kind::NSEC3).is_some()
+            && self.sets.iter().all(|set| matches!(set.kind, kind::NSEC3 | kind::RRSIG))
     }
 }
 

@@ -6,6 +6,7 @@ mod rfc1035;
 mod rfc1995;
 mod rfc1996;
 mod rfc2308;
+mod rfc4035;
 mod rfc4592;
 mod rfc5936;
 mod rfc6672;

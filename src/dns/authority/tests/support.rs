@@ -6,7 +6,7 @@ use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::{Name as HickoryName, RecordType as HickoryType};
 
 use super::super::*;
-use crate::dns::zone::{ZoneEdit, ZoneVersion};
+use crate::dns::zone::{RrSet, ZoneEdit, ZoneVersion};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::{Field, RData};
 use crate::domain::dns::record_type::RecordType;

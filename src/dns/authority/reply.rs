@@ -1,0 +1,301 @@
+//! Fills in the response to a query from one zone, with signatures and proofs if the zone is signed and DO is set.
+//!
+//! Invariants:
+//! - A set in the answer or authority section comes with all its signatures, or the response is truncated.
+//! - Delegations, glue and synthesized CNAME records are not signed (RFC 4035, section 2.2).
+
+use std::borrow::Cow;
+
+use super::NAME_SLOTS;
+use super::lookup::{Located, closest_encloser, locate};
+use super::proof::Proofs;
+use super::zone_table::Catalog;
+use crate::dns::wire::{Full, QName, Rcode, Request, Section, Writer, kind, rrsig};
+use crate::dns::zone::{Node, RrSet, ZoneData};
+use crate::domain::dns::name::MAX_WIRE;
+
+/// The longest CNAME chain that is followed.
+const MAX_ALIASES: usize = 16;
+/// The most hosts whose addresses go into the additional section.
+const MAX_HOSTS: usize = 16;
+
+/// A response being built from one zone.
+pub(super) struct Reply<'z, 'w, 'o> {
+    request: &'z Request<'z>,
+    zone: &'z ZoneData,
+    writer: &'w mut Writer<'o, NAME_SLOTS>,
+    is_signed: bool,
+    /// Collected while aliases are followed, because the answer section must be complete first.
+    proofs: Option<Proofs<'z>>,
+}
+
+/// What follows the answer section.
+enum Ending<'z> {
+    Nothing(Rcode),
+    /// The answer's last set, whose targets may have addresses.
+    Found(&'z RrSet),
+    Negative(Rcode),
+    /// The zone cut and its label count.
+    Referral(&'z Node, usize),
+}
+
+impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
+    pub(super) fn new(
+        request: &'z Request<'z>,
+        zone: &'z ZoneData,
+        writer: &'w mut Writer<'o, NAME_SLOTS>,
+    ) -> Self {
+        let is_signed =
+            request.edns.is_some_and(|edns| edns.dnssec_ok) && zone.apex().set(kind::RRSIG).is_some();
+        Self { request, zone, writer, is_signed, proofs: None }
+    }
+
+    /// Fills in the answer to the question.
+    pub(super) fn resolve(&mut self, catalog: &Catalog) -> Result<Rcode, Full> {
+        if !self.zone.is_complete() {
+            return self.resolve_soa();
+        }
+        match self.follow(catalog)? {
+            Ending::Nothing(rcode) => self.write_proofs().map(|()| rcode),
+            Ending::Found(set) => {
+                self.write_proofs()?;
+                self.add_addresses(set);
+                Ok(Rcode::NoError)
+            }
+            Ending::Negative(rcode) => self.deny(rcode),
+            Ending::Referral(cut, labels) => self.refer(cut, labels),
+        }
+    }
+
+    /// Writes the answer section, following aliases within the zone.
+    fn follow(&mut self, catalog: &Catalog) -> Result<Ending<'z>, Full> {
+        let (zone, question, scope) = (self.zone, &self.request.question, self.request.scope);
+        let wanted = question.kind;
+        let mut name = Cow::Borrowed(&question.name);
+        let mut owner: Cow<'z, [u8]> = Cow::Borrowed(question.asked_name());
+        let is_missing = |name: &QName| catalog.missing().is_between(zone.origin_labels(), name, scope);
+        // Stop following aliases that lead into another zone; the resolver continues from there.
+        let is_here = |name: &QName| {
+            let nearest = catalog.enclosing_in(name, scope);
+            let is_parents = wanted == kind::DS && name.labels() == zone.origin_labels();
+            nearest.is_some_and(|nearest| nearest.origin_key() == zone.origin_key())
+                && !is_missing(name)
+                && !is_parents
+        };
+        let mut aliases: [Option<&Node>; MAX_ALIASES] = [None; MAX_ALIASES];
+        for at in 0..MAX_ALIASES {
+            let located = locate(zone, &name);
+            if at == 0 && !matches!(located, Located::Cut { .. }) && is_missing(&name) {
+                return Ok(Ending::Nothing(Rcode::ServFail));
+            }
+            let (node, is_wildcard) = match located {
+                Located::Here(node) => (node, false),
+                Located::Wildcard(node) => (node, true),
+                Located::Cut { node, labels } if wanted == kind::DS && labels == name.labels() => {
+                    (node, false)
+                }
+                Located::Cut { node, labels } => {
+                    if at == 0 {
+                        self.writer.unauthoritative();
+                    }
+                    if node.set(kind::DS).is_none() {
+                        self.prove(|proofs| proofs.no_data(&name, labels));
+                    }
+                    return Ok(Ending::Referral(node, labels));
+                }
+                Located::Redirect { node, labels } => {
+                    let Some(alias) = self.redirect(&owner, &name, node, labels)? else {
+                        return Ok(Ending::Nothing(Rcode::YxDomain));
+                    };
+                    let Some(key) = QName::read(&alias) else { return Ok(Ending::Nothing(Rcode::ServFail)) };
+                    if matches!(wanted, kind::CNAME | kind::ANY) || !is_here(&key) {
+                        break;
+                    }
+                    (owner, name) = (Cow::Owned(alias), Cow::Owned(key));
+                    continue;
+                }
+                Located::Nowhere => {
+                    self.prove(|proofs| proofs.no_match(&name, closest_encloser(zone, &name)));
+                    return Ok(Ending::Negative(Rcode::NxDomain));
+                }
+            };
+            let Some(set) = choose(node, wanted) else {
+                self.prove(|proofs| match is_wildcard {
+                    true => proofs.no_match(&name, closest_encloser(zone, &name)),
+                    false => proofs.no_data(&name, name.labels()),
+                });
+                return Ok(Ending::Negative(Rcode::NoError));
+            };
+            if aliases.iter().flatten().any(|seen| std::ptr::eq(*seen, node)) {
+                return Ok(Ending::Nothing(Rcode::ServFail));
+            }
+            if is_wildcard {
+                self.prove(|proofs| proofs.no_name(&name, closest_encloser(zone, &name)));
+            }
+            self.set(Section::Answer, &owner, node, set)?;
+            if wanted == kind::ANY {
+                break;
+            }
+            if set.kind() == wanted {
+                return Ok(Ending::Found(set));
+            }
+            if let Some(slot) = aliases.get_mut(at) {
+                *slot = Some(node);
+            }
+            let Some((target, key)) = set.records().next().and_then(|t| Some((t, QName::read(t)?))) else {
+                return Ok(Ending::Nothing(Rcode::ServFail));
+            };
+            if !is_here(&key) {
+                break;
+            }
+            (owner, name) = (Cow::Borrowed(target), Cow::Owned(key));
+        }
+        Ok(Ending::Nothing(Rcode::NoError))
+    }
+
+    /// Adds the DNAME and its synthesized CNAME, and returns the target. `None` if the target name is too long.
+    fn redirect(
+        &mut self,
+        owner: &[u8],
+        name: &QName,
+        node: &Node,
+        labels: usize,
+    ) -> Result<Option<Vec<u8>>, Full> {
+        let Some(set) = node.set(kind::DNAME) else { return Ok(None) };
+        self.set(Section::Answer, node.owner(), node, set)?;
+        let below = owner.len() - name.last(labels).len();
+        let mut alias = owner.get(..below).unwrap_or_default().to_vec();
+        alias.extend(set.records().next().unwrap_or_default());
+        if alias.len() > MAX_WIRE {
+            return Ok(None);
+        }
+        self.writer.record(Section::Answer, owner, kind::CNAME, set.ttl(), &alias)?;
+        Ok(Some(alias))
+    }
+
+    /// Answers for a zone of which only the SOA record is in memory.
+    fn resolve_soa(&mut self) -> Result<Rcode, Full> {
+        let question = &self.request.question;
+        if question.kind == kind::SOA && question.name.labels() == self.zone.origin_labels() {
+            return self.only_soa();
+        }
+        self.writer.unauthoritative();
+        Ok(Rcode::Refused)
+    }
+
+    /// Answers with the SOA record alone.
+    pub(super) fn only_soa(&mut self) -> Result<Rcode, Full> {
+        self.writer.set(Section::Answer, self.zone.apex().owner(), self.zone.soa())?;
+        Ok(Rcode::NoError)
+    }
+
+    /// A negative answer (RFC 2308, section 2).
+    pub(super) fn deny(&mut self, rcode: Rcode) -> Result<Rcode, Full> {
+        self.negative_set(self.zone.apex(), kind::SOA)?;
+        self.write_proofs()?;
+        Ok(rcode)
+    }
+
+    fn prove(&mut self, add: impl FnOnce(&mut Proofs<'z>)) {
+        if self.is_signed {
+            add(self.proofs.get_or_insert_with(|| Proofs::new(self.zone)));
+        }
+    }
+
+    fn write_proofs(&mut self) -> Result<(), Full> {
+        let Some((kind, owners)) = self.proofs.take().map(Proofs::into_records) else { return Ok(()) };
+        owners.into_iter().try_for_each(|node| self.negative_set(node, kind))
+    }
+
+    /// Adds a set to the authority section, with at most the TTL of negative answers (RFC 9077).
+    fn negative_set(&mut self, node: &Node, kind: u16) -> Result<(), Full> {
+        let Some(set) = node.set(kind) else { return Ok(()) };
+        let (owner, ttl) = (node.owner(), set.ttl().min(self.zone.negative_ttl()));
+        set.records().try_for_each(|data| self.writer.record(Section::Authority, owner, kind, ttl, data))?;
+        self.signatures(Section::Authority, owner, node, kind, ttl)
+    }
+
+    /// Adds a set of `node` and its signatures, under the name `owner`.
+    fn set(&mut self, section: Section, owner: &[u8], node: &Node, set: &RrSet) -> Result<(), Full> {
+        self.writer.set(section, owner, set)?;
+        self.signatures(section, owner, node, set.kind(), set.ttl())
+    }
+
+    fn signatures(
+        &mut self,
+        section: Section,
+        owner: &[u8],
+        node: &Node,
+        covered: u16,
+        max_ttl: u32,
+    ) -> Result<(), Full> {
+        let Some(all) = self.is_signed.then(|| node.set(kind::RRSIG)).flatten() else { return Ok(()) };
+        all.records().filter(|data| rrsig::covered(data) == Some(covered)).try_for_each(|data| {
+            let ttl = rrsig::ttl(kind::RRSIG, max_ttl, data).min(max_ttl);
+            self.writer.record(section, owner, kind::RRSIG, ttl, data)
+        })
+    }
+
+    /// Adds a referral: the NS records, the DS records or the proof that there are none, and the required in-domain
+    /// glue (RFC 9471).
+    fn refer(&mut self, cut: &Node, labels: usize) -> Result<Rcode, Full> {
+        let Some(servers) = cut.set(kind::NS) else { return Ok(Rcode::ServFail) };
+        self.writer.set(Section::Authority, cut.owner(), servers)?;
+        if let Some(digests) = cut.set(kind::DS).filter(|_| self.is_signed) {
+            self.set(Section::Authority, cut.owner(), cut, digests)?;
+        }
+        self.write_proofs()?;
+        let (inside, elsewhere): (Vec<_>, Vec<_>) =
+            servers.records().filter_map(QName::read).partition(|host| host.last(labels) == cut.key());
+        inside.iter().try_for_each(|host| self.addresses(host))?;
+        let _: Result<(), Full> = elsewhere.iter().try_for_each(|host| self.addresses(host));
+        Ok(Rcode::NoError)
+    }
+
+    /// Adds the addresses of an RRset's target hosts while there is room. They are optional.
+    fn add_addresses(&mut self, set: &RrSet) {
+        let before_host = match set.kind() {
+            kind::NS => 0,
+            kind::MX => 2,
+            kind::SRV => 6,
+            _ => return,
+        };
+        let zone = self.zone;
+        let hosts = set.records().filter_map(|data| QName::read(data.get(before_host..)?));
+        let mut added: [Option<&Node>; MAX_HOSTS] = [None; MAX_HOSTS];
+        for node in hosts.filter_map(|host| zone.node(host.key())) {
+            if added.iter().flatten().any(|seen| std::ptr::eq(*seen, node)) {
+                continue;
+            }
+            let Some(slot) = added.iter_mut().find(|slot| slot.is_none()) else { return };
+            *slot = Some(node);
+            if self.addresses_at(node).is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Adds the addresses of one host, each set whole or not at all.
+    fn addresses(&mut self, host: &QName) -> Result<(), Full> {
+        self.zone.node(host.key()).map_or(Ok(()), |node| self.addresses_at(node))
+    }
+
+    fn addresses_at(&mut self, node: &Node) -> Result<(), Full> {
+        for set in [kind::A, kind::AAAA].into_iter().filter_map(|kind| node.set(kind)) {
+            self.set(Section::Additional, node.owner(), node, set)?;
+        }
+        Ok(())
+    }
+}
+
+/// The set that answers a query at a node: the wanted one, or else its CNAME. ANY gets the smallest set of the owner's
+/// own data (RFC 8482, section 4.1).
+fn choose(node: &Node, wanted: u16) -> Option<&RrSet> {
+    match wanted {
+        kind::ANY => {
+            let is_data = |set: &&RrSet| !matches!(set.kind(), kind::RRSIG | kind::NSEC | kind::NSEC3);
+            node.sets().iter().filter(is_data).min_by_key(|set| set.size())
+        }
+        _ => node.set(wanted).or_else(|| node.set(kind::CNAME)),
+    }
+}
