@@ -1,9 +1,10 @@
 //! Domain types and rules: names, record data, zones, serials and policy.
 //!
-//! Invariants: no clock, no I/O and no randomness except for new ids; no imports from higher layers.
+//! Invariants: no clock, no I/O and no randomness except for new ids, keys and signatures; no imports from higher layers.
 
 pub mod auth;
 pub mod dns;
+pub mod dnssec;
 pub mod ids;
 pub mod page;
 pub mod pool;

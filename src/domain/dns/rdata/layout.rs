@@ -317,17 +317,25 @@ fn without_trailing_zeros(octets: &[u8]) -> &[u8] {
 }
 
 fn parse_types(fields: &mut Fields<'_>, out: &mut Vec<u8>) -> Result<(), Flaw> {
-    let mut bitmap = Vec::new();
+    let mut types = Vec::new();
     while !fields.is_empty() {
-        set_bit(&mut bitmap, record_type(fields.word()?)?);
+        types.push(record_type(fields.word()?)?);
     }
+    out.extend(type_bitmap(types));
+    Ok(())
+}
+
+/// The wire form of a type bitmap (RFC 4034, section 4.1.2).
+pub(crate) fn type_bitmap(types: impl IntoIterator<Item = u16>) -> Vec<u8> {
+    let (mut bitmap, mut out) = (Vec::new(), Vec::new());
+    types.into_iter().for_each(|number| set_bit(&mut bitmap, number));
     for (window, bits) in (0..=u8::MAX).zip(bitmap.chunks(32).map(without_trailing_zeros)) {
         if !bits.is_empty() {
             out.push(window);
-            write_string(out, bits);
+            write_string(&mut out, bits);
         }
     }
-    Ok(())
+    out
 }
 
 fn print_types(wire: &mut Reader<'_>, words: &mut Vec<String>) -> Result<(), Flaw> {

@@ -42,6 +42,7 @@ pub use self::digest::{Sshfp, Tlsa};
 pub use self::error::{Flaw, RDataError};
 pub use self::fields::{Field, Fields, complete_name, parse_seconds};
 pub use self::host::{Mx, Srv};
+pub(crate) use self::layout::type_bitmap;
 pub use self::naptr::Naptr;
 pub use self::opaque::Opaque;
 pub use self::soa::Soa;

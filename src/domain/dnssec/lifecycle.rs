@@ -1,0 +1,396 @@
+//! The keys of a zone over time: switching on, rollovers (RFC 6781, RFC 7583) and switching off.
+//!
+//! ```text
+//!   switch on    Introduce ► Stable
+//!   ZSK          Stable ► PublishZsk ► SwapZsk ► Stable
+//!   KSK, CSK     Stable ► PublishKeys ► ChangeDs ► Stable
+//!   algorithm    Stable ► SignFirst ► PublishKeys ► ChangeDs ► WithdrawKeys ► Stable
+//!   switch off   any phase ► DS removed ► no keys
+//! ```
+//!
+//! Invariants:
+//! - A phase ends only after all name servers have its version, and caches have dropped the versions before it.
+//! - A key whose DS was offered is removed only after the parent was seen to drop it, or the owner has said so.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::key::{Key, Secret, SigningError};
+use super::{CDNSKEY, CDS, DNSKEY, Options, Role};
+use crate::domain::dns::name::Name;
+use crate::domain::ids::ZoneId;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::generation::Generation;
+
+/// The CDS and CDNSKEY data that asks the parent to delete the DS set (RFC 8078, section 4).
+const DELETE_CDS: [u8; 5] = [0, 0, 0, 0, 0];
+const DELETE_CDNSKEY: [u8; 5] = [0, 0, 3, 0, 0];
+const MINUTE: Duration = Duration::from_secs(60);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Phase {
+    /// The zone is signed, but caches may hold its unsigned version.
+    Introduce,
+    Stable,
+    /// The new ZSK is published and does not sign yet.
+    PublishZsk,
+    /// The old ZSK is still published and no longer signs.
+    SwapZsk,
+    /// The keys of a new algorithm sign and are not published yet.
+    SignFirst,
+    /// Old and new keys are published and sign.
+    PublishKeys,
+    /// As before, with the DS of the new key on offer.
+    ChangeDs,
+    /// The keys of the old algorithm still sign and are no longer published.
+    WithdrawKeys,
+}
+
+/// A key's part in the current rollover.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Cohort {
+    Current,
+    Incoming,
+    Outgoing,
+}
+
+/// What must happen next.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Wait {
+    Nothing,
+    /// All name servers of `zone` must serve `generation`. It is this zone, or its parent if that is hosted here.
+    Servers {
+        zone: ZoneId,
+        generation: Generation,
+    },
+    /// The parent must have the DS records on offer, and no others of this zone's keys.
+    Parent,
+    Time(Timestamp),
+}
+
+/// The operator's settings.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Policy {
+    pub(crate) zsk_lifetime: Option<Duration>,
+    /// Also of combined keys.
+    pub(crate) ksk_lifetime: Option<Duration>,
+    /// Assumed if the TTL of the DS set was never seen.
+    pub(crate) parent_ds_ttl: Duration,
+    /// Added to every wait for caches.
+    pub(crate) margin: Duration,
+}
+
+/// The circumstances of a step.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Moment {
+    pub(crate) now: Timestamp,
+    pub(crate) zone: ZoneId,
+    /// The generation that will publish the step.
+    pub(crate) generation: Generation,
+    pub(crate) policy: Policy,
+}
+
+/// A change that needs a new version of the zone, as a sentence for its history.
+pub(crate) type Event = Option<&'static str>;
+
+/// The keys of one zone and the step that they are at. Without keys, the next version is unsigned.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Lifecycle {
+    pub(crate) enabled: bool,
+    pub(crate) options: Options,
+    pub(crate) keys: Vec<(Key, Cohort)>,
+    pub(crate) phase: Phase,
+    pub(crate) wait: Wait,
+    /// When the wait began.
+    pub(crate) since: Timestamp,
+    /// Counts the waits, so that an observation made for an earlier one is ignored.
+    pub(crate) revision: u64,
+    /// The parent is known to have a DS record of this zone.
+    pub(crate) is_delegated: bool,
+    /// The greatest TTL seen on the parent's DS set, in seconds.
+    ds_ttl: Option<u32>,
+    /// Private keys that are not stored yet.
+    #[serde(skip)]
+    pub(crate) new_secrets: Vec<(Uuid, Secret)>,
+}
+
+impl Lifecycle {
+    /// The state of a zone that is being switched on.
+    pub(crate) fn start(options: Options, at: &Moment) -> Result<Self, SigningError> {
+        let mut new = Self {
+            enabled: true,
+            options,
+            keys: Vec::new(),
+            phase: Phase::Introduce,
+            wait: Wait::Nothing,
+            since: at.now,
+            revision: 0,
+            is_delegated: false,
+            ds_ttl: None,
+            new_secrets: Vec::new(),
+        };
+        new.add_keys(options.scheme.roles(), Cohort::Current, at)?;
+        new.enter(Phase::Introduce, at);
+        Ok(new)
+    }
+
+    /// Applies the owner's choices. Another algorithm or key scheme takes a rollover, after any that is in progress.
+    pub(crate) fn configure(
+        &mut self,
+        enabled: bool,
+        options: Options,
+        at: &Moment,
+    ) -> Result<Event, SigningError> {
+        let old = (self.enabled, std::mem::replace(&mut self.options, options));
+        self.enabled = enabled;
+        Ok(match (old, enabled) {
+            ((false, _), true) if self.keys.is_empty() => {
+                *self = Self { revision: self.revision + 1, ..Self::start(options, at)? };
+                Some("switched on")
+            }
+            ((false, _), true) => {
+                self.is_delegated = false;
+                self.enter(self.phase, at);
+                Some("switched on again")
+            }
+            ((true, _), false) if self.phase == Phase::Introduce => {
+                self.remove_keys(at);
+                Some("switched off")
+            }
+            ((true, _), false) => {
+                self.begin(Wait::Parent, at.now);
+                Some("switched off; the zone stays signed until its DS records are gone")
+            }
+            ((true, before), true) if before != options => {
+                self.start_due_rollover(at)?.or(Some("changed the options"))
+            }
+            _ => None,
+        })
+    }
+
+    /// Starts replacing the key with this role. The caller checks [`Self::is_stable`].
+    pub(crate) fn roll(&mut self, role: Role, at: &Moment) -> Result<Event, SigningError> {
+        let (phase, event) = match role {
+            Role::Zsk => (Phase::PublishZsk, "published a new ZSK"),
+            Role::Ksk => (Phase::PublishKeys, "published a new KSK"),
+            Role::Csk => (Phase::PublishKeys, "published a new combined key"),
+        };
+        self.replace(&[role], |key| key.role == role, phase, at)?;
+        Ok(Some(event))
+    }
+
+    pub(crate) fn is_stable(&self) -> bool {
+        self.enabled && self.phase == Phase::Stable
+    }
+
+    /// All name servers have what [`Wait::Servers`] names. `ttl` is the greatest TTL of that zone.
+    pub(crate) fn reached_servers(&mut self, ttl: u32, at: &Moment) {
+        self.begin(Wait::Time(at.now.plus(Duration::from_secs(ttl.into()) + at.policy.margin)), at.now);
+    }
+
+    /// True if `ds`, the data of the parent's DS records, is what [`Wait::Parent`] waits for.
+    pub(crate) fn accepts(&self, ds: &[Vec<u8>], apex: &Name) -> bool {
+        let is_named = |key: &Key| ds.iter().any(|ds| key.is_named_by(ds, apex));
+        let offered: Vec<&Key> = self.offered().collect();
+        (self.enabled || ds.is_empty())
+            && self.keys.iter().all(|(key, _)| is_named(key) == offered.contains(&key))
+    }
+
+    /// Remembers the TTL of the parent's DS set.
+    pub(crate) fn saw_ds_ttl(&mut self, ttl: Option<u32>) {
+        self.ds_ttl = self.ds_ttl.max(ttl);
+    }
+
+    /// The parent has the right DS records: on all of its servers, or from the given generation of a hosted parent on.
+    pub(crate) fn parent_agrees(&mut self, hosted: Option<(ZoneId, Generation)>, at: &Moment) {
+        self.is_delegated = self.enabled;
+        let ttl = self.ds_ttl.map_or(at.policy.parent_ds_ttl, |ttl| Duration::from_secs(ttl.into()));
+        let wait = match hosted {
+            _ if self.is_stable() => Wait::Nothing,
+            Some((zone, generation)) => Wait::Servers { zone, generation },
+            None => Wait::Time(at.now.plus(ttl + at.policy.margin)),
+        };
+        self.begin(wait, at.now);
+    }
+
+    /// Takes the step that is due by the clock, if any.
+    pub(crate) fn advance(&mut self, at: &Moment) -> Result<Event, SigningError> {
+        if !matches!(self.wait, Wait::Time(until) if until <= at.now) {
+            return self.start_due_rollover(at);
+        }
+        if !self.enabled {
+            self.remove_keys(at);
+            return Ok(Some("removed the keys and signatures"));
+        }
+        let (phase, event) = match self.phase {
+            Phase::Introduce | Phase::Stable => (Phase::Stable, "published CDS and CDNSKEY"),
+            Phase::PublishZsk => (Phase::SwapZsk, "signed with the new ZSK"),
+            Phase::SignFirst => (Phase::PublishKeys, "published the keys of the new algorithm"),
+            Phase::PublishKeys => (Phase::ChangeDs, "published CDS and CDNSKEY of the new key"),
+            Phase::ChangeDs if self.has_two_algorithms() => {
+                (Phase::WithdrawKeys, "withdrew the keys of the old algorithm")
+            }
+            Phase::SwapZsk | Phase::ChangeDs | Phase::WithdrawKeys => {
+                (Phase::Stable, "finished the rollover")
+            }
+        };
+        if phase == Phase::Stable {
+            self.keys.retain(|(_, cohort)| *cohort != Cohort::Outgoing);
+            self.keys.iter_mut().for_each(|(_, cohort)| *cohort = Cohort::Current);
+        }
+        self.enter(phase, at);
+        Ok(Some(event))
+    }
+
+    /// When to look at the zone again. Checks become rarer the longer they are in vain.
+    pub(crate) fn next_check(&self, now: Timestamp, policy: &Policy) -> Option<Timestamp> {
+        let backoff =
+            |min: Duration, max: Duration| Some(now.plus((now.since(self.since) / 4).clamp(min, max)));
+        let check = match self.wait {
+            Wait::Nothing => None,
+            Wait::Servers { .. } => backoff(Duration::from_secs(1), 5 * MINUTE),
+            Wait::Parent if self.is_stable() => backoff(Duration::from_secs(5), 1440 * MINUTE),
+            Wait::Parent => backoff(Duration::from_secs(5), 60 * MINUTE),
+            Wait::Time(until) => Some(until),
+        };
+        let rollover = self.next_rollover(policy).map(|(_, at)| at);
+        let replacement = (self.is_stable() && !self.keys_match_options()).then_some(now);
+        [check, rollover, replacement].into_iter().flatten().min()
+    }
+
+    /// The next key to reach its lifetime. A key that a DS would name is not rolled before the parent has one.
+    pub(crate) fn next_rollover(&self, policy: &Policy) -> Option<(Role, Timestamp)> {
+        let end = |(key, _): &(Key, Cohort)| {
+            let lifetime = match key.role {
+                Role::Zsk => policy.zsk_lifetime,
+                Role::Ksk | Role::Csk => policy.ksk_lifetime.filter(|_| self.is_delegated),
+            };
+            Some((key.role, key.created_at.plus(lifetime?)))
+        };
+        self.keys.iter().filter(|_| self.is_stable()).filter_map(end).min_by_key(|(_, at)| *at)
+    }
+
+    /// Whether a key of this cohort is in the DNSKEY set, and whether it signs.
+    pub(crate) const fn usage(&self, cohort: Cohort) -> (bool, bool) {
+        match (cohort, self.phase) {
+            (Cohort::Incoming, Phase::SignFirst) | (Cohort::Outgoing, Phase::WithdrawKeys) => (false, true),
+            (Cohort::Incoming, Phase::PublishZsk) | (Cohort::Outgoing, Phase::SwapZsk) => (true, false),
+            _ => (true, true),
+        }
+    }
+
+    pub(crate) fn signing_keys(&self) -> impl Iterator<Item = &Key> {
+        self.keys.iter().filter(|(_, cohort)| self.usage(*cohort).1).map(|(key, _)| key)
+    }
+
+    /// The keys that the parent's DS records should name.
+    pub(crate) fn offered(&self) -> impl Iterator<Item = &Key> {
+        let withheld = match self.phase {
+            Phase::ChangeDs | Phase::WithdrawKeys => Cohort::Outgoing,
+            _ => Cohort::Incoming,
+        };
+        let is_offering = self.enabled && self.phase != Phase::Introduce;
+        let keys = self.keys.iter().filter(move |(_, cohort)| is_offering && *cohort != withheld);
+        keys.map(|(key, _)| key).filter(|key| key.role.signs_keys())
+    }
+
+    /// The records of the DNSKEY, CDS and CDNSKEY sets.
+    pub(crate) fn key_sets(&self, apex: &Name) -> [(u16, Vec<Vec<u8>>); 3] {
+        let published = self.keys.iter().filter(|(_, cohort)| self.usage(*cohort).0);
+        let (cds, cdnskey) = match self.enabled {
+            true => self.offered().map(|key| (key.ds(apex), key.dnskey())).unzip(),
+            false => (vec![DELETE_CDS.to_vec()], vec![DELETE_CDNSKEY.to_vec()]),
+        };
+        [(DNSKEY, published.map(|(key, _)| key.dnskey()).collect()), (CDS, cds), (CDNSKEY, cdnskey)]
+    }
+
+    /// What happens once the wait is over, for the zone's owner.
+    pub(crate) const fn next_action(&self) -> &'static str {
+        match (self.enabled, self.phase, self.wait) {
+            (false, _, Wait::Parent) => "Remove the zone's DS records from the parent zone",
+            (false, ..) => "The keys and signatures are removed",
+            (_, Phase::Stable, _) => "Add the DS record to the parent zone",
+            (_, _, Wait::Parent) => "Replace the DS record in the parent zone",
+            (_, Phase::Introduce, _) => {
+                "The DS record is offered, once caches have dropped the unsigned zone"
+            }
+            (_, Phase::PublishZsk, _) => "The new ZSK starts signing",
+            (_, Phase::SignFirst, _) => "The keys of the new algorithm are published",
+            (_, Phase::PublishKeys, _) => "The DS record of the new key is offered",
+            (_, Phase::SwapZsk | Phase::ChangeDs, _) => "The old key is removed",
+            (_, Phase::WithdrawKeys, _) => "The signatures of the old algorithm are removed",
+        }
+    }
+
+    pub(crate) fn begin(&mut self, wait: Wait, now: Timestamp) {
+        (self.wait, self.since) = (wait, now);
+        self.revision += 1;
+    }
+
+    fn enter(&mut self, phase: Phase, at: &Moment) {
+        self.phase = phase;
+        let wait = match phase {
+            Phase::Stable if self.is_delegated => Wait::Nothing,
+            Phase::Stable | Phase::ChangeDs => Wait::Parent,
+            _ => Wait::Servers { zone: at.zone, generation: at.generation },
+        };
+        self.begin(wait, at.now);
+    }
+
+    fn start_due_rollover(&mut self, at: &Moment) -> Result<Event, SigningError> {
+        if self.is_stable() && !self.keys_match_options() {
+            let is_same = self.keys.iter().all(|(key, _)| key.algorithm == self.options.algorithm);
+            let phase = if is_same { Phase::PublishKeys } else { Phase::SignFirst };
+            self.replace(self.options.scheme.roles(), |_| true, phase, at)?;
+            return Ok(Some("started replacing all keys"));
+        }
+        match self.next_rollover(&at.policy) {
+            Some((role, due)) if due <= at.now => self.roll(role, at),
+            _ => Ok(None),
+        }
+    }
+
+    pub(crate) fn keys_match_options(&self) -> bool {
+        let Options { algorithm, scheme, .. } = self.options;
+        self.keys.iter().all(|(key, _)| key.algorithm == algorithm && scheme.roles().contains(&key.role))
+    }
+
+    fn has_two_algorithms(&self) -> bool {
+        self.keys
+            .iter()
+            .zip(self.keys.iter().skip(1))
+            .any(|((one, _), (other, _))| one.algorithm != other.algorithm)
+    }
+
+    fn replace(
+        &mut self,
+        roles: &[Role],
+        is_replaced: impl Fn(&Key) -> bool,
+        phase: Phase,
+        at: &Moment,
+    ) -> Result<(), SigningError> {
+        for (_, cohort) in self.keys.iter_mut().filter(|(key, _)| is_replaced(key)) {
+            *cohort = Cohort::Outgoing;
+        }
+        self.add_keys(roles, Cohort::Incoming, at)?;
+        self.enter(phase, at);
+        Ok(())
+    }
+
+    fn add_keys(&mut self, roles: &[Role], cohort: Cohort, at: &Moment) -> Result<(), SigningError> {
+        for role in roles {
+            let taken: Vec<u16> = self.keys.iter().map(|(key, _)| key.tag()).collect();
+            let (key, secret) = Key::generate(*role, self.options.algorithm, &taken, at.now)?;
+            self.new_secrets.push((key.id, secret));
+            self.keys.push((key, cohort));
+        }
+        Ok(())
+    }
+
+    fn remove_keys(&mut self, at: &Moment) {
+        self.keys.clear();
+        self.begin(Wait::Nothing, at.now);
+    }
+}

@@ -1,0 +1,128 @@
+//! DNSSEC: keys, their rollovers, and the signer.
+
+pub(crate) mod canonical;
+pub(crate) mod key;
+pub(crate) mod lifecycle;
+pub(crate) mod owner;
+pub(crate) mod schedule;
+pub(crate) mod signer;
+#[cfg(test)]
+mod tests;
+
+use serde::{Deserialize, Serialize};
+
+/// The pool attribute that signs the pool's new zones. Its value is a [`Denial`].
+pub const POOL_ATTRIBUTE: &str = "sign_new_zones";
+
+pub(crate) const RRSIG: u16 = 46;
+pub(crate) const NSEC: u16 = 47;
+pub(crate) const DNSKEY: u16 = 48;
+pub(crate) const NSEC3: u16 = 50;
+pub(crate) const NSEC3PARAM: u16 = 51;
+pub(crate) const CDS: u16 = 59;
+pub(crate) const CDNSKEY: u16 = 60;
+
+macro_rules! named {
+    ($($(#[$doc:meta])* $name:ident { $($(#[$about:meta])* $variant:ident = $text:literal,)+ })+) => {$(
+        $(#[$doc])*
+        #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+        #[non_exhaustive]
+        pub enum $name {
+            $($(#[$about])* #[serde(rename = $text)] $variant,)+
+        }
+
+        impl $name {
+            /// The name of each value in the API.
+            pub const NAMES: &'static [&'static str] = &[$($text),+];
+
+            /// The value's name in the API.
+            #[must_use]
+            pub const fn as_str(self) -> &'static str {
+                match self { $(Self::$variant => $text,)+ }
+            }
+
+            /// The inverse of [`Self::as_str`].
+            #[must_use]
+            pub fn from_text(text: &str) -> Option<Self> {
+                match text {
+                    $($text => Some(Self::$variant),)+
+                    _ => None,
+                }
+            }
+        }
+    )+};
+}
+
+named! {
+    /// How a zone proves that a name or a type does not exist.
+    Denial {
+        /// RFC 4034.
+        #[default]
+        Nsec = "nsec",
+        /// RFC 5155, without salt, further iterations or opt-out (RFC 9276).
+        Nsec3 = "nsec3",
+    }
+    /// A signature algorithm.
+    Algorithm {
+        /// Number 13.
+        #[default]
+        EcdsaP256Sha256 = "ecdsap256sha256",
+        /// Number 15.
+        Ed25519 = "ed25519",
+    }
+    /// Which keys a zone has.
+    Scheme {
+        /// One combined key.
+        #[default]
+        Single = "single",
+        /// A key-signing key and a zone-signing key.
+        Split = "split",
+    }
+    /// What a key signs.
+    Role {
+        /// Everything.
+        #[default]
+        Csk = "csk",
+        /// The zone's keys.
+        Ksk = "ksk",
+        /// Everything but the zone's keys.
+        Zsk = "zsk",
+    }
+}
+
+/// How the owner wants a zone to be signed.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Options {
+    pub(crate) denial: Denial,
+    pub(crate) algorithm: Algorithm,
+    pub(crate) scheme: Scheme,
+}
+
+impl Algorithm {
+    pub(crate) const fn number(self) -> u8 {
+        match self {
+            Self::EcdsaP256Sha256 => 13,
+            Self::Ed25519 => 15,
+        }
+    }
+}
+
+impl Scheme {
+    pub(crate) const fn roles(self) -> &'static [Role] {
+        match self {
+            Self::Single => &[Role::Csk],
+            Self::Split => &[Role::Ksk, Role::Zsk],
+        }
+    }
+}
+
+impl Role {
+    /// True for a key that a DS record can name.
+    pub(crate) const fn signs_keys(self) -> bool {
+        !matches!(self, Self::Zsk)
+    }
+
+    pub(crate) const fn signs_data(self) -> bool {
+        !matches!(self, Self::Ksk)
+    }
+}

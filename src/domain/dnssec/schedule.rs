@@ -1,0 +1,48 @@
+//! How long signatures are valid, and when they are renewed.
+//!
+//! Invariant: a signature is renewed while it still outlives a secondary's copy of the zone and a cache's copy of that.
+
+use std::time::Duration;
+
+use crate::domain::ids::ZoneId;
+use crate::domain::time::Timestamp;
+
+const DAY: u64 = 86_400;
+/// Resolvers keep nothing for longer, whatever its TTL (RFC 8767, section 4).
+pub(crate) const MAX_CACHE_SECONDS: u32 = 7 * DAY as u32;
+/// Greater SOA expire times do not lengthen signatures any further.
+const MAX_EXPIRE_SECONDS: u64 = 56 * DAY;
+/// For validators whose clocks are behind.
+const BACKDATING: Duration = Duration::from_secs(3600);
+const RENEWAL_PERIOD: Duration = Duration::from_secs(7 * DAY);
+/// Signatures that are due within this time are renewed together. It exceeds the spread of zones.
+const RENEWAL_WINDOW: Duration = Duration::from_secs(2 * DAY);
+
+/// The signature times of one zone.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Schedule {
+    /// The validity that every served signature has left.
+    reserve: Duration,
+}
+
+impl Schedule {
+    pub(crate) fn new(soa_expire: u32, greatest_ttl: u32) -> Self {
+        let held = u64::from(soa_expire).min(MAX_EXPIRE_SECONDS) + u64::from(greatest_ttl);
+        Self { reserve: Duration::from_secs((held + DAY).max(7 * DAY)) }
+    }
+
+    /// Inception and expiration of a new signature.
+    pub(crate) fn validity(self, now: Timestamp) -> (Timestamp, Timestamp) {
+        (now.minus(BACKDATING), now.plus(self.reserve + RENEWAL_PERIOD))
+    }
+
+    /// When a zone whose first signature expires at `expiry` is signed again. Zones are spread over a day.
+    pub(crate) fn renewal(self, zone: ZoneId, expiry: Timestamp) -> Timestamp {
+        expiry.minus(self.reserve + Duration::from_secs(zone.uuid().as_u64_pair().1 % DAY))
+    }
+
+    /// A renewal at `now` replaces the signatures that expire before this time.
+    pub(crate) fn renew_before(self, now: Timestamp) -> Timestamp {
+        now.plus(self.reserve + RENEWAL_WINDOW)
+    }
+}
