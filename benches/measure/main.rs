@@ -1,7 +1,7 @@
 //! Benchmarks a whole deployment and prints the results as a Markdown table.
 //!
 //! `cargo bench --profile ci --bench measure` runs everything. To select parts, name them after `--`: `changes`,
-//! `bind`, `nameservers`, `writes`, `dns`, `large`, `files`, `start`, `import`, `migrate`, `peers`, `size`, `updates`.
+//! `bind`, `nameservers`, `writes`, `dns`, `dnssec`, `large`, `files`, `start`, `import`, `migrate`, `peers`, `size`, `updates`.
 //! `bind`, `dns`, `large` and `updates` need BIND 9, and `migrate` needs MariaDB (`scripts/lib/install.sh`).
 //!
 //! Invariants:
@@ -19,6 +19,7 @@
 mod api;
 mod changes;
 mod dns;
+mod dnssec;
 mod files;
 mod http;
 mod import;
@@ -58,6 +59,9 @@ async fn main() {
     }
     if wanted("dns") {
         dns::measure(&mut table).await;
+    }
+    if wanted("dnssec") {
+        dnssec::measure(&mut table).await;
     }
     if wanted("large") {
         large::one_change(&mut table).await;

@@ -17,6 +17,8 @@ tests() {
     need kdig knot-dnsutils
     need knotd knot
     need nsd nsd
+    need unbound unbound
+    need ldns-verify-zone ldnsutils
     need pdns_server pdns-server
     compgen -G "/usr/lib/*/pdns/libgsqlite3backend.so" >/dev/null || missing+=(pdns-backend-sqlite3)
     need sqlite3 sqlite3

@@ -11,6 +11,7 @@ mod coordinator;
 mod cors;
 mod database;
 pub mod designate;
+mod dnssec;
 pub mod files;
 mod health;
 pub mod load;
@@ -46,6 +47,7 @@ pub use auth::{AuthConfig, AuthStrategy, KeystoneConfig, KeystoneOptions, Passwo
 pub use central::{CentralConfig, QuotaDriver, SchedulerFilter, SoaConfig};
 pub use cors::CorsConfig;
 pub use database::{DatabaseConfig, DatabaseUrl, PostgresUrl};
+pub use dnssec::DnssecConfig;
 pub use health::HealthConfig;
 pub use masters::MastersConfig;
 pub use mdns::MdnsConfig;
@@ -212,7 +214,8 @@ impl Config {
         };
         let sink =
             root.section("sink", "Records from the notifications of Nova and Neutron.", SinkConfig::read);
-        Settings { config, api_tls, keystone, masters, mdns_tls, notification_quorum_queue, sink }
+        let dnssec = root.section("dnssec", "Key rollovers of signed zones.", DnssecConfig::read);
+        Settings { config, api_tls, dnssec, keystone, masters, mdns_tls, notification_quorum_queue, sink }
     }
 }
 

@@ -18,7 +18,7 @@ const KEY_LENGTH: usize = 32;
 /// `[secrets]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SecretsConfig {
-    /// Keys that encrypt TSIG secrets and driver passwords in the database; the first encrypts, all decrypt.
+    /// Keys that encrypt TSIG secrets, DNSSEC keys and driver passwords in the database; the first encrypts, all decrypt.
     pub keys: Vec<SecretKey>,
 }
 
@@ -27,7 +27,7 @@ impl SecretsConfig {
         let keys: Vec<SecretKey> = s.get(
             "keys",
             Vec::new(),
-            "Keys that encrypt TSIG secrets and driver passwords in the database; the first encrypts, all \
+            "Keys that encrypt TSIG secrets, DNSSEC keys and driver passwords in the database; the first encrypts, all \
              decrypt. Each is NAME:BASE64 with a 32-byte key (openssl rand -base64 32). Use the same keys \
              on every process. If empty, secrets are stored unencrypted.",
         );

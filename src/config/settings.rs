@@ -8,7 +8,9 @@ use std::ops::{Deref, DerefMut};
 use serde_json::{Map, Value};
 
 use super::parse::reader::read_tree;
-use super::{ApiTls, Config, KeystoneOptions, MastersConfig, MdnsTlsConfig, Mistake, SinkConfig};
+use super::{
+    ApiTls, Config, DnssecConfig, KeystoneOptions, MastersConfig, MdnsTlsConfig, Mistake, SinkConfig,
+};
 
 /// The complete configuration. Dereferences to [`Config`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,6 +20,8 @@ pub struct Settings {
     pub config: Config,
     /// The certificate of the API, if it serves TLS.
     pub api_tls: Option<ApiTls>,
+    /// Key lifetimes, and the checks of parent zones.
+    pub dnssec: DnssecConfig,
     /// The further keys of `[auth.keystone]`.
     pub keystone: KeystoneOptions,
     /// The further keys of `[worker.xfr]`.

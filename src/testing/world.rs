@@ -88,9 +88,20 @@ impl World {
     /// # Errors
     /// If the restart fails.
     pub async fn crash(self) -> Result<Self, Failure> {
+        self.crash_for(Duration::ZERO).await
+    }
+
+    /// Like [`Self::crash`], with the services down for `outage`. On the paused clock, that skips even days at once.
+    ///
+    /// # Errors
+    /// If the restart fails.
+    pub async fn crash_for(self, outage: Duration) -> Result<Self, Failure> {
         let Self { spec, time, net, store, deployment, worker, .. } = self;
         net.own.put(None);
         drop((deployment, worker));
+        if !outage.is_zero() {
+            tokio::time::sleep(outage).await;
+        }
         Self::begin(spec, time, net, store).await
     }
 

@@ -3,6 +3,7 @@
 
 mod catalogs;
 mod chaos;
+mod dnssec;
 mod http_listener;
 mod lifecycle;
 mod outbox;
@@ -18,3 +19,11 @@ mod support;
 mod transport_suite;
 mod wire_frames;
 mod wire_shapes;
+
+/// Tests that run only in `scripts/test --full`.
+mod slow {
+    #[test]
+    fn a_year_of_dnssec_rollovers_and_crashes_stays_valid() {
+        crate::dnssec::timeline::simulate(365, 12);
+    }
+}

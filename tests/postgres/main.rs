@@ -3,6 +3,7 @@
 
 mod central_batching;
 mod central_races;
+mod dnssec;
 mod failover;
 mod serve;
 mod singletons;

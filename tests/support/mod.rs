@@ -12,6 +12,7 @@ pub(crate) mod bind;
 pub(crate) mod central;
 pub(crate) mod designate;
 pub(crate) mod dns;
+pub(crate) mod dnssec;
 pub(crate) mod events;
 pub(crate) mod haproxy;
 pub(crate) mod keystone;

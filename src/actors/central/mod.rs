@@ -12,6 +12,7 @@ pub mod pools;
 mod admin;
 mod batched_reads;
 mod batching;
+mod dnssec;
 mod error;
 mod idempotency;
 mod notifications;
@@ -40,7 +41,7 @@ pub(crate) use self::work::ZoneWork;
 use self::zones::wakeup::Lag;
 use crate::actors::worker::api::{PublishZone, Worker};
 use crate::clock::Clock;
-use crate::config::{CentralConfig, MastersConfig, NotificationsConfig};
+use crate::config::{CentralConfig, DnssecConfig, MastersConfig, NotificationsConfig};
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::remote::policy::Referee;
 use crate::store::Store;
@@ -59,6 +60,7 @@ pub struct CentralService {
     policy: Referee,
     config: Arc<CentralConfig>,
     masters: Arc<MastersConfig>,
+    dnssec: Arc<DnssecConfig>,
     worker: ServiceRef<Worker>,
     emitter: Option<Arc<Emitter>>,
     outbox_age: Duration,
@@ -91,6 +93,7 @@ impl CentralService {
             policy: policy.into(),
             config: Arc::new(config),
             masters: Arc::default(),
+            dnssec: Arc::default(),
             worker,
             emitter: None,
             outbox_age: Duration::from_secs(86_400),
@@ -114,6 +117,10 @@ impl CentralService {
     /// Restricts the masters that secondary zones may name.
     pub(crate) fn with_masters(self, masters: MastersConfig) -> Self {
         Self { masters: Arc::new(masters), ..self }
+    }
+
+    pub(crate) fn with_dnssec(self, dnssec: DnssecConfig) -> Self {
+        Self { dnssec: Arc::new(dnssec), ..self }
     }
 
     /// Replaces the handler of the workers' messages.

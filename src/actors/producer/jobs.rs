@@ -1,6 +1,9 @@
-//! Periodic tasks that resume interrupted imports, exports and pool updates, and refresh secondary zones.
+//! Periodic tasks that resume interrupted imports, exports and pool updates, refresh secondary zones and keep
+//! signed zones valid.
 //!
 //! Invariants: those of [`super::tasks`]. Independently of the producer, only one central holds a job at a time.
+
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::ownership::Ownership;
 use super::tasks::singleton_token;
@@ -8,6 +11,7 @@ use crate::actors::central::api::Central;
 use crate::actors::central::api::pools::ResumePools;
 use crate::actors::central::api::tasks::RunTasks;
 use crate::actors::reconcile::Reconcile;
+use crate::actors::worker::api::dnssec::CheckDnssec;
 use crate::actors::worker::api::{RefreshShards, Worker};
 use crate::config::{RefreshConfig, ZoneTasksConfig};
 use crate::transport::{Cx, Fault, ServiceRef};
@@ -75,5 +79,33 @@ impl Reconcile for SecondaryRefresh {
         let found = self.worker.call(cx, message).await?;
         tracing::debug!(zones = found.zones, "secondary zones due for refresh");
         Ok(())
+    }
+}
+
+const SIGNED_ZONES_PER_CALL: u32 = 100;
+
+/// Renews signatures and advances key rollovers.
+#[derive(Debug)]
+pub(super) struct Dnssec {
+    pub(super) ownership: Ownership,
+    pub(super) worker: ServiceRef<Worker>,
+    /// The last pass found a full batch.
+    pub(super) has_more: AtomicBool,
+}
+
+impl Reconcile for Dnssec {
+    const NAME: &'static str = "dnssec";
+
+    async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
+        let work = self.ownership.begin().await;
+        let (leases, limit) = (work.leases().to_vec(), SIGNED_ZONES_PER_CALL);
+        let is_full =
+            !leases.is_empty() && self.worker.call(cx, CheckDnssec { leases, limit }).await?.zones == limit;
+        self.has_more.store(is_full, Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn has_more(&self) -> bool {
+        self.has_more.load(Ordering::Relaxed)
     }
 }

@@ -150,6 +150,12 @@ impl ProducerService {
             let task = tasks::Liveness { ownership, central, coordinator, seen: Mutex::default() };
             tasks.push(reconciler(task, LIVENESS_INTERVAL, stop, runtime));
         }
+        // It has no name in `enabled_tasks`: a list written before it existed would let signatures expire.
+        if config.enabled_tasks.contains(&TaskName::Recovery) {
+            let (ownership, worker) = (ownership.clone(), peers.worker.clone());
+            let task = jobs::Dnssec { ownership, worker, has_more: AtomicBool::default() };
+            tasks.push(reconciler(task, config.recovery.interval, stop, runtime));
+        }
         if let Some(emission) = peers.emission.clone() {
             let (ownership, central, interval) =
                 (ownership.clone(), peers.central.clone(), emission.interval);

@@ -71,3 +71,21 @@ pub struct Recovered {
     /// Number of zones claimed.
     pub zones: u32,
 }
+
+/// Messages for signed zones. They are a table of their own, because the released `Handlers` cannot gain supertraits.
+pub mod dnssec {
+    use super::{Deserialize, Recovered, Serialize, ShardLease, Worker, rpcs};
+
+    rpcs! { Worker;
+        "check_dnssec" CheckDnssec => Recovered, repeatable;
+    }
+
+    /// Takes the DNSSEC steps that are due in these shards: renewals of signatures, and rollovers.
+    #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+    pub struct CheckDnssec {
+        /// The shards to scan. Their fencing tokens are checked in the transactions that write.
+        pub leases: Vec<ShardLease>,
+        /// Maximum number of zones to check.
+        pub limit: u32,
+    }
+}

@@ -11,6 +11,7 @@ pub mod api;
 pub mod backends;
 mod central_client;
 mod context;
+mod dnssec;
 mod propagate;
 mod publish;
 mod recover;

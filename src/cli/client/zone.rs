@@ -9,6 +9,7 @@ use hyper::Method;
 use ordain::remote::http::encoded;
 use serde_json::{Value, json};
 
+use super::dnssec::DnssecRequest;
 use super::output::{Column, fields, printable, table, text};
 use super::{Changing, Client, Connection, absolute, path};
 
@@ -110,6 +111,9 @@ pub(in crate::cli) enum ZoneRequest {
         #[command(flatten)]
         options: Changing,
     },
+    /// Sign a zone, roll its keys, and show its DS records.
+    #[command(subcommand)]
+    Dnssec(DnssecRequest),
 }
 
 impl ZoneRequest {
@@ -153,6 +157,7 @@ impl ZoneRequest {
                     .api
                     .run(async |client| import_all(client, &files, name.as_deref(), options.wait).await)
             }
+            Self::Dnssec(request) => request.run(),
             Self::Export { zone, api } => api.run(async |client| export(client, &zone).await),
             Self::History { zone, since, api } => api.run(async |client| {
                 let list = format!("{}/changes", path("/zones", &client.zone(&zone).await?));
@@ -249,6 +254,9 @@ fn history_rows(changes: &[Value]) -> Vec<Value> {
     for change in changes {
         let mut author = change.clone();
         let sets = author.as_object_mut().and_then(|change| change.remove("recordsets"));
+        if let Some(step) = change.get("dnssec") {
+            rows.push(json!({"change": author, "set": {"type": "DNSSEC"}, "new": step}));
+        }
         for set in sets.iter().filter_map(Value::as_array).flatten() {
             rows.push(
                 json!({"change": author, "set": set, "old": state(set, "old"), "new": state(set, "new")}),

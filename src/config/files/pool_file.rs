@@ -17,6 +17,7 @@ use crate::config::parse::reader::{self, Mistake, Section};
 use crate::config::parse::setting::choices;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
+use crate::domain::dnssec::{Denial, POOL_ATTRIBUTE};
 use crate::domain::ids::{PoolId, TargetId, TsigKeyId, ZoneId};
 use crate::domain::pool::{Target, catalog};
 
@@ -176,6 +177,9 @@ fn pool(s: &mut Section<'_>, drivers: &[&str]) -> Option<PoolSpec> {
     for (key, value) in attributes.iter().flatten() {
         check_max_len(s, "attributes", key, 50);
         check_max_len(s, "attributes", value, 255);
+        s.check("attributes", key != POOL_ATTRIBUTE || Denial::from_text(value).is_some(), || {
+            format!("{POOL_ATTRIBUTE} must be one of {}", Denial::NAMES.join(", "))
+        });
     }
     let ns_records = s.items("ns_records", |s| {
         let hostname = s.required("hostname");

@@ -1,10 +1,11 @@
-//! The DNS client: SOA polls, NOTIFY and inbound zone transfers.
+//! The DNS client: SOA polls, DS checks, NOTIFY and inbound zone transfers.
 //!
 //! Invariants: all I/O goes through [`Exchange`] or [`Transfers`], so tests need no sockets. Every request has a time
 //! limit.
 
 mod exchange;
 mod notify;
+mod parent;
 mod poll;
 mod socket;
 mod transfer;
@@ -16,6 +17,7 @@ use hickory_proto::serialize::binary::BinDecodable as _;
 pub(crate) use self::exchange::written;
 pub use self::exchange::{Ask, Exchange, ExchangeError, Signed};
 pub use self::notify::{Notify, NotifyError, NotifyPolicy, notify};
+pub(crate) use self::parent::parent_ds;
 pub use self::poll::{PollAnswer, poll_serial};
 pub use self::socket::SocketExchange;
 #[cfg(feature = "fuzzing")]

@@ -108,10 +108,11 @@ pub fn choose(filters: &[Filter], wish: Wish<'_>, pools: &[Candidate<'_>]) -> Re
     }
 }
 
-/// Returns true if the pool has no attributes, or has all of the zone's attributes other than `pool_id`.
+/// Returns true if the pool has no attributes, or has all of the zone's attributes other than `pool_id`. The
+/// attribute that signs new zones does not count as one.
 #[must_use]
 pub fn suits(pool: &BTreeMap<String, String>, wanted: &BTreeMap<String, String>) -> bool {
-    pool.is_empty()
+    pool.keys().all(|key| key == crate::domain::dnssec::POOL_ATTRIBUTE)
         || wanted
             .iter()
             .filter(|(key, _)| key.as_str() != POOL_ID)

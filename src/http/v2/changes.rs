@@ -1,5 +1,6 @@
 //! `/v2/zones/{zone_id}/changes`: a zone's change history.
 
+use std::collections::HashMap;
 use std::fmt;
 
 use jiff::civil::DateTime;
@@ -10,12 +11,14 @@ use serde::Serialize;
 use super::collection::filter;
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::changes::FindZoneChanges;
+use crate::actors::central::api::dnssec::FindDnssecEvents;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::delta::RrSet;
+use crate::domain::zone::generation::Generation;
 use crate::domain::zone::history::{ChangeFilter, ChangePage, ChangedSet, MOST, Since, ZoneChange};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, Printed};
@@ -54,10 +57,19 @@ async fn find(ctx: Ctx, path: ZonePath) -> Answer {
     let page = ChangePage { limit, marker, direction };
     let found = ctx.central(FindZoneChanges { zone_id: path.zone_id, filter, page }).await?;
     let last = found.items.last().map(|change| change.generation);
+    let (first, mut events) = (found.items.first().map(|change| change.generation), HashMap::new());
+    // A DNSSEC step changes no recordset.
+    if let Some((first, last)) =
+        first.zip(last).filter(|_| found.items.iter().any(|change| change.sets.is_empty()))
+    {
+        let generations = (first.min(last), first.max(last));
+        events.extend(ctx.central(FindDnssecEvents { zone_id: path.zone_id, generations }).await?);
+    }
+    let view = |change| View::of(change, &events);
     let list = List {
         collection: "changes",
         path: &ListPath(path.zone_id),
-        items: found.items.iter().map(View::of).collect(),
+        items: found.items.iter().map(view).collect(),
         last: last.as_ref().map(|generation| generation as &dyn fmt::Display),
         limit,
         count: found.total.map_or(Count::Hidden, Count::Total),
@@ -105,6 +117,9 @@ struct View<'a> {
     user_id: Option<&'a str>,
     project_id: Option<&'a ProjectId>,
     recordsets: Vec<SetView<'a>>,
+    /// The DNSSEC step that the change is, if any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    dnssec: Option<&'a str>,
 }
 
 /// A recordset before and after a change.
@@ -134,7 +149,7 @@ impl<'a> Records<'a> {
 }
 
 impl<'a> View<'a> {
-    fn of(change: &'a ZoneChange) -> Self {
+    fn of(change: &'a ZoneChange, events: &'a HashMap<Generation, String>) -> Self {
         let set = |ChangedSet { name, kind, before, after }: &'a ChangedSet| SetView {
             name: name.as_str(),
             kind: Printed(*kind),
@@ -150,6 +165,7 @@ impl<'a> View<'a> {
             user_id: change.author.user.as_deref(),
             project_id: change.author.project.as_ref(),
             recordsets: change.sets.iter().map(set).collect(),
+            dnssec: events.get(&change.generation).map(String::as_str),
         }
     }
 }

@@ -219,6 +219,12 @@ pub async fn trim(tx: &mut dyn Tx, zone: ZoneId, upto: Generation) -> Result<(),
         "DELETE FROM zone_versions WHERE zone_id = $1 AND {GENERATION} >= 0 AND {GENERATION} < $2 AND {GENERATION} < {published}"
     );
     tx.run(versions, args![zone, upto]).await?;
+    for table in ["dnssec_journal", "dnssec_events"] {
+        let sql = format!(
+            "DELETE FROM {table} WHERE zone_id = $1 AND generation <= $2 AND generation <= {published}"
+        );
+        tx.defer(sql, args![zone, upto]).await?;
+    }
     let lines = format!(
         "DELETE FROM zone_journal WHERE zone_id = $1 AND (generation, seq) IN (SELECT j.generation, j.seq \
          FROM zone_journal j WHERE j.zone_id = $1 AND j.generation <= $2 AND j.generation <= {published} \

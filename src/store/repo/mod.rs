@@ -20,6 +20,7 @@ pub mod admin;
 pub(crate) mod catalogs;
 pub mod claims;
 pub mod differences;
+pub(crate) mod dnssec;
 pub mod fences;
 pub mod history;
 pub mod idempotency;

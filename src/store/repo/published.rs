@@ -2,17 +2,20 @@
 //!
 //! Invariants:
 //! - Journal entries after the published generation are undone, using the oldest before-image of each recordset.
+//! - The signatures of a signed zone follow its recordsets, as further RRsets.
 //! - All pages of a transfer must be read in the transaction that opened it.
 
 use std::borrow::Cow;
 use std::collections::HashMap;
 
+use super::dnssec::owners;
 use super::recordsets::Place;
 use super::{journal, versions};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dns::ttl::Ttl;
+use crate::domain::dnssec::owner::Owner;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::zone::ZoneKind;
 use crate::domain::zone::delta::{JournalEntry, RrSet};
@@ -62,6 +65,8 @@ pub struct Transfer {
     undo: HashMap<Place, (Name, Option<RrSet>)>,
     after: Option<Place>,
     rows_done: bool,
+    /// The place of the last signed name that was returned.
+    after_signed: Option<String>,
 }
 
 /// SQL condition for a `zones` row that must not be served.
@@ -129,7 +134,7 @@ pub async fn open(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Transfer>, Store
         let set_key = Place { name_key: change.name.key(), kind: change.kind.stored_name() };
         undo.entry(set_key).or_insert((change.name, change.before));
     }
-    let mut transfer = Transfer { zone, soa: None, undo, after: None, rows_done: false };
+    let mut transfer = Transfer { zone, soa: None, undo, after: None, rows_done: false, after_signed: None };
     let sql =
         "SELECT name, kind, ttl, records FROM recordsets WHERE zone_id = $1 AND name_key = $2 AND kind = $3";
     let args = args![id, transfer.zone.name.key(), RecordType::Soa];
@@ -143,7 +148,7 @@ pub async fn open(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Transfer>, Store
 pub struct Renewal {
     pub zone: PublishedZone,
     pub soa: Option<PublishedSet>,
-    /// The journal entries, oldest first. `None` if they are unavailable or exceed the limit.
+    /// The journal entries, oldest first for each RRset. `None` if they are unavailable or exceed the limit.
     pub lines: Option<Vec<JournalEntry>>,
 }
 
@@ -161,22 +166,27 @@ pub async fn since(
         (soa.into(), args![id]),
         versions::find_query(id, serial),
         journal::between_query(id, generation, Generation::new(u64::MAX), limit.saturating_add(1)),
+        owners::changes_query(id, generation, limit.saturating_add(1)),
     ];
     let mut results = tx.query_all(queries).await?.into_iter();
     let mut next = || results.next().unwrap_or_default().into_iter();
-    let (mut zone, mut soa, mut version, lines) = (next(), next(), next(), next());
+    let (mut zone, mut soa, mut version, lines, signed) = (next(), next(), next(), next(), next());
     let Some(zone) = zone.next().map(header).transpose()? else { return Ok(None) };
     let lines = lines.map(journal::entry).collect::<Result<Vec<_>, _>>()?;
     let reaches_back = match version.next() {
         Some(mut row) => row.generation("generation")? == generation,
         None => false,
     };
-    let is_all = u64::try_from(lines.len()).is_ok_and(|count| count <= limit);
-    let (lines, later): (Vec<_>, Vec<_>) =
+    let is_all = u64::try_from(lines.len() + signed.len()).is_ok_and(|count| count <= limit);
+    let (mut lines, later): (Vec<_>, Vec<_>) =
         lines.into_iter().partition(|change| change.generation <= zone.generation);
+    for row in signed.filter(|_| is_all) {
+        lines.extend(owners::entries(row)?);
+    }
     // The stored SOA is the published one only if no unpublished entry changes it.
     let same_soa = !later.iter().any(|change| change.kind == RecordType::Soa);
-    let mut transfer = Transfer { zone, soa: None, undo: HashMap::new(), after: None, rows_done: false };
+    let mut transfer =
+        Transfer { zone, soa: None, undo: HashMap::new(), after: None, rows_done: false, after_signed: None };
     let soa = soa.next().map(|row| transfer.as_published(row)).transpose()?.and_then(|(_, set)| set);
     let lines = (reaches_back && is_all && same_soa).then_some(lines);
     Ok(Some(Renewal { zone: transfer.zone, soa, lines }))
@@ -209,7 +219,18 @@ pub async fn next_page(
             return Ok(sets);
         }
     }
-    transfer.removed_since()
+    let mut sets = transfer.removed_since()?;
+    while sets.is_empty() {
+        let page = owners::page(tx, transfer.zone.id, transfer.after_signed.as_deref(), limit).await?;
+        let Some((last, _)) = page.last() else { break };
+        transfer.after_signed = Some(last.clone());
+        sets.extend(page.iter().flat_map(|(_, owner)| signed_sets(owner)));
+    }
+    Ok(sets)
+}
+
+fn signed_sets(owner: &Owner) -> impl Iterator<Item = PublishedSet> {
+    owner.served().map(|(kind, ttl, records)| PublishedSet { name: owner.name.clone(), kind, ttl, records })
 }
 
 /// Loads several small zones at once, including their SOA. Only returns zones that are served, have no unpublished
@@ -250,6 +271,14 @@ pub async fn small(
     }
     // If the limit was hit, the last zone may be incomplete and later ones are missing.
     found.retain(|id, _| !is_truncated || last.is_some_and(|last| *id < last));
+    let mut query =
+        Query::new("SELECT zone_id, place, name, has_data, sets FROM dnssec_owners WHERE zone_id IN ");
+    query.bind_set(found.keys().copied().map(Value::from).collect());
+    for mut row in tx.rows(query.sql, query.args).await? {
+        if let Some((_, sets)) = found.get_mut(&row.id("zone_id")?) {
+            sets.extend(signed_sets(&owners::read(row)?.1));
+        }
+    }
     Ok(found.into_values().collect())
 }
 

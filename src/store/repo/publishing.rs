@@ -26,10 +26,16 @@ pub struct Sight {
     pub soa: Option<Recordset>,
 }
 
+/// Whether a zone and its parent have a DNSSEC state.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Signing {
+    pub(crate) own: bool,
+    pub(crate) parent: bool,
+}
+
 /// Locks a zone and loads its publish context. Returns `None` if the zone does not exist.
 pub async fn sight(tx: &mut dyn Tx, zone: ZoneId, now: Timestamp) -> Result<Option<Sight>, StoreError> {
-    let lock = tx.dialect().for_update();
-    Ok(load(tx, lock, &[zone], now).await?.pop())
+    Ok(load(tx, &[zone], false, now).await?.pop().map(|(sight, _)| sight))
 }
 
 /// Like [`sight`] for several zones. Skips zones that are missing or locked by another transaction.
@@ -38,14 +44,22 @@ pub async fn free_sights(
     zones: &[ZoneId],
     now: Timestamp,
 ) -> Result<Vec<Sight>, StoreError> {
-    let lock = tx.dialect().for_update_if_free();
-    load(tx, lock, zones, now).await
+    Ok(load(tx, zones, true, now).await?.into_iter().map(|(sight, _)| sight).collect())
 }
 
-async fn load(tx: &mut dyn Tx, lock: &str, ids: &[ZoneId], now: Timestamp) -> Result<Vec<Sight>, StoreError> {
+/// Locks zones and loads their publish contexts.
+pub(crate) async fn load(
+    tx: &mut dyn Tx,
+    ids: &[ZoneId],
+    skip_locked: bool,
+    now: Timestamp,
+) -> Result<Vec<(Sight, Signing)>, StoreError> {
+    let lock = if skip_locked { tx.dialect().for_update_if_free() } else { tx.dialect().for_update() };
     tx.expect_few();
     let mut related = Query::new(&format!(
-        "SELECT z.id AS seen_id, c.worker, p.created_at AS pool_created_at, p.version AS pool_version, {} FROM zones z \
+        "SELECT z.id AS seen_id, c.worker, p.created_at AS pool_created_at, p.version AS pool_version, \
+         d.zone_id IS NOT NULL AS signed, e.zone_id IS NOT NULL AS parent_signed, {} FROM zones z \
+         LEFT JOIN dnssec_zones d ON d.zone_id = z.id LEFT JOIN dnssec_zones e ON e.zone_id = z.parent_id \
          LEFT JOIN zone_claims c ON c.zone_id = z.id AND c.expires_at > ",
         recordsets::COLUMNS
     ));
@@ -61,8 +75,9 @@ async fn load(tx: &mut dyn Tx, lock: &str, ids: &[ZoneId], now: Timestamp) -> Re
     let mut related = related.collect::<Result<HashMap<ZoneId, Row>, StoreError>>()?;
     let sight = |row| {
         let zone = zones::read(row)?;
-        let related = related.remove(&zone.id).ok_or_else(|| StoreError::corrupt("id", "no row"))?;
-        Sight::read(zone, related)
+        let mut related = related.remove(&zone.id).ok_or_else(|| StoreError::corrupt("id", "no row"))?;
+        let signing = Signing { own: related.bool("signed")?, parent: related.bool("parent_signed")? };
+        Ok((Sight::read(zone, related)?, signing))
     };
     locked.into_iter().map(sight).collect()
 }

@@ -67,6 +67,32 @@ pub async fn forget(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
     Ok(())
 }
 
+/// Marks the versions before `generation` as unusable for IXFR. They stay usable for the history.
+pub(crate) async fn end_ixfr_before(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    generation: Generation,
+) -> Result<(), StoreError> {
+    let sql = "UPDATE zone_versions SET generation = -2 - generation WHERE zone_id = $1 AND generation >= 0 \
+               AND generation < $2";
+    tx.defer(sql, args![zone, generation]).await
+}
+
+/// Returns the serial of the oldest recorded version that includes `generation`, if that is published.
+pub(crate) async fn first_with(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    generation: Generation,
+) -> Result<Option<Serial>, StoreError> {
+    let sql = format!(
+        "SELECT serial FROM zone_versions WHERE zone_id = $1 AND {GENERATION} >= $2 ORDER BY {GENERATION} LIMIT 1"
+    );
+    tx.row(sql, args![zone, generation])
+        .await?
+        .map(|mut row| row.number("serial").map(Serial::new))
+        .transpose()
+}
+
 /// Returns the generation published under a serial, if the journal still reaches back to it.
 pub async fn find(tx: &mut dyn Tx, zone: ZoneId, serial: Serial) -> Result<Option<Generation>, StoreError> {
     let (sql, args) = find_query(zone, serial);

@@ -1,5 +1,6 @@
 //! Tests that run only in `scripts/test --full`.
 
 mod certbot;
+mod dnssec;
 mod four_servers;
 mod large_catalog;

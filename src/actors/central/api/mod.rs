@@ -6,6 +6,7 @@
 
 pub mod blacklists;
 pub mod changes;
+pub mod dnssec;
 pub mod floating_ips;
 pub mod imports;
 pub mod inbox;
@@ -91,9 +92,15 @@ tables! {
 #[must_use]
 pub fn added_routes<H>() -> Routes<H>
 where
-    H: imports::Handlers + ixfr::Handlers + lookups::Handlers + propagation::Handlers + updates::Handlers,
+    H: dnssec::Handlers
+        + imports::Handlers
+        + ixfr::Handlers
+        + lookups::Handlers
+        + propagation::Handlers
+        + updates::Handlers,
 {
-    imports::routes()
+    dnssec::routes()
+        .and(imports::routes())
         .and(ixfr::routes())
         .and(lookups::routes())
         .and(propagation::routes())

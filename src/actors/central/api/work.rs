@@ -75,8 +75,9 @@ pub struct Published {
     pub pools: Vec<Pool>,
     /// The id and name of the catalog zone of each of those pools that has one.
     pub catalogs: Vec<(PoolId, ZoneId, Name)>,
-    /// The catalog zones that gained or lost members, and must be published next.
-    pub changed_catalogs: Vec<ZoneId>,
+    /// Zones that must be published next: catalogs that gained or lost members, parents whose delegations changed, and
+    /// signed zones that changed while they were signed.
+    pub follow_ups: Vec<ZoneId>,
 }
 
 /// What a zone needs from a worker.
@@ -84,7 +85,7 @@ pub struct Published {
 pub enum ZoneState {
     /// Nothing.
     Settled,
-    /// The batch window is open for this much longer.
+    /// Ask again after this time: the batch window is open, or the zone is being signed.
     TooSoon(Duration),
     /// Another worker has claimed the zone.
     HeldBy(InstanceId),

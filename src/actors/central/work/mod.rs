@@ -14,9 +14,11 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+pub(super) use self::publish::{soa_text, write_version};
 use super::CentralService;
 use super::api::Central;
 use super::api::work::{self, TransferredSet};
+use super::dnssec::signer::Signer;
 use super::error::CentralError;
 use super::notifications::Emitter;
 use crate::clock::Clock;
@@ -42,12 +44,14 @@ pub(crate) struct ZoneWork {
     /// The version of each pool that was read last.
     pools: Mutex<HashMap<PoolId, Arc<publish::CachedPool>>>,
     uploads: Uploads<Vec<TransferredSet>>,
+    signer: Arc<Signer>,
 }
 
 impl ZoneWork {
     pub(crate) fn new(store: Store, clock: Clock) -> Self {
         let uploads = Uploads::new(MAX_UPLOAD_BYTES, MAX_TOTAL_UPLOAD_BYTES);
-        Self { store, clock, emitter: None, instance: None, pools: Mutex::default(), uploads }
+        let signer = Signer::new(store.clone(), clock);
+        Self { store, clock, emitter: None, instance: None, pools: Mutex::default(), uploads, signer }
     }
 
     /// Enables notifications about transferred zones.

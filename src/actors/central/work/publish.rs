@@ -3,19 +3,25 @@
 //! Publishing assigns one new serial to all changes accepted so far, which makes them visible to transfers.
 //!
 //! Invariants:
-//! - A request is one transaction. Repeating it publishes nothing twice, and returns the claimed zones again.
+//! - A request for unsigned zones is one transaction. Repeating it publishes nothing twice, and returns the claimed zones again.
 //! - A serial never decreases (RFC 1982) and never identifies two versions.
 //! - A zone is not published for one worker while another has claimed it.
 //! - A zone joins or leaves its pool's catalog in the transaction that claims it for propagation.
+//! - A signed zone is published by the signer, between two transactions of the request. A claimed child zone has its
+//!   delegation in a signed parent before the request returns.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::{Instant, timeout_at};
+
 use super::{ZoneWork, fault};
 use crate::actors::central::api::work::{
     ClaimedZone, PoolVersion, PublishZones, Published, Selection, ZoneState,
 };
+use crate::actors::central::dnssec::delegations;
+use crate::actors::central::dnssec::signer::Start;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::soa;
@@ -25,13 +31,16 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::catalogs::{self, Membership};
-use crate::store::repo::publishing::{self, Sight};
+use crate::store::repo::publishing::{self, Sight, Signing};
 use crate::store::repo::{claims, journal, pools, recordsets, versions, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 /// The pool cache is cleared when it is full.
 const MAX_CACHED_POOLS: usize = 1024;
+/// How long a request waits for the signatures of its zones. Larger jobs continue, and the worker asks again.
+const SIGNING_WAIT: Duration = Duration::from_millis(100);
+const SIGNING_RETRY: Duration = Duration::from_millis(10);
 
 /// One version of a pool, with the id and name of its catalog zone.
 #[derive(Debug)]
@@ -44,26 +53,91 @@ pub(super) struct CachedPool {
 /// the one in which catalogs are locked.
 type UsedPools = BTreeMap<PoolId, (Arc<CachedPool>, Vec<Membership>)>;
 
+/// What one transaction leaves to do.
+#[derive(Debug, Default)]
+struct Remaining {
+    /// Signed zones with changes to publish.
+    to_sign: Vec<ZoneId>,
+    /// Claimed zones that may be delegated in a signed zone.
+    children: Vec<Name>,
+}
+
 impl Handle<PublishZones> for ZoneWork {
     async fn handle(&self, _cx: &Cx, m: PublishZones) -> Result<Published, Fault> {
-        let m = &m;
-        let published = self.store.transact(|tx| Box::pin(self.publish_selection(tx, m)));
-        published.await.map_err(fault)
+        let (m, mut started, mut failed) = (&m, Vec::new(), Vec::new());
+        let published = self.store.transact(|tx| Box::pin(self.publish_selection(tx, m, true)));
+        let (mut reply, Remaining { to_sign, mut children }) = published.await.map_err(fault)?;
+        let deadline = Instant::now() + SIGNING_WAIT;
+        for id in to_sign {
+            match self.signer.start(id) {
+                Start::Started(job) => started.push((id, job)),
+                Start::Busy(wait) => reply.zones.push((id, ZoneState::TooSoon(wait))),
+            }
+        }
+        if !started.is_empty() {
+            for (id, job) in &mut started {
+                failed.extend(
+                    timeout_at(deadline, job).await.is_ok_and(|done| !done.unwrap_or(false)).then_some(*id),
+                );
+            }
+            let selection = match m.selection {
+                Selection::Unlocked(_) => Selection::Unlocked(started.iter().map(|(id, _)| *id).collect()),
+                _ => m.selection.clone(),
+            };
+            let m = &PublishZones { selection, ..m.clone() };
+            let claimed = self.store.transact(|tx| Box::pin(self.publish_selection(tx, m, false)));
+            let (more, remaining) = claimed.await.map_err(fault)?;
+            // Recovery retries a zone whose signing failed.
+            let state = |id| {
+                if failed.contains(&id) { ZoneState::Settled } else { ZoneState::TooSoon(SIGNING_RETRY) }
+            };
+            reply.zones.extend(
+                more.zones.into_iter().chain(remaining.to_sign.into_iter().map(|id| (id, state(id)))),
+            );
+            reply.pools.extend(more.pools);
+            reply.catalogs.extend(more.catalogs);
+            reply.follow_ups.extend(more.follow_ups.into_iter().filter(|id| !failed.contains(id)));
+            children.extend(remaining.children);
+        }
+        for name in &children {
+            let parents =
+                self.store.transact(|tx| Box::pin(delegations::update_parents(tx, name, self.clock.now())));
+            reply.follow_ups.extend(parents.await.map_err(fault)?);
+        }
+        Ok(reply)
     }
 }
 
 impl ZoneWork {
-    async fn publish_selection(&self, tx: &mut dyn Tx, m: &PublishZones) -> Result<Published, StoreError> {
+    /// Evaluates the selected zones. Without `may_sign`, a signed zone is claimed with the version that it has
+    /// published, even if newer changes wait.
+    async fn publish_selection(
+        &self,
+        tx: &mut dyn Tx,
+        m: &PublishZones,
+        may_sign: bool,
+    ) -> Result<(Published, Remaining), StoreError> {
         let now = self.clock.now();
         let sights = match &m.selection {
-            Selection::Unlocked(ids) => publishing::free_sights(tx, ids, now).await?,
-            Selection::One(id) | Selection::TakeOver(id) => {
-                Vec::from_iter(publishing::sight(tx, *id, now).await?)
-            }
+            Selection::Unlocked(ids) => publishing::load(tx, ids, true, now).await?,
+            Selection::One(id) | Selection::TakeOver(id) => publishing::load(tx, &[*id], false, now).await?,
         };
         let (mut zones, mut used) = (Vec::with_capacity(sights.len()), UsedPools::new());
-        for sight in sights {
-            zones.push((sight.zone.id, self.evaluate(tx, m, sight, &mut used, now).await?));
+        let (mut remaining, mut follow_ups) = (Remaining::default(), Vec::new());
+        for (sight, Signing { own, parent }) in sights {
+            let Zone { id, parent_id, progress, .. } = sight.zone;
+            let keeps_version = own && !may_sign && progress.published > progress.propagated;
+            let Some(state) = self.evaluate(tx, m, sight, (own, keeps_version), &mut used, now).await? else {
+                remaining.to_sign.push(id);
+                continue;
+            };
+            if let ZoneState::Claimed(zone) = &state {
+                // A deleted zone may also be delegated further up, from before its parent was created.
+                let is_child = parent || (parent_id.is_some() && progress.is_deleting());
+                remaining.children.extend(is_child.then(|| zone.name.clone()));
+                follow_ups.extend((keeps_version && progress.is_unpublished()).then_some(id));
+            }
+            zones.push((id, state));
         }
         let claimed = zones.iter().filter(|(_, state)| matches!(state, ZoneState::Claimed(_)));
         let claimed: Vec<ZoneId> = claimed.map(|(id, _)| *id).collect();
@@ -73,54 +147,61 @@ impl ZoneWork {
             Selection::TakeOver(id) => claims::seize(tx, id, m.worker, until).await.map(drop)?,
             _ => claims::hold(tx, &claimed, m.worker, now, until).await?,
         }
-        let mut reply =
-            Published { zones, pools: Vec::new(), catalogs: Vec::new(), changed_catalogs: Vec::new() };
+        let mut reply = Published { zones, pools: Vec::new(), catalogs: Vec::new(), follow_ups };
         for (pool_id, (cached, members)) in used {
             if let Some((id, name)) = cached.catalog.as_ref().filter(|_| !members.is_empty())
                 && catalogs::set_members(tx, (*id, name), &members, now).await?
             {
-                reply.changed_catalogs.push(*id);
+                reply.follow_ups.push(*id);
             }
             if !m.cached_pools.contains(&(pool_id, version_of(&cached.pool))) {
                 reply.pools.push(cached.pool.clone());
                 reply.catalogs.extend(cached.catalog.clone().map(|(id, name)| (pool_id, id, name)));
             }
         }
-        Ok(reply)
+        Ok((reply, remaining))
     }
 
-    /// Evaluates a locked zone and publishes it if due.
+    /// Evaluates a locked zone and publishes it if due. Returns `None` if it must be signed first.
     async fn evaluate(
         &self,
         tx: &mut dyn Tx,
         m: &PublishZones,
         sight: Sight,
+        (is_signed, keeps_version): (bool, bool),
         used: &mut UsedPools,
         now: Timestamp,
-    ) -> Result<ZoneState, StoreError> {
+    ) -> Result<Option<ZoneState>, StoreError> {
         let Sight { mut zone, holder, pool: version, soa } = sight;
         if zone.progress.propagated == zone.progress.generation || awaits_first_transfer(&zone) {
-            return Ok(ZoneState::Settled);
+            return Ok(Some(ZoneState::Settled));
         }
-        let publishes = zone.progress.is_unpublished() && !zone.progress.is_deleting();
+        let publishes = zone.progress.is_unpublished() && !zone.progress.is_deleting() && !keeps_version;
         let remaining = remaining_window(zone.published_at, now, m.batch_window);
         if publishes && !remaining.is_zero() {
-            return Ok(ZoneState::TooSoon(remaining));
+            return Ok(Some(ZoneState::TooSoon(remaining)));
         }
         let takes_over = matches!(m.selection, Selection::TakeOver(_));
         if let Some(holder) = holder.filter(|holder| *holder != m.worker && !takes_over) {
-            return Ok(ZoneState::HeldBy(holder));
+            return Ok(Some(ZoneState::HeldBy(holder)));
         }
         let Some(cached) = self.pool(tx, zone.pool_id, version).await? else {
-            return Ok(ZoneState::NoPool(zone.progress.generation));
+            return Ok(Some(ZoneState::NoPool(zone.progress.generation)));
         };
+        if publishes && is_signed {
+            return Ok(None);
+        }
         let changes = zone.progress.generation.number().saturating_sub(zone.progress.published.number());
         // A new zone is published on creation, so it says nothing about the change rate.
         let since_last_publish = zone.published_at.filter(|_| publishes).map(|at| now.since(at));
         let stored_soa = soa.as_ref().filter(|_| zone.kind == ZoneKind::Secondary);
         let stored_soa = stored_soa.and_then(|set| set.records.first().cloned());
         if publishes {
-            publish(tx, &mut zone, soa, &cached.pool, now).await?;
+            if zone.kind != ZoneKind::Secondary {
+                zone.serial = zone.serial.next(now.seconds());
+            }
+            let text = soa_text(&zone, &cached.pool);
+            write_version(tx, &mut zone, soa, text, now).await?;
         }
         let soa = soa_text(&zone, &cached.pool).or(stored_soa).filter(|_| !zone.progress.is_deleting());
         let (cached, members) = used.entry(zone.pool_id).or_insert((cached, Vec::new()));
@@ -139,7 +220,7 @@ impl ZoneWork {
             changes,
             since_last_publish,
         };
-        Ok(ZoneState::Claimed(Box::new(claimed)))
+        Ok(Some(ZoneState::Claimed(Box::new(claimed))))
     }
 
     /// Returns a pool, from the cache if that has the given version.
@@ -182,18 +263,16 @@ fn remaining_window(published_at: Option<Timestamp>, now: Timestamp, window: Dur
     }
 }
 
-async fn publish(
+/// Publishes a locked zone's generation under its serial. `text` replaces the SOA recordset `soa`.
+pub(crate) async fn write_version(
     tx: &mut dyn Tx,
     zone: &mut Zone,
     soa: Option<Recordset>,
-    pool: &Pool,
+    text: Option<String>,
     now: Timestamp,
 ) -> Result<(), StoreError> {
     let generation = zone.progress.generation;
-    if zone.kind != ZoneKind::Secondary {
-        zone.serial = zone.serial.next(now.seconds());
-    }
-    if let Some(text) = soa_text(zone, pool) {
+    if let Some(text) = text {
         let kind = RecordType::Soa;
         let set = recordsets::set_generated_over(tx, zone, soa, kind, vec![text], generation, now);
         let line = set.await?.map(|made| made.line);
@@ -205,7 +284,7 @@ async fn publish(
 }
 
 /// Builds the zone's SOA. A secondary zone uses its master's.
-fn soa_text(zone: &Zone, pool: &Pool) -> Option<String> {
+pub(crate) fn soa_text(zone: &Zone, pool: &Pool) -> Option<String> {
     if zone.kind == ZoneKind::Catalog {
         return Some(soa::catalog_text(zone));
     }

@@ -3,6 +3,7 @@
 //! Invariants:
 //! - Each function runs within one transaction and is safe to retry.
 //! - A new zone's first generation is already published and holds its SOA and, for a primary, its NS set.
+//! - In a pool that signs new zones, the second generation is the signed one.
 //! - Existing zones directly below it become its children.
 
 use std::collections::BTreeSet;
@@ -11,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::admission::{self, Admitted, Limits, Privileges};
 use crate::actors::central::api::zones::CreateZone;
+use crate::actors::central::dnssec;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::zone_files::validate;
 use crate::domain::dns::name::Name;
@@ -19,6 +21,7 @@ use crate::domain::dns::serial::Serial;
 use crate::domain::dns::soa;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::dns::zonefile::import::Size;
+use crate::domain::dnssec::Denial;
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::recordset::Recordset;
@@ -82,6 +85,8 @@ pub(crate) struct Draft {
     sets: Vec<Recordset>,
     /// An import has already written the zone row, hidden.
     is_hidden: bool,
+    /// Set if the pool signs new zones.
+    denial: Option<Denial>,
 }
 
 impl Draft {
@@ -93,12 +98,17 @@ impl Draft {
         if new.request.kind == ZoneKind::Primary {
             sets.push((RecordType::Ns, ns));
         }
-        let zone = new_zone(new, admitted, serial, sets.len());
+        let mut zone = new_zone(new, admitted, serial, sets.len());
+        let denial = dnssec::default_denial(&zone, &admitted.pool);
+        if denial.is_some() {
+            zone.progress.generation = zone.progress.generation.next();
+        }
         let set =
-            |(kind, records)| recordsets::generated(&zone, kind, records, zone.progress.generation, new.now);
+            |(kind, records)| recordsets::generated(&zone, kind, records, zone.progress.published, new.now);
         Self {
             sets: sets.into_iter().map(set).collect(),
             is_hidden: new.imported.is_some(),
+            denial,
             created: Created {
                 touched: std::iter::once(zone.id)
                     .chain(admitted.children.iter().map(|zone| zone.id))
@@ -155,8 +165,14 @@ pub(crate) async fn write(tx: &mut dyn Tx, drafts: &[&Draft], now: Timestamp) ->
     // Neither new nor imported zones have the generated recordsets yet.
     let sets: Vec<&Recordset> = drafts.iter().flat_map(|draft| &draft.sets).collect();
     recordsets::add(tx, &sets).await?;
-    let shown: Vec<_> = zones().map(|zone| (zone.id, zone.serial, zone.progress.generation)).collect();
-    versions::record_all(tx, &shown, now).await
+    let shown: Vec<_> = zones().map(|zone| (zone.id, zone.serial, zone.progress.published)).collect();
+    versions::record_all(tx, &shown, now).await?;
+    for draft in drafts {
+        if let Some(denial) = draft.denial {
+            dnssec::start_new_zone(tx, &draft.created.zone, denial, now).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Builds the zone row. `generated` is its initial recordset count.

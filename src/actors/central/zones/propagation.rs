@@ -16,7 +16,7 @@ use crate::domain::zone::status::Status;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::nameserver_states::{self, NameserverState};
 use crate::store::repo::refreshes::{self, Refresh};
-use crate::store::repo::{pools, zone_problems, zones};
+use crate::store::repo::{dnssec, pools, zone_problems, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -61,6 +61,7 @@ impl Handle<GetPropagation> for CentralService {
                     states: nameserver_states::of_zone(tx, id).await?,
                     problems: zone_problems::of_zone(tx, id).await?,
                     refresh: refreshes::get(tx, id).await?,
+                    signing_error: dnssec::get(tx, id).await?.and_then(|state| state.error),
                     with_details,
                 })
             })
@@ -78,6 +79,7 @@ struct Observations<'z> {
     states: Vec<NameserverState>,
     problems: Vec<(Problem, Timestamp)>,
     refresh: Option<Refresh>,
+    signing_error: Option<String>,
     with_details: bool,
 }
 
@@ -118,6 +120,7 @@ impl Observations<'_> {
                 "the zone has expired, because no master answered within its SOA expire time".into(),
             );
         }
+        reasons.extend(self.signing_error.iter().map(|error| format!("signing failed: {error}")));
         if self.zone.kind != ZoneKind::Catalog {
             reasons.extend(pool.targets.is_empty().then(|| "the zone's pool has no targets".into()));
             reasons.extend(pool.nameservers.is_empty().then(|| "the zone's pool has no name servers".into()));

@@ -1,11 +1,13 @@
 //! Handlers for abandoning a zone and for moving it to another pool.
 //!
 //! Invariants: an abandoned zone is deleted immediately, without touching name servers. A moved zone gets the new
-//! pool's NS set and is reparented within that pool. Both leave the old pool's catalog zone, which recovery publishes.
+//! pool's NS set and is reparented within that pool. Both leave the old pool's catalog zone and
+//! update the delegation in a signed parent. Recovery publishes those.
 
 use super::handlers::lock_visible;
 use super::writes;
 use crate::actors::central::api::zones::{AbandonZone, MoveZone};
+use crate::actors::central::dnssec::delegations;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::{CentralService, refusals};
@@ -42,6 +44,7 @@ impl Handle<AbandonZone> for CentralService {
                     gone.progress = progress;
                 }
                 zones::mark_gone(tx, &gone, now).await?;
+                delegations::update_parents(tx, &gone.name, now).await?;
                 catalogs::remove_member(tx, &gone, now).await?;
                 self.emit(tx, cx, Event::ZoneDeleted(&gone), now).await?;
                 Ok(())
@@ -145,6 +148,7 @@ impl CentralService {
         let adopted: Vec<_> = adopted.map(|z| z.id).collect();
         zones::reparent(tx, &adopted, Some(zone.id), now).await?;
         zones::update(tx, &mut zone, now).await?;
+        delegations::update_parents(tx, &zone.name, now).await?;
         catalogs::remove_member(tx, &before, now).await?;
         self.emit(tx, cx, Event::ZoneUpdated(&before, &zone), now).await?;
         Ok(())

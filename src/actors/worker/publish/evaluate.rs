@@ -23,7 +23,7 @@ pub(crate) enum Evaluation {
     /// The newest generation is propagated; nothing to do.
     Settled,
     Gone,
-    /// The batch window is open for this much longer, so that further changes can share the serial.
+    /// The batch window is open for this much longer, or the zone is being signed.
     TooSoon(Duration),
     /// Another worker has claimed the zone.
     HeldBy(InstanceId),
@@ -74,15 +74,15 @@ async fn evaluate(
         claim_for: core.ctx.config.propagation_timeout + CLAIM_MARGIN,
         cached_pools: bound.iter().map(|(id, pool)| (*id, pool.version())).collect(),
     };
-    let Published { zones, pools, catalogs, changed_catalogs } = core.ctx.central.call(request).await?;
+    let Published { zones, pools, catalogs, follow_ups } = core.ctx.central.call(request).await?;
     for pool in pools {
         let catalog = catalogs.iter().find(|(of, ..)| *of == pool.id);
         let catalog = catalog.map(|(_, id, name)| ZoneSpec { id: *id, name: name.clone() });
         bound.insert(pool.id, core.pool_cache.put(pool, catalog));
     }
-    for catalog in changed_catalogs {
-        // If the worker is full, recovery publishes the catalog.
-        drop(schedule_zone(core, catalog));
+    for zone in follow_ups {
+        // If the worker is full, recovery publishes the zone.
+        drop(schedule_zone(core, zone));
     }
     let evaluation = |state| match state {
         ZoneState::Settled => Evaluation::Settled,

@@ -30,6 +30,8 @@ added_rules! {
     FindUpdateKeys "find_update_keys" = "rule:find_zones";
     GetUpdateKey "get_update_key" = "rule:find_zones";
     DeleteUpdateKey "delete_update_key" = "rule:update_zone";
+    GetZoneDnssec "get_zone_dnssec" = "rule:get_zone";
+    UpdateZoneDnssec "update_zone_dnssec" = "rule:update_zone";
 }
 
 /// The number of rules that precede the operator's own.

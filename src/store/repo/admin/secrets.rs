@@ -34,6 +34,11 @@ pub(crate) fn update_key_context(key: UpdateKeyId) -> String {
     format!("update_keys.secret.{key}")
 }
 
+/// The encryption context of a private DNSSEC key.
+pub(crate) fn dnssec_key_context(key: Uuid) -> String {
+    format!("dnssec_keys.secret.{key}")
+}
+
 /// Encrypts the secret options of a target for storage.
 pub(crate) fn sealed(vault: &Vault, target: TargetId, options: &Options) -> Result<Options, StoreError> {
     let encrypt = |(option, text): (&String, &String)| {
@@ -73,6 +78,7 @@ pub async fn seal_all(tx: &mut dyn Tx) -> Result<u64, StoreError> {
     let vault = tx.vault().clone();
     let mut done = seal_keys(tx, "tsig_keys", |id| tsig_context(id.into())).await?;
     done += seal_keys(tx, "update_keys", |id| update_key_context(id.into())).await?;
+    done += seal_keys(tx, "dnssec_keys", dnssec_key_context).await?;
     for mut row in tx.rows("SELECT id, options FROM pool_targets ORDER BY id", args![]).await? {
         let (id, stored): (TargetId, Options) = (row.id("id")?, row.json("options")?);
         let outdated = |(option, text): &(&String, &String)| is_secret(option) && vault.is_outdated(text);

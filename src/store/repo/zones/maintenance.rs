@@ -139,7 +139,7 @@ pub async fn purgeable(
     tx.rows(query.sql, query.args).await?.into_iter().map(|mut row| row.id("id")).collect()
 }
 
-/// Deletes up to `limit` recordsets and journal entries of a deleted zone, and returns their number.
+/// Deletes up to `limit` recordsets, journal entries and signed names of a deleted zone, and returns their number.
 pub async fn empty(tx: &mut dyn Tx, zone: ZoneId, limit: u64) -> Result<u64, StoreError> {
     let of_deleted = "zone_id = (SELECT z.id FROM zones z WHERE z.id = $1 AND z.deleted <> '0')";
     let sets = format!(
@@ -150,7 +150,12 @@ pub async fn empty(tx: &mut dyn Tx, zone: ZoneId, limit: u64) -> Result<u64, Sto
         "DELETE FROM zone_journal WHERE zone_id = $1 AND (generation, seq) IN (SELECT j.generation, j.seq \
          FROM zone_journal j WHERE j.{of_deleted} ORDER BY j.generation, j.seq LIMIT $2)"
     );
-    Ok(sets + tx.run(entries, args![zone, limit.saturating_sub(sets)]).await?)
+    let deleted = sets + tx.run(entries, args![zone, limit.saturating_sub(sets)]).await?;
+    let owners = format!(
+        "DELETE FROM dnssec_owners WHERE zone_id = $1 AND place IN (SELECT o.place FROM dnssec_owners o \
+         WHERE o.{of_deleted} LIMIT $2)"
+    );
+    Ok(deleted + tx.run(owners, args![zone, limit.saturating_sub(deleted)]).await?)
 }
 
 /// Removes a deleted zone's row and all dependent rows, and reparents its children. Has no effect on a live zone.

@@ -327,10 +327,10 @@ pub async fn advance_all(tx: &mut dyn Tx, zones: &mut [Zone], now: Timestamp) ->
 pub async fn publish(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result<(), StoreError> {
     mark_incomparable(tx, zone).await?;
     let sql = format!(
-        "UPDATE zones SET feed_at = CASE WHEN serial <> $2 THEN {NEXT_FEED_POSITION} ELSE feed_at END, serial = $2, published_ttl = ttl, published_generation = $3, \
+        "UPDATE zones SET feed_at = CASE WHEN serial <> $2 THEN {NEXT_FEED_POSITION} ELSE feed_at END, serial = $2, published_ttl = $6, published_generation = $3, \
          published_at = $1, updated_at = $1, version = version + 1 WHERE id = $4 AND version = $5 AND deleted = '0'"
     );
-    let args = args![now, zone.serial, zone.progress.published, zone.id, zone.version];
+    let args = args![now, zone.serial, zone.progress.published, zone.id, zone.version, zone.ttl];
     tx.defer_checked(sql, args, "zone").await?;
     zone.version += 1;
     zone.updated_at = Some(now);
@@ -375,6 +375,7 @@ pub async fn mark_gone(tx: &mut dyn Tx, zone: &Zone, at: Timestamp) -> Result<()
     tx.run(children, args![zone.parent_id, zone.id]).await?;
     tx.run("DELETE FROM shares WHERE zone_id = $1", args![zone.id]).await?;
     update_keys::delete_all(tx, zone.id).await?;
+    super::dnssec::delete(tx, zone.id).await?;
     tx.run("DELETE FROM zone_claims WHERE zone_id = $1", args![zone.id]).await?;
     tx.run("DELETE FROM nameserver_states WHERE zone_id = $1", args![zone.id]).await?;
     tx.run("DELETE FROM zone_refreshes WHERE zone_id = $1", args![zone.id]).await?;

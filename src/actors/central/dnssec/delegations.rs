@@ -1,0 +1,173 @@
+//! Keeps the NS and DS records of hosted child zones in their signed parents.
+//!
+//! A signed zone proves that a name without NS records is no zone, so validators would reject an undelegated child.
+//!
+//! Invariants:
+//! - A delegation is added only within one pool and project. It then stays until the child is gone.
+//! - Recordsets that a tenant wrote are never changed.
+//! - The DS records are those that the child offers, which its rollover has made safe.
+
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::ids::ZoneId;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::Zone;
+use crate::domain::zone::delta::{JournalEntry, RrSet};
+use crate::domain::zone::recordset::Recordset;
+use crate::domain::zone::status::Action;
+use crate::store::repo::dnssec::{self, sources};
+use crate::store::repo::{journal, recordsets, zones};
+use crate::store::{StoreError, Tx};
+
+/// A managed recordset to write. Without records, it is deleted.
+struct Edit {
+    name: Name,
+    kind: RecordType,
+    old: Option<Recordset>,
+    records: Vec<String>,
+    /// False hands the recordset over to the parent's owner.
+    managed: bool,
+}
+
+/// Updates the delegation of the zone `name` in each signed zone above it. Returns the zones that changed.
+pub(crate) async fn update_parents(
+    tx: &mut dyn Tx,
+    name: &Name,
+    now: Timestamp,
+) -> Result<Vec<ZoneId>, StoreError> {
+    let mut changed = Vec::new();
+    for parent in zones::ancestors(tx, name).await? {
+        // Most calls find nothing to do, and should not wait for a busy parent.
+        if !is_signed(tx, &parent).await? || edits(tx, &parent, name).await?.is_empty() {
+            continue;
+        }
+        let Some(mut parent) = zones::lock(tx, parent.id).await? else { continue };
+        if is_signed(tx, &parent).await? {
+            let edits = edits(tx, &parent, name).await?;
+            write(tx, &mut parent, edits, now).await?;
+            changed.push(parent.id);
+        }
+    }
+    Ok(changed)
+}
+
+/// Adds the delegations of all children to a locked zone or, if it is no longer signed, removes them.
+pub(super) async fn update_all(
+    tx: &mut dyn Tx,
+    parent: &mut Zone,
+    is_signed: bool,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    let mut all = Vec::new();
+    for name in sources::delegation_names(tx, parent).await? {
+        match is_signed {
+            true => all.extend(edits(tx, parent, &name).await?),
+            false => all.extend(removals(&name, stored(tx, parent, &name).await?)),
+        }
+    }
+    write(tx, parent, all, now).await
+}
+
+pub(super) async fn is_signed(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, StoreError> {
+    let state = dnssec::get(tx, zone.id).await?;
+    Ok(!zone.progress.is_deleting() && state.is_some_and(|state| !state.lifecycle.keys.is_empty()))
+}
+
+/// The parent's NS and DS recordsets at a name.
+pub(super) async fn stored(
+    tx: &mut dyn Tx,
+    parent: &Zone,
+    name: &Name,
+) -> Result<[Option<Recordset>; 2], StoreError> {
+    let ns = recordsets::by_name_type(tx, parent.id, name, RecordType::Ns).await?;
+    Ok([ns, recordsets::by_name_type(tx, parent.id, name, RecordType::DS).await?])
+}
+
+fn removals(name: &Name, sets: [Option<Recordset>; 2]) -> Vec<Edit> {
+    let managed = sets.into_iter().flatten().filter(|set| set.managed);
+    managed
+        .map(|set| Edit {
+            name: name.clone(),
+            kind: set.kind,
+            old: Some(set),
+            records: Vec::new(),
+            managed: true,
+        })
+        .collect()
+}
+
+async fn edits(tx: &mut dyn Tx, parent: &Zone, name: &Name) -> Result<Vec<Edit>, StoreError> {
+    let [ns, ds] = stored(tx, parent, name).await?;
+    let mut named = zones::by_name(tx, name).await?;
+    named.retain(|zone| !zone.progress.is_deleting());
+    let is_managed = ns.iter().chain(&ds).any(|set| set.managed);
+    let is_own = |zone: &&Zone| zone.project_id == parent.project_id;
+    let hosted = named.iter().find(|zone| zone.pool_id == parent.pool_id);
+    // A child that moved to another pool no longer has this parent, so its delegation becomes the owner's.
+    let Some(child) = hosted.or_else(|| named.iter().find(is_own).filter(|_| is_managed)) else {
+        return Ok(removals(name, [ns, ds]));
+    };
+    let may_add = child.parent_id == Some(parent.id) && is_own(&child);
+    if !(is_managed || may_add)
+        || recordsets::kinds_at(tx, parent.id, name).await?.contains(&RecordType::Cname)
+    {
+        return Ok(Vec::new());
+    }
+    let servers = recordsets::by_name_type(tx, child.id, name, RecordType::Ns).await?;
+    let servers = servers.map(|set| set.records).unwrap_or_default();
+    // A tenant's NS records may lead to other servers, which do not have the child's keys.
+    let is_ours = |host: &String| servers.iter().any(|server| server.eq_ignore_ascii_case(host));
+    let leads_here = ns
+        .as_ref()
+        .is_none_or(|set| set.managed || (!set.records.is_empty() && set.records.iter().all(is_ours)));
+    let state = dnssec::get(tx, child.id).await?.filter(|_| leads_here);
+    let digests =
+        state.iter().flat_map(|state| state.lifecycle.offered()).map(|key| key.ds_text(name)).collect();
+    let managed = hosted.is_some();
+    let edit = |(kind, old, records): (RecordType, Option<Recordset>, Vec<String>)| {
+        let is_needed = match &old {
+            Some(old) => old.managed && (old.records != records || !managed),
+            None => !records.is_empty(),
+        };
+        is_needed.then(|| Edit { name: child.name.clone(), kind, old, records, managed })
+    };
+    Ok([(RecordType::Ns, ns, servers), (RecordType::DS, ds, digests)].into_iter().filter_map(edit).collect())
+}
+
+/// Writes the edits as one change of the locked parent.
+async fn write(
+    tx: &mut dyn Tx,
+    parent: &mut Zone,
+    edits: Vec<Edit>,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    if edits.is_empty() {
+        return Ok(());
+    }
+    parent.progress = parent.progress.changed();
+    let (generation, mut entries) = (parent.progress.generation, Vec::new());
+    for Edit { name, kind, old, records, managed } in edits {
+        let before = old.as_ref().map(|set| RrSet { ttl: set.ttl, records: set.records.clone() });
+        let after = (!records.is_empty()).then(|| RrSet { ttl: None, records: records.clone() });
+        parent.record_count += if managed { 0 } else { records.len() as u64 };
+        match old {
+            Some(set) if records.is_empty() => {
+                recordsets::take_away(tx, &set).await?;
+                parent.recordset_count = parent.recordset_count.saturating_sub(1);
+            }
+            Some(set) => {
+                let mut set =
+                    Recordset { records, ttl: None, managed, generation, change: Action::Update, ..set };
+                recordsets::update(tx, &mut set, now).await?;
+            }
+            None => {
+                let set = recordsets::generated(parent, kind, records, generation, now);
+                recordsets::add(tx, &[&Recordset { name: name.clone(), managed, ..set }]).await?;
+                parent.recordset_count += 1;
+            }
+        }
+        entries.push(JournalEntry { generation, name, kind, before, after });
+    }
+    journal::append(tx, parent.id, &entries, now).await?;
+    zones::advance(tx, parent, now).await
+}

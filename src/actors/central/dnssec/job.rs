@@ -1,0 +1,225 @@
+//! Reads a zone's newest generation from one snapshot, and signs what it changed.
+//!
+//! Invariants: nothing is written here, and signatures are computed on the blocking pool after the snapshot is closed.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use thiserror::Error;
+
+use crate::actors::central::work::soa_text;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::serial::Serial;
+use crate::domain::dnssec::Denial;
+use crate::domain::dnssec::canonical::{hashed_owner, position};
+use crate::domain::dnssec::key::{SigningError, SigningKey};
+use crate::domain::dnssec::owner::Owner;
+use crate::domain::dnssec::schedule::{MAX_CACHE_SECONDS, Schedule};
+use crate::domain::dnssec::signer::{Change, Draft, Parameters, Task};
+use crate::domain::ids::ZoneId;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::Zone;
+use crate::store::repo::dnssec::sources::{self, Sources};
+use crate::store::repo::dnssec::{self, Signed, State, owners};
+use crate::store::repo::{pools, zones};
+use crate::store::{StoreError, Tx};
+
+/// Names renewed per version, so that a renewal travels by IXFR.
+const RENEWAL_SLICE: u32 = 1000;
+/// More changes than this, and than a quarter of the zone, are signed with the whole zone.
+const MIN_INCREMENTAL_CHANGES: u64 = 5000;
+const MAX_KEY_TTL: u32 = 3600;
+const MAX_THREADS: usize = 4;
+const MIN_TASKS_PER_THREAD: usize = 256;
+
+#[derive(Debug, Error)]
+pub(super) enum Failure {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Signing(#[from] SigningError),
+}
+
+/// A zone with an unpublished generation.
+#[derive(Debug)]
+pub(super) struct Snapshot {
+    pub(super) zone: Zone,
+    state: State,
+    basis: String,
+    /// The changed names as [`sources::changed`] returns them, or `None` to sign the whole zone.
+    changed: Option<Vec<(Name, bool)>>,
+    now: Timestamp,
+}
+
+/// A version that is ready to publish.
+#[derive(Debug)]
+pub(super) struct Version {
+    /// The zone as it was read.
+    pub(super) zone: Zone,
+    pub(super) serial: Serial,
+    /// The SOA record that was signed.
+    pub(super) soa: Option<String>,
+    pub(super) changes: Vec<Change>,
+    /// `changes` replace all stored signatures.
+    pub(super) is_whole: bool,
+    /// The earliest expiry in `signed` is out of date.
+    pub(super) renews: bool,
+    /// `None` if the version is unsigned.
+    pub(super) signed: Option<Signed>,
+    pub(super) schedule: Schedule,
+}
+
+impl Snapshot {
+    /// Returns `None` if the zone has nothing to sign.
+    pub(super) async fn read(
+        tx: &mut dyn Tx,
+        id: ZoneId,
+        now: Timestamp,
+    ) -> Result<Option<Self>, StoreError> {
+        let zone = zones::get_any(tx, id).await?;
+        let zone = zone.filter(|zone| zone.progress.is_unpublished() && !zone.progress.is_deleting());
+        let (Some(zone), Some(state)) = (zone, dnssec::get(tx, id).await?) else { return Ok(None) };
+        let keys = state.lifecycle.signing_keys().filter(|key| key.role.signs_data());
+        let keys: String = keys.map(|key| format!(" {}", key.id)).collect();
+        let (denial, ttl) = (state.lifecycle.options.denial.as_str(), zone.ttl.seconds());
+        let basis = format!("{denial} {ttl} {}{keys}", zone.timers.minimum);
+        let mut changed = None;
+        if state.signed.as_ref().is_some_and(|signed| signed.basis == basis) {
+            let limit = MIN_INCREMENTAL_CHANGES.max(zone.recordset_count / 4);
+            changed =
+                Some(sources::changed(tx, &zone, limit).await?).filter(|names| (names.len() as u64) < limit);
+        }
+        Ok(Some(Self { zone, state, basis, changed, now }))
+    }
+
+    pub(super) const fn is_whole(&self) -> bool {
+        self.changed.is_none()
+    }
+}
+
+/// Signs the snapshot's zone, and ends its transaction.
+pub(super) async fn sign(mut transaction: Box<dyn Tx>, snapshot: Snapshot) -> Result<Version, Failure> {
+    let (Snapshot { zone, state: State { lifecycle, signed: old, .. }, basis, changed, now }, tx) =
+        (snapshot, &mut *transaction);
+    let (serial, is_whole) = (zone.serial.next(now.seconds()), changed.is_none());
+    let pool = pools::get(tx, zone.pool_id).await?;
+    let soa = pool.and_then(|pool| soa_text(&Zone { serial, ..zone.clone() }, &pool));
+    let mut greatest_ttl = old.as_ref().map_or(0, |old| old.greatest_ttl);
+    let mut schedule = Schedule::new(zone.timers.expire, greatest_ttl);
+    if lifecycle.keys.is_empty() {
+        transaction.rollback().await;
+        return Ok(Version {
+            zone,
+            serial,
+            soa,
+            changes: Vec::new(),
+            is_whole,
+            renews: false,
+            signed: None,
+            schedule,
+        });
+    }
+    let secrets = dnssec::secrets(tx, zone.id).await?;
+    let keys = lifecycle.signing_keys().map(|key| SigningKey::new(key, secrets.get(&key.id)));
+    let keys = keys.collect::<Result<Vec<_>, _>>()?;
+
+    let denial = lifecycle.options.denial;
+    let renews = !is_whole && old.as_ref().is_some_and(|old| old.renew_at <= now);
+    let renew_before = if renews { schedule.renew_before(now) } else { now };
+    let (mut names, stored) = match changed {
+        Some(changed) => read_part(tx, &zone, denial, changed, renews.then_some(renew_before)).await?,
+        None => (sources::all(tx, &zone).await?, BTreeMap::new()),
+    };
+    let apex = names.get_mut("").ok_or(SigningError::NoSoa)?;
+    apex.sets.retain(|(kind, ..)| *kind != RecordType::Soa);
+    apex.sets.push((RecordType::Soa, zone.ttl, vec![soa.clone().ok_or(SigningError::NoSoa)?]));
+
+    let ttls = names.values().flat_map(|source| &source.sets).map(|(_, ttl, _)| ttl.seconds());
+    greatest_ttl = ttls.fold(greatest_ttl, u32::max).min(MAX_CACHE_SECONDS);
+    schedule = Schedule::new(zone.timers.expire, greatest_ttl);
+    let parameters = Arc::new(Parameters {
+        apex: zone.name.clone(),
+        denial,
+        negative_ttl: zone.ttl.seconds().min(zone.timers.minimum),
+        key_ttl: zone.ttl.seconds().min(MAX_KEY_TTL),
+        key_sets: lifecycle.key_sets(&zone.name),
+        keys,
+        validity: schedule.validity(now),
+        renew_before,
+    });
+    let expires_at = old.filter(|_| !is_whole).map_or(parameters.validity.1, |old| old.expires_at);
+
+    let shared = Arc::clone(&parameters);
+    let draft = blocking(move || Draft::new(&shared, names, stored)).await?;
+    let relinked: Vec<String> = draft.relinked().filter(|_| !is_whole).map(str::to_owned).collect();
+    let predecessors = owners::predecessors(tx, zone.id, &relinked).await?;
+    transaction.rollback().await;
+    let changes = blocking(move || sign_all(draft.tasks(&parameters, predecessors), &parameters)).await?;
+    let signed =
+        Some(Signed { basis, greatest_ttl, expires_at, renew_at: schedule.renewal(zone.id, expires_at) });
+    Ok(Version { zone, serial, soa, changes, is_whole, renews, signed, schedule })
+}
+
+/// Reads what [`Draft::new`] needs for the changed names, and for a slice of those that expire before `renew_before`.
+async fn read_part(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    denial: Denial,
+    changed: Vec<(Name, bool)>,
+    renew_before: Option<Timestamp>,
+) -> Result<(Sources, BTreeMap<String, Owner>), StoreError> {
+    let (apex, mut names) = (&zone.name, vec![zone.name.clone()]);
+    for (name, is_cut) in changed {
+        if is_cut {
+            names.extend(owners::names_within(tx, zone.id, &position(&name, apex)).await?);
+        }
+        names.push(name);
+    }
+    if let Some(before) = renew_before {
+        names.extend(owners::expiring(tx, zone.id, before, RENEWAL_SLICE).await?);
+    }
+    let names = sources::at(tx, zone, names).await?;
+    let (mut places, mut witnesses) = (Vec::from_iter(names.keys().cloned()), Vec::new());
+    if denial == Denial::Nsec3 {
+        let hashes = names.values().filter_map(|source| hashed_owner(&source.name, apex));
+        places.extend(hashes.map(|hash| position(&hash, apex)));
+        // A name without recordsets exists if a name below it has some. Enough of those are read to find an unchanged one.
+        for (at, _) in names.iter().filter(|(_, source)| source.sets.is_empty()) {
+            let within = names.range(at.clone()..).take_while(|(other, _)| other.starts_with(at));
+            witnesses.push((at.as_str(), within.count() + 1));
+        }
+    }
+    let stored = owners::around(tx, zone.id, &places, &witnesses).await?.into_iter().collect();
+    Ok((names, stored))
+}
+
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, SigningError> + Send + 'static,
+) -> Result<T, Failure> {
+    let done = tokio::task::spawn_blocking(work).await;
+    Ok(done.map_err(|error| StoreError::Unavailable { reason: error.to_string() })??)
+}
+
+fn sign_all(mut tasks: Vec<Task>, parameters: &Parameters) -> Result<Vec<Change>, SigningError> {
+    let sign = |tasks: Vec<Task>| {
+        tasks.into_iter().filter_map(|task| task.sign(parameters).transpose()).collect::<Result<Vec<_>, _>>()
+    };
+    if tasks.len() < 2 * MIN_TASKS_PER_THREAD {
+        return sign(tasks);
+    }
+    let threads = std::thread::available_parallelism().map_or(1, usize::from).min(MAX_THREADS);
+    let share = tasks.len().div_ceil(threads).max(MIN_TASKS_PER_THREAD);
+    std::thread::scope(|scope| {
+        let mut others = Vec::new();
+        while tasks.len() > share {
+            let last = tasks.split_off(tasks.len() - share);
+            others.push(scope.spawn(|| sign(last)));
+        }
+        let mut changes = sign(tasks)?;
+        for other in others.into_iter().rev() {
+            changes.extend(other.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?);
+        }
+        Ok(changes)
+    })
+}

@@ -1,0 +1,78 @@
+//! DNSSEC: the owner's commands, the producer's steps, signing, and the delegations of hosted child zones.
+//!
+//! Invariants:
+//! - Every change to the keys in use is a new generation of the zone, so a generation fixes what is signed and how.
+//! - A signed zone is published only by [`signer::Signer`], together with its signatures.
+//! - Private keys never leave central.
+
+pub(super) mod delegations;
+mod handlers;
+mod job;
+pub(super) mod signer;
+mod steps;
+
+use crate::domain::dnssec::canonical::fits_nsec3;
+use crate::domain::dnssec::key::SigningError;
+use crate::domain::dnssec::lifecycle::{Event, Lifecycle, Moment, Policy};
+use crate::domain::dnssec::{Denial, Options, POOL_ATTRIBUTE};
+use crate::domain::pool::Pool;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::history::Author;
+use crate::domain::zone::{Zone, ZoneKind};
+use crate::store::repo::dnssec::{self, State};
+use crate::store::repo::zones;
+use crate::store::{StoreError, Tx};
+use crate::transport::Fault;
+
+use super::error::CentralError;
+use super::zones::writes::record_author;
+
+impl From<SigningError> for CentralError {
+    fn from(error: SigningError) -> Self {
+        Fault::internal("signing_failed", error.to_string()).into()
+    }
+}
+
+/// The circumstances of a step that the zone's next generation publishes.
+fn moment(zone: &Zone, policy: Policy, now: Timestamp) -> Moment {
+    Moment { now, zone: zone.id, generation: zone.progress.generation.next(), policy }
+}
+
+/// Starts a generation for a step, with an entry in the zone's history. The zone must be locked.
+async fn begin_version(
+    tx: &mut dyn Tx,
+    zone: &mut Zone,
+    event: Event,
+    author: &Author,
+    now: Timestamp,
+) -> Result<(), CentralError> {
+    let Some(event) = event else { return Ok(()) };
+    zone.progress = zone.progress.changed();
+    zones::advance(tx, zone, now).await?;
+    record_author(tx, zone, now, author).await?;
+    tracing::info!(zone = %zone.name, event, "DNSSEC step");
+    Ok(dnssec::add_event(tx, zone.id, zone.progress.generation, event).await?)
+}
+
+/// The denial type with which a new zone is signed, if its pool asks for that.
+pub(super) fn default_denial(zone: &Zone, pool: &Pool) -> Option<Denial> {
+    let denial =
+        Denial::from_text(pool.attributes.get(POOL_ATTRIBUTE)?).filter(|_| zone.kind == ZoneKind::Primary)?;
+    Some(if fits_nsec3(&zone.name) { denial } else { Denial::Nsec })
+}
+
+/// Gives keys to a new zone, whose newest generation is unpublished and will be signed with them.
+pub(super) async fn start_new_zone(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    denial: Denial,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    // The first step uses no setting.
+    let at = Moment { now, zone: zone.id, generation: zone.progress.generation, policy: Policy::default() };
+    let lifecycle = Lifecycle::start(Options { denial, ..Options::default() }, &at);
+    let lifecycle = lifecycle.map_err(|error| StoreError::Unavailable { reason: error.to_string() })?;
+    dnssec::put(tx, zone.id, &State { lifecycle, signed: None, error: None }, Some(now)).await?;
+    dnssec::add_event(tx, zone.id, at.generation, "switched on, as the pool's default").await?;
+    delegations::update_all(tx, &mut zone.clone(), true, now).await
+}

@@ -1,0 +1,182 @@
+//! Runs the signing of zones in the background, and commits each result as a published version.
+//!
+//! Invariants:
+//! - Signatures, serial and published generation commit together, and only on top of the version that was read. Several
+//!   centrals may sign one zone; the first to commit wins.
+//! - If signing fails, the previous version stays published and the zone goes to ERROR.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+use tokio::task::JoinHandle;
+use tokio::time::Instant;
+use tracing::Instrument as _;
+
+use super::job::{self, Failure, Snapshot, Version};
+use crate::actors::central::work::write_version;
+use crate::clock::Clock;
+use crate::domain::dnssec::key::SigningError;
+use crate::domain::ids::ZoneId;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::Zone;
+use crate::domain::zone::status::{Outcome, Progress, Verdict};
+use crate::store::repo::dnssec::{self, Signed, State, owners};
+use crate::store::repo::{publishing, versions, zones};
+use crate::store::{Mode, Store, StoreError, Tx};
+
+/// Zones that are being signed or wait for their turn.
+const MAX_JOBS: usize = 1024;
+const MAX_CONCURRENT_SMALL: usize = 4;
+/// A zone with more recordsets is signed whole only one at a time, which bounds the memory.
+const LARGE_ZONE: u64 = 5000;
+/// The bounds of the time after which a worker asks again.
+const RETRY_DELAYS: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(250));
+
+/// Signs zones for one central.
+#[derive(Debug)]
+pub(crate) struct Signer {
+    store: Store,
+    clock: Clock,
+    /// The start time of each job.
+    jobs: Mutex<HashMap<ZoneId, Instant>>,
+    small: Semaphore,
+    large: Semaphore,
+}
+
+/// The reaction to a request to sign a zone.
+#[derive(Debug)]
+pub(crate) enum Start {
+    /// The job returns false if it failed. Dropping the handle lets it continue.
+    Started(JoinHandle<bool>),
+    /// Ask again after this time.
+    Busy(Duration),
+}
+
+/// Removes a job from the table, also if it panics.
+struct Registration(Arc<Signer>, ZoneId);
+
+impl Drop for Registration {
+    fn drop(&mut self) {
+        self.0.jobs.lock().remove(&self.1);
+    }
+}
+
+impl Signer {
+    pub(crate) fn new(store: Store, clock: Clock) -> Arc<Self> {
+        let (small, large) = (Semaphore::new(MAX_CONCURRENT_SMALL), Semaphore::new(1));
+        Arc::new(Self { store, clock, jobs: Mutex::default(), small, large })
+    }
+
+    /// Starts signing and publishing the zone's newest generation.
+    pub(crate) fn start(self: &Arc<Self>, id: ZoneId) -> Start {
+        let mut jobs = self.jobs.lock();
+        if let Some(started) = jobs.get(&id) {
+            return Start::Busy((started.elapsed() / 8).clamp(RETRY_DELAYS.0, RETRY_DELAYS.1));
+        } else if jobs.len() >= MAX_JOBS {
+            return Start::Busy(RETRY_DELAYS.1);
+        }
+        jobs.insert(id, Instant::now());
+        drop(jobs);
+        let registration = Registration(Arc::clone(self), id);
+        Start::Started(tokio::spawn(async move { registration.run().await }.in_current_span()))
+    }
+
+    async fn sign_and_publish(&self, id: ZoneId) -> Result<(), Failure> {
+        let mut lane = &self.small;
+        let (_permit, version) = loop {
+            let permit = lane.acquire().await;
+            let mut tx = self.store.begin(Mode::Read).await?;
+            let Some(snapshot) = Snapshot::read(&mut *tx, id, self.clock.now()).await? else {
+                tx.rollback().await;
+                return Ok(());
+            };
+            if snapshot.is_whole()
+                && snapshot.zone.recordset_count > LARGE_ZONE
+                && std::ptr::eq(lane, &self.small)
+            {
+                tx.rollback().await;
+                lane = &self.large;
+                continue;
+            }
+            break (permit, job::sign(tx, snapshot).await?);
+        };
+        let version = &version;
+        Ok(self.store.transact(|tx| Box::pin(commit(tx, version, self.clock.now()))).await?)
+    }
+}
+
+impl Registration {
+    async fn run(self) -> bool {
+        let Self(signer, zone_id) = &self;
+        let error = match signer.sign_and_publish(*zone_id).await {
+            Ok(()) => return true,
+            Err(Failure::Store(error)) => error,
+            Err(Failure::Signing(error)) => {
+                tracing::error!(%zone_id, %error, "failed to sign a zone; its previous version stays published");
+                let (error, now) = (&error, signer.clock.now());
+                match signer.store.transact(|tx| Box::pin(record_failure(tx, *zone_id, error, now))).await {
+                    Ok(()) => return false,
+                    Err(error) => error,
+                }
+            }
+        };
+        tracing::warn!(%zone_id, %error, "failed to publish a signed zone");
+        false
+    }
+}
+
+async fn commit(tx: &mut dyn Tx, version: &Version, now: Timestamp) -> Result<(), StoreError> {
+    let Version { zone: read, serial, soa, changes, is_whole, signed, .. } = version;
+    let Some(sight) = publishing::sight(tx, read.id, now).await? else { return Ok(()) };
+    if sight.zone.progress.published != read.progress.published || sight.zone.progress.is_deleting() {
+        return Ok(());
+    }
+    let Some(old) = dnssec::get(tx, read.id).await? else { return Ok(()) };
+    let generation = read.progress.generation;
+    if *is_whole {
+        owners::replace(tx, read.id, changes).await?;
+        versions::end_ixfr_before(tx, read.id, generation).await?;
+    } else {
+        owners::apply(tx, read.id, generation, changes).await?;
+    }
+    // The zone may have changed since it was read. Those changes stay unpublished.
+    let progress = Progress { generation, ..sight.zone.progress };
+    let mut zone = Zone { serial: *serial, ttl: read.ttl, progress, ..sight.zone };
+    write_version(tx, &mut zone, sight.soa, soa.clone(), now).await?;
+
+    let mut signed = signed.clone();
+    if let Some(signed) = signed.as_mut().filter(|_| version.renews)
+        && let Some(expires_at) = owners::expiry(tx, zone.id).await?
+    {
+        *signed =
+            Signed { expires_at, renew_at: version.schedule.renewal(zone.id, expires_at), ..signed.clone() };
+    }
+    if signed.is_none() && old.lifecycle.keys.is_empty() {
+        return dnssec::delete(tx, zone.id).await;
+    }
+    let new = State { signed, error: None, ..old.clone() };
+    if new == old { Ok(()) } else { dnssec::put(tx, zone.id, &new, Some(now)).await }
+}
+
+async fn record_failure(
+    tx: &mut dyn Tx,
+    id: ZoneId,
+    error: &SigningError,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    let (Some(mut zone), Some(state)) = (zones::lock(tx, id).await?, dnssec::get(tx, id).await?) else {
+        return Ok(());
+    };
+    dnssec::put(tx, id, &State { error: Some(error.to_string()), ..state }, Some(now)).await?;
+    if zone.progress.is_unpublished()
+        && !zone.progress.is_deleting()
+        && let Verdict::Stands(progress) = zone.progress.reported(zone.progress.generation, Outcome::Failed)
+    {
+        zone.progress = progress;
+        zones::advance(tx, &mut zone, now).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,128 @@
+//! `ordain zone dnssec`.
+
+use std::fmt::Write as _;
+
+use clap::Subcommand;
+use clap::builder::PossibleValuesParser;
+use hyper::Method;
+use ordain::domain::dnssec::{Algorithm, Denial, Role, Scheme};
+use serde_json::{Value, json};
+
+use super::output::{Column, fields, printable, table, text};
+use super::{Changing, Connection, path};
+
+const KEY_COLUMNS: [Column; 5] = [
+    ("KEY TAG", "key_tag"),
+    ("ROLE", "role"),
+    ("ALGORITHM", "algorithm"),
+    ("STATE", "state"),
+    ("CREATED", "created_at"),
+];
+
+#[derive(Debug, Subcommand)]
+pub(in crate::cli) enum DnssecRequest {
+    /// Print the state, the keys, the DS records for the parent zone and the next step.
+    Show {
+        /// The zone's name or id.
+        zone: String,
+        #[command(flatten)]
+        api: Connection,
+    },
+    /// Sign a zone, or change how it is signed.
+    Enable {
+        /// The zone's name or id.
+        zone: String,
+        /// How the zone proves that a name does not exist.
+        #[arg(long, value_parser = PossibleValuesParser::new(Denial::NAMES))]
+        denial: Option<String>,
+        /// The algorithm of its keys.
+        #[arg(long, value_parser = PossibleValuesParser::new(Algorithm::NAMES))]
+        algorithm: Option<String>,
+        /// One combined key, or a key-signing and a zone-signing key.
+        #[arg(long, value_parser = PossibleValuesParser::new(Scheme::NAMES))]
+        key_scheme: Option<String>,
+        #[command(flatten)]
+        options: Changing,
+    },
+    /// Stop signing a zone, once its parent has no DS record for it.
+    Disable {
+        /// The zone's name or id.
+        zone: String,
+        #[command(flatten)]
+        options: Changing,
+    },
+    /// Start replacing a key.
+    Rollover {
+        /// The zone's name or id.
+        zone: String,
+        /// Which key. Defaults to the one that the DS record names.
+        #[arg(long, value_parser = PossibleValuesParser::new(Role::NAMES))]
+        role: Option<String>,
+        #[command(flatten)]
+        options: Changing,
+    },
+    /// State that the parent zone now has exactly the DS records that `show` prints.
+    Confirm {
+        /// The zone's name or id.
+        zone: String,
+        #[command(flatten)]
+        options: Changing,
+    },
+}
+
+impl DnssecRequest {
+    pub(super) fn run(self) -> anyhow::Result<()> {
+        let (zone, Changing { wait, api }, method, action, mut body) = match self {
+            Self::Show { zone, api } => (zone, Changing { wait: false, api }, Method::GET, "", None),
+            Self::Enable { zone, denial, algorithm, key_scheme, options } => {
+                let body = json!({"enabled": true, "denial": denial, "algorithm": algorithm, "key_scheme": key_scheme});
+                (zone, options, Method::PUT, "", Some(body))
+            }
+            Self::Disable { zone, options } => {
+                (zone, options, Method::PUT, "", Some(json!({"enabled": false})))
+            }
+            Self::Rollover { zone, role, options } => {
+                (zone, options, Method::POST, "/rollover", Some(json!({"role": role})))
+            }
+            Self::Confirm { zone, options } => (zone, options, Method::POST, "/confirm", None),
+        };
+        body.iter_mut()
+            .filter_map(Value::as_object_mut)
+            .for_each(|body| body.retain(|_, value| !value.is_null()));
+        api.run(async |client| {
+            let zone = path("/zones", &client.zone(&zone).await?);
+            let mut status = client.call(method, &format!("{zone}/dnssec{action}"), body).await?;
+            if wait {
+                client.until_active(&zone).await?;
+                status = client.get(&format!("{zone}/dnssec")).await?;
+            }
+            client.print(&status, || describe(&status))
+        })
+    }
+}
+
+fn describe(status: &Value) -> String {
+    let list = |name: &str| status.get(name).and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
+    let mut summary = serde_json::Map::new();
+    for (name, field) in [
+        ("state", "state"),
+        ("denial", "denial"),
+        ("next_step", "next_step/action"),
+        ("next_step_waits_for", "next_step/waits_for"),
+        ("next_step_at", "next_step/at"),
+        ("signatures_expire_at", "signatures_expire_at"),
+        ("error", "error"),
+        ("undelegated_children", "undelegated_children"),
+    ] {
+        let value = text(status, field);
+        summary.extend((!value.is_empty()).then(|| (name.to_owned(), Value::String(value))));
+    }
+    let mut out = fields(&summary.into());
+    if !list("keys").is_empty() {
+        let _never_fails = write!(out, "\n{}", table(&KEY_COLUMNS, list("keys")));
+    }
+    for ds in list("ds").iter().filter_map(Value::as_str) {
+        let _never_fails = writeln!(out, "\n{}", printable(ds));
+    }
+    out
+}

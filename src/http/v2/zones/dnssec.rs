@@ -1,0 +1,250 @@
+//! `/v2/zones/{zone_id}/dnssec`: signing, key rollovers and the DS records for the parent zone.
+
+use std::borrow::Cow;
+
+use actix_web::HttpResponse;
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::Serialize;
+use serde_json::Value;
+use uuid::Uuid;
+
+use crate::actors::central::api::dnssec::{
+    Awaited, ChangeDnssec, Command, DnssecStatus, GetDnssec, KeyStatus,
+};
+use crate::domain::dns::name::Name;
+use crate::domain::dnssec::{Algorithm, Denial, Role, Scheme};
+use crate::domain::ids::ZoneId;
+use crate::http::context::Ctx;
+use crate::http::error::{ApiError, json};
+use crate::http::extract::body::{MaybeObject, Object};
+use crate::http::extract::fields::{Access, FieldSet, required};
+use crate::http::extract::path_id::ZonePath;
+use crate::http::extract::value::bad_value;
+use crate::http::openapi::{AnyId, Body, Operation};
+use crate::http::routes::Routes;
+use crate::http::timestamp::ApiTime;
+use crate::http::v2::{Answer, method_not_allowed};
+
+const FIELDS: FieldSet = FieldSet {
+    resource: "dnssec",
+    members: &[
+        ("enabled", Access::Write),
+        ("denial", Access::Write),
+        ("algorithm", Access::Write),
+        ("key_scheme", Access::Write),
+    ],
+};
+const ROLLOVER_FIELDS: FieldSet = FieldSet { resource: "rollover", members: &[("role", Access::Write)] };
+
+macro_rules! enum_schemas {
+    ($($name:ident)+) => {$(
+        impl JsonSchema for $name {
+            fn inline_schema() -> bool {
+                true
+            }
+
+            fn schema_name() -> Cow<'static, str> {
+                stringify!($name).into()
+            }
+
+            fn json_schema(_: &mut SchemaGenerator) -> Schema {
+                json_schema!({"type": "string", "enum": Self::NAMES})
+            }
+        }
+    )+};
+}
+
+enum_schemas!(Denial Algorithm Scheme Role);
+
+pub(super) fn routes(routes: &mut Routes) {
+    routes
+        .at("/zones/{zone_id}/dnssec", method_not_allowed)
+        .get(show, || Operation::new("getZoneDnssec", "Shows a zone's DNSSEC state").answers::<View<'_>>(200))
+        .put(configure, || {
+            Operation::new("setZoneDnssec", "Switches DNSSEC on or off")
+                .takes(Body::new::<View<'_>>(&FIELDS, &["enabled"]))
+                .answers::<View<'_>>(200)
+                .fails(&[409, 413])
+        });
+    routes.at("/zones/{zone_id}/dnssec/rollover", method_not_allowed).post(roll_over, || {
+        Operation::new("rollZoneKey", "Starts replacing a key, by default the one that the DS record names")
+            .takes(Body::new::<KeyView<'_>>(&ROLLOVER_FIELDS, &[]).optional())
+            .answers::<View<'_>>(200)
+            .fails(&[409, 413])
+    });
+    routes.at("/zones/{zone_id}/dnssec/confirm", method_not_allowed).post(confirm, || {
+        Operation::new("confirmZoneDs", "States that the parent zone has exactly the DS records on offer")
+            .answers::<View<'_>>(200)
+            .fails(&[409])
+    });
+}
+
+async fn show(ctx: Ctx, path: ZonePath) -> Answer {
+    let status = ctx.central(GetDnssec(path.zone_id)).await?;
+    Ok(json(&mut HttpResponse::Ok(), &View::of(path.zone_id, &status)))
+}
+
+async fn change(ctx: &Ctx, zone_id: ZoneId, command: Command) -> Answer {
+    let status = ctx.central(ChangeDnssec { zone_id, command }).await?;
+    Ok(json(&mut HttpResponse::Ok(), &View::of(zone_id, &status)))
+}
+
+fn choice<T>(
+    value: &Value,
+    field: &str,
+    names: &[&str],
+    read: fn(&str) -> Option<T>,
+) -> Result<Option<T>, ApiError> {
+    let known = value.as_str().and_then(read);
+    known.map(Some).ok_or_else(|| bad_value(format_args!("{field} must be one of {}", names.join(", "))))
+}
+
+async fn configure(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
+    let (mut enabled, mut denial, mut algorithm, mut scheme) = (None, None, None, None);
+    FIELDS.read(
+        &object,
+        || Value::Null,
+        |member, value| {
+            match member {
+                "denial" => denial = choice(value, member, Denial::NAMES, Denial::from_text)?,
+                "algorithm" => algorithm = choice(value, member, Algorithm::NAMES, Algorithm::from_text)?,
+                "key_scheme" => scheme = choice(value, member, Scheme::NAMES, Scheme::from_text)?,
+                _ => {
+                    enabled = Some(value.as_bool().ok_or_else(|| bad_value("enabled must be true or false"))?)
+                }
+            }
+            Ok(())
+        },
+    )?;
+    let [enabled] = required([("enabled", enabled)])?;
+    change(&ctx, path.zone_id, Command::Configure { enabled, denial, algorithm, scheme }).await
+}
+
+async fn roll_over(ctx: Ctx, path: ZonePath, MaybeObject(object): MaybeObject) -> Answer {
+    let mut role = None;
+    ROLLOVER_FIELDS.read(
+        &object,
+        || Value::Null,
+        |member, value| {
+            role = choice(value, member, Role::NAMES, Role::from_text)?;
+            Ok(())
+        },
+    )?;
+    change(&ctx, path.zone_id, Command::RollOver(role)).await
+}
+
+async fn confirm(ctx: Ctx, path: ZonePath) -> Answer {
+    change(&ctx, path.zone_id, Command::Confirm).await
+}
+
+/// The DNSSEC state of a zone.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "ZoneDnssec")]
+struct View<'a> {
+    zone_id: ZoneId,
+    /// Whether the zone is to be signed.
+    enabled: bool,
+    state: State,
+    /// How the zone proves that a name does not exist.
+    denial: Denial,
+    /// Changing it replaces all keys.
+    algorithm: Algorithm,
+    /// One combined key, or a key-signing and a zone-signing key. Changing it replaces all keys.
+    key_scheme: Scheme,
+    keys: Vec<KeyView<'a>>,
+    /// The DS records that the parent zone should have. Empty until it is safe to add one.
+    ds: &'a [String],
+    next_step: Option<StepView<'a>>,
+    /// No signature expires earlier.
+    signatures_expire_at: Option<ApiTime>,
+    /// Why signing fails. The previous version then stays published.
+    error: Option<&'a str>,
+    /// Up to 100 hosted child zones that fail validation until this zone has NS records for them.
+    undelegated_children: Vec<&'a str>,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[schemars(inline)]
+enum State {
+    Unsigned,
+    Signing,
+    Signed,
+    Unsigning,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "DnssecKey")]
+struct KeyView<'a> {
+    #[schemars(with = "AnyId")]
+    id: Uuid,
+    role: Role,
+    algorithm: Algorithm,
+    key_tag: u16,
+    /// `active`, or during a rollover `incoming` or `retiring`.
+    state: &'a str,
+    /// The data of its DNSKEY record.
+    dnskey: &'a str,
+    created_at: ApiTime,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "DnssecStep")]
+struct StepView<'a> {
+    action: &'a str,
+    /// Null unless the step waits for a time.
+    at: Option<ApiTime>,
+    waits_for: WaitsFor,
+}
+
+#[derive(Serialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[schemars(inline)]
+enum WaitsFor {
+    Nameservers,
+    Time,
+    DsAdded,
+    DsRemoved,
+}
+
+impl<'a> View<'a> {
+    fn of(zone_id: ZoneId, status: &'a DnssecStatus) -> Self {
+        let key = |key: &'a KeyStatus| KeyView {
+            id: key.id,
+            role: key.role,
+            algorithm: key.algorithm,
+            key_tag: key.tag,
+            state: &key.state,
+            dnskey: &key.dnskey,
+            created_at: ApiTime(key.created_at),
+        };
+        let step = |(action, awaited): &'a (String, Awaited)| {
+            let (waits_for, at) = match awaited {
+                Awaited::Nameservers => (WaitsFor::Nameservers, None),
+                Awaited::Time(at) => (WaitsFor::Time, Some(ApiTime(*at))),
+                Awaited::Parent if status.enabled => (WaitsFor::DsAdded, None),
+                Awaited::Parent => (WaitsFor::DsRemoved, None),
+            };
+            StepView { action, at, waits_for }
+        };
+        Self {
+            zone_id,
+            enabled: status.enabled,
+            state: match (status.enabled, status.is_signed) {
+                (true, true) if !status.is_introducing => State::Signed,
+                (true, _) => State::Signing,
+                (false, true) => State::Unsigning,
+                (false, false) => State::Unsigned,
+            },
+            denial: status.denial,
+            algorithm: status.algorithm,
+            key_scheme: status.scheme,
+            keys: status.keys.iter().map(key).collect(),
+            ds: &status.ds,
+            next_step: status.next_step.as_ref().map(step),
+            signatures_expire_at: status.expires_at.map(ApiTime),
+            error: status.error.as_deref(),
+            undelegated_children: status.undelegated.iter().map(Name::as_str).collect(),
+        }
+    }
+}

@@ -1,0 +1,173 @@
+//! Zones that Ordain signs, checked by BIND's and ldns's verifiers, by BIND as a secondary, and by Unbound.
+
+use std::net::TcpStream;
+use std::process::{Child, Command, Stdio};
+
+use serde_json::json;
+use tokio::time::Instant;
+
+use crate::nameservers::deployment::{Deployment, create_zone};
+use crate::support::dnssec::{ORIGIN, change_and_verify, output, transfer, verify};
+use crate::support::nameserver::{NameServer, Product};
+use crate::support::ports::free_port;
+use crate::support::server::{LIMIT, Server, run};
+
+fn with_bind() -> Deployment {
+    Deployment::start(|mdns| vec![NameServer::start(Product::Bind, mdns)])
+}
+
+/// After each change, BIND must hold the same records. Most must have reached it by IXFR.
+pub(crate) fn random_changes(denial: &str, count: usize) {
+    let deployment = with_bind();
+    let (zone, bind) = (create_zone(&deployment.ordain, ORIGIN), &deployment.servers[0]);
+    deployment.settle(&zone, false);
+    bind.shell("rndc -s 192.0.2.11 -p 953 -k /etc/bind/rndc.key trace 3");
+    change_and_verify(&deployment.ordain, &zone, denial, count, |records| {
+        let sorted = |records: &[String]| {
+            records.iter().map(|line| line.to_lowercase()).collect::<std::collections::BTreeSet<_>>()
+        };
+        assert_eq!(sorted(&transfer(bind.dns().port, ORIGIN)), sorted(records));
+    });
+    let log = bind.log();
+    assert!(log.matches("got incremental response").count() >= count * 3 / 4, "{log}");
+    assert!(!log.contains("failed while receiving responses"), "{log}");
+}
+
+#[test]
+fn changes_verify_with_nsec() {
+    random_changes("nsec", 20);
+}
+
+#[test]
+fn changes_verify_with_nsec3() {
+    random_changes("nsec3", 21);
+}
+
+/// A validating resolver that reaches only one server, on loopback.
+struct Unbound(Child, u16, #[expect(dead_code, reason = "deleted on drop")] tempfile::TempDir);
+
+impl Unbound {
+    fn start(server: u16, anchor: &str, zones: &[&str]) -> Self {
+        let (folder, at) = (tempfile::tempdir().unwrap(), free_port());
+        let stub = |zone: &&str| format!("stub-zone:\n name: {zone}\n stub-addr: 127.0.0.1@{server}\n");
+        let config = format!(
+            "server:\n interface: 127.0.0.1@{}\n outgoing-interface: 127.0.0.1\n do-ip6: no\n do-not-query-localhost: no\n \
+             username: \"\"\n chroot: \"\"\n pidfile: \"\"\n use-syslog: no\n val-log-level: 2\n trust-anchor: \"{anchor}\"\n\
+             forward-zone:\n name: .\n forward-addr: 127.0.0.1@{server}\n{}",
+            at.port(),
+            zones.iter().map(stub).collect::<String>()
+        );
+        let file = folder.path().join("unbound.conf");
+        std::fs::write(&file, config).unwrap();
+        let process =
+            Command::new("/usr/sbin/unbound").arg("-dc").arg(file).stdin(Stdio::null()).spawn().unwrap();
+        let (unbound, deadline) = (Self(process, at.port(), folder), Instant::now() + LIMIT);
+        while TcpStream::connect(at).is_err() {
+            assert!(Instant::now() < deadline, "Unbound does not start");
+            std::thread::sleep(std::time::Duration::from_millis(10));
+        }
+        unbound
+    }
+
+    /// The response code, followed by `ad` if the response is validated.
+    fn verdict(&self, query: &str) -> String {
+        let text = output("dig", &format!("@127.0.0.1 -p {} +dnssec +time=30 {query}", self.1));
+        let status = text.split("status: ").nth(1).unwrap().split(',').next().unwrap();
+        format!("{status}{}", if text.contains(" ad;") { " ad" } else { "" })
+    }
+}
+
+impl Drop for Unbound {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+#[test]
+fn unbound_validates_our_server_and_bind() {
+    let deployment = with_bind();
+    let server = &deployment.ordain;
+    let (zone, child) = (create_zone(server, ORIGIN), create_zone(server, "plain.example.org."));
+    for (name, kind, data) in
+        [("www", "A", "192.0.2.1"), ("*.w", "TXT", "any"), ("a.b.c", "CNAME", "www.example.org.")]
+    {
+        let set = json!({"name": format!("{name}.{ORIGIN}"), "type": kind, "records": [data]});
+        server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
+    }
+    deployment.settle(&child, false);
+    for denial in ["nsec", "nsec3"] {
+        let options =
+            json!({"enabled": true, "denial": denial, "algorithm": "ed25519", "key_scheme": "split"});
+        let status = server.expect(200, "PUT", &format!("{zone}/dnssec"), Some(&options));
+        deployment.settle(&zone, false);
+        let anchor = format!("{ORIGIN} DNSKEY {}", status["keys"][0]["dnskey"].as_str().unwrap());
+        for port in [server.dns().port, deployment.servers[0].dns().port] {
+            let unbound = Unbound::start(port, &anchor, &[ORIGIN, "plain.example.org."]);
+            for (query, verdict) in [
+                ("www.example.org A", "NOERROR ad"),
+                ("www.example.org MX", "NOERROR ad"),
+                ("x.y.w.example.org TXT", "NOERROR ad"),
+                ("z.w.example.org A", "NOERROR ad"),
+                ("b.c.example.org A", "NOERROR ad"),
+                ("a.b.c.example.org A", "NOERROR ad"),
+                ("nope.example.org A", "NXDOMAIN ad"),
+                ("plain.example.org SOA", "NOERROR"),
+            ] {
+                assert_eq!(unbound.verdict(query), verdict, "{query} with {denial} from port {port}");
+            }
+        }
+    }
+}
+
+/// Also the command line, and the keys' dependence on `[secrets] keys`.
+#[test]
+fn lost_sealing_key_keeps_the_previous_version() {
+    let folder = tempfile::tempdir().unwrap();
+    let settings = |name: &str| format!("secrets.keys = [\"{name}:{}=\"]\n", "A".repeat(43));
+    let mut server = Server::serve_natively(folder.path(), &settings("first"));
+    let zone = create_zone(&server, ORIGIN);
+    let url = format!("http://{}", server.api());
+    let command =
+        |words: &str| run(&[&["zone"], &words.split(' ').collect::<Vec<_>>()[..], &["--url", &url]].concat());
+    let shown = command("dnssec enable example.org --denial nsec3 --wait").unwrap();
+    assert!(shown.contains("signing") && shown.contains("csk   ecdsap256sha256  active"), "{shown}");
+    assert!(command("history example.org").unwrap().contains("switched on"));
+    assert!(command("dnssec rollover example.org").unwrap_err().contains("already changing"));
+    let database = folder.path().join("ordain.db");
+    let secrets =
+        Command::new("sqlite3").arg(database).arg("SELECT secret FROM dnssec_keys").output().unwrap();
+    assert!(secrets.stdout.starts_with(b"sealed:1:first:"));
+
+    let config = folder.path().join("ordain.toml");
+    let restart = |server: &mut Server, from: &str, to: &str| {
+        server.kill();
+        std::fs::write(
+            &config,
+            std::fs::read_to_string(&config).unwrap().replace(&settings(from), &settings(to)),
+        )
+        .unwrap();
+        server.start_again();
+    };
+    let sorted = |server: &Server| {
+        transfer(server.dns().port, ORIGIN).into_iter().collect::<std::collections::BTreeSet<_>>()
+    };
+    let before = sorted(&server);
+    restart(&mut server, "first", "other");
+    let set = json!({"name": "www.example.org.", "type": "A", "records": ["192.0.2.1"]});
+    server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
+    let status = server.until_status(&format!("{zone}/nameservers/status"), "ERROR");
+    assert!(
+        status["reason"].as_str().unwrap().contains("signing failed: the private key with tag"),
+        "{status}"
+    );
+    assert_eq!(sorted(&server), before);
+
+    restart(&mut server, "other", "first");
+    command("dnssec enable example.org").unwrap();
+    server.until_status(&zone, "ACTIVE");
+    assert_eq!(server.expect(200, "GET", &format!("{zone}/dnssec"), None)["error"], json!(null));
+    let records = transfer(server.dns().port, ORIGIN);
+    verify(folder.path(), ORIGIN, &records);
+    assert!(records.iter().any(|line| line.starts_with("www.")));
+}
