@@ -127,7 +127,8 @@ fn hosted_children_are_delegated_while_they_exist() {
         let parent = api.create_zone("example.org.").await?.id;
         let (before, own) =
             (api.create_zone("before.example.org.").await?.id, api.create_zone("own.example.org.").await?.id);
-        api.create_recordset(&parent, "own.example.org.", "NS", &["ns.elsewhere.example."]).await?;
+        let elsewhere =
+            api.create_recordset(&parent, "own.example.org.", "NS", &["ns.elsewhere.example."]).await?;
         let foreign = api.create_zone("foreign.example.org.").await?.id;
         let (_, offer) = call(api, Method::POST, &foreign, "/tasks/transfer_requests", json!({})).await?;
         let accept = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
@@ -156,11 +157,16 @@ fn hosted_children_are_delegated_while_they_exist() {
         );
         assert_eq!(records(&world, &parent, "own.example.org.", "DS").await?, Value::Null);
 
+        world.api().delete_recordset(&parent, &elsewhere.id).await?;
+        world.zone_becomes(&parent, "ACTIVE").await?;
+        assert_eq!(records(&world, &parent, "own.example.org.", "NS").await?, json!(["ns1.world.test."]));
+
+        world.api().delete_zone(&own).await?;
         world.api().delete_zone(&before).await?;
         call(world.api(), Method::POST, &after, "/tasks/abandon", Value::Null).await?;
         world.advance(2 * SETTLE).await;
         let (_, left) = call(world.api(), Method::GET, &parent, "/recordsets", Value::Null).await?;
-        assert_eq!(left["metadata"]["total_count"], 3, "{left}");
+        assert_eq!(left["metadata"]["total_count"], 2, "{left}");
         world.zone_becomes(&parent, "ACTIVE").await
     });
 }

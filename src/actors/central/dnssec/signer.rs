@@ -15,6 +15,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tracing::Instrument as _;
 
+use super::delegations;
 use super::job::{self, Failure, Snapshot, Version};
 use crate::actors::central::work::write_version;
 use crate::clock::Clock;
@@ -146,6 +147,10 @@ async fn commit(tx: &mut dyn Tx, version: &Version, now: Timestamp) -> Result<()
     let progress = Progress { generation, ..sight.zone.progress };
     let mut zone = Zone { serial: *serial, ttl: read.ttl, progress, ..sight.zone };
     write_version(tx, &mut zone, sight.soa, soa.clone(), now).await?;
+    // The owner may have deleted or added NS records of its own for a hosted child.
+    for name in &version.cuts {
+        delegations::update_parents(tx, name, now).await?;
+    }
 
     let mut signed = signed.clone();
     if let Some(signed) = signed.as_mut().filter(|_| version.renews)
