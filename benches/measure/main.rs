@@ -1,7 +1,8 @@
 //! Benchmarks a whole deployment and prints the results as a Markdown table.
 //!
 //! `cargo bench --profile ci --bench measure` runs everything. To select parts, name them after `--`: `changes`,
-//! `bind`, `nameservers`, `writes`, `dns`, `dnssec`, `large`, `files`, `start`, `import`, `migrate`, `peers`, `size`, `updates`.
+//! `bind`, `nameservers`, `writes`, `dns`, `dnssec`, `large`, `files`, `start`, `import`, `metrics`, `migrate`, `peers`,
+//! `size`, `updates`.
 //! `bind`, `dns`, `large` and `updates` need BIND 9, and `migrate` needs MariaDB (`scripts/lib/install.sh`).
 //!
 //! Invariants:
@@ -24,6 +25,7 @@ mod files;
 mod http;
 mod import;
 mod large;
+mod metrics;
 mod migrate;
 mod peers;
 mod powerdns;
@@ -74,6 +76,9 @@ async fn main() {
     }
     if wanted("import") {
         import::measure(&mut table).await;
+    }
+    if wanted("metrics") {
+        metrics::measure(&mut table).await;
     }
     if wanted("migrate") {
         migrate::measure(&mut table).await;

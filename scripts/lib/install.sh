@@ -57,6 +57,10 @@ for program in "$@"; do
             ;;
         shellcheck) need shellcheck shellcheck ;;
         certbot) /usr/bin/python3 -c 'import certbot_dns_rfc2136' 2>/dev/null || missing+=(python3-certbot-dns-rfc2136) ;;
+        prometheus) need promtool prometheus ;;
+        lintian) need lintian lintian ;;
+        dpkg-shlibdeps) need dpkg-shlibdeps dpkg-dev ;;
+        systemd-analyze) need systemd-analyze systemd ;;
         etcd) need etcd etcd-server ;;
         zookeeper)
             need java default-jre-headless

@@ -8,7 +8,7 @@ use super::parse::reader::Section;
 /// `[health]`
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HealthConfig {
-    /// Additional TCP addresses that serve a detailed /healthcheck, for processes without an API.
+    /// TCP addresses that serve a detailed /healthcheck and /metrics, without authentication.
     pub listen: Vec<SocketAddr>,
     /// Include failure details in the API's /healthcheck response.
     pub detailed: bool,
@@ -22,8 +22,7 @@ impl HealthConfig {
             listen: s.get(
                 "listen",
                 Vec::new(),
-                "Additional TCP addresses that serve a detailed /healthcheck, for processes without an \
-                 API.",
+                "TCP addresses that serve a detailed /healthcheck and /metrics, without authentication.",
             ),
             detailed: s.get(
                 "detailed",

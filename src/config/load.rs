@@ -56,8 +56,8 @@ impl Sources {
         Self { file: file.map(Path::to_owned), presets: Vec::new(), environment: environment.collect() }
     }
 
-    /// The presets of `ordain dev`: loopback listeners, all data under one directory and a raised zone quota.
-    /// Environment variables override them.
+    /// The presets of `ordain dev`: loopback listeners, all data under one directory, a raised zone quota and metrics
+    /// on the API's port. Environment variables override them.
     #[must_use]
     pub fn dev(data_dir: &Path) -> Self {
         let inside = |name: &str| data_dir.join(name).to_string_lossy().into_owned();
@@ -67,6 +67,7 @@ impl Sources {
             ("database.url", format!("sqlite:{}", inside("ordain.db"))),
             ("coordinator.state_path", inside("coordinator")),
             ("central.quotas.zones", String::from("1000")),
+            ("metrics.on_api", String::from("true")),
         ];
         Self { presets, ..Self::of_process(None) }
     }

@@ -28,6 +28,7 @@ mod schema_ceiling;
 mod secrets;
 mod settings;
 mod sink;
+mod telemetry;
 mod worker;
 
 // Module paths of release 0.1.0.
@@ -66,6 +67,7 @@ pub use schema_ceiling::SchemaCeiling;
 pub use secrets::{SecretKey, SecretsConfig};
 pub use settings::Settings;
 pub use sink::{DeclareExchanges, HandlerConfig, SinkConfig};
+pub use telemetry::{MetricsConfig, TracesConfig};
 pub use worker::{WorkerConfig, XfrConfig};
 
 use parse::reader::{Line, Section};
@@ -215,7 +217,20 @@ impl Config {
         let sink =
             root.section("sink", "Records from the notifications of Nova and Neutron.", SinkConfig::read);
         let dnssec = root.section("dnssec", "Key rollovers of signed zones.", DnssecConfig::read);
-        Settings { config, api_tls, dnssec, keystone, masters, mdns_tls, notification_quorum_queue, sink }
+        let metrics = root.section("metrics", "Prometheus metrics.", MetricsConfig::read);
+        let traces = root.section("traces", "OpenTelemetry traces.", TracesConfig::read);
+        Settings {
+            config,
+            api_tls,
+            dnssec,
+            keystone,
+            masters,
+            mdns_tls,
+            metrics,
+            notification_quorum_queue,
+            sink,
+            traces,
+        }
     }
 }
 

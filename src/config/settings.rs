@@ -9,7 +9,8 @@ use serde_json::{Map, Value};
 
 use super::parse::reader::read_tree;
 use super::{
-    ApiTls, Config, DnssecConfig, KeystoneOptions, MastersConfig, MdnsTlsConfig, Mistake, SinkConfig,
+    ApiTls, Config, DnssecConfig, KeystoneOptions, MastersConfig, MdnsTlsConfig, MetricsConfig, Mistake,
+    SinkConfig, TracesConfig,
 };
 
 /// The complete configuration. Dereferences to [`Config`].
@@ -28,10 +29,14 @@ pub struct Settings {
     pub masters: MastersConfig,
     /// The encrypted listeners of the built-in name server.
     pub mdns_tls: MdnsTlsConfig,
+    /// Prometheus metrics.
+    pub metrics: MetricsConfig,
     /// `[notifications] quorum_queue`: create missing queues as quorum or as classic queues, or not at all.
     pub notification_quorum_queue: Option<bool>,
     /// Records from the notifications of other services.
     pub sink: SinkConfig,
+    /// OpenTelemetry traces.
+    pub traces: TracesConfig,
 }
 
 impl Settings {

@@ -108,6 +108,11 @@ impl Cluster {
         Arc::clone(&self.coordinator)
     }
 
+    /// The Raft node, unless this process is only a client.
+    pub(super) fn node(&self) -> Option<Arc<Node>> {
+        self.member.as_ref().map(|member| Arc::clone(&member.node))
+    }
+
     /// Transfers leadership if this node has it, then stops the node.
     pub(super) async fn leave(self) {
         let Some(MemberParts { node, server, bootstrap, session_cleanup }) = self.member else { return };

@@ -14,6 +14,7 @@ use crate::clock::Clock;
 use crate::config::{Config, CoordinatorKind, DatabaseUrl, TransportKind};
 use crate::health::Health;
 use crate::store::{Connections, Store, Vault};
+use crate::telemetry::metrics::Metrics;
 use crate::transport::{Amqp, InProcess, Mixed, SchemaCeilings, Transport};
 
 /// File in which a solo coordinator persists its fencing token counter.
@@ -97,6 +98,7 @@ pub(super) async fn open_coordinator(config: &Config) -> Result<OpenedCoordinato
 pub(super) async fn open_transport(
     config: &Config,
     health: &Health,
+    metrics: &Metrics,
 ) -> Result<Arc<dyn Transport>, StartError> {
     let listed = config.transport.schema_ceilings.iter();
     let ceilings = listed.fold(SchemaCeilings::default(), |ceilings, one| {
@@ -108,6 +110,8 @@ pub(super) async fn open_transport(
         TransportKind::Amqp => {
             let (amqp, broker) = (config.transport.amqp.clone(), health.condition("broker"));
             let amqp = Amqp::start_up_to(amqp, ceilings, broker).await?;
+            let observed = amqp.clone();
+            metrics.add_collector(move |samples| super::telemetry::collect_amqp(&observed, samples));
             if config.transport.local { Arc::new(Mixed::over(amqp)) } else { Arc::new(amqp) }
         }
     })

@@ -10,6 +10,7 @@ use super::services::Assembly;
 use crate::actors::lifecycle::Tier;
 use crate::config::{AuthStrategy, Settings};
 use crate::dns::server::certificate::Certificate;
+use crate::health::Condition;
 use crate::http::{Api, ApiServer, ApiSettings, Authentication, HealthCheck, HealthServer};
 use crate::remote::neutron::Neutron;
 use crate::transport::{Fault, TransportExt as _};
@@ -47,7 +48,9 @@ impl Assembly {
         let neutron = Neutron::new(self.config.neutron.clone(), self.runtime().clone())?;
         let settings = ApiSettings::from(&*self.config);
         let check = self.health_check(self.config.health.detailed);
-        Ok(Api::new(self.transport.service_ref(), self.referee.clone(), auth, neutron, settings, check))
+        let api =
+            Api::unshared(self.transport.service_ref(), self.referee.clone(), auth, neutron, settings, check);
+        Ok(Arc::new(api.observed(&self.telemetry, self.config.metrics.on_api)))
     }
 
     /// Builds the configured authentication and starts its revocation poller, if any.
@@ -70,14 +73,16 @@ impl Assembly {
         Ok(auth)
     }
 
-    /// Serves the API on the configured addresses. Must be called inside the actix system.
-    pub(super) fn listen(&self, api: &Arc<Api>) -> Result<Vec<SocketAddr>, StartError> {
+    /// Serves the API on the configured addresses, and ends the condition `unbound`. Must be called inside the actix
+    /// system.
+    pub(super) fn listen(&self, api: &Arc<Api>, unbound: &Condition) -> Result<Vec<SocketAddr>, StartError> {
         let listen = &self.config.api.listen;
         if listen.is_empty() {
+            unbound.over();
             return Ok(Vec::new());
         }
-        if self.config.auth.strategy == AuthStrategy::None && !listen.iter().all(|at| at.ip().is_loopback()) {
-            tracing::warn!("every client that can reach the API has admin rights: [auth] strategy is none");
+        if let Some(warning) = super::open_api_warning(&self.config) {
+            tracing::warn!("{warning}");
         }
         let drain = self.config.node.graceful_shutdown_timeout;
         let threads = std::thread::available_parallelism().map_or(1, usize::from);
@@ -88,6 +93,8 @@ impl Assembly {
         };
         let server =
             server.map_err(|source| StartError::Api { addresses: join_addresses(listen), source })?;
+        // Before the first request is served, so that the API never reports its own listener as missing.
+        unbound.over();
         let addresses = server.addresses().to_vec();
         let handle = server.handle();
         let running = self.runtime().spawn(server.run());
@@ -100,14 +107,15 @@ impl Assembly {
         Ok(addresses)
     }
 
-    /// Serves health checks on `health.listen`, if set. Must be called inside the actix system.
+    /// Serves health checks and metrics on `health.listen`, if set. Must be called inside the actix system.
     pub(super) fn serve_health(&self) -> Result<Vec<SocketAddr>, StartError> {
         let listen = &self.config.health.listen;
         if listen.is_empty() {
             return Ok(Vec::new());
         }
-        let server = HealthServer::bind(&self.health_check(true), listen)
-            .map_err(|source| StartError::Health { addresses: join_addresses(listen), source })?;
+        let server =
+            HealthServer::bind_with_metrics(&self.health_check(true), &self.telemetry.metrics, listen)
+                .map_err(|source| StartError::Health { addresses: join_addresses(listen), source })?;
         let (addresses, handle) = (server.addresses().to_vec(), server.handle());
         let running = self.runtime().spawn(server.run());
         self.on_shutdown(Tier::Ground, "health listeners", async move {

@@ -22,6 +22,7 @@ mod services;
 pub mod singleton;
 mod stale_sessions;
 mod startup_retry;
+mod telemetry;
 mod token_floor;
 
 use std::net::SocketAddr;
@@ -44,7 +45,7 @@ pub use self::services::mdns::check_certificate;
 pub use self::services::sink::SinkOptions;
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
-use crate::config::{Config, DatabaseUrl, Settings};
+use crate::config::{AuthStrategy, Config, DatabaseUrl, Settings};
 use crate::dns::client::{Exchange, SocketExchange, Transfers};
 use crate::dns::server::Responder;
 use crate::health::Health;
@@ -217,16 +218,20 @@ impl Deployment {
         log_policy_warnings(&config)?;
         http::check_addresses_free(&config.health.listen)?;
         let health = Health::new();
+        let (telemetry, export) = telemetry::create(&config, edges.clock)?;
         let transport = match &edges.transport {
             Some(transport) => Arc::clone(transport),
-            None => connect::open_transport(&config, &health).await?,
+            None => connect::open_transport(&config, &health, &telemetry.metrics).await?,
         };
-        let assembly = Arc::new(Assembly::new(config, transport, edges, health)?);
+        let assembly = Arc::new(Assembly::new(config, transport, edges, health, telemetry)?);
+        assembly.start_telemetry(export);
         // Register the conditions before the health listener opens, so that it never reports ready too early.
         for service in services {
             let _registered = assembly.health().condition(service.as_str());
         }
         let _registered = sink.as_ref().map(|_| assembly.health().condition("sink"));
+        let listener =
+            services.contains(&ServiceKind::Api).then(|| assembly.health().condition("api listener"));
         let health_addresses = assembly.serve_health()?;
         let api = services.contains(&ServiceKind::Api).then(|| assembly.make_api()).transpose()?;
         let (others, shared) =
@@ -246,8 +251,8 @@ impl Deployment {
         if let Ok(result) = tokio::time::timeout(API_LISTEN_DELAY, deployment.ready()).await {
             result?;
         }
-        if let Some(api) = &deployment.api {
-            deployment.api_addresses = deployment.assembly.listen(api)?;
+        if let Some((api, listener)) = deployment.api.as_ref().zip(listener) {
+            deployment.api_addresses = deployment.assembly.listen(api, &listener)?;
         }
         Ok(deployment)
     }
@@ -366,6 +371,18 @@ pub fn file_warnings(config: &Config) -> Result<Vec<String>, StartError> {
     let ids: Option<Vec<_>> = specs.iter().map(|spec| spec.id).collect();
     warnings.extend(ids.and_then(|ids| pools::missing_default(config, &ids, "in the pool file")));
     Ok(warnings)
+}
+
+/// Returns a warning if other machines could use the API without authentication.
+#[must_use]
+pub fn open_api_warning(config: &Config) -> Option<String> {
+    let exposed = config.api.listen.iter().find(|at| !at.ip().to_canonical().is_loopback())?;
+    (config.auth.strategy == AuthStrategy::None).then(|| {
+        format!(
+            "every client that can reach the API has admin rights: [auth] strategy is none and [api] listen has \
+             {exposed}; set the strategy to \"token\" or \"keystone\", or listen on loopback"
+        )
+    })
 }
 
 fn log_policy_warnings(config: &Config) -> Result<(), StartError> {

@@ -1,4 +1,4 @@
-//! A separate listener for `/healthcheck`, for processes without an API or to keep probes off the public port.
+//! A separate listener for `/healthcheck` and `/metrics`, which keeps monitoring off the public port.
 //!
 //! It serves nothing else, and is the first listener to start and the last to stop.
 
@@ -12,6 +12,7 @@ use actix_web::{App, HttpServer, web};
 use super::health::{self, HealthCheck};
 use super::root::not_found_page;
 use super::server::ServerHandle;
+use crate::telemetry::metrics::Metrics;
 
 /// Timeout for the request head, also used as the keep-alive timeout.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -35,11 +36,21 @@ impl HealthServer {
     /// # Errors
     /// If an address cannot be bound.
     pub fn bind(check: &HealthCheck, addresses: &[SocketAddr]) -> io::Result<Self> {
-        let check = check.clone();
+        Self::bind_with_metrics(check, &Metrics::default(), addresses)
+    }
+
+    /// Like [`Self::bind`], and serves `/metrics` if they are enabled.
+    pub(crate) fn bind_with_metrics(
+        check: &HealthCheck,
+        metrics: &Metrics,
+        addresses: &[SocketAddr],
+    ) -> io::Result<Self> {
+        let (check, metrics) = (check.clone(), metrics.clone());
         let app = move || {
             App::new()
                 .app_data(web::Data::new(check.clone()))
                 .configure(health::configure)
+                .configure(|config| super::metrics::configure(&metrics, config))
                 .default_service(web::to(not_found_page))
         };
         let mut server = HttpServer::new(app)

@@ -15,6 +15,7 @@ mod health_server;
 mod links;
 #[cfg(feature = "testing")]
 mod local;
+mod metrics;
 mod middleware;
 mod openapi;
 mod root;
@@ -42,6 +43,8 @@ use self::middleware::traffic::Counters;
 use crate::actors::central::api::Central;
 use crate::remote::neutron::Neutron;
 use crate::remote::policy::Referee;
+use crate::telemetry::Telemetry;
+use crate::telemetry::metrics::Metrics;
 use crate::transport::ServiceRef;
 
 /// State shared by all requests.
@@ -56,6 +59,9 @@ pub struct Api {
     health: HealthCheck,
     counters: Arc<Counters>,
     document: openapi::Document,
+    telemetry: Telemetry,
+    /// Disabled unless the API itself serves `/metrics`.
+    served_metrics: Metrics,
 }
 
 impl Api {
@@ -69,10 +75,49 @@ impl Api {
         settings: ApiSettings,
         health: HealthCheck,
     ) -> Arc<Self> {
+        Arc::new(Self::unshared(central, policy.into(), auth, neutron, settings, health))
+    }
+
+    /// Like [`Self::new`], for a caller that sets further options.
+    pub(crate) fn unshared(
+        central: ServiceRef<Central>,
+        policy: Referee,
+        auth: Authentication,
+        neutron: Neutron,
+        settings: ApiSettings,
+        health: HealthCheck,
+    ) -> Self {
         let limiter = RateLimiter::new(settings.rate_limit, settings.rate_burst);
         let (counters, document) = (Arc::default(), openapi::Document::default());
-        let policy = policy.into();
-        Arc::new(Self { central, policy, auth, neutron, limiter, settings, health, counters, document })
+        let (telemetry, served_metrics) = (Telemetry::default(), Metrics::default());
+        Self {
+            central,
+            policy,
+            auth,
+            neutron,
+            limiter,
+            settings,
+            health,
+            counters,
+            document,
+            telemetry,
+            served_metrics,
+        }
+    }
+
+    /// Records metrics and spans. With `serve_metrics`, also serves `/metrics`.
+    pub(crate) fn observed(self, telemetry: &Telemetry, serve_metrics: bool) -> Self {
+        let counters = Arc::clone(&self.counters);
+        telemetry.metrics.add_collector(move |samples| counters.collect(samples));
+        let served_metrics = if serve_metrics { telemetry.metrics.clone() } else { Metrics::default() };
+        Self { telemetry: telemetry.clone(), served_metrics, ..self }
+    }
+
+    /// All route tables, for the OpenAPI document.
+    fn tables(&self) -> Vec<routes::Routes> {
+        let mut tables = root::tables(&self.settings);
+        tables.extend(self.served_metrics.is_enabled().then(metrics::routes));
+        tables
     }
 
     /// The configured base URL, for links that do not depend on the request.
@@ -87,7 +132,7 @@ impl Api {
     /// The OpenAPI document.
     #[cfg(feature = "testing")]
     fn document(&self) -> &serde_json::Value {
-        self.document.get(|| root::tables(&self.settings), self.doc_options())
+        self.document.get(|| self.tables(), self.doc_options())
     }
 
     /// Whether the process is withdrawn from load balancing.
@@ -103,12 +148,14 @@ pub fn configure(api: Arc<Api>) -> impl FnOnce(&mut web::ServiceConfig) {
         if !api.settings.admin_extensions.is_empty() {
             config.service(admin::scope(&api.settings.admin_extensions));
         }
+        let served_metrics = api.served_metrics.clone();
         config
             .app_data(web::Data::new(api.health.clone()))
             .app_data(web::Data::from(api))
             // Registered early because it gets most of the traffic.
             .service(v2::scope())
             .configure(root::configure)
+            .configure(|config| metrics::configure(&served_metrics, config))
             .default_service(web::to(root::not_found_page));
     }
 }

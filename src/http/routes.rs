@@ -5,6 +5,7 @@
 //! - The first entry that matches a request's path handles it.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use actix_web::guard::fn_guard;
 use actix_web::http::Method;
@@ -15,6 +16,9 @@ use super::openapi::Operation;
 
 /// Builds an operation's OpenAPI description.
 pub(super) type Describe = fn() -> Operation;
+
+/// The path pattern of the route that a request matched, as its application data.
+pub(super) struct RoutePattern(pub(super) Arc<str>);
 
 /// The routes under one path prefix.
 pub(super) struct Routes {
@@ -128,7 +132,8 @@ impl Routes {
     /// Registers the routes in table order.
     pub(super) fn register(self, config: &mut web::ServiceConfig) {
         for RouteEntry { path, routes, otherwise, .. } in self.entries {
-            let mut resource = web::resource(path);
+            let pattern = RoutePattern(format!("{}{}", self.prefix, path.replace(":.*}", "}")).into());
+            let mut resource = web::resource(path).app_data(pattern);
             for route in routes {
                 resource = resource.route(route);
             }

@@ -1,4 +1,4 @@
-//! Logging to stderr, in human-readable or JSON format.
+//! Logging to stderr, in human-readable or JSON format, and the metrics and traces of a deployment.
 //!
 //! Invariants:
 //! - Only [`init`] sets the global subscriber, and only the binary calls it, so tests can install their own.
@@ -6,6 +6,8 @@
 
 mod buffer;
 mod json;
+pub(crate) mod metrics;
+pub(crate) mod traces;
 
 use std::io::{self, IsTerminal};
 
@@ -23,6 +25,13 @@ use crate::config::{LogConfig, LogFormat};
 
 /// The AMQP client logs whole messages and, at trace level, credentials, so it is always filtered out.
 const SUPPRESSED_TARGET: &str = "lapin";
+
+/// Where a deployment records metrics and spans. Cheap to clone. The default records nothing.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Telemetry {
+    pub(crate) metrics: metrics::Metrics,
+    pub(crate) tracer: traces::Tracer,
+}
 
 /// Logging could not be set up.
 #[derive(Debug, thiserror::Error)]

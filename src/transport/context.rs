@@ -17,6 +17,7 @@ use uuid::Uuid;
 use crate::domain::auth::identity::Identity;
 use crate::domain::ids::RequestId;
 use crate::domain::rng;
+use crate::telemetry::traces::{Span, SpanRef};
 
 /// The context of one request. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -35,14 +36,14 @@ pub struct Cx {
 }
 
 impl Cx {
-    /// Creates the context of a new request with a deadline `budget` from now.
+    /// Creates the context of a new request with a deadline `budget` from now. Its trace is not sampled.
     #[must_use]
     pub fn new(caller: impl Into<Arc<Identity>>, budget: Duration) -> Self {
         Self {
             request: RequestId::random(),
             caller: caller.into(),
             deadline: after(budget),
-            trace: TraceParent::new_root(),
+            trace: TraceParent { flags: 0, ..TraceParent::new_root() },
             once: None,
         }
     }
@@ -108,10 +109,12 @@ impl Cx {
         Self { trace, ..self }
     }
 
-    /// Returns the context for a nested call, with a child span.
+    /// Returns the context for a nested call. In a sampled trace it names the caller's span, which becomes the parent of
+    /// the handler's. Otherwise it gets a new span id, which tells calls apart in the log.
     #[must_use]
     pub(crate) fn nested(&self) -> Self {
-        Self { trace: self.trace.child(), ..self.clone() }
+        let trace = if self.trace.sampled().is_some() { self.trace } else { self.trace.child() };
+        Self { trace, ..self.clone() }
     }
 }
 
@@ -167,6 +170,9 @@ impl OnceKeys {
     }
 }
 
+/// The flag of a trace whose spans are recorded.
+const SAMPLED: u8 = 1;
+
 /// A W3C trace context (`traceparent`, version 00).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct TraceParent {
@@ -182,7 +188,18 @@ impl TraceParent {
     /// Starts a new trace.
     #[must_use]
     pub fn new_root() -> Self {
-        Self { trace: rng::random::<u128>().max(1), span: new_span(), flags: 1 }
+        Self { trace: rng::random::<u128>().max(1), span: new_span(), flags: SAMPLED }
+    }
+
+    /// The context for work within `span`.
+    pub(crate) fn of(span: &Span) -> Self {
+        let SpanRef { trace, span } = span.id();
+        Self { trace, span, flags: SAMPLED }
+    }
+
+    /// The parent for new spans, if the trace is sampled.
+    pub(crate) fn sampled(self) -> Option<SpanRef> {
+        (self.flags & SAMPLED != 0).then_some(SpanRef { trace: self.trace, span: self.span })
     }
 
     /// A new span in the same trace.

@@ -27,7 +27,7 @@ use tokio_util::task::TaskTracker;
 use tracing::Instrument;
 
 use super::executor::Place;
-use super::fault::{Fault, FaultCode};
+use super::fault::Fault;
 use super::inbox::{Delivery, Direct, DirectStart, Inbox, LiveActor, Shared};
 use super::layers::admit::{Admission, Permit, QueueLimits};
 use super::layers::deadline;
@@ -37,6 +37,7 @@ use super::layers::trace;
 use super::payload::{Parcel, Payload};
 use super::routes::Routes;
 use crate::sync::backoff::Backoff;
+use crate::telemetry::Telemetry;
 
 /// Concurrency and queue limits of one instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -74,6 +75,7 @@ struct Core<H> {
     admission: Admission,
     lanes: Arc<Lanes>,
     shared: Arc<Shared>,
+    telemetry: Telemetry,
 }
 
 /// The actor of one service instance.
@@ -94,6 +96,17 @@ impl<H: Send + Sync + 'static> Host<H> {
     /// Starts an instance that serves `routes`. Returns its inbox, to mount with
     /// [`Transport::serve`](super::Transport::serve).
     pub fn start(state: Arc<H>, routes: Routes<H>, config: HostConfig, executor: &Place) -> Inbox {
+        Self::start_observed(state, routes, config, executor, &Telemetry::default())
+    }
+
+    /// Like [`Self::start`], with metrics and traces.
+    pub(crate) fn start_observed(
+        state: Arc<H>,
+        routes: Routes<H>,
+        config: HostConfig,
+        executor: &Place,
+        telemetry: &Telemetry,
+    ) -> Inbox {
         let service = routes.service();
         let permits = config.permits.clamp(1, tokio::sync::Semaphore::MAX_PERMITS);
         let shared = Arc::new(Shared {
@@ -118,7 +131,10 @@ impl<H: Send + Sync + 'static> Host<H> {
             admission: Admission::new(service, permits, config.queue.patience),
             lanes: Arc::new(Lanes::new(service, config.lane)),
             shared: Arc::clone(&shared),
+            telemetry: telemetry.clone(),
         });
+        let meter = Arc::clone(&shared.meter);
+        telemetry.metrics.add_collector(move |samples| meter.collect(service, samples));
         let weak_core = Arc::downgrade(&core);
         let direct = Direct(Box::new(move |delivery| match weak_core.upgrade() {
             Some(core) => core.try_start_direct(delivery),
@@ -328,7 +344,7 @@ impl<H: Send + Sync + 'static> Core<H> {
     }
 
     async fn execute(&self, delivery: Delivery) {
-        let Delivery { parcel, mut reply, .. } = delivery;
+        let Delivery { mut parcel, mut reply, .. } = delivery;
         if self.shared.stop.is_cancelled() {
             return reply.answer(Err(closing()));
         }
@@ -339,12 +355,15 @@ impl<H: Send + Sync + 'static> Core<H> {
             return reply.answer(Err(Fault::unknown_method(self.shared.service, parcel.method.as_str())));
         };
         reply.begin();
+        let observation =
+            trace::Observation::start(&self.telemetry, self.shared.service, route.name, &mut parcel.cx);
         let span = trace::span(self.shared.service, &parcel);
         async {
             let outcome = self.run_guarded(route, parcel).await;
             if let Err(fault) = &outcome {
                 log_fault(fault);
             }
+            observation.finish(outcome.as_ref().err());
             reply.answer(outcome);
         }
         .instrument(span)
@@ -373,8 +392,7 @@ impl<H: Send + Sync + 'static> Core<H> {
 }
 
 fn log_fault(fault: &Fault) {
-    // `UnknownSchema` is routine: a newer caller retries with an older schema.
-    if fault.code.status() >= 500 && fault.code != FaultCode::UnknownSchema {
+    if trace::is_failure(fault) {
         tracing::warn!(kind = %fault.kind, reason = fault.message.as_deref(), "handler failed");
     } else {
         tracing::debug!(kind = %fault.kind, reason = fault.message.as_deref(), "handler rejected the request");

@@ -48,7 +48,8 @@ pub(super) struct ReplySlot {
 
 impl ReplySlot {
     /// Marks the handler as started, so that a lost reply is reported as maybe done.
-    pub(super) const fn begin(&mut self) {
+    pub(super) fn begin(&mut self) {
+        self.meter.begun();
         self.begun = true;
     }
 
@@ -58,7 +59,7 @@ impl ReplySlot {
 
     fn settle(&mut self, outcome: Result<Payload, Fault>) {
         if let Some(to) = self.to.take() {
-            self.meter.finished(outcome.as_ref().err());
+            self.meter.finished(self.begun, outcome.as_ref().err());
             // The caller may have stopped waiting, which is not an error.
             drop(to.send(outcome));
         }

@@ -6,6 +6,7 @@ mod convergence;
 mod hangs;
 mod haproxy;
 mod large_files;
+mod observed;
 mod producers;
 mod slow;
 mod split;

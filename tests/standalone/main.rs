@@ -10,9 +10,11 @@ mod designate_conf;
 mod designate_names;
 mod dev;
 mod floating_ips;
+mod metrics;
 mod migrate;
 mod policy_servers;
 mod slow;
 #[path = "../support/mod.rs"]
 mod support;
 mod tokens;
+mod traces;

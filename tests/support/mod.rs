@@ -10,6 +10,7 @@
 pub(crate) mod asking;
 pub(crate) mod bind;
 pub(crate) mod central;
+pub(crate) mod collector;
 pub(crate) mod designate;
 pub(crate) mod dns;
 pub(crate) mod dnssec;
@@ -17,6 +18,7 @@ pub(crate) mod events;
 pub(crate) mod haproxy;
 pub(crate) mod keystone;
 pub(crate) mod mariadb;
+pub(crate) mod metrics;
 pub(crate) mod nameserver;
 pub(crate) mod netns;
 pub(crate) mod neutron;

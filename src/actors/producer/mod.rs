@@ -31,6 +31,7 @@ use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
 use crate::config::{ProducerConfig, TaskName};
 use crate::health::Condition;
+use crate::telemetry::metrics::Samples;
 use crate::transport::{Cx, Fault, Handle, ServiceRef};
 
 /// The coordinator group that every service instance joins, as `service:instance`.
@@ -173,6 +174,12 @@ impl ProducerService {
     #[must_use]
     pub fn stats(&self) -> BTreeMap<String, String> {
         self.ownership.stats()
+    }
+
+    pub(crate) fn collect(&self, samples: &mut Samples) {
+        samples
+            .gauge("ordain_producer_shards", "Shards that this producer holds, of 4096.")
+            .set(self.ownership.shard_count());
     }
 }
 

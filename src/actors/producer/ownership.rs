@@ -142,6 +142,11 @@ impl Ownership {
         ])
     }
 
+    pub(super) fn shard_count(&self) -> u64 {
+        let Some(membership) = self.membership.read().clone() else { return 0 };
+        membership.holdings(Instant::now()).iter().map(|held| u64::from(held.last - held.first) + 1).sum()
+    }
+
     /// Handles shard reassignments until the membership is lost or `stop` is cancelled.
     async fn run_session(&self, membership: Membership, wakers: &[Nudge], stop: &CancellationToken) {
         let membership = Arc::new(membership);

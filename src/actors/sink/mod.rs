@@ -29,6 +29,7 @@ use crate::config::SinkConfig;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::ZoneId;
 use crate::domain::sink::ResourceState;
+use crate::telemetry::metrics::Samples;
 use crate::transport::amqp::listener::Receiver;
 use crate::transport::{Cx, Fault, FaultCode, Handle, ServiceRef};
 
@@ -83,6 +84,15 @@ impl SinkService {
         ]
         .map(|(name, count)| (name.to_owned(), count.load(Ordering::Relaxed).to_string()))
         .into()
+    }
+
+    pub(crate) fn collect(&self, samples: &mut Samples) {
+        let events = samples.counter("ordain_sink_events", "Notifications from the broker.");
+        for (outcome, count) in
+            [("handled", &self.handled), ("ignored", &self.ignored), ("rejected", &self.rejected)]
+        {
+            events.with(&[("outcome", outcome)], count.load(Ordering::Relaxed));
+        }
     }
 
     /// Processes message bodies, with one transaction per zone, and returns a report for each.

@@ -14,6 +14,7 @@ use crate::actors::mdns::api::Mdns;
 use crate::config::RecoveryConfig;
 use crate::domain::ids::{InstanceId, PoolId};
 use crate::sync::keyed_semaphore::KeyedSemaphore;
+use crate::telemetry::Telemetry;
 use crate::transport::ServiceRef;
 
 #[derive(Debug)]
@@ -32,4 +33,5 @@ pub(super) struct WorkerContext {
     pub(super) central: ServiceRef<Central>,
     pub(super) mdns: ServiceRef<Mdns>,
     pub(super) workers: ServiceRef<Worker>,
+    pub(super) telemetry: Telemetry,
 }

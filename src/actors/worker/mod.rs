@@ -48,6 +48,9 @@ use crate::dns::client::{Exchange, Transfers};
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::store::Store;
 use crate::sync::keyed_semaphore::KeyedSemaphore;
+use crate::telemetry::Telemetry;
+use crate::telemetry::metrics::Samples;
+use crate::telemetry::traces::{Span, SpanKind};
 use crate::transport::{Cx, Fault, Handle, RetryPolicy, Service as _, ServiceRef};
 
 /// Zone tasks per propagation permit. Tasks without a permit publish, then wait.
@@ -99,6 +102,7 @@ pub(crate) struct WorkerSetup {
     pub(crate) central: ServiceRef<Central>,
     pub(crate) mdns: ServiceRef<Mdns>,
     pub(crate) workers: ServiceRef<Worker>,
+    pub(crate) telemetry: Telemetry,
 }
 
 /// One instance of the worker service.
@@ -137,6 +141,7 @@ impl WorkerService {
             central: parts.central,
             mdns: parts.mdns,
             workers: parts.workers.retrying(RetryPolicy::NEVER),
+            telemetry: parts.telemetry,
         };
         Self { core: Arc::new(core) }
     }
@@ -148,6 +153,20 @@ impl WorkerService {
         self.core.ctx.tasks.wait().await;
     }
 
+    pub(crate) fn collect(&self, samples: &mut Samples) {
+        for (work, registry) in
+            [("propagation", &self.core.registry), ("refresh", &self.core.secondaries.registry)]
+        {
+            let ((tasks, queued), of) = (registry.load(), [("work", work)]);
+            samples
+                .gauge("ordain_worker_tasks", "Zones that the worker is processing.")
+                .with(&of, tasks as u64);
+            samples
+                .gauge("ordain_worker_queued_zones", "Zones that wait for a task.")
+                .with(&of, queued as u64);
+        }
+    }
+
     fn schedule_zone(&self, zone: ZoneId) -> Result<(), Fault> {
         schedule_zone(&self.core, zone)
     }
@@ -155,7 +174,11 @@ impl WorkerService {
 
 /// Starts, wakes or queues the task for `zone`.
 fn schedule_zone(core: &Arc<WorkerContext>, zone: ZoneId) -> Result<(), Fault> {
-    match core.registry.wake(zone) {
+    schedule_traced(core, zone, None)
+}
+
+fn schedule_traced(core: &Arc<WorkerContext>, zone: ZoneId, span: Option<Span>) -> Result<(), Fault> {
+    match core.registry.wake_traced(zone, span) {
         WakeResult::Started(guard) => {
             core.ctx.tasks.spawn(run_zone_tasks(Arc::clone(core), guard));
             Ok(())
@@ -182,8 +205,12 @@ impl Drop for WorkerService {
 }
 
 impl Handle<PublishZone> for WorkerService {
-    async fn handle(&self, _cx: &Cx, message: PublishZone) -> Result<(), Fault> {
-        self.schedule_zone(message.zone)
+    async fn handle(&self, cx: &Cx, message: PublishZone) -> Result<(), Fault> {
+        let mut span = self.core.telemetry.tracer.child(cx.trace.sampled(), SpanKind::Internal);
+        if let Some(span) = &mut span {
+            span.name("propagate zone").set("ordain.zone_id", message.zone.to_string());
+        }
+        schedule_traced(&self.core, message.zone, span)
     }
 }
 

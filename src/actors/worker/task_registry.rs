@@ -7,13 +7,15 @@
 //! - Dropping a task's guard frees the zone, even on a panic or cancellation.
 //! - The queue has the same limit as the tasks.
 
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use super::propagate::observer::MAX_TRACES;
 use crate::domain::ids::ZoneId;
+use crate::telemetry::traces::Span;
 
 #[derive(Debug)]
 pub(super) struct TaskRegistry {
@@ -25,13 +27,18 @@ pub(super) struct TaskRegistry {
 struct Zones {
     active: HashMap<ZoneId, WakeState>,
     queue: VecDeque<ZoneId>,
-    queued: HashSet<ZoneId>,
+    /// The zones in `queue`, with the spans of their wake-ups.
+    queued: HashMap<ZoneId, Vec<Span>>,
 }
 
 #[derive(Debug)]
 struct WakeState {
     woken: bool,
     notify: Arc<Notify>,
+    /// The spans of traced wake-ups, in order.
+    spans: Vec<Span>,
+    /// How many of them came before the flag was last cleared.
+    covered: usize,
 }
 
 #[derive(Debug)]
@@ -62,21 +69,31 @@ impl TaskRegistry {
     }
 
     pub(super) fn wake(self: &Arc<Self>, zone: ZoneId) -> WakeResult {
+        self.wake_traced(zone, None)
+    }
+
+    /// Like [`Self::wake`], and keeps `span` open for the zone's task.
+    pub(super) fn wake_traced(self: &Arc<Self>, zone: ZoneId, span: Option<Span>) -> WakeResult {
+        let add_span = |spans: &mut Vec<Span>| spans.extend(span.filter(|_| spans.len() < MAX_TRACES));
         let mut zones = self.zones.lock();
         if let Some(state) = zones.active.get_mut(&zone) {
             state.woken = true;
+            add_span(&mut state.spans);
             state.notify.notify_one();
             return WakeResult::Notified;
         }
-        if zones.queued.contains(&zone) {
+        if let Some(spans) = zones.queued.get_mut(&zone) {
+            add_span(spans);
             return WakeResult::Queued;
         }
+        let mut spans = Vec::new();
+        add_span(&mut spans);
         if zones.active.len() < self.limit {
-            return WakeResult::Started(self.register(&mut zones, zone));
+            return WakeResult::Started(self.register(&mut zones, zone, spans));
         }
         if zones.queue.len() < self.limit {
             zones.queue.push_back(zone);
-            zones.queued.insert(zone);
+            zones.queued.insert(zone, spans);
             return WakeResult::Queued;
         }
         WakeResult::Full
@@ -89,27 +106,33 @@ impl TaskRegistry {
             return None;
         }
         let zone = zones.queue.pop_front()?;
-        zones.queued.remove(&zone);
-        Some(self.register(&mut zones, zone))
+        let spans = zones.queued.remove(&zone).unwrap_or_default();
+        Some(self.register(&mut zones, zone, spans))
     }
 
-    fn register(self: &Arc<Self>, zones: &mut Zones, zone: ZoneId) -> TaskGuard {
+    fn register(self: &Arc<Self>, zones: &mut Zones, zone: ZoneId, spans: Vec<Span>) -> TaskGuard {
         let notify = Arc::new(Notify::new());
-        zones.active.insert(zone, WakeState { woken: true, notify: Arc::clone(&notify) });
+        zones.active.insert(zone, WakeState { woken: true, notify: Arc::clone(&notify), spans, covered: 0 });
         TaskGuard { registry: Arc::clone(self), zone, notify, ended: false }
     }
 
     /// Clears the zone's wake-up flag. The caller must read the zone afterwards.
     pub(super) fn clear_wakeup(&self, zone: ZoneId) {
         if let Some(state) = self.zones.lock().active.get_mut(&zone) {
-            state.woken = false;
+            (state.woken, state.covered) = (false, state.spans.len());
         }
     }
 
     /// Returns true if the zone has a task or is queued.
     pub(super) fn contains(&self, zone: ZoneId) -> bool {
         let zones = self.zones.lock();
-        zones.active.contains_key(&zone) || zones.queued.contains(&zone)
+        zones.active.contains_key(&zone) || zones.queued.contains_key(&zone)
+    }
+
+    /// Returns the number of tasks and of queued zones.
+    pub(super) fn load(&self) -> (usize, usize) {
+        let zones = self.zones.lock();
+        (zones.active.len(), zones.queue.len())
     }
 }
 
@@ -131,6 +154,13 @@ impl TaskGuard {
 
     pub(super) fn clear_wakeup(&self) {
         self.registry.clear_wakeup(self.zone);
+    }
+
+    /// Takes the spans of the wake-ups that came before the zone was last read.
+    pub(super) fn take_spans(&self) -> Vec<Span> {
+        let mut zones = self.registry.zones.lock();
+        let Some(state) = zones.active.get_mut(&self.zone) else { return Vec::new() };
+        state.spans.drain(..std::mem::take(&mut state.covered)).collect()
     }
 
     /// Releases the zone, or returns the guard if the wake-up flag is set.
@@ -224,6 +254,21 @@ mod tests {
         drop(guard);
         assert!(registry.next().is_none() && !registry.contains(waiting));
         begin(&registry, ZoneId::random());
+    }
+
+    #[test]
+    fn a_read_takes_only_the_spans_of_earlier_wakeups() {
+        use crate::telemetry::traces::{SpanKind, Tracer};
+        let (tracer, _queue) = Tracer::enabled(100, crate::clock::Clock::system());
+        let (registry, zone) = (TaskRegistry::new(10), ZoneId::random());
+        let wake = || drop(registry.wake_traced(zone, tracer.root(SpanKind::Internal)));
+        let guard = begin(&registry, zone);
+        wake();
+        guard.clear_wakeup();
+        (0..100).for_each(|_| wake());
+        assert_eq!((guard.take_spans().len(), guard.take_spans().len()), (1, 0));
+        guard.clear_wakeup();
+        assert_eq!(guard.take_spans().len(), MAX_TRACES - 1);
     }
 
     #[test]

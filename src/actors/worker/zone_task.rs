@@ -23,6 +23,7 @@ use super::backends::ZoneSpec;
 use super::backends::pool_cache::BoundPool;
 use super::context::WorkerContext;
 use super::propagate::notify::{NotifySender, soa_record};
+use super::propagate::observer::MAX_TRACES;
 use super::propagate::propagation::{Propagation, Report};
 use super::publish::evaluate::{CLAIM_MARGIN, Evaluation, evaluate_zone};
 use super::publish::queue::{EvaluationResult, enqueue};
@@ -37,7 +38,8 @@ use crate::domain::zone::generation::Generation;
 use crate::domain::zone::problem::Problem;
 use crate::domain::zone::status::Outcome;
 use crate::sync::backoff::{Backoff, jitter};
-use crate::transport::Cx;
+use crate::telemetry::traces::{Span, SpanKind};
+use crate::transport::{Cx, TraceParent};
 
 /// Consecutive failed evaluations after which the zone is left to recovery.
 const MAX_FAILURES: u32 = 5;
@@ -74,6 +76,8 @@ pub(super) struct ZoneTask {
     problem_check: Option<(Generation, Instant)>,
     /// The problems that this task reported last.
     problems: Vec<Problem>,
+    /// The spans of traced changes that are published and wait for a propagation.
+    spans: Vec<Span>,
 }
 
 /// The latest work found for the zone.
@@ -110,6 +114,7 @@ impl ZoneTask {
             since: None,
             problem_check: None,
             problems: Vec::new(),
+            spans: Vec::new(),
         }
     }
 
@@ -243,6 +248,8 @@ impl ZoneTask {
     fn abandon(&mut self, zone_exists: bool) {
         self.work = None;
         self.permit_request = None;
+        self.spans.clear();
+        drop(self.guard.take_spans());
         let lingers =
             |propagation: &Propagation| propagation.is_decided() && (zone_exists || propagation.removes());
         if self.propagation.as_ref().is_some_and(|(_, propagation)| !lingers(propagation)) {
@@ -253,18 +260,26 @@ impl ZoneTask {
     /// Forwards the wake-up to the worker that holds the claim. Returns false if it is unreachable.
     async fn forward(&mut self, holder: InstanceId) -> bool {
         let message = PublishZone { zone: self.guard.zone() };
-        let passed = self.core.workers.at(holder).cast(&Cx::system(RPC_TIMEOUT), message).await;
+        self.spans.extend(self.guard.take_spans());
+        let passed = self.core.workers.at(holder).cast(&context_within(&self.spans), message).await;
         passed
             .inspect_err(|fault| tracing::info!(%holder, %fault, "claim holder unreachable; taking over"))
             .is_ok()
     }
 
     async fn accept_work(&mut self, work: PendingWork) {
+        for span in self.guard.take_spans() {
+            span.child_since(None, SpanKind::Internal)
+                .name("publish")
+                .set("ordain.serial", work.zone.serial.to_string());
+            self.spans.push(span);
+        }
+        self.spans.truncate(MAX_TRACES);
         let progress = &work.zone.progress;
         let generation = (!progress.is_deleting()).then_some(progress.published);
         let message = ZonePublished { zone: work.zone.id, generation };
         if let Ok(Err(fault)) =
-            timeout(FANOUT_WAIT, self.core.mdns.fanout(&Cx::system(RPC_TIMEOUT), message)).await
+            timeout(FANOUT_WAIT, self.core.mdns.fanout(&context_within(&self.spans), message)).await
         {
             tracing::debug!(%fault, "failed to notify mdns; it will pick up the change from the feed");
         }
@@ -307,8 +322,8 @@ impl ZoneTask {
             let generation = zone.progress.generation;
             let started =
                 Propagation::for_deletion(ctx, Arc::clone(&bound_pool), spec, generation, zone.hard_delete);
-            self.propagation = Some((bound_pool, started));
-            return;
+            self.replace_propagation(bound_pool, started);
+            return self.hand_over_spans(generation);
         }
         let version = (generation, zone.serial);
         let soa = zone.soa.as_ref().and_then(|text| soa_record(&zone.name, text));
@@ -318,22 +333,66 @@ impl ZoneTask {
             }
             _ => {
                 let started = Propagation::for_version(ctx, Arc::clone(&bound_pool), spec, version, soa);
-                self.propagation = Some((bound_pool, started));
+                self.replace_propagation(bound_pool, started);
             }
         }
+        self.hand_over_spans(generation);
+    }
+
+    fn replace_propagation(&mut self, bound_pool: Arc<BoundPool>, mut started: Propagation) {
+        if let Some((_, replaced)) = &mut self.propagation {
+            started.observer.inherit(&mut replaced.observer);
+        }
+        self.propagation = Some((bound_pool, started));
+    }
+
+    /// Has the propagation record its metrics, and continue the waiting traces until `generation` is reported.
+    fn hand_over_spans(&mut self, generation: Generation) {
+        if let Some((_, propagation)) = &mut self.propagation {
+            propagation.observer.follow(
+                &self.core.telemetry.metrics,
+                generation,
+                std::mem::take(&mut self.spans),
+            );
+        }
+    }
+
+    /// Records a result, and returns the spans that it ends.
+    fn observe(&mut self, report: Report, took: Option<Duration>) -> Vec<Span> {
+        let outcome = match report.outcome {
+            Outcome::Propagated => "propagated",
+            Outcome::Failed => "failed",
+            Outcome::NoZone => "no_zone",
+        };
+        if let Some(instruments) = self.core.telemetry.metrics.instruments() {
+            instruments.propagation(outcome, took);
+        }
+        let mut spans = match &mut self.propagation {
+            Some((_, propagation)) => propagation.observer.take_spans(report.generation),
+            None => std::mem::take(&mut self.spans),
+        };
+        for span in &mut spans {
+            span.set("ordain.outcome", outcome);
+            if report.outcome != Outcome::Propagated {
+                span.fail(outcome);
+            }
+        }
+        spans
     }
 
     /// Reports the outcome and each name server's answer to central.
     async fn report(&mut self, report: Report) {
         let Report { generation, outcome } = report;
-        if let Some(since) = self.since.take().filter(|_| outcome == Outcome::Propagated) {
-            self.core.throttle.record_latency(since.elapsed());
+        let took = self.since.take().filter(|_| outcome == Outcome::Propagated).map(|since| since.elapsed());
+        if let Some(took) = took {
+            self.core.throttle.record_latency(took);
         }
+        let spans = self.observe(report, took);
         // First, so that a zone is never in ERROR without its reason.
         self.report_problems(generation, outcome != Outcome::Propagated).await;
         let zone_id = self.guard.zone();
         let message = ReportZone { zone_id, generation, outcome, answers: self.answers() };
-        if let Err(fault) = self.core.central.call(&Cx::system(RPC_TIMEOUT), message).await {
+        if let Err(fault) = self.core.central.call(&context_within(&spans), message).await {
             tracing::warn!(%zone_id, %generation, %fault, "failed to report propagation result to central");
         }
     }
@@ -358,5 +417,14 @@ impl ZoneTask {
     fn answers(&self) -> Vec<(NameserverId, Answer)> {
         let Some((bound_pool, propagation)) = &self.propagation else { return Vec::new() };
         bound_pool.pool.nameservers.iter().map(|server| server.id).zip(propagation.answers()).collect()
+    }
+}
+
+/// The context for a message, which joins the trace of the first span.
+fn context_within(spans: &[Span]) -> Cx {
+    let cx = Cx::system(RPC_TIMEOUT);
+    match spans.first() {
+        Some(span) => cx.with_trace(TraceParent::of(span)),
+        None => cx,
     }
 }

@@ -32,6 +32,12 @@ impl Assembly {
         let zones = retry_with_backoff(condition, || async { Ok(service.load().await?) }).await?;
         tracing::info!(zones, "published zones loaded");
         self.state.lock().responder = Some(Arc::clone(service.responder()));
+        let responder = Arc::clone(service.responder());
+        self.telemetry.metrics.add_collector(move |samples| {
+            let zones = responder.authority().catalog().len();
+            samples.gauge("ordain_dns_zones", "Zones that the name server serves.").set(zones as u64);
+            responder.counters.collect(samples);
+        });
         if !self.config.mdns.listen.is_empty() {
             let server = service.listen().await?;
             self.state.lock().dns_addresses = server.addresses().to_vec();
@@ -68,13 +74,15 @@ impl Assembly {
     }
 }
 
-/// Checks the certificates and keys of the API and of `[mdns.tls]`, if they are used, and `[worker.xfr] tls_ca_file`.
+/// Checks the certificates and keys of the API and of `[mdns.tls]`, if they are used, and the CA files of
+/// `[worker.xfr]` and `[traces]`.
 ///
 /// # Errors
 /// If a file is unreadable or invalid, or the two do not belong together.
 pub fn check_certificate(settings: &Settings) -> Result<(), StartError> {
     crate::deployment::http::load_api_certificate(settings)?;
     super::worker::master_access(settings)?;
+    crate::deployment::telemetry::exporter(settings)?;
     load_certificate(settings).map(drop)
 }
 

@@ -23,7 +23,9 @@ use tokio::sync::OnceCell;
 use tokio_util::sync::CancellationToken;
 
 use super::startup_retry::retry_with_backoff;
-use super::{Edges, ServiceKind, StartError, connect, health_probe, pools, singleton, token_floor};
+use super::{
+    Edges, ServiceKind, StartError, connect, health_probe, pools, singleton, telemetry, token_floor,
+};
 use crate::actors::lifecycle::{Ended, Lifecycle, Tier};
 use crate::config::{CoordinatorKind, Settings};
 use crate::dns::server::Responder;
@@ -33,6 +35,7 @@ use crate::health::{Condition, Health};
 use crate::http::Api;
 use crate::remote::policy::Referee;
 use crate::store::Store;
+use crate::telemetry::Telemetry;
 use crate::transport::{Endpoint, Host, HostConfig, Place, QueueLimits, Routes, Transport};
 
 /// State shared by the services of a deployment, filled in as they start.
@@ -45,6 +48,7 @@ pub(super) struct Assembly {
     pub(super) referee: Referee,
     executor: Place,
     health: Health,
+    pub(super) telemetry: Telemetry,
     coordinator: Arc<OnceCell<Arc<dyn Coordinator>>>,
     /// Cancelled at the start of a drain.
     draining: CancellationToken,
@@ -68,12 +72,19 @@ pub(super) struct State {
     uses_locks: bool,
 }
 
+impl Drop for Assembly {
+    fn drop(&mut self) {
+        self.telemetry.metrics.remove_collectors();
+    }
+}
+
 impl Assembly {
     pub(super) fn new(
         config: Settings,
         transport: Arc<dyn Transport>,
         edges: Edges,
         health: Health,
+        telemetry: Telemetry,
     ) -> Result<Self, StartError> {
         let state = State::default();
         let policy = PolicyInForce::new(super::policy::load(&config)?);
@@ -86,6 +97,7 @@ impl Assembly {
             edges,
             executor,
             health,
+            telemetry,
             coordinator: Arc::default(),
             draining: state.lifecycle.draining().clone(),
             central_reachable: CancellationToken::new(),
@@ -147,6 +159,7 @@ impl Assembly {
             let store = self.store(central.is_none()).await?;
             if let Some(condition) = &central {
                 self.central(&store).await?;
+                self.watch_database(&store);
                 condition.fine();
                 self.central_reachable.cancel();
             }
@@ -279,6 +292,11 @@ impl Assembly {
                 retry_with_backoff(condition, || connect::open_coordinator(&self.config)).await?;
             self.state.lock().replica = Some(replica);
             if let Some(cluster) = cluster {
+                if let Some(node) = cluster.node() {
+                    self.telemetry
+                        .metrics
+                        .add_collector(move |samples| telemetry::collect_raft(&node, samples));
+                }
                 // The last tier, so that leases are released before the node stops.
                 self.on_shutdown(Tier::Ground, "coordinator", cluster.leave());
             }
@@ -311,7 +329,7 @@ impl Assembly {
         let transport = &self.config.transport;
         let queue = QueueLimits { capacity: transport.queue_capacity, patience: transport.queue_timeout };
         let config = HostConfig { permits: transport.permits, queue, ..HostConfig::default() };
-        let inbox = Host::start(state, routes, config, &self.executor);
+        let inbox = Host::start_observed(state, routes, config, &self.executor, &self.telemetry);
         let serving = self
             .transport
             .serve(at, inbox)

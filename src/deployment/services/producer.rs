@@ -33,7 +33,8 @@ impl Assembly {
         let stop = self.draining.child_token();
         let running =
             ProducerService::start(coordinator, me, &peers, &self.producer_config(), &stop, self.runtime());
-        let service_stats = Arc::clone(&running.service);
+        let (service_stats, observed) = (Arc::clone(&running.service), Arc::clone(&running.service));
+        self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
         self.serve(Tier::Producer, at, running.service, producer::api::routes()).await?;
         self.start_heartbeat(self.heartbeat(at).telling(Tell::new(move || service_stats.stats())));
         let lifecycle = &mut self.state.lock().lifecycle;

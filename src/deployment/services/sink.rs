@@ -46,7 +46,8 @@ impl Assembly {
         self.central_reachable.cancelled().await;
         let service =
             Arc::new(SinkService::new(planner, config, self.transport.service_ref(), self.edges.clock));
-        let (at, stats) = (Sink::endpoint(), Arc::clone(&service));
+        let (at, stats, observed) = (Sink::endpoint(), Arc::clone(&service), Arc::clone(&service));
+        self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
         self.serve(Tier::Producer, at, Arc::clone(&service), sink::api::routes()).await?;
         self.start_heartbeat(self.heartbeat(at).telling(Tell::new(move || stats.stats())));
         if config.handlers.is_empty() {

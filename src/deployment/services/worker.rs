@@ -9,6 +9,7 @@ use crate::actors::worker::api::Worker;
 use crate::actors::worker::{self, MasterAccess, WorkerParts, WorkerService, WorkerSetup};
 use crate::config::Settings;
 use crate::deployment::StartError;
+use crate::telemetry::Telemetry;
 use crate::transport::{Fault, Service, TransportExt};
 
 impl Assembly {
@@ -27,7 +28,10 @@ impl Assembly {
             central: self.transport.service_ref(),
             mdns: self.transport.service_ref(),
             workers: self.transport.service_ref(),
+            telemetry: self.telemetry.clone(),
         }));
+        let observed = Arc::clone(&service);
+        self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
         // Registered before the mount, so that propagation continues until the worker stops receiving messages.
         let stopped = Arc::clone(&service);
         self.on_shutdown(Tier::Worker, "worker propagations", async move { stopped.stop().await });
@@ -60,6 +64,7 @@ impl WorkerService {
             central: parts.central,
             mdns: parts.mdns,
             workers: parts.workers,
+            telemetry: Telemetry::default(),
         })
     }
 }

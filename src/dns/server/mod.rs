@@ -5,6 +5,7 @@
 
 pub(crate) mod certificate;
 mod connection;
+mod counters;
 mod datagrams;
 pub(crate) mod encrypted;
 #[cfg(feature = "testing")]

@@ -74,6 +74,7 @@ impl PendingSoa {
                 // Queries that differ only in their id get the same response with another id.
                 id_bytes.copy_from_slice(id);
             }
+            self.responder.counters.response(Carrier::Udp, &answer);
             self.socket.send(&answer, *from).await;
         }
     }

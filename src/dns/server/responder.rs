@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use thiserror::Error;
 use tokio::sync::{Semaphore, mpsc};
 
+use super::counters::Counters;
 use super::signed::Updates;
 use crate::clock::Clock;
 use crate::dns::authority::{Authority, Carrier, Outcome, Peer};
@@ -106,6 +107,7 @@ pub struct Responder {
     message_size: u16,
     pub(super) clock: Clock,
     packed: PackedZones,
+    pub(crate) counters: Counters,
 }
 
 impl std::fmt::Debug for Responder {
@@ -126,6 +128,7 @@ impl Responder {
             message_size,
             clock: Clock::system(),
             packed: PackedZones::default(),
+            counters: Counters::default(),
         }
     }
 
@@ -149,6 +152,15 @@ impl Responder {
 
     /// Answers from memory, appending to `out`. `None` if the request needs [`Self::respond`].
     pub fn respond_now(&self, message: &[u8], peer: &Peer, out: &mut Vec<u8>) -> Option<Outcome> {
+        let start = out.len();
+        let outcome = self.answer_from_memory(message, peer, out);
+        if matches!(outcome, Some(Outcome::Answered)) {
+            self.counters.response(peer.carrier, out.get(start..).unwrap_or_default());
+        }
+        outcome
+    }
+
+    fn answer_from_memory(&self, message: &[u8], peer: &Peer, out: &mut Vec<u8>) -> Option<Outcome> {
         match Request::read(message) {
             Ok(request) if request.signed || shows_serial(&request) || request.opcode == Opcode::Notify => {
                 None
@@ -178,6 +190,14 @@ impl Responder {
 
     /// Answers a request, checking the database first if needed. The response starts after `prefix` unused octets.
     pub async fn respond(&self, message: &[u8], peer: &Peer, prefix: usize) -> Reply {
+        let reply = self.reply(message, peer, prefix).await;
+        if let Reply::Message(response) = &reply {
+            self.counters.response(peer.carrier, response.get(prefix..).unwrap_or_default());
+        }
+        reply
+    }
+
+    async fn reply(&self, message: &[u8], peer: &Peer, prefix: usize) -> Reply {
         if let Some(updates) = self.updates.as_deref().filter(|_| Request::is_update(message)) {
             return self.update(updates, message, peer, prefix).await;
         }
@@ -262,6 +282,7 @@ impl Responder {
         let permit = tokio::time::timeout(TRANSFER_SLOT_TIMEOUT, self.transfers.acquire()).await;
         let Ok(Ok(_permit)) = permit else {
             tracing::warn!(%zone, "transfer refused: too many concurrent transfers");
+            self.counters.transfers(request.known().is_some()).failed();
             // An error means that the client has gone.
             drop(sink.send(request.failure(self.authority.payload())).await);
             return;
@@ -276,12 +297,18 @@ impl Responder {
         } else {
             self.transfer_database(request, sink).await
         };
+        let counters = self.counters.transfers(incremental);
         match sent {
             Ok(octets) => {
+                counters.complete(octets);
                 tracing::debug!(%zone, octets, incremental, took = ?started.elapsed(), "transferred");
             }
-            Err(TransferError::ClientGone) => tracing::debug!(%zone, "transfer client disconnected"),
+            Err(TransferError::ClientGone) => {
+                counters.disconnected();
+                tracing::debug!(%zone, "transfer client disconnected");
+            }
             Err(error) => {
+                counters.failed();
                 tracing::warn!(%zone, %error, "transfer failed");
                 // An error means that the client has gone.
                 drop(sink.send(request.failure(self.authority.payload())).await);

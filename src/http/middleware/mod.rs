@@ -3,6 +3,7 @@
 pub(crate) mod connections;
 pub(crate) mod cors;
 pub(crate) mod forwarded;
+mod observe;
 pub(crate) mod pipeline;
 pub(crate) mod rate_limit;
 pub(crate) mod traffic;

@@ -17,6 +17,7 @@ use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
 use tokio::time::Instant;
 
 use super::forwarded::Origin;
+use super::observe::Observation;
 use crate::actors::central::api::outbox::EmitFault;
 use crate::domain::ids::RequestId;
 use crate::http::Api;
@@ -42,7 +43,9 @@ pub(crate) async fn run(
     let api = request.app_data::<web::Data<Api>>().cloned();
     let in_flight = api.as_ref().map(|api| api.counters.request());
     let (begin, mut logged_caller) = (Instant::now(), None);
-    let mut response = match prepare(&mut request, id, &mut logged_caller).await {
+    let observation = api.as_ref().map(|api| Observation::start(&api.telemetry, &request));
+    let trace = observation.as_ref().and_then(Observation::trace);
+    let mut response = match prepare(&mut request, id, trace, &mut logged_caller).await {
         Ok(Step::Answer(response)) => request.into_response(response),
         Ok(Step::Serve(prepared)) => {
             let fault_context = api.as_ref().filter(|api| api.settings.tell_faults).map(|api| {
@@ -75,6 +78,9 @@ pub(crate) async fn run(
             request = %id, client, user, project, %method, path, status, micros, "request answered"
         );
     }
+    if let Some(observation) = observation {
+        observation.finish(&response, id, begin);
+    }
     if let Some(request) = in_flight {
         request.answered();
     }
@@ -103,6 +109,7 @@ struct LoggedCaller {
 async fn prepare(
     request: &mut ServiceRequest,
     id: RequestId,
+    trace: Option<TraceParent>,
     logged_caller: &mut Option<LoggedCaller>,
 ) -> Result<Step, ApiError> {
     let Some(api) = request.app_data::<web::Data<Api>>().cloned() else {
@@ -138,7 +145,7 @@ async fn prepare(
     }
     strip_slashes(request);
     let mut cx = Cx::new(caller, api.settings.call_timeout).with_request(id);
-    if let Some(trace) = traceparent(request) {
+    if let Some(trace) = trace {
         cx = cx.with_trace(trace);
     }
     Ok(Step::Serve(Prepared { cx, query, hide_counts, catalogue, token }))
@@ -148,10 +155,6 @@ async fn prepare(
 fn client(request: &HttpRequest) -> Option<IpAddr> {
     let api = request.app_data::<web::Data<Api>>()?;
     Origin::of(request.headers(), request.peer_addr(), &api.settings.trusted_proxies).client
-}
-
-fn traceparent(request: &ServiceRequest) -> Option<TraceParent> {
-    request.headers().get("traceparent")?.to_str().ok()?.parse().ok()
 }
 
 /// Removes trailing slashes from the path before routing.

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::actors::api::api::{Front, Traffic};
 use crate::http::Api;
+use crate::telemetry::metrics::Samples;
 
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
@@ -16,6 +17,13 @@ pub(crate) struct Counters {
 }
 
 impl Counters {
+    pub(crate) fn collect(&self, samples: &mut Samples) {
+        let (connections, in_flight) =
+            (self.connections.load(Ordering::Relaxed), self.in_flight.load(Ordering::Relaxed));
+        samples.gauge("ordain_http_connections", "Open connections to the API.").set(connections);
+        samples.gauge("ordain_http_requests_in_flight", "API requests being answered.").set(in_flight);
+    }
+
     /// Counts a connection until the guard is dropped.
     pub(crate) fn connection(self: &Arc<Self>) -> OpenConnection {
         self.connections.fetch_add(1, Ordering::Relaxed);

@@ -30,7 +30,7 @@ pub(super) use schemas::{
 
 use super::root::not_allowed;
 use super::routes::Routes;
-use super::{Api, links, root};
+use super::{Api, links};
 
 const CACHE: HeaderValue = HeaderValue::from_static("public, max-age=300");
 const VARY_HEADERS: HeaderValue = HeaderValue::from_static(
@@ -75,7 +75,7 @@ async fn serve(request: HttpRequest, api: web::Data<Api>) -> HttpResponse {
         return not_allowed("GET, HEAD");
     }
     let base = links::base(&request, &api.settings);
-    let text = api.document.text(&base, || root::tables(&api.settings), api.doc_options());
+    let text = api.document.text(&base, || api.tables(), api.doc_options());
     let digest: String = Sha256::digest(&text).iter().take(16).map(|byte| format!("{byte:02x}")).collect();
     let tag = EntityTag::new_strong(digest).to_string();
     let known = request.headers().get(IF_NONE_MATCH).and_then(|value| value.to_str().ok());

@@ -4,12 +4,14 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use crate::telemetry::metrics::Samples;
 use crate::transport::fault::{Fault, FaultCode};
 
 #[derive(Debug, Default)]
 pub(in crate::transport) struct Meter {
     offered: AtomicU64,
     finished: AtomicU64,
+    running: AtomicU64,
     faulted: AtomicU64,
     overloaded: AtomicU64,
     expired: AtomicU64,
@@ -41,7 +43,12 @@ impl Meter {
         self.offered.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(in crate::transport) fn finished(&self, fault: Option<&Fault>) {
+    pub(in crate::transport) fn begun(&self) {
+        self.running.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(in crate::transport) fn finished(&self, was_begun: bool, fault: Option<&Fault>) {
+        self.running.fetch_sub(u64::from(was_begun), Ordering::Relaxed);
         self.finished.fetch_add(1, Ordering::Relaxed);
         if let Some(fault) = fault {
             self.faulted.fetch_add(1, Ordering::Relaxed);
@@ -59,6 +66,25 @@ impl Meter {
 
     pub(in crate::transport) fn replaced(&self) {
         self.replaced.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(in crate::transport) fn collect(&self, service: &str, samples: &mut Samples) {
+        let (reading, running, of) =
+            (self.read(), self.running.load(Ordering::Relaxed), [("service", service)]);
+        let queued = reading.offered.saturating_sub(reading.finished + running);
+        samples.gauge("ordain_messages_queued", "Messages that wait for a handler.").with(&of, queued);
+        samples.gauge("ordain_messages_running", "Messages in a handler.").with(&of, running);
+        for (name, help, count) in [
+            ("ordain_messages_overloaded", "Messages refused because of overload.", reading.overloaded),
+            ("ordain_messages_expired", "Messages that missed their deadline.", reading.expired),
+            (
+                "ordain_panics",
+                "Handlers that panicked and actors that died.",
+                reading.panicked + reading.replaced,
+            ),
+        ] {
+            samples.counter(name, help).with(&of, count);
+        }
     }
 
     pub(in crate::transport) fn read(&self) -> Reading {

@@ -1,5 +1,6 @@
 //! Tests that only `scripts/test --full` runs.
 
 mod producer_faults;
+mod prometheus;
 mod sink;
 mod upgrade;

@@ -3,6 +3,7 @@
 pub(crate) mod context;
 pub(crate) mod master_health;
 pub(crate) mod notify;
+pub(crate) mod observer;
 pub(crate) mod orphans;
 pub(crate) mod pending;
 mod problems;

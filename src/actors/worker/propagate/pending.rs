@@ -24,6 +24,12 @@ pub(crate) struct PendingVersion {
     pub(crate) deadline: Instant,
 }
 
+impl PendingVersion {
+    pub(crate) fn is_shown_by(&self, answer: Answer) -> bool {
+        weigh(self.wanted, &[answer], 100) == Consensus::Reached
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct PendingVersions(VecDeque<PendingVersion>);
 
@@ -59,7 +65,12 @@ impl PendingVersions {
 
     /// Returns true if a server with this answer is fully up to date.
     pub(crate) fn satisfied_by(&self, answer: Answer) -> bool {
-        self.newest().is_none_or(|version| weigh(version.wanted, &[answer], 100) == Consensus::Reached)
+        self.newest().is_none_or(|version| version.is_shown_by(answer))
+    }
+
+    /// Returns the oldest version that a server shows now and did not show before.
+    pub(crate) fn first_shown(&self, before: Answer, now: Answer) -> Option<&PendingVersion> {
+        self.0.iter().find(|version| !version.is_shown_by(before)).filter(|version| version.is_shown_by(now))
     }
 
     /// Removes and returns the newest version that meets the threshold, dropping all older ones.
@@ -117,6 +128,17 @@ mod tests {
             Generation::new(3)
         );
         assert!(pending.is_empty());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_version_is_first_shown_once() {
+        let mut pending = PendingVersions::new(version(1, 10));
+        pending.add(version(2, 20));
+        let shown = |before, now| pending.first_shown(before, now).map(|version| version.generation.number());
+        assert_eq!(shown(Answer::Unknown, serial(9)), None);
+        assert_eq!(shown(serial(9), serial(20)), Some(1));
+        assert_eq!(shown(serial(10), serial(10)), None);
+        assert_eq!(shown(serial(10), serial(20)), Some(2));
     }
 
     #[tokio::test(start_paused = true)]

@@ -13,6 +13,8 @@
 //! - Each version is reported exactly once, by its deadline. A report for a newer version covers the older ones.
 //! - A version is propagated only if enough targets are done and enough name servers serve it.
 
+mod failover;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,16 +22,17 @@ use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::Record;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::context::PropagationContext;
 use super::notify::NotifySender;
+use super::observer::{Observer, Poll};
 use super::pending::{PendingVersion, PendingVersions};
 use super::problems;
 use super::push::{LastError, PushAction, push};
 use crate::actors::central::api::work::{Found, Lookup};
-use crate::actors::worker::backends::pool_cache::{BoundPool, BoundTarget};
-use crate::actors::worker::backends::{BackendError, Effect, ZoneSpec};
+use crate::actors::worker::backends::pool_cache::BoundPool;
+use crate::actors::worker::backends::{BackendError, ZoneSpec};
 use crate::dns::client::PollAnswer;
 use crate::domain::dns::serial::Serial;
 use crate::domain::pool::threshold::{Answer, Consensus, Wanted, weigh};
@@ -72,6 +75,8 @@ pub(crate) struct Propagation {
     repushed: bool,
     /// Pushes to targets beyond the threshold continue until this time.
     linger_until: Instant,
+    pushed_at: Instant,
+    pub(crate) observer: Observer,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -93,6 +98,8 @@ struct Server {
     /// Polling is paused until the push to its target ends.
     awaits_push: bool,
     backoff: Backoff,
+    /// When the latest poll is or was sent.
+    polled_at: Instant,
 }
 
 impl Propagation {
@@ -138,6 +145,7 @@ impl Propagation {
             has_foreign_zone: false,
             awaits_push: false,
             backoff: poll_backoff(&ctx),
+            polled_at: Instant::now(),
         };
         let mut this = Self {
             pending: PendingVersions::new(PendingVersion { generation, wanted, deadline }),
@@ -153,6 +161,8 @@ impl Propagation {
             has_name_conflict: false,
             repushed: false,
             linger_until: deadline,
+            pushed_at: Instant::now(),
+            observer: Observer::default(),
             ctx,
             bound_pool,
             zone,
@@ -255,6 +265,9 @@ impl Propagation {
             let missing = weigh(expired.wanted, &self.answers(), threshold) == Consensus::ZoneMissing;
             (expired, if missing { Outcome::NoZone } else { Outcome::Failed })
         };
+        for (server, known) in self.servers.iter().zip(&self.bound_pool.pool.nameservers) {
+            self.observer.ended(&known.at, !entry.is_shown_by(server.answer));
+        }
         if self.is_decided() {
             self.polls.clear();
             self.renotify_at = None;
@@ -282,6 +295,7 @@ impl Propagation {
 
     fn push_all(&mut self, is_fresh: bool) {
         self.targets.fill(Progress::Running);
+        self.pushed_at = Instant::now();
         self.pushes.clear();
         for (at, (bound, error)) in self.bound_pool.targets.iter().zip(&self.target_errors).enumerate() {
             let (zone, pool, ctx) = (self.zone.clone(), self.bound_pool.pool.id, Arc::clone(&self.ctx));
@@ -295,6 +309,9 @@ impl Propagation {
     }
 
     fn on_push_done(&mut self, at: usize, outcome: &Result<(), BackendError>) {
+        if let Some(bound) = self.bound_pool.targets.get(at) {
+            self.observer.pushed(&bound.target, self.pushed_at, outcome);
+        }
         let is_foreign = self.removes() && matches!(outcome, Err(BackendError::Conflict { .. }));
         if let Some(progress) = self.targets.get_mut(at) {
             *progress = if outcome.is_ok() || is_foreign { Progress::Done } else { Progress::Failed };
@@ -358,44 +375,6 @@ impl Propagation {
         }
     }
 
-    /// A server that responds but lags may be waiting for a hung master, so make it try another.
-    fn fail_over_lagging(&mut self) {
-        if self.action != PushAction::Ensure {
-            return;
-        }
-        for (server, addr) in self.servers.iter().zip(&self.bound_pool.pool.nameservers) {
-            let is_behind = server.answers && !self.pending.satisfied_by(server.answer);
-            let is_own_target = |bound: &&Arc<BoundTarget>| bound.target.notify_at() == addr.at;
-            if let Some(bound) = self.bound_pool.targets.iter().find(is_own_target).filter(|_| is_behind) {
-                self.fail_over(Arc::clone(bound));
-            }
-        }
-    }
-
-    /// Reorders the target's masters in the background if its first one is unresponsive.
-    fn fail_over(&self, bound: Arc<BoundTarget>) {
-        let (zone, ctx, mut notifier) = (self.zone.clone(), Arc::clone(&self.ctx), self.notifier.fork());
-        self.ctx.tasks.spawn(async move {
-            let Ok(backend) = &bound.backend else { return };
-            let limit = ctx.config.poll_timeout + ctx.config.target_timeout.saturating_mul(2);
-            let reordered = timeout(limit, async {
-                match ctx.masters.unresponsive(&ctx, &bound.target, &zone.name).await {
-                    silent if silent.is_empty() => Ok(Effect::Unchanged),
-                    silent => backend.turn_from(&zone, &silent).await,
-                }
-            });
-            match ctx.stop.run_until_cancelled(reordered).await {
-                Some(Ok(Ok(Effect::Changed))) => {
-                    let at = bound.target.notify_at();
-                    tracing::info!(zone = %zone.name, server = %at.host, port = at.port, "switched target to another master");
-                    notifier.notify_once(at, bound.target.tsigkey_id);
-                }
-                Some(Ok(Err(error))) => tracing::debug!(zone = %zone.name, %error, "failed to reorder masters"),
-                _ => {}
-            }
-        });
-    }
-
     /// Restarts polling of all servers with the initial delay.
     fn start_polling(&mut self) {
         self.renotify_at = Some(Instant::now() + self.repeat.next_delay());
@@ -428,6 +407,7 @@ impl Propagation {
             return;
         }
         let delay = server.backoff.next_delay();
+        server.polled_at = Instant::now() + delay;
         let (ctx, addr, key) = (Arc::clone(&self.ctx), addr.at.clone(), addr.tsigkey_id);
         let (zone, has_name_conflict) = (self.zone.clone(), self.has_name_conflict);
         self.polls.push(Box::pin(async move {
@@ -455,7 +435,21 @@ impl Propagation {
         self.own_push(at).map_or(self.pushes.is_empty(), |progress| progress == Progress::Done)
     }
 
+    /// Must run before the server's answer is updated.
+    fn observe_poll(&self, at: usize, answer: &PollAnswer) {
+        let Some((server, known)) = self.servers.get(at).zip(self.bound_pool.pool.nameservers.get(at)) else {
+            return;
+        };
+        let shown = self.pending.first_shown(server.answer, answer.counts_as());
+        // A version's deadline is one timeout after its start.
+        let lag =
+            shown.map(|version| (Instant::now() + self.ctx.config.propagation_timeout) - version.deadline);
+        let is_current = self.pending.satisfied_by(answer.counts_as());
+        self.observer.polled(&Poll { server: &known.at, started: server.polled_at, answer, is_current, lag });
+    }
+
     fn on_poll_done(&mut self, at: usize, answer: PollAnswer) {
+        self.observe_poll(at, &answer);
         let counts = answer.counts_as();
         self.unreachable |= matches!(answer, PollAnswer::NoAnswer(_));
         tracing::trace!(zone_id = %self.zone.id, server = at, ?answer, "SOA poll completed");

@@ -36,6 +36,20 @@ enum Received {
     Result(Pending),
 }
 
+impl Received {
+    /// The label in the metrics.
+    const fn outcome(&self) -> &'static str {
+        match self {
+            Self::Delta(..) => "ixfr",
+            Self::Result(pending) => match pending.result {
+                RefreshResult::Transferred(_) => "axfr",
+                RefreshResult::UpToDate => "up_to_date",
+                RefreshResult::Behind | RefreshResult::Failed(_) => "failed",
+            },
+        }
+    }
+}
+
 /// Refreshes a zone, trying the master `hint` first, has central store the result, and propagates it.
 pub(super) async fn attempt(
     core: &Arc<WorkerContext>,
@@ -47,7 +61,11 @@ pub(super) async fn attempt(
     let min_interval = config.min_interval;
     let outcome = loop {
         let receiving = receive(core, id, &job, hint.as_ref(), incremental);
-        let (since, Delta { soa, soa_ttl, changes }) = match holding(core, id, &mut held, receiving).await? {
+        let received = holding(core, id, &mut held, receiving).await?;
+        if let Some(instruments) = core.telemetry.metrics.instruments() {
+            instruments.refresh(received.outcome());
+        }
+        let (since, Delta { soa, soa_ttl, changes }) = match received {
             Received::Delta(since, delta) => (since, delta),
             Received::Result(Pending { result, central, timeout }) => {
                 let finish = FinishRefresh { zone: id, held, min_interval, result };

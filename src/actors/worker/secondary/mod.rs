@@ -42,7 +42,7 @@ const TASKS_PER_PERMIT: usize = 512;
 pub(super) struct Secondaries {
     transfers: Arc<dyn Transfers>,
     access: MasterAccess,
-    registry: Arc<TaskRegistry>,
+    pub(super) registry: Arc<TaskRegistry>,
     /// Per-project limit on refresh tasks.
     project_tasks: KeyedSemaphore<Option<ProjectId>>,
     permits: Semaphore,

@@ -6,12 +6,13 @@ use futures::FutureExt as _;
 use hickory_proto::rr::rdata::SOA;
 use hickory_proto::rr::{Name as WireName, RData};
 use parking_lot::Mutex;
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::*;
 use crate::actors::worker::backends::pool_cache::PoolCache;
-use crate::actors::worker::backends::{Backend, Backends, FakeBackend, Script};
+use crate::actors::worker::backends::{Backend, Backends, Effect, FakeBackend, Script};
 use crate::actors::worker::central_client::CentralClient;
 use crate::actors::worker::propagate::master_health::MasterHealth;
 use crate::actors::worker::propagate::tsig::SignerCache;

@@ -1,0 +1,189 @@
+# Cases for `promtool test rules`. The job "ordain" has each problem, and "ordain-healthy" must not alert.
+rule_files: [alerts.yaml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="ordain", instance="a"}', values: '0x30'}
+      - {series: 'up{job="ordain-healthy", instance="a"}', values: '1x30'}
+    alert_rule_test:
+      - alertname: OrdainProcessDown
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ordain, instance: a}
+            exp_annotations: {summary: "a cannot be scraped."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_condition_healthy{job="ordain", instance="a", condition="database"}', values: '0x30'}
+      - {series: 'ordain_condition_healthy{job="ordain-healthy", instance="a", condition="database"}', values: '1x18 0 1x10'}
+    alert_rule_test:
+      - alertname: OrdainDependencyUnavailable
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ordain, instance: a, condition: database}
+            exp_annotations: {summary: "a lacks database. Its /healthcheck has the reason."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_service_instances{job="ordain", instance="a", service="worker"}', values: '0x30'}
+      - {series: 'ordain_service_instances{job="ordain-healthy", instance="a", service="worker"}', values: '1x30'}
+    alert_rule_test:
+      - alertname: OrdainServiceMissing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ordain, service: worker}
+            exp_annotations: {summary: "No worker is UP. See `ordain service list`."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_http_requests_total{job="ordain", instance="a", status="503"}', values: '0+10x30'}
+      - {series: 'ordain_http_requests_total{job="ordain-healthy", instance="a", status="503"}', values: '0+1x30'}
+      - {series: 'ordain_http_requests_total{job="ordain", instance="a", status="404"}', values: '0+90x30'}
+      - {series: 'ordain_http_requests_total{job="ordain-healthy", instance="a", status="404"}', values: '0+99x30'}
+    alert_rule_test:
+      - alertname: OrdainApiErrors
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ordain}
+            exp_annotations: {summary: "More than 5 % of API requests fail with a server error."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_http_request_duration_seconds_bucket{job="ordain", instance="a", method="GET", le="1.0"}', values: '0+90x30'}
+      - {series: 'ordain_http_request_duration_seconds_bucket{job="ordain-healthy", instance="a", method="GET", le="1.0"}', values: '0+100x30'}
+      - {series: 'ordain_http_request_duration_seconds_bucket{job="ordain", instance="a", method="GET", le="2.5"}', values: '0+100x30'}
+      - {series: 'ordain_http_request_duration_seconds_bucket{job="ordain-healthy", instance="a", method="GET", le="2.5"}', values: '0+100x30'}
+      - {series: 'ordain_http_request_duration_seconds_bucket{job="ordain", instance="a", method="GET", le="+Inf"}', values: '0+100x30'}
+      - {series: 'ordain_http_request_duration_seconds_bucket{job="ordain-healthy", instance="a", method="GET", le="+Inf"}', values: '0+100x30'}
+    alert_rule_test:
+      - alertname: OrdainApiSlow
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ordain}
+            exp_annotations: {summary: "More than 1 % of GET requests take over a second."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_messages_overloaded_total{job="ordain", instance="a", service="central"}', values: '0+5x30'}
+      - {series: 'ordain_messages_overloaded_total{job="ordain-healthy", instance="a", service="central"}', values: '0x15 5x14'}
+    alert_rule_test:
+      - alertname: OrdainOverloaded
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ordain, service: central}
+            exp_annotations: {summary: "central refuses messages because of overload."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_panics_total{job="ordain", instance="a", service="central"}', values: '0x15 1x14'}
+      - {series: 'ordain_panics_total{job="ordain-healthy", instance="a", service="central"}', values: '1x30'}
+    alert_rule_test:
+      - alertname: OrdainPanic
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ordain, instance: a, service: central}
+            exp_annotations: {summary: "central on a panicked. The log has the details."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_zones{job="ordain", instance="a", status="ERROR"}', values: '2x30'}
+      - {series: 'ordain_zones{job="ordain-healthy", instance="a", status="ERROR"}', values: '0x30'}
+      - {series: 'ordain_zones{job="ordain", instance="a", status="ACTIVE"}', values: '9x30'}
+      - {series: 'ordain_zones{job="ordain-healthy", instance="a", status="ACTIVE"}', values: '9x30'}
+    alert_rule_test:
+      - alertname: OrdainZonesInError
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ordain}
+            exp_annotations: {summary: "Zones stay in ERROR. Their status_reason names the cause."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_propagation_overdue_seconds{job="ordain", instance="a"}', values: '0+60x30'}
+      - {series: 'ordain_propagation_overdue_seconds{job="ordain-healthy", instance="a"}', values: '4x30'}
+    alert_rule_test:
+      - alertname: OrdainPropagationStalled
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ordain}
+            exp_annotations: {summary: "Changes wait over five minutes for a worker."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_nameserver_missed_propagations_total{job="ordain", instance="a", nameserver="192.0.2.1:53"}', values: '0+1x30'}
+      - {series: 'ordain_nameserver_missed_propagations_total{job="ordain-healthy", instance="a", nameserver="192.0.2.1:53"}', values: '0+1x30'}
+      - {series: 'ordain_nameserver_lag_seconds_count{job="ordain", instance="a", nameserver="192.0.2.1:53"}', values: '7x30'}
+      - {series: 'ordain_nameserver_lag_seconds_count{job="ordain-healthy", instance="a", nameserver="192.0.2.1:53"}', values: '0+9x30'}
+    alert_rule_test:
+      - alertname: OrdainNameServerLagging
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ordain, nameserver: "192.0.2.1:53"}
+            exp_annotations: {summary: "192.0.2.1:53 shows no change before its propagation ends."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_dns_transfers_total{job="ordain", instance="a", outcome="failed"}', values: '0+1x30'}
+      - {series: 'ordain_dns_transfers_total{job="ordain-healthy", instance="a", outcome="failed"}', values: '0x30'}
+      - {series: 'ordain_dns_transfers_total{job="ordain", instance="a", outcome="complete"}', values: '0+1x30'}
+      - {series: 'ordain_dns_transfers_total{job="ordain-healthy", instance="a", outcome="complete"}', values: '0+1x30'}
+    alert_rule_test:
+      - alertname: OrdainTransfersFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ordain, instance: a}
+            exp_annotations: {summary: "Zone transfers from a fail."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_producer_shards{job="ordain", instance="a"}', values: '2048x30'}
+      - {series: 'ordain_producer_shards{job="ordain-healthy", instance="a"}', values: '2048x30'}
+      - {series: 'ordain_producer_shards{job="ordain", instance="b"}', values: '0x30'}
+      - {series: 'ordain_producer_shards{job="ordain-healthy", instance="b"}', values: '2048x30'}
+    alert_rule_test:
+      - alertname: OrdainShardsUnowned
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ordain}
+            exp_annotations: {summary: "Some shards have no producer, so lost changes to their zones are not recovered."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_raft_is_leader{job="ordain", instance="a"}', values: '0x30'}
+      - {series: 'ordain_raft_is_leader{job="ordain-healthy", instance="a"}', values: '0x30'}
+      - {series: 'ordain_raft_is_leader{job="ordain", instance="b"}', values: '0x30'}
+      - {series: 'ordain_raft_is_leader{job="ordain-healthy", instance="b"}', values: '1x30'}
+    alert_rule_test:
+      - alertname: OrdainRaftNoLeader
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ordain}
+            exp_annotations: {summary: "The coordinator cluster has no leader. See `ordain cluster status`."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_raft_degraded{job="ordain", instance="a"}', values: '1x30'}
+      - {series: 'ordain_raft_degraded{job="ordain-healthy", instance="a"}', values: '0x30'}
+    alert_rule_test:
+      - alertname: OrdainRaftDegraded
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ordain, instance: a}
+            exp_annotations: {summary: "a has a disk error or an unfinished change of voters."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_notifications_queued{job="ordain", instance="a"}', values: '5000x30'}
+      - {series: 'ordain_notifications_queued{job="ordain-healthy", instance="a"}', values: '20x30'}
+    alert_rule_test:
+      - alertname: OrdainNotificationsBacklog
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ordain}
+            exp_annotations: {summary: "Notifications pile up in the database. Check the broker and its listeners."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_sink_events_total{job="ordain", instance="a", outcome="rejected"}', values: '0x15 3x14'}
+      - {series: 'ordain_sink_events_total{job="ordain-healthy", instance="a", outcome="rejected"}', values: '3x30'}
+    alert_rule_test:
+      - alertname: OrdainSinkRejectsEvents
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ordain}
+            exp_annotations: {summary: "The sink has dead-lettered notifications."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_database_gauges_timestamp_seconds{job="ordain", instance="a"}', values: '0x30'}
+      - {series: 'ordain_database_gauges_timestamp_seconds{job="ordain-healthy", instance="a"}', values: '0+60x30'}
+    alert_rule_test:
+      - alertname: OrdainDatabaseGaugesStale
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ordain}
+            exp_annotations: {summary: "Zone counts are out of date, so the alerts on them cannot fire."}

@@ -1,0 +1,109 @@
+//! `[metrics]` and `[traces]`: Prometheus metrics and OpenTelemetry traces.
+//!
+//! Invariant: the collector's URL is absolute, has a path and holds no credentials.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use hyper::Uri;
+
+use super::parse::reader::Section;
+
+/// `[metrics]`
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MetricsConfig {
+    /// Serve /metrics on `health.listen`.
+    pub enabled: bool,
+    /// Also serve /metrics on the API's addresses, without authentication.
+    pub on_api: bool,
+    /// Shortest interval between two reads of the gauges that come from the database.
+    pub database_interval: Duration,
+}
+
+impl MetricsConfig {
+    pub(super) fn read(s: &mut Section<'_>) -> Self {
+        Self {
+            enabled: s.get("enabled", true, "Serve /metrics on the addresses in health.listen."),
+            on_api: s.get(
+                "on_api",
+                false,
+                "Also serve /metrics on the API's addresses, without authentication. `ordain dev` sets this.",
+            ),
+            database_interval: s.within(
+                "database_interval",
+                Duration::from_secs(15),
+                Duration::from_millis(100)..=Duration::from_secs(600),
+                "Interval at which central counts zones and other rows for the gauges. It grows if counting is \
+                 slow.",
+            ),
+        }
+    }
+}
+
+/// `[traces]`
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TracesConfig {
+    /// URL to which spans are posted with OTLP over HTTP. `None` disables tracing.
+    pub endpoint: Option<String>,
+    /// PEM certificates that an HTTPS collector is verified against.
+    pub ca_file: Option<PathBuf>,
+    /// Share of the API requests without a `traceparent` header that are traced.
+    pub sample_percentage: u8,
+}
+
+impl TracesConfig {
+    pub(super) fn read(s: &mut Section<'_>) -> Self {
+        let given = s.optional(
+            "endpoint",
+            &String::from("http://127.0.0.1:4318"),
+            "URL of a collector that takes OTLP over HTTP. The default path is /v1/traces. Unset, nothing is \
+             traced.",
+        );
+        let endpoint = given.as_deref().and_then(collector_url);
+        s.check("endpoint", given.is_some() == endpoint.is_some(), || {
+            String::from(
+                "expected http://HOST:PORT or https://HOST:PORT, with an optional path and no credentials",
+            )
+        });
+        Self {
+            endpoint,
+            ca_file: s.optional(
+                "ca_file",
+                &PathBuf::from("/etc/ordain/collector-ca.pem"),
+                "PEM certificates that an HTTPS collector is verified against, instead of the system's.",
+            ),
+            sample_percentage: s.within(
+                "sample_percentage",
+                100,
+                0..=100,
+                "Share of API requests that are traced. A request's traceparent header overrides it.",
+            ),
+        }
+    }
+}
+
+/// Validates the URL and adds OTLP's default path if it has none.
+fn collector_url(text: &str) -> Option<String> {
+    let url: Uri = text.parse().ok()?;
+    let scheme = url.scheme_str().filter(|scheme| ["http", "https"].contains(scheme))?;
+    let authority = url.authority().filter(|at| !at.host().is_empty() && !at.as_str().contains('@'))?;
+    let path = if url.path() == "/" { "/v1/traces" } else { url.path() };
+    let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
+    Some(format!("{scheme}://{authority}{path}{query}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn collector_url_gets_the_default_path_and_refuses_credentials() {
+        assert_eq!(collector_url("http://[::1]:4318").unwrap(), "http://[::1]:4318/v1/traces");
+        assert_eq!(collector_url("https://c.example/otlp?a=b").unwrap(), "https://c.example/otlp?a=b");
+        for wrong in ["", "c.example:4318", "grpc://c.example", "http://u:p@c.example", "http://:1", "/v1"] {
+            assert_eq!(collector_url(wrong), None, "{wrong}");
+        }
+    }
+}

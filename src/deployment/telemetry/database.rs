@@ -1,0 +1,102 @@
+//! The gauges that come from the database. To add one, extend [`read`].
+//!
+//! Invariants:
+//! - A scrape gets the last values read and never queries the database.
+//! - Reading takes at most 2 % of one connection's time, unless that would leave the values older than ten minutes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use crate::clock::Clock;
+use crate::domain::time::Timestamp;
+use crate::health::Complaint;
+use crate::store::repo::admin::gauges;
+use crate::store::{Store, StoreError, Tx};
+use crate::telemetry::metrics::{Metrics, Samples};
+
+/// The pause after a read, as a multiple of the time that it took.
+const PAUSE_FACTOR: u32 = 50;
+const MAX_PAUSE: Duration = Duration::from_secs(600);
+
+/// Reads all gauges from one snapshot.
+async fn read(tx: &mut dyn Tx, now: Timestamp) -> Result<Samples, StoreError> {
+    let mut samples = Samples::default();
+
+    let zones = gauges::zones(tx).await?;
+    for (status, count) in [("ACTIVE", zones.active), ("PENDING", zones.pending), ("ERROR", zones.error)] {
+        samples.gauge("ordain_zones", "Zones by status.").with(&[("status", status)], count);
+    }
+    let overdue = zones.earliest_due.map_or(Duration::ZERO, |due| now.since(due));
+    samples
+        .gauge("ordain_propagation_overdue_seconds", "Longest time that a zone has been due for an attempt.")
+        .set_real(overdue.as_secs_f64());
+
+    let queued = gauges::notifications(tx).await?;
+    samples.gauge("ordain_notifications_queued", "Notifications that wait for the broker.").set(queued);
+
+    for (service, count) in gauges::instances_up(tx).await? {
+        samples
+            .gauge("ordain_service_instances", "Instances that are UP.")
+            .with(&[("service", &service)], count);
+    }
+
+    samples
+        .gauge(
+            "ordain_database_gauges_timestamp_seconds",
+            "Unix time at which the database's gauges were read.",
+        )
+        .set(now.seconds().unsigned_abs());
+    Ok(samples)
+}
+
+pub(super) struct Gauges {
+    store: Store,
+    clock: Clock,
+    latest: Arc<Mutex<Samples>>,
+}
+
+impl Gauges {
+    pub(super) fn new(store: Store, clock: Clock, metrics: &Metrics) -> Self {
+        let latest = Arc::<Mutex<Samples>>::default();
+        let cached = Arc::clone(&latest);
+        metrics.add_collector(move |samples| samples.extend(&cached.lock()));
+        Self { store, clock, latest }
+    }
+
+    /// Reads the gauges until it is dropped. After a failure the previous values stay.
+    pub(super) async fn run(self, interval: Duration) {
+        let mut complaint = Complaint::default();
+        loop {
+            let (started, now) = (Instant::now(), self.clock.now());
+            match self.store.read(|tx| Box::pin(read(tx, now))).await {
+                Ok(samples) => {
+                    *self.latest.lock() = samples;
+                    complaint.settled();
+                }
+                Err(error) if complaint.about(&error.to_string()).is_some() => {
+                    tracing::info!(%error, "failed to read the gauges from the database");
+                }
+                Err(_) => {}
+            }
+            tokio::time::sleep(pause(interval, started.elapsed())).await;
+        }
+    }
+}
+
+fn pause(interval: Duration, took: Duration) -> Duration {
+    took.saturating_mul(PAUSE_FACTOR).min(MAX_PAUSE).max(interval)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slow_reads_are_spaced_out() {
+        let seconds = |took| pause(Duration::from_secs(15), Duration::from_millis(took)).as_secs();
+        assert_eq!([seconds(1), seconds(1000), seconds(60_000)], [15, 50, 600]);
+    }
+}

@@ -1,0 +1,50 @@
+//! Counts for the metrics.
+//!
+//! Invariant: of `zones`, only the rows that are not ACTIVE are read. The others are counted in an index.
+
+use crate::domain::time::Timestamp;
+use crate::store::driver::Tx;
+use crate::store::error::StoreError;
+use crate::store::value::args;
+
+/// The condition of the partial index `zones_under_way`.
+const NOT_ACTIVE: &str = "FROM zones WHERE deleted = '0' AND status <> 'ACTIVE'";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct ZoneCounts {
+    pub(crate) active: u64,
+    pub(crate) pending: u64,
+    pub(crate) error: u64,
+    /// The earliest time at which a propagation attempt is or was due.
+    pub(crate) earliest_due: Option<Timestamp>,
+}
+
+pub(crate) async fn zones(tx: &mut dyn Tx) -> Result<ZoneCounts, StoreError> {
+    let total = tx.count("SELECT count(*) AS n FROM zones WHERE deleted = '0'", args![]).await?;
+    // Recovery ignores secondary zones that await their first transfer, and a pool recheck makes zones due at time 0.
+    let sql = format!(
+        "SELECT count(*) AS n, count(CASE WHEN status = 'ERROR' THEN 1 END) AS errors, \
+         min(CASE WHEN propagated_generation < generation AND next_attempt_at > 0 \
+         AND NOT (kind = 'SECONDARY' AND transferred_at IS NULL AND action <> 'DELETE') \
+         THEN next_attempt_at END) AS due {NOT_ACTIVE}"
+    );
+    let (not_active, error, earliest_due): (u64, u64, _) = match tx.row(sql, args![]).await? {
+        Some(mut row) => (row.number("n")?, row.number("errors")?, row.time_opt("due")?),
+        None => (0, 0, None),
+    };
+    let (active, pending) = (total.saturating_sub(not_active), not_active.saturating_sub(error));
+    Ok(ZoneCounts { active, pending, error, earliest_due })
+}
+
+/// Counts the notifications that wait for the broker. The outbox is bounded.
+pub(crate) async fn notifications(tx: &mut dyn Tx) -> Result<u64, StoreError> {
+    tx.count("SELECT count(*) AS n FROM outbox", args![]).await
+}
+
+/// Counts the instances of each service that are UP, including services that have none left.
+pub(crate) async fn instances_up(tx: &mut dyn Tx) -> Result<Vec<(String, u64)>, StoreError> {
+    let sql = "SELECT service_name, count(CASE WHEN status = 'UP' THEN 1 END) AS n FROM service_statuses \
+               GROUP BY service_name ORDER BY service_name";
+    let rows = tx.rows(sql, args![]).await?;
+    rows.into_iter().map(|mut row| Ok((row.text("service_name")?, row.number("n")?))).collect()
+}
