@@ -4,7 +4,7 @@ use clap::Subcommand;
 use ordain::actors::sink::Handlers;
 use ordain::config::Config;
 use ordain::config::designate::Needs;
-use ordain::deployment::{SinkOptions, check_certificate, check_files, file_warnings};
+use ordain::deployment::{SinkOptions, check_certificate, check_files, file_warnings, open_api_warning};
 
 use super::Configured;
 
@@ -30,7 +30,8 @@ impl ConfigCommand {
                 SinkOptions::new(Handlers::standard())
                     .planner(&settings)
                     .map_err(super::InvalidConfigFile)?;
-                let warnings = file_warnings(&settings).map_err(super::InvalidConfigFile)?;
+                let mut warnings = file_warnings(&settings).map_err(super::InvalidConfigFile)?;
+                warnings.extend(open_api_warning(&settings));
                 warnings.iter().for_each(super::warn);
                 super::print_stdout(match warnings.len() {
                     0 => "the configuration is valid\n".to_owned(),

@@ -11,7 +11,9 @@ mod configured;
 mod db;
 mod designate;
 mod dev;
+mod generate;
 mod migrate;
+mod notify;
 mod policy;
 mod pool;
 mod serve;
@@ -23,7 +25,7 @@ mod zone;
 
 use std::fmt::Display;
 use std::io::{self, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use actix_rt::System;
@@ -83,6 +85,17 @@ enum Command {
     /// Manage recordsets over the API.
     #[command(subcommand)]
     Record(client::record::RecordCommand),
+    /// Print a script that completes commands and options in a shell.
+    Completions {
+        /// The shell that will load the script.
+        shell: clap_complete::Shell,
+    },
+    /// Write a manual page for each command.
+    Man {
+        /// Directory for the pages. Created if missing.
+        #[arg(value_name = "DIR")]
+        folder: PathBuf,
+    },
 }
 
 /// A file referenced by the configuration is unreadable or invalid.
@@ -111,6 +124,8 @@ fn run_command(command: Command) -> anyhow::Result<ExitCode> {
         Command::Token(token) => token.run().map(success),
         Command::Zone(zone) => zone.run(),
         Command::Record(record) => record.run().map(success),
+        Command::Completions { shell } => generate::completions(shell).map(success),
+        Command::Man { folder } => generate::man_pages(&folder).map(success),
     }
 }
 

@@ -1,12 +1,14 @@
 //! `ordain serve`: runs all or some of the services in this process.
 
+use std::time::Duration;
+
 use clap::Args;
 use ordain::actors::sink::Handlers;
 use ordain::deployment::{Deployment, Edges, ServiceKind, Services, SinkOptions, check_files};
 use ordain::telemetry;
 
-use super::Configured;
 use super::stop::{SignalAction, Signals};
+use super::{Configured, notify};
 
 /// Run all or some of the services from a configuration file.
 #[derive(Debug, Args)]
@@ -20,6 +22,8 @@ pub(super) struct Serve {
 }
 
 const SINK: &str = "sink";
+/// Interval at which the service manager learns what start-up is waiting for.
+const STATUS_INTERVAL: Duration = Duration::from_secs(2);
 
 pub(super) fn service_name(name: &str) -> Result<&'static str, String> {
     let known = [ServiceKind::ALL.map(ServiceKind::as_str).as_slice(), &[SINK]].concat();
@@ -72,6 +76,11 @@ pub(super) async fn run_until_stopped(
                 ready = true;
                 let (api, dns) = (deployment.api_address(), deployment.dns_address());
                 tracing::info!(?api, ?dns, "ready");
+                notify::ready();
+                continue;
+            }
+            () = tokio::time::sleep(STATUS_INTERVAL), if !ready => {
+                notify::waiting(deployment.health());
                 continue;
             }
             action = signals.next() => action,
@@ -90,6 +99,7 @@ pub(super) async fn run_until_stopped(
             },
         }
     };
+    notify::stopping();
     tracing::info!("draining; a second signal stops immediately");
     tokio::select! {
         () = deployment.drain() => tracing::info!("drained"),

@@ -47,7 +47,9 @@ fn config_check_validates_referenced_files() {
         std::fs::write(folder.path().join("policy.yaml"), policy).unwrap();
         std::fs::write(folder.path().join("pools.yaml"), pools).unwrap();
         let place = folder.path().display();
-        let text = format!("[policy]\nfile = '{place}/policy.yaml'\n[pools]\nfile = '{place}/pools.yaml'\n");
+        let text = format!(
+            "auth.strategy = 'token'\n[policy]\nfile = '{place}/policy.yaml'\n[pools]\nfile = '{place}/pools.yaml'\n"
+        );
         std::fs::write(&config, text).unwrap();
         run(&["config", "check", "--config", config.to_str().unwrap()], Stdio::null())
     };
@@ -64,6 +66,44 @@ fn config_check_validates_referenced_files() {
     let (code, told) = check("create_zone: role:admin", "[{ name: default, colour: red }]");
     assert_eq!(code, Some(2), "{told}");
     assert!(told.contains("colour"), "{told}");
+}
+
+#[test]
+fn config_check_warns_of_an_open_api() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    for (settings, exposed) in [
+        ("", Some("0.0.0.0:9001")),
+        ("api.listen = ['127.0.0.1:1', '[::]:2']", Some("[::]:2")),
+        ("api.listen = ['127.0.0.1:1', '[::1]:1']", None),
+        ("auth.strategy = 'token'", None),
+    ] {
+        std::fs::write(&file, settings).unwrap();
+        let (code, told) =
+            run(&["config", "check", "--config", file.path().to_str().unwrap()], Stdio::null());
+        assert_eq!((code, told.is_empty()), (Some(0), exposed.is_none()), "{settings}: {told}");
+        assert!(exposed.is_none_or(|at| told.contains(at) && told.contains("admin rights")), "{told}");
+    }
+}
+
+#[test]
+fn bash_completes_subcommands() {
+    let script = r#"source <("$0" completions bash); COMP_WORDS=(ordain config ch); COMP_CWORD=2
+        _ordain ordain ch config; echo "${COMPREPLY[@]}""#;
+    let output = Command::new("bash").args(["-c", script, env!("CARGO_BIN_EXE_ordain")]).output().unwrap();
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "check\n");
+    assert_eq!(run(&["completions", "dos"], Stdio::null()).0, Some(2));
+}
+
+#[test]
+fn man_writes_a_page_for_each_command() {
+    let folder = tempfile::tempdir().unwrap();
+    let pages = folder.path().join("man1");
+    assert_eq!(run(&["man", pages.to_str().unwrap()], Stdio::null()), (Some(0), String::new()));
+    assert!(
+        std::fs::read_to_string(pages.join("ordain-token-create.1")).unwrap().contains("Lifetime in days")
+    );
+    let (code, told) = run(&["man", pages.join("ordain.1").to_str().unwrap()], Stdio::null());
+    assert!(code == Some(1) && told.contains("ordain.1"), "{told}");
 }
 
 #[test]

@@ -13,6 +13,7 @@ mod floating_ips;
 mod metrics;
 mod migrate;
 mod policy_servers;
+mod readiness;
 mod slow;
 #[path = "../support/mod.rs"]
 mod support;

@@ -1,0 +1,126 @@
+#!/usr/bin/env bash
+# Packages a binary and checks the result.
+#
+#   tests/package.sh BINARY lint      lintian finds no error, and systemd accepts the units
+#   tests/package.sh BINARY install   installed with dpkg and run as its unit says, it serves a zone; needs root
+#
+# The installation goes into overlays in private mount and network namespaces, so the machine does not change.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+source scripts/lib/private.sh
+
+lint() {
+    lintian --fail-on error "$package"
+    dpkg-deb --extract "$package" "$work/root"
+    # The units name /usr/bin/ordain, which must exist.
+    sed -i "s|=/usr/bin/|=$work/root/usr/bin/|" "$work"/root/lib/systemd/system/*.service
+    local unit problems
+    for unit in ordain.service ordain@central.service; do
+        problems=$(SYSTEMD_UNIT_PATH="$work/root/lib/systemd/system:" systemd-analyze verify --man=no "$unit" 2>&1) ||
+            fail "$unit: $problems"
+        ! grep ordain <<<"$problems" || fail "systemd warns about $unit"
+    done
+    systemd-analyze security --offline=yes --threshold=20 "$work/root/lib/systemd/system/ordain.service" | tail -n 1
+}
+
+isolate() {
+    local folder
+    ip link set lo up
+    mount -t tmpfs none /run
+    mkdir /run/overlays
+    for folder in etc usr var; do
+        mkdir "/run/overlays/$folder"{,.work}
+        mount -t overlay none -o "lowerdir=/$folder,upperdir=/run/overlays/$folder,workdir=/run/overlays/$folder.work" "/$folder"
+    done
+    [ -L /lib ] || fail "this test needs a merged /usr"
+}
+
+unit_value() { sed -n "s/^$1=//p" /lib/systemd/system/ordain.service; }
+
+# Starts the unit's command as its user, and waits for its readiness notification.
+start_unit() {
+    local command
+    read -ra command <<<"$(unit_value ExecStart)"
+    rm -f /run/notify
+    coproc NOTIFICATIONS {
+        python3 -uc '
+import os, socket
+listener = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+listener.bind("/run/notify")
+os.chmod("/run/notify", 0o777)
+listener.settimeout(120)
+print("listening")
+while b"READY=1" not in listener.recv(4096).split():
+    pass
+print("ready")'
+    }
+    local notifications
+    exec {notifications}<&"${NOTIFICATIONS[0]}"
+    read -r -u "$notifications"
+    env -i NOTIFY_SOCKET=/run/notify "$(unit_value Environment)" \
+        setpriv --reuid "$(unit_value User)" --regid "$(unit_value Group)" --clear-groups --no-new-privs "${command[@]}" \
+        2>>"$work/ordain.log" &
+    processes+=($!)
+    read -r -u "$notifications" || fail "no readiness notification: $(cat "$work/ordain.log")"
+}
+
+stop_unit() {
+    kill "${processes[-1]}"
+    wait "${processes[-1]}" || fail "the service did not stop cleanly: $(cat "$work/ordain.log")"
+    unset 'processes[-1]'
+}
+
+expect() { [ "$2" = "$1" ] || fail "expected $1, got $2"; }
+
+install_and_serve() {
+    isolate
+    cd /
+    # Some images are configured to leave documentation out.
+    dpkg --path-include='/usr/share/*' --install "$package"
+    expect "root:ordain 750 ordain:ordain 700" "$(stat -c '%U:%G %a' /etc/ordain /var/lib/ordain | xargs)"
+    expect "the configuration is valid" "$(ordain config check --config /etc/ordain/ordain.toml 2>&1)"
+    /usr/lib/ordain/bin/designate-api --version | grep Ordain
+    [ -s /usr/share/man/man1/ordain-serve.1.gz ] || fail "the unit's manual page is missing"
+    bash -c 'source /usr/share/bash-completion/completions/ordain && complete -p ordain'
+
+    start_unit
+    expect 401 "$(curl --silent --output /dev/null --write-out '%{http_code}' http://127.0.0.1:9001/v2/zones)"
+    ORDAIN_TOKEN=$(runuser -u ordain -- ordain token create first --project one --config /etc/ordain/ordain.toml)
+    export ORDAIN_TOKEN
+    ordain zone create example.org. --email admin@example.org --wait
+    ordain record set example.org. www A 192.0.2.1 --wait
+    expect 192.0.2.1 "$(dig @127.0.0.1 -p 5354 www.example.org +short)"
+    curl --silent --fail http://127.0.0.1:9002/metrics | grep '^ordain_dns_zones 1$'
+    stop_unit
+
+    # An upgrade keeps the data, and so does a purge.
+    dpkg --install "$package"
+    start_unit
+    expect 192.0.2.1 "$(dig @127.0.0.1 -p 5354 www.example.org +short)"
+    stop_unit
+    dpkg --purge ordain
+    [ ! -e /usr/bin/ordain ] || fail "the purge left the program"
+    [ ! -e /etc/ordain ] || fail "the purge left the configuration"
+    [ -s /var/lib/ordain/ordain.db ] || fail "the purge removed the database"
+}
+
+build() { package=$(ORDAIN_BIN=$1 ORDAIN_DEB_COMPRESSION=gzip DPKG_DEB_COMPRESSOR_LEVEL=1 scripts/package "$work"); }
+
+case "$#:${2:-}" in
+    2:lint)
+        scripts/lib/install.sh dpkg-shlibdeps lintian systemd-analyze
+        build "$1"
+        lint
+        ;;
+    2:install)
+        scripts/lib/install.sh dpkg-shlibdeps dig curl
+        build "$1"
+        unshare --mount --net tests/package.sh "$package" isolated
+        ;;
+    2:isolated)
+        [ "$(readlink /proc/self/ns/mnt)" != "$(readlink "/proc/$PPID/ns/mnt")" ] || fail "not in a private mount namespace"
+        package=$1
+        install_and_serve
+        ;;
+    *) sed -n '2,7s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+esac
