@@ -87,7 +87,7 @@ async fn prometheus_scrapes_a_cluster() {
     let raft = |listen: &String| {
         format!(
             "coordinator.kind = \"raft\"\ncoordinator.raft.listen = \"{listen}\"\ncoordinator.raft.peers = {peers:?}\n\
-             coordinator.raft.secret = \"the secret of these tests\"\n"
+             coordinator.raft.secret = \"the secret of these tests\"\nproducer.service_status.time_threshold = \"5s\"\n"
         )
     };
     let mut processes = vec![("api,mdns", String::new()), ("worker,sink", String::new())];
