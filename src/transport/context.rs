@@ -109,8 +109,8 @@ impl Cx {
         Self { trace, ..self }
     }
 
-    /// Returns the context for a nested call. In a sampled trace it names the caller's span, which becomes the parent of
-    /// the handler's. Otherwise it gets a new span id, which tells calls apart in the log.
+    /// Returns the context for a nested call. In a sampled trace it names the caller's span, which becomes the parent
+    /// of the handler's. Otherwise it gets a new span id, which tells calls apart in the log.
     #[must_use]
     pub(crate) fn nested(&self) -> Self {
         let trace = if self.trace.sampled().is_some() { self.trace } else { self.trace.child() };

@@ -108,7 +108,12 @@ fn gauges_follow_the_zones(folder: &Path, database: &str) {
         let servers: Vec<_> =
             nameservers.iter().map(|at| json!({"host": "127.0.0.1", "port": at.port()})).collect();
         let ns_records = json!([{"hostname": "ns1.example.net.", "priority": 1}]);
-        let pool = json!({"name": "default", "ns_records": ns_records, "nameservers": servers, "targets": [{"type": "native"}]});
+        let pool = json!({
+            "name": "default",
+            "ns_records": ns_records,
+            "nameservers": servers,
+            "targets": [{"type": "native"}],
+        });
         std::fs::write(folder.join("pools.yaml"), json!([pool]).to_string()).unwrap();
         let timeout = if nameservers.len() > 1 { "worker.propagation_timeout = \"3s\"\n" } else { "" };
         let settings = format!(
@@ -178,7 +183,8 @@ fn rules_and_dashboard_name_existing_metrics_and_the_manual_names_all() {
     let (api, dns, raft, place) = (free_port(), free_port(), free_port(), folder.path().display());
     let settings = format!(
         "api.listen = [\"{api}\"]\nmdns.listen = [\"{dns}\"]\ndatabase.url = \"sqlite:{place}/ordain.db\"\n\
-         metrics.database_interval = \"100ms\"\ncoordinator.kind = \"raft\"\ncoordinator.state_path = \"{place}/raft\"\n\
+         metrics.database_interval = \"100ms\"\ncoordinator.kind = \"raft\"\n\
+         coordinator.state_path = \"{place}/raft\"\n\
          coordinator.raft.listen = \"{raft}\"\ncoordinator.raft.peers = [\"{raft}\"]\n\
          coordinator.raft.secret = \"the secret of these tests\"\n{}",
         collector.setting()

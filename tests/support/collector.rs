@@ -38,7 +38,7 @@ impl Collector {
         let collector = Self { address: listener.local_addr().unwrap(), spans: Arc::default() };
         let spans = Arc::clone(&collector.spans);
         std::thread::spawn(move || {
-            listener.incoming().flatten().for_each(|client| drop(serve(client, &spans)))
+            listener.incoming().flatten().for_each(|client| drop(serve(client, &spans)));
         });
         collector
     }

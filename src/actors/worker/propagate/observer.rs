@@ -1,7 +1,7 @@
 //! The metrics and spans of one propagation.
 //!
-//! A propagation can carry the changes of several traced requests. Each has its own span, and gets its own copy of every
-//! push and poll until its generation is reported.
+//! A propagation can carry the changes of several traced requests. Each has its own span, and gets its own copy of
+//! every push and poll until its generation is reported.
 
 use std::time::Duration;
 
