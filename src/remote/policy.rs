@@ -136,8 +136,21 @@ impl Referee {
         caller: &Identity,
         target: &Target<'_>,
     ) -> Result<Decision, NoAnswer> {
+        self.decide_any(rule.into(), caller, target).await
+    }
+
+    /// Like [`Self::decide`], for any built-in rule.
+    ///
+    /// # Errors
+    /// If a remote check fails.
+    pub async fn decide_any(
+        &self,
+        rule: AnyRule,
+        caller: &Identity,
+        target: &Target<'_>,
+    ) -> Result<Decision, NoAnswer> {
         for _ in 0..MAX_CHECKS {
-            match self.judge(rule, caller, target) {
+            match self.judge_any(rule, caller, target) {
                 Ok(decision) => return Ok(decision),
                 Err(question) => self.ask(*question).await?,
             }

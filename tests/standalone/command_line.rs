@@ -169,3 +169,19 @@ fn database_of_designate_is_left_unchanged() {
     assert!(code == Some(1) && told.lines().count() == 1 && told.contains("OpenStack Designate"), "{told}");
     assert!(std::fs::read(&file).unwrap() == before);
 }
+
+#[test]
+fn policy_check_knows_the_rules_added_since_the_release() {
+    let check = |roles| {
+        crate::support::server::run(&[
+            "policy",
+            "check",
+            "update_zone_dnssec",
+            "--project",
+            "p",
+            "--roles",
+            roles,
+        ])
+    };
+    assert_eq!((check("member"), check("reader").is_err()), (Ok(String::from("allowed\n")), true));
+}

@@ -2,6 +2,8 @@
 //!
 //! Invariant: in a policy they follow the rules of [`Rule::ALL`], in the order of [`AddedRule::ALL`].
 
+use std::str::FromStr;
+
 use super::Rule;
 
 macro_rules! added_rules {
@@ -39,7 +41,7 @@ pub(super) const BUILT_IN: usize = Rule::ALL.len() + AddedRule::ALL.len();
 
 /// A built-in rule of either kind.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct AnyRule {
+pub struct AnyRule {
     /// Its position in a policy.
     pub(super) index: usize,
     pub(super) name: &'static str,
@@ -55,5 +57,16 @@ impl From<Rule> for AnyRule {
 impl From<AddedRule> for AnyRule {
     fn from(rule: AddedRule) -> Self {
         Self { index: Rule::ALL.len() + rule as usize, name: rule.name(), wants_project_scope: true }
+    }
+}
+
+impl FromStr for AnyRule {
+    type Err = <Rule as FromStr>::Err;
+
+    fn from_str(name: &str) -> Result<Self, Self::Err> {
+        match AddedRule::ALL.iter().find(|rule| rule.name() == name) {
+            Some(rule) => Ok((*rule).into()),
+            None => name.parse::<Rule>().map(Self::from),
+        }
     }
 }

@@ -14,7 +14,8 @@ mod target;
 
 use std::collections::BTreeMap;
 
-pub(crate) use added::{AddedRule, AnyRule};
+pub(crate) use added::AddedRule;
+pub use added::AnyRule;
 pub use defaults::Rule;
 pub use in_force::PolicyInForce;
 pub use parse::{ParseError, ParseErrorKind};
