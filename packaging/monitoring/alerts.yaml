@@ -75,6 +75,11 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} has a disk error or an unfinished change of voters."}
+      - alert: OrdainSignaturesExpiring
+        expr: min by (job) (ordain_dnssec_earliest_expiry_timestamp_seconds) - time() < 5 * 86400
+        for: 15m
+        labels: {severity: critical}
+        annotations: {summary: "DNSSEC signatures are not being renewed. Zones fail validation once they expire."}
       - alert: OrdainNotificationsBacklog
         expr: max by (job) (ordain_notifications_queued) > 1000
         for: 15m

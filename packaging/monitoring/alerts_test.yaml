@@ -187,3 +187,13 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: ordain}
             exp_annotations: {summary: "Zone counts are out of date, so the alerts on them cannot fire."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_dnssec_earliest_expiry_timestamp_seconds{job="ordain", instance="a"}', values: '400000x30'}
+      - {series: 'ordain_dnssec_earliest_expiry_timestamp_seconds{job="ordain-healthy", instance="a"}', values: '600000x30'}
+    alert_rule_test:
+      - alertname: OrdainSignaturesExpiring
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ordain}
+            exp_annotations: {summary: "DNSSEC signatures are not being renewed. Zones fail validation once they expire."}

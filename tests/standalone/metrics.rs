@@ -87,6 +87,23 @@ async fn dev_counts_requests_propagations_and_queries() {
 }
 
 #[test]
+fn earliest_signature_expiry_is_two_weeks_after_signing() {
+    const NAME: &str = "ordain_dnssec_earliest_expiry_timestamp_seconds";
+    let folder = tempfile::tempdir().unwrap();
+    let mut server = Server::dev(folder.path());
+    Scrape::until(server.api(), |scrape| scrape.sum(NAME, &[]).is_infinite());
+    let zone = create_zone(&server, "example.org.");
+    server.expect(200, "PUT", &format!("{zone}/dnssec"), Some(&json!({"enabled": true})));
+    server.until_status(&zone, "ACTIVE");
+    // The gauges are read at start.
+    server.kill();
+    server.start_again();
+    let scrape = Scrape::until(server.api(), |scrape| scrape.sum(NAME, &[]) > 0.0);
+    let left = scrape.sum(NAME, &[]) - scrape.sum("ordain_database_gauges_timestamp_seconds", &[]);
+    assert_eq!((left / 86_400.0).round(), 14.0);
+}
+
+#[test]
 fn serve_keeps_metrics_off_the_api_port_and_can_disable_them() {
     for (enabled, on_health) in [(true, 200), (false, 404)] {
         let (folder, health) = (tempfile::tempdir().unwrap(), free_port());

@@ -37,6 +37,14 @@ async fn read(tx: &mut dyn Tx, now: Timestamp) -> Result<Samples, StoreError> {
     let queued = gauges::notifications(tx).await?;
     samples.gauge("ordain_notifications_queued", "Notifications that wait for the broker.").set(queued);
 
+    let expiry = gauges::earliest_expiry(tx).await?;
+    samples
+        .gauge(
+            "ordain_dnssec_earliest_expiry_timestamp_seconds",
+            "Unix time at which the first signature expires.",
+        )
+        .set_real(expiry.map_or(f64::INFINITY, |at| at.seconds() as f64));
+
     for (service, count) in gauges::instances_up(tx).await? {
         samples
             .gauge("ordain_service_instances", "Instances that are UP.")

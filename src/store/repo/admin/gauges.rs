@@ -41,6 +41,12 @@ pub(crate) async fn notifications(tx: &mut dyn Tx) -> Result<u64, StoreError> {
     tx.count("SELECT count(*) AS n FROM outbox", args![]).await
 }
 
+/// When the first signature of any zone expires.
+pub(crate) async fn earliest_expiry(tx: &mut dyn Tx) -> Result<Option<Timestamp>, StoreError> {
+    let sql = "SELECT expires_at FROM dnssec_zones WHERE expires_at IS NOT NULL ORDER BY expires_at LIMIT 1";
+    tx.row(sql, args![]).await?.map(|mut row| row.time("expires_at")).transpose()
+}
+
 /// Counts the instances of each service that are UP, including services that have none left.
 pub(crate) async fn instances_up(tx: &mut dyn Tx) -> Result<Vec<(String, u64)>, StoreError> {
     let sql = "SELECT service_name, count(CASE WHEN status = 'UP' THEN 1 END) AS n FROM service_statuses \
