@@ -7,18 +7,21 @@ use crate::seasoned::seasoned;
 use crate::support::server::Server;
 use crate::table::Table;
 
-/// Measures Ordain and then PowerDNS, on SQLite and on PostgreSQL.
+/// Measures Ordain and then PowerDNS, on SQLite and on PostgreSQL. PowerDNS on LMDB is compared with Ordain on SQLite.
 pub(crate) async fn measure(table: &mut Table) {
     table.compare(&["16 at a time, a second, median / 99th percentile", "ours", "PowerDNS"]);
     let folder = tempfile::tempdir().unwrap();
     let ours = Server::serve_natively(folder.path(), UNLIMITED);
     let own = Api::Ours.measure(ours.api()).await;
     drop(ours);
-    let theirs = PowerDns::on_sqlite();
-    let other = Api::PowerDns.measure(theirs.api()).await;
-    drop(theirs);
-    for (what, (own, other)) in ROWS.iter().zip(own.iter().zip(&other)) {
-        table.beside(vec![format!("SQLite: {what}"), own.to_string(), other.to_string()]);
+    let embedded =
+        [("SQLite", PowerDns::on_sqlite as fn() -> PowerDns), ("SQLite against LMDB", PowerDns::on_lmdb)];
+    for (databases, start) in embedded {
+        let theirs = start();
+        let other = Api::PowerDns.measure(theirs.api()).await;
+        for (what, (own, other)) in ROWS.iter().zip(own.iter().zip(&other)) {
+            table.beside(vec![format!("{databases}: {what}"), own.to_string(), other.to_string()]);
+        }
     }
     let postgres = seasoned().await;
     let folder = tempfile::tempdir().unwrap();

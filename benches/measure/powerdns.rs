@@ -1,4 +1,4 @@
-//! A private PowerDNS instance on SQLite or PostgreSQL, with its own directory and free ports on 127.0.0.1.
+//! A private PowerDNS instance on SQLite, LMDB or PostgreSQL, with its own directory and free ports on 127.0.0.1.
 //!
 //! Invariants: its commits are as durable as Ordain's, it is killed on drop, and every wait has a timeout.
 
@@ -34,6 +34,14 @@ impl PowerDns {
         drop(database);
         let settings =
             format!("launch=gsqlite3\ngsqlite3-database={}\ngsqlite3-pragma-synchronous=2\n", file.display());
+        Self::start(folder, &settings)
+    }
+
+    /// Starts PowerDNS on LMDB, its fastest back end. Before PowerDNS 4.9 it does not sync commits by default.
+    pub(crate) fn on_lmdb() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("pdns.lmdb");
+        let settings = format!("launch=lmdb\nlmdb-filename={}\nlmdb-sync-mode=sync\n", file.display());
         Self::start(folder, &settings)
     }
 

@@ -54,6 +54,7 @@ for program in "$@"; do
             for backend in pgsql sqlite3; do
                 compgen -G "/usr/lib/*/pdns/libg${backend}backend.so" >/dev/null || missing+=("pdns-backend-$backend")
             done
+            compgen -G "/usr/lib/*/pdns/liblmdbbackend.so" >/dev/null || missing+=(pdns-backend-lmdb)
             ;;
         shellcheck) need shellcheck shellcheck ;;
         certbot) /usr/bin/python3 -c 'import certbot_dns_rfc2136' 2>/dev/null || missing+=(python3-certbot-dns-rfc2136) ;;
