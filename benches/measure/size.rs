@@ -72,7 +72,7 @@ pub(crate) async fn measure(table: &mut Table) {
 /// Copies the sample zone [`ZONES`] times, with timestamps one second apart.
 async fn fill(postgres: &Postgres, database: &str) {
     let sql = format!(
-        "SET session_replication_role = replica; SET synchronous_commit = off;
+        "SET synchronous_commit = off;
          CREATE TEMP TABLE made AS SELECT gen_random_uuid() AS id, n, 'zone' || n || '.example.' AS name
              FROM generate_series(1, {ZONES}) n;
          INSERT INTO zones SELECT new.* FROM zones z, made m, LATERAL jsonb_populate_record(z, jsonb_build_object(
@@ -88,8 +88,7 @@ async fn fill(postgres: &Postgres, database: &str) {
              FROM recordsets r JOIN zones z ON z.id = r.zone_id, made m, LATERAL jsonb_populate_record(r, jsonb_build_object(
                  'id', gen_random_uuid(), 'zone_id', m.id, 'name', replace(r.name, z.name, m.name),
                  'name_key', replace(r.name, z.name, m.name), 'created_at', r.created_at + m.n)) new
-             WHERE z.name = 'sample.example.';
-         SET session_replication_role = origin;"
+             WHERE z.name = 'sample.example.';"
     );
     let client = postgres.client(database).await;
     client.batch_execute(&sql).await.unwrap();

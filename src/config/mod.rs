@@ -25,6 +25,7 @@ mod policy;
 mod process;
 mod producer;
 mod schema_ceiling;
+mod searches;
 mod secrets;
 mod settings;
 mod sink;
@@ -64,6 +65,7 @@ pub use producer::{
     ZoneTasksConfig,
 };
 pub use schema_ceiling::SchemaCeiling;
+pub use searches::SearchConfig;
 pub use secrets::{SecretKey, SecretsConfig};
 pub use settings::Settings;
 pub use sink::{DeclareExchanges, HandlerConfig, SinkConfig};
@@ -145,6 +147,7 @@ impl Config {
     fn read(root: &mut Section<'_>) -> Settings {
         let (keystone, mdns_tls, notification_quorum_queue);
         let (api_tls, masters);
+        let searches;
         let config = Self {
             node: root.section("node", "Process identity and shutdown.", NodeConfig::read),
             api: {
@@ -160,7 +163,14 @@ impl Config {
                 auth
             },
             policy: root.section("policy", "API authorization.", PolicyConfig::read),
-            central: root.section("central", "Zone defaults, limits and quotas.", CentralConfig::read),
+            central: {
+                let central;
+                (central, searches) = root.section("central", "Zone defaults, limits and quotas.", |s| {
+                    let about = "Limits of each central on lists that read far more rows than they return.";
+                    (CentralConfig::read(s), s.section("searches", about, SearchConfig::read))
+                });
+                central
+            },
             neutron: root.section(
                 "neutron",
                 "Neutron client, used for floating IP PTR records.",
@@ -228,6 +238,7 @@ impl Config {
             mdns_tls,
             metrics,
             notification_quorum_queue,
+            searches,
             sink,
             traces,
         }

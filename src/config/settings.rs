@@ -7,6 +7,7 @@ use std::ops::{Deref, DerefMut};
 
 use serde_json::{Map, Value};
 
+use super::SearchConfig;
 use super::parse::reader::read_tree;
 use super::{
     ApiTls, Config, DnssecConfig, KeystoneOptions, MastersConfig, MdnsTlsConfig, MetricsConfig, Mistake,
@@ -33,6 +34,8 @@ pub struct Settings {
     pub metrics: MetricsConfig,
     /// `[notifications] quorum_queue`: create missing queues as quorum or as classic queues, or not at all.
     pub notification_quorum_queue: Option<bool>,
+    /// The limits on lists that must scan.
+    pub searches: SearchConfig,
     /// Records from the notifications of other services.
     pub sink: SinkConfig,
     /// OpenTelemetry traces.

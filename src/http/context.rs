@@ -14,6 +14,7 @@ use super::error::{ApiError, BodyFormat};
 use super::extract::accept::{DNS, HTML, JSON, JSON_PATCH, Media, TEXT, accepts};
 use super::extract::query::Query;
 use super::links;
+use super::middleware::connections::Connection;
 use crate::actors::central::api::Central;
 use crate::domain::auth::credentials::Catalogue;
 use crate::domain::auth::policy::{Decision, Rule, Target};
@@ -45,6 +46,8 @@ pub(super) struct Ctx {
     pub(super) token: Option<Token>,
     /// Base URL for links.
     pub(super) base: String,
+    /// The client's connection, if the request came over one.
+    pub(super) connection: Option<Arc<Connection>>,
 }
 
 impl Ctx {
@@ -108,6 +111,7 @@ impl Ctx {
         Ok(Self {
             base: links::base(request, &api.settings),
             api: api.clone(),
+            connection: request.conn_data().cloned(),
             cx,
             query,
             hide_counts,

@@ -191,7 +191,7 @@ fn respond_fault(fault: &Fault, request: Option<RequestId>) -> HttpResponse {
         request_id: request.map(Printed),
     };
     let mut response = HttpResponse::build(status);
-    if status == StatusCode::SERVICE_UNAVAILABLE {
+    if matches!(status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS) {
         response.insert_header((RETRY_AFTER, RETRY_SOON));
     }
     json(&mut response, &body)

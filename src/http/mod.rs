@@ -20,6 +20,7 @@ mod middleware;
 mod openapi;
 mod root;
 mod routes;
+mod search;
 mod server;
 mod settings;
 mod timestamp;

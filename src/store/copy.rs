@@ -2,6 +2,7 @@
 //!
 //! Invariants:
 //! - Tables, columns and their order come from the schemas, so a new migration needs no change here.
+//! - Tables that triggers derive from others are not copied. The target's triggers fill them.
 //! - Encrypted secrets are copied as they are stored.
 
 use std::collections::BTreeSet;
@@ -12,6 +13,7 @@ use super::row::Row;
 use super::sql::Query;
 use super::value::{Value, args};
 
+const DERIVED_TABLES: [&str; 3] = ["list_counts", "record_keys", "zone_updates"];
 const ROWS_PER_PAGE: usize = 4096;
 /// For tables with a BLOB column, whose values have up to 1 MiB.
 const LARGE_ROWS_PER_PAGE: usize = 16;
@@ -32,6 +34,9 @@ pub(crate) async fn tables(source: &mut dyn Tx) -> Result<Vec<Table>, StoreError
                AND name <> 'refinery_schema_history' ORDER BY name";
     let mut left = Vec::new();
     for name in names(source.rows(sql, args![]).await?)? {
+        if DERIVED_TABLES.contains(&name.as_str()) {
+            continue;
+        }
         let mut list = async |sql: &'static str| names(source.rows(sql, args![name.as_str()]).await?);
         let columns = list("SELECT name FROM pragma_table_info($1) ORDER BY cid").await?;
         let mut key = list("SELECT name FROM pragma_table_info($1) WHERE pk > 0 ORDER BY pk").await?;

@@ -30,6 +30,19 @@ impl Query {
         self
     }
 
+    /// Appends another fragment and renumbers its placeholders. Its SQL must have no other `$`.
+    pub(crate) fn append(&mut self, other: &Self) -> &mut Self {
+        let mut pieces = other.sql.split('$');
+        self.sql.push_str(pieces.next().unwrap_or_default());
+        for piece in pieces {
+            let (number, rest) = piece.split_at(piece.bytes().take_while(u8::is_ascii_digit).count());
+            let number = number.parse::<usize>().unwrap_or_default() + self.args.len();
+            let _never_fails = write!(self.sql, "${number}{rest}");
+        }
+        self.args.extend_from_slice(&other.args);
+        self
+    }
+
     /// Binds a value and appends its placeholder.
     pub(crate) fn bind(&mut self, value: impl Into<Value>) -> &mut Self {
         self.args.push(value.into());
@@ -94,11 +107,25 @@ impl Query {
         self.push(" AND ").push(column).push(dialect.matches()).bind(dialect.pattern_around(&literals))
     }
 
+    /// Appends the index range of the names that begin as the pattern does. See [`name_has_prefix`].
+    pub(crate) fn and_name_range(&mut self, column: &str, pattern: &str) -> &mut Self {
+        match split_at_wildcards(&pattern.to_ascii_lowercase()).as_slice() {
+            [name] => self.and_equal(column, name.as_str()),
+            [start, ..] => self.and_starts(column, start),
+            [] => self,
+        }
+    }
+
+    /// Appends an equality as two inequalities, so that PostgreSQL keeps the column in ORDER BY.
+    pub(crate) fn and_equal(&mut self, column: &str, value: impl Into<Value>) -> &mut Self {
+        let value = self.argument(value);
+        self.push(&format!(" AND {column} >= {value} AND {column} <= {value}"))
+    }
+
     /// Like [`Self::and_text`], for a record type. The column holds `TYPE43` where the API shows `DS`.
     pub(crate) fn and_type(&mut self, dialect: Dialect, column: &str, text: Option<&str>) -> &mut Self {
         if !text.is_some_and(|text| text.contains('*')) {
-            let stored = text.and_then(RecordType::from_uppercase).map(RecordType::stored_name);
-            return self.and_text(dialect, column, stored.as_deref().or(text));
+            return self.and_text(dialect, column, text.and_then(exact_type).as_deref());
         }
         let case = |kind: RecordType| format!(" WHEN '{}' THEN '{kind}'", kind.stored_name());
         let cases: String = RecordType::others_with_mnemonic().map(case).collect();
@@ -113,6 +140,22 @@ impl Query {
         }
         self
     }
+}
+
+/// True if a filter has no wildcard.
+pub(crate) fn is_exact(text: &str) -> bool {
+    !text.contains('*')
+}
+
+/// True if a name filter does not begin with a wildcard.
+pub(crate) fn name_has_prefix(pattern: &str) -> bool {
+    !pattern.starts_with('*')
+}
+
+/// The stored form of a record type filter, or `None` if it has a wildcard.
+pub(crate) fn exact_type(text: &str) -> Option<String> {
+    let stored = || RecordType::from_uppercase(text).map_or_else(|| text.to_owned(), RecordType::stored_name);
+    is_exact(text).then(stored)
 }
 
 /// Returns the smallest string greater than every string with the prefix `start`.
@@ -182,6 +225,15 @@ mod tests {
         assert_eq!(successor("a\u{10ffff}").as_deref(), Some("b"));
         assert_eq!(successor("a\u{d7ff}").as_deref(), Some("a\u{e000}"));
         assert_eq!(successor("\u{10ffff}"), None);
+    }
+
+    #[test]
+    fn append_renumbers_placeholders() {
+        let (mut query, mut other) = (Query::new("a = "), Query::new(" AND b = "));
+        other.bind("x").and_equal("c", 7_i64);
+        query.bind(1_i64).append(&other).append(&Query::new(" AND d"));
+        assert_eq!(query.sql, "a = $1 AND b = $2 AND c >= $3 AND c <= $3 AND d");
+        assert_eq!(query.args, [Value::Int(1), Value::from("x"), Value::Int(7)]);
     }
 
     #[test]

@@ -4,8 +4,11 @@
 mod catalogs;
 mod chaos;
 mod dnssec;
+mod engine;
 mod http_listener;
 mod lifecycle;
+#[path = "../support/lists/mod.rs"]
+mod lists;
 mod outbox;
 mod policy_matrix;
 mod pools;

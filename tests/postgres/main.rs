@@ -4,7 +4,10 @@
 mod central_batching;
 mod central_races;
 mod dnssec;
+mod engine;
 mod failover;
+#[path = "../support/lists/mod.rs"]
+mod lists;
 mod serve;
 mod singletons;
 mod store;

@@ -15,6 +15,7 @@ pub(crate) mod designate;
 pub(crate) mod dns;
 pub(crate) mod dnssec;
 pub(crate) mod events;
+pub(crate) mod filled;
 pub(crate) mod haproxy;
 pub(crate) mod keystone;
 pub(crate) mod mariadb;

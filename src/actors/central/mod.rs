@@ -20,6 +20,7 @@ mod ownership;
 mod policy;
 mod recordsets;
 mod refusals;
+mod searches;
 mod work;
 mod zone_files;
 mod zones;
@@ -37,11 +38,12 @@ use tracing::Instrument as _;
 use self::batching::Queues;
 use self::notifications::Emitter;
 pub use self::policy::remote::Inquiring;
+use self::searches::Searches;
 pub(crate) use self::work::ZoneWork;
 use self::zones::wakeup::Lag;
 use crate::actors::worker::api::{PublishZone, Worker};
 use crate::clock::Clock;
-use crate::config::{CentralConfig, DnssecConfig, MastersConfig, NotificationsConfig};
+use crate::config::{CentralConfig, DnssecConfig, MastersConfig, NotificationsConfig, SearchConfig};
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::remote::policy::Referee;
 use crate::store::Store;
@@ -73,6 +75,7 @@ pub struct CentralService {
     new_zones: Queues<zones::create_batch::CreateQueue>,
     lookups: Queues<batched_reads::LookupQueue>,
     reports: Queues<zones::status::ReportQueue>,
+    searches: Arc<Searches>,
     work: Arc<ZoneWork>,
 }
 
@@ -104,6 +107,7 @@ impl CentralService {
             new_zones: Batcher::default(),
             lookups: Batcher::default(),
             reports: Batcher::default(),
+            searches: Arc::new(Searches::new(SearchConfig::default())),
         }
     }
 
@@ -121,6 +125,11 @@ impl CentralService {
 
     pub(crate) fn with_dnssec(self, dnssec: DnssecConfig) -> Self {
         Self { dnssec: Arc::new(dnssec), ..self }
+    }
+
+    /// Sets the limits on searches.
+    pub(crate) fn with_searches(self, config: SearchConfig) -> Self {
+        Self { searches: Arc::new(Searches::new(config)), ..self }
     }
 
     /// Replaces the handler of the workers' messages.

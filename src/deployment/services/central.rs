@@ -29,6 +29,7 @@ impl Assembly {
         .notifying(&self.config.notifications, host)
         .with_masters(self.config.masters.clone())
         .with_dnssec(self.config.dnssec.clone())
+        .with_searches(self.config.searches)
         .with_work(work.mounted_as(at.instance));
         let service = Arc::new(Inquiring::from(service));
         self.mount(Tier::Central, at, service, routes()).await

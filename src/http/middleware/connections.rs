@@ -7,6 +7,7 @@
 //! - The entry of a closed connection is removed by the next sweep.
 
 use std::any::Any;
+use std::io::{Error, ErrorKind};
 use std::net::{Shutdown, TcpStream};
 use std::os::fd::AsFd;
 use std::pin::Pin;
@@ -41,9 +42,17 @@ pub(crate) struct Connections {
 
 /// A duplicate handle of the socket, and when it became idle (`None` while a request is being handled).
 #[derive(Debug)]
-struct Connection {
+pub(crate) struct Connection {
     socket: TcpStream,
     idle_since: Mutex<Option<Instant>>,
+}
+
+impl Connection {
+    /// True if the client has closed its side. The socket is non-blocking.
+    pub(crate) fn is_closed(&self) -> bool {
+        let is_fatal = |error: Error| !matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted);
+        self.socket.peek(&mut [0]).map_or_else(is_fatal, |length| length == 0)
+    }
 }
 
 impl Connections {

@@ -10,6 +10,7 @@
 
 use std::borrow::Cow;
 
+pub(crate) use self::list::indexed::{Effort, ListError};
 use super::row::Row;
 use super::value::Value;
 

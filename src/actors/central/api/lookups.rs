@@ -1,4 +1,4 @@
-//! Messages that look up recordsets by a name that may be a wildcard name.
+//! Messages for lists: a lookup by a name that may be a wildcard name, and the cancellation of a search.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,9 +10,14 @@ use crate::rpcs;
 
 rpcs! { Central;
     "find_recordsets_exact_first" FindExactFirst => Page<Recordset>, repeatable;
+    "cancel_search" CancelSearch => (), repeatable;
 }
 
 /// Like [`FindRecordsets`], but the recordsets whose name equals the name filter precede those that match it as a
 /// pattern.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FindExactFirst(pub FindRecordsets);
+
+/// Stops the searches that have the request id of this message. The API sends it to every central when a client leaves.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CancelSearch;

@@ -6,7 +6,6 @@ use crate::actors::central::api::lookups::FindExactFirst;
 use crate::actors::central::api::recordsets::{
     CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset,
 };
-use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::{has_direct_access, scope};
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::{Rule, Target};
@@ -14,8 +13,7 @@ use crate::domain::ids::RecordsetId;
 use crate::domain::page::Page;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules;
-use crate::store::repo::recordsets::{self, Within};
-use crate::store::repo::zones;
+use crate::store::repo::recordsets::{Listing, Within};
 use crate::transport::{Cx, Fault, FaultCode, Handle};
 
 impl Handle<CreateRecordset> for CentralService {
@@ -76,23 +74,15 @@ impl CentralService {
             }
             return Err(refusal);
         }
-        let scope = scope(cx);
-        let found = self.store.read(|tx| {
-            Box::pin(async {
-                Ok::<_, CentralError>(match m.zone_id {
-                    Some(id) if exact_first => match zones::get(tx, id, &scope).await? {
-                        Some(zone) => Some(
-                            recordsets::find_exact_first(tx, Within::Zone(&zone), &m.filter, &m.page).await?,
-                        ),
-                        None => None,
-                    },
-                    None if exact_first => Some(
-                        recordsets::find_exact_first(tx, Within::Owned(&scope), &m.filter, &m.page).await?,
-                    ),
+        let (scope, m) = (&scope(cx), &m);
+        let found = self.searches.list(&self.store, cx, |tx, effort| {
+            let listing = Listing { filter: &m.filter, page: &m.page, exact_first, effort };
+            Box::pin(async move {
+                match m.zone_id {
                     // Access to a zone includes all its recordsets.
-                    Some(id) => recordsets::find_in_zone(tx, id, &scope, &m.filter, &m.page).await?,
-                    None => Some(recordsets::find(tx, Within::Owned(&scope), &m.filter, &m.page).await?),
-                })
+                    Some(id) => listing.in_zone(tx, id, scope).await,
+                    None => listing.within(tx, Within::Owned(scope)).await.map(Some),
+                }
             })
         });
         found.await?.ok_or_else(refusals::zone_not_found)

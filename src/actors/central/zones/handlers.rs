@@ -70,14 +70,10 @@ impl Handle<GetZone> for CentralService {
 impl Handle<FindZones> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindZones) -> Result<Page<Zone>, Fault> {
         self.allow(cx, Rule::FindZones, &Target::owned_by(cx.caller.project.as_ref()))?;
-        let scope = scope(cx);
-        let page = self
-            .store
-            .read(|tx| {
-                Box::pin(async { Ok::<_, CentralError>(zones::find(tx, &scope, &m.filter, &m.page).await?) })
-            })
-            .await?;
-        Ok(page)
+        let (scope, FindZones { filter, page }) = (&scope(cx), &m);
+        self.searches
+            .list(&self.store, cx, |tx, effort| Box::pin(zones::list(tx, scope, filter, page, effort)))
+            .await
     }
 }
 

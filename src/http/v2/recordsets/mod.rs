@@ -191,8 +191,8 @@ async fn find(ctx: &Ctx, zone_id: Option<ZoneId>, keys: &[(&str, RecordsetSortKe
         .is_some_and(|name| name.labels().any(|label| label == "*"));
     let message = FindRecordsets { zone_id, filter, page, count: !ctx.hide_counts };
     let found = match is_wildcard_name && ctx.query.get("sort_key").is_none_or(str::is_empty) {
-        true => ctx.central(FindExactFirst(message)).await?,
-        false => ctx.central(message).await?,
+        true => ctx.search(FindExactFirst(message)).await?,
+        false => ctx.search(message).await?,
     };
     let last = found.items.last().map(|recordset| recordset.id);
     let list = List {

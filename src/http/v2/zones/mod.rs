@@ -114,7 +114,7 @@ async fn find(ctx: Ctx) -> Answer {
         ttl: filter("ttl"),
         hide_catalogs: !ctx.cx.caller.has_role("admin"),
     };
-    let found = ctx.central(FindZones { filter, page }).await?;
+    let found = ctx.search(FindZones { filter, page }).await?;
     let last = found.items.last().map(|zone| zone.id);
     let list = List {
         collection: "zones",

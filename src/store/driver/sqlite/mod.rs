@@ -10,6 +10,7 @@
 mod connection;
 mod failure;
 mod group_commit;
+mod interrupt;
 mod pool;
 mod tx;
 

@@ -7,18 +7,20 @@
 //! Invariants:
 //! - BEGIN runs with the first statement. Writers use IMMEDIATE, so locks are never upgraded.
 //! - Anything that may wait for the disk, another process's lock or many rows runs on the blocking pool. The lease
-//!   moves with it and rolls back if the caller is cancelled.
+//!   moves with it and rolls back if the caller is cancelled. A reader's statement is then interrupted.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use rusqlite::types::{ToSql, ToSqlOutput, ValueRef};
-use rusqlite::{Connection, Statement};
+use rusqlite::{Connection, Statement, params_from_iter};
 use tokio::task::spawn_blocking;
 
 use super::connection::CachedConnection;
 use super::failure;
+use super::interrupt::{self, Interrupt};
 use super::pool::{Lease, PendingSync};
 use crate::store::driver::{Dialect, Kept, Mode, Tx, already_durable};
 use crate::store::error::StoreError;
@@ -29,6 +31,9 @@ use crate::store::vault::Vault;
 
 /// Longer statements are multi-row inserts. They are large and rarely repeat, so they are not cached.
 const MAX_CACHED_SQL_LEN: usize = 16 * 1024;
+
+/// Rows per statement of a bulk insert.
+const BULK_ROWS: usize = 64;
 
 /// The row count assumed for a statement that may cascade.
 const HEAVY_STATEMENT_ROWS: usize = 100;
@@ -106,8 +111,13 @@ impl SqliteTx {
             return Err(cancelled());
         };
         let begin = (!self.begun).then(|| begin(self.mode));
+        let interrupt = Interrupt::default();
+        let reader = (self.mode == Mode::Read).then(|| Arc::clone(&interrupt));
         let blocking = spawn_blocking(move || {
             let done = lease.connection().and_then(|connection| {
+                if let Some(reader) = reader {
+                    reader.get_or_init(|| connection.get_interrupt_handle());
+                }
                 if let Some(begin) = begin {
                     connection.prepare_cached(begin)?.raw_execute()?;
                 }
@@ -115,7 +125,7 @@ impl SqliteTx {
             });
             (lease, done)
         });
-        let outcome = match blocking.await {
+        let outcome = match interrupt::join(blocking, interrupt).await {
             Ok((lease, done)) => {
                 self.lease = Some(lease);
                 self.begun = true;
@@ -203,7 +213,7 @@ impl Tx for SqliteTx {
     ) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
             self.rows = self.rows.saturating_add(rows.len().max(HEAVY_STATEMENT_ROWS));
-            self.run_on_pool(move |cached| insert_each(cached, &insert_into(table, columns), &rows)).await
+            self.run_on_pool(move |cached| insert_bulk(cached, &insert_into(table, columns), &rows)).await
         })
     }
 
@@ -296,6 +306,21 @@ fn execute(connection: &mut CachedConnection, sql: &str, args: &[Value]) -> Resu
         statement.discard();
     }
     Ok(u64::try_from(changed).unwrap_or(u64::MAX))
+}
+
+/// Inserts [`BULK_ROWS`] rows per statement. A table with triggers needs the statement journal in any case, and rows of
+/// one statement share its pages.
+fn insert_bulk(connection: &Connection, insert: &str, rows: &[Vec<Value>]) -> Result<(), rusqlite::Error> {
+    let (chunks, rest) = rows.as_chunks::<BULK_ROWS>();
+    if let Some([first, ..]) = chunks.first() {
+        let row = format!("({})", vec!["?"; first.len()].join(", "));
+        let mut statement =
+            connection.prepare_cached(&format!("{insert} {}", vec![row; BULK_ROWS].join(", ")))?;
+        for chunk in chunks {
+            statement.execute(params_from_iter(chunk.iter().flatten()))?;
+        }
+    }
+    insert_each(connection, insert, rest)
 }
 
 /// Inserts row by row. For a multi-row INSERT, SQLite copies every changed page to a statement journal.

@@ -1,11 +1,13 @@
 //! Paginated recordset lists.
 //!
-//! Invariants:
-//! - A recordset is listed once, even if several of its records match.
-//! - Listing one zone does not join `zones`, so that PostgreSQL reads in index order. With the join it assumes that a
-//!   new zone is small, and reads and sorts all of it for each page.
+//! Invariants: a recordset is listed once, even if several of its records match.
 
+use super::super::list::counts::Counts;
+use super::super::list::indexed::IndexedList;
+use super::super::list::range::{self, lookup};
 use super::super::list::{List, owned};
+use super::super::{Effort, ListError};
+use super::indexes::Indexes;
 use super::row::{self, COLUMNS, OWN_COLUMNS};
 use crate::domain::ids::ZoneId;
 use crate::domain::page::{Page, PageRequest, RecordsetFilter, RecordsetSortKey, Scope};
@@ -15,7 +17,7 @@ use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;
 use crate::store::repo::zones;
 use crate::store::row::Row;
-use crate::store::sql::Query;
+use crate::store::sql::{Query, exact_type};
 use crate::store::value::Value;
 
 /// Pages of up to this many rows, read in index order, count as small reads.
@@ -30,6 +32,16 @@ pub enum Within<'a> {
     Owned(&'a Scope),
 }
 
+/// A request for a page of recordsets.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Listing<'a> {
+    pub(crate) filter: &'a RecordsetFilter,
+    pub(crate) page: &'a PageRequest<RecordsetSortKey>,
+    /// The recordsets whose name equals the name filter precede those that match it as a pattern.
+    pub(crate) exact_first: bool,
+    pub(crate) effort: Effort,
+}
+
 /// Returns a page of recordsets. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
 pub async fn find(
     tx: &mut dyn Tx,
@@ -37,52 +49,137 @@ pub async fn find(
     filter: &RecordsetFilter,
     page: &PageRequest<RecordsetSortKey>,
 ) -> Result<Page<Recordset>, StoreError> {
-    let list = list(within, page.sort_key);
-    let scope = list.former.clone();
-    let (rows, total) = match within {
-        // Sum the per-zone counters, to avoid counting every row for each page.
-        Within::Owned(Scope::AllProjects) if *filter == RecordsetFilter::default() => {
-            let total = "SELECT CAST(COALESCE(SUM(z.recordset_count), 0) AS BIGINT) AS n FROM zones z \
-                         WHERE z.deleted = '0'";
-            let rows = list.rows(tx, scope.clone(), scope, page).await?;
-            (rows, tx.count(total, Vec::new()).await?)
-        }
-        _ => {
-            let dialect = tx.dialect();
-            list.page(tx, scope, page, |query| matching(query, dialect, within, filter)).await?
-        }
-    };
-    Ok(Page { items: read(within, rows)?, total: Some(total) })
+    let listing = Listing { filter, page, exact_first: false, effort: Effort::Search };
+    listing.within(tx, within).await.map_err(ListError::into_store_error)
 }
 
-/// Like [`find`], but the recordsets whose name equals the name filter precede those that match it as a pattern.
-pub async fn find_exact_first(
+/// Like [`find`] for one zone. Returns `None` if the zone is not visible in `scope`.
+pub async fn find_in_zone(
     tx: &mut dyn Tx,
-    within: Within<'_>,
+    zone: ZoneId,
+    scope: &Scope,
     filter: &RecordsetFilter,
     page: &PageRequest<RecordsetSortKey>,
-) -> Result<Page<Recordset>, StoreError> {
-    let name = Value::Text(filter.name.as_deref().unwrap_or_default().to_ascii_lowercase());
-    let (by_name, list) = (list(within, RecordsetSortKey::Name), list(within, page.sort_key));
-    let mut all = list.former.clone();
-    matching(&mut all, tx.dialect(), within, filter);
-    let only = |operator: &str| {
-        let mut query = all.clone();
-        query.push(" AND r.name_key").push(operator).bind(name.clone());
-        query
-    };
-    let is_past_exact = match page.marker {
-        Some(marker) => by_name.former_key(tx, marker).await? != name,
-        None => false,
-    };
-    let (mut rows, mut rest) = (Vec::new(), page.clone());
-    if !is_past_exact {
-        rows = list.rows(tx, list.former.clone(), only(" = "), page).await?;
-        (rest.marker, rest.limit) = (None, page.limit - rows.len() as u64);
+) -> Result<Option<Page<Recordset>>, StoreError> {
+    let listing = Listing { filter, page, exact_first: false, effort: Effort::Search };
+    listing.in_zone(tx, zone, scope).await.map_err(ListError::into_store_error)
+}
+
+impl Listing<'_> {
+    /// See [`find_in_zone`].
+    pub(crate) async fn in_zone(
+        self,
+        tx: &mut dyn Tx,
+        zone: ZoneId,
+        scope: &Scope,
+    ) -> Result<Option<Page<Recordset>>, ListError> {
+        if *self.filter == RecordsetFilter::default() && self.page.sort_key == RecordsetSortKey::CreatedAt {
+            return Ok(by_creation(tx, zone, scope, self.page).await?);
+        }
+        let Some(zone) = zones::get(tx, zone, scope).await? else { return Ok(None) };
+        self.within(tx, Within::Zone(&zone)).await.map(Some)
     }
-    rows.extend(list.rows(tx, list.former.clone(), only(" <> "), &rest).await?);
-    let total = tx.count(format!("SELECT count(*) AS n FROM {}{}", list.from, all.sql), all.args).await?;
-    Ok(Page { items: read(within, rows)?, total: Some(total) })
+
+    /// See [`find`].
+    pub(crate) async fn within(
+        self,
+        tx: &mut dyn Tx,
+        within: Within<'_>,
+    ) -> Result<Page<Recordset>, ListError> {
+        range::configure(tx).await?;
+        let (indexes, list) = self.plan(tx, within).await?;
+        let (rows, total) = match self.exact_first {
+            true => self.exact_then_others(tx, indexes, list).await?,
+            false => list.page(tx, self.page, self.effort).await?,
+        };
+        let read = |row| match within {
+            Within::Zone(zone) => row::of_zone(row, zone),
+            Within::Owned(_) => row::recordset(row),
+        };
+        Ok(Page { items: rows.into_iter().map(read).collect::<Result<_, _>>()?, total: Some(total) })
+    }
+
+    /// Describes the list, with its total if the counters give it.
+    async fn plan<'w>(
+        self,
+        tx: &mut dyn Tx,
+        within: Within<'w>,
+    ) -> Result<(Indexes<'w>, IndexedList), StoreError> {
+        let (Self { filter, page, .. }, dialect) = (self, tx.dialect());
+        // `counted` is the part of the filter that the counters cover, and `matches` their number for it.
+        let mut counted = RecordsetFilter::default();
+        let (indexes, size, matches) = match (within, filter.zone_id) {
+            (Within::Zone(zone), _) => {
+                let indexes = Indexes { dialect, zone: Some(zone.id), scope: &Scope::AllProjects };
+                (indexes, zone.recordset_count, Some(zone.recordset_count))
+            }
+            (Within::Owned(scope), Some(zone)) => {
+                let size = zones::get_any(tx, zone).await?.map_or(0, |zone| zone.recordset_count);
+                (Indexes { dialect, zone: Some(zone), scope }, size, None)
+            }
+            (Within::Owned(scope), None) => {
+                let counts = Counts::of(tx, "recordsets", scope).await?;
+                let kind = filter.kind.as_deref().and_then(exact_type);
+                counted.kind = filter.kind.clone().filter(|_| kind.is_some());
+                let matches = counts.matching(|of| kind.as_ref().is_none_or(|kind| kind == of));
+                (Indexes { dialect, zone: None, scope }, counts.total(), Some(matches))
+            }
+        };
+        let mut list = IndexedList {
+            list: list(within, page.sort_key),
+            join: match within {
+                Within::Zone(_) => String::new(),
+                Within::Owned(_) => lookup(dialect, "zones", "z", "r.zone_id"),
+            },
+            visible: visible(within),
+            filter: conditions(dialect, within, filter),
+            size,
+            total: matches.filter(|_| *filter == counted),
+            all: vec![indexes.all()],
+            narrower: indexes.narrower(filter),
+            parts: indexes.parts(tx, page.sort_key, size).await?,
+        };
+        if let (Within::Owned(_), Some(_)) = (within, filter.zone_id) {
+            // The ranges of a zone do not imply the project. A marker may be in another zone, so that the id alone
+            // does not say where to start.
+            list.filter.append(&list.visible);
+            list.parts = list.parts.filter(|_| page.sort_key != RecordsetSortKey::ZoneId);
+        }
+        if let Some(matches) = matches
+            && *filter == (RecordsetFilter { status: Some("ACTIVE".into()), ..counted.clone() })
+        {
+            // ACTIVE recordsets are what the few others leave.
+            let mut filter = conditions(dialect, within, &counted);
+            let status = status(&mut filter, within);
+            filter.push(&format!(" AND {status} <> 'ACTIVE'"));
+            let others = IndexedList { filter, narrower: vec![vec![indexes.unpropagated()]], ..list.clone() };
+            list.total = others.count_if_few(tx, page).await?.map(|others| matches.saturating_sub(others));
+        }
+        Ok((indexes, list))
+    }
+
+    async fn exact_then_others(
+        self,
+        tx: &mut dyn Tx,
+        indexes: Indexes<'_>,
+        mut others: IndexedList,
+    ) -> Result<(Vec<Row>, u64), ListError> {
+        let name = self.filter.name.as_deref().unwrap_or_default().to_ascii_lowercase();
+        let mut exact = IndexedList { narrower: vec![vec![indexes.named(&name)]], ..others.clone() };
+        exact.filter.push(" AND r.name_key = ").bind(name.as_str());
+        others.filter.push(" AND r.name_key <> ").bind(name.as_str());
+        let by_name = List { sort: sort(RecordsetSortKey::Name), ..others.list.clone() };
+        let (mut first, mut rest) = (self.page.clone(), self.page.clone());
+        match self.page.marker {
+            Some(marker) if by_name.former_key(tx, marker).await? != Value::Text(name) => first.limit = 0,
+            _ => rest.marker = None,
+        }
+        let (mut rows, exact) = exact.page(tx, &first, self.effort).await?;
+        rest.limit -= rows.len() as u64;
+        let (more, others) = others.page(tx, &rest, self.effort).await?;
+        rows.extend(more);
+        Ok((rows, exact + others))
+    }
 }
 
 /// The list of a set of recordsets. Its `former` also selects the current ones.
@@ -91,7 +188,7 @@ fn list(within: Within<'_>, key: RecordsetSortKey) -> List {
         Within::Zone(zone) => of_zone(zone.id, key),
         Within::Owned(scope) => List {
             columns: COLUMNS,
-            from: "recordsets r JOIN zones z ON z.id = r.zone_id AND z.deleted = '0'",
+            from: "recordsets r",
             id: "r.id",
             sort: sort(key),
             former: owned("r.project_id", scope),
@@ -105,28 +202,15 @@ fn of_zone(zone: ZoneId, key: RecordsetSortKey) -> List {
     List { columns: OWN_COLUMNS, from: "recordsets r", id: "r.id", sort: sort(key), former }
 }
 
-fn read(within: Within<'_>, rows: Vec<Row>) -> Result<Vec<Recordset>, StoreError> {
-    let read = |row| match within {
-        Within::Zone(zone) => row::of_zone(row, zone),
-        Within::Owned(_) => row::recordset(row),
-    };
-    rows.into_iter().map(read).collect()
-}
-
-/// Like [`find`] for one zone. Returns `None` if the zone is not visible in `scope`. Without a filter, this takes one
-/// round trip.
-pub async fn find_in_zone(
+/// The unfiltered list of a zone in its default order, in one round trip. It does not join `zones`: with the join,
+/// PostgreSQL assumes that a new zone is small, and reads and sorts all of it for each page.
+async fn by_creation(
     tx: &mut dyn Tx,
     zone: ZoneId,
     scope: &Scope,
-    filter: &RecordsetFilter,
     page: &PageRequest<RecordsetSortKey>,
 ) -> Result<Option<Page<Recordset>>, StoreError> {
-    if *filter != RecordsetFilter::default() {
-        let Some(zone) = zones::get(tx, zone, scope).await? else { return Ok(None) };
-        return find(tx, Within::Zone(&zone), filter, page).await.map(Some);
-    }
-    if page.limit <= SMALL_PAGE_ROWS && page.sort_key == RecordsetSortKey::CreatedAt {
+    if page.limit <= SMALL_PAGE_ROWS {
         tx.expect_few();
     }
     let list = of_zone(zone, page.sort_key);
@@ -143,16 +227,35 @@ pub async fn find_in_zone(
     Ok(Some(Page { items, total: Some(zone.recordset_count) }))
 }
 
-/// Appends the filter's conditions.
-fn matching(query: &mut Query, dialect: Dialect, within: Within<'_>, filter: &RecordsetFilter) {
-    if let Some(status) = filter.status.as_deref() {
-        let column = match within {
-            Within::Zone(Zone { progress, .. }) => {
-                row::status(&query.argument(progress.propagated), &query.argument(progress.failed))
-            }
-            Within::Owned(_) => row::status("z.propagated_generation", "z.failed_generation"),
-        };
-        query.and_text(dialect, &column, Some(status));
+fn visible(within: Within<'_>) -> Query {
+    let mut query = Query::default();
+    match within {
+        Within::Zone(zone) => query.push(" AND r.zone_id = ").bind(zone.id),
+        Within::Owned(Scope::AllProjects) => &mut query,
+        Within::Owned(Scope::Project(None)) => query.push(" AND r.project_id IS NULL"),
+        Within::Owned(Scope::Project(Some(project))) => query.push(" AND r.project_id = ").bind(project),
+    };
+    query
+}
+
+/// The SQL for a recordset's status. It binds its arguments in `query`.
+fn status(query: &mut Query, within: Within<'_>) -> String {
+    match within {
+        Within::Zone(Zone { progress, .. }) => {
+            row::status(&query.argument(progress.propagated), &query.argument(progress.failed))
+        }
+        Within::Owned(_) => row::status("z.propagated_generation", "z.failed_generation"),
+    }
+}
+
+fn conditions(dialect: Dialect, within: Within<'_>, filter: &RecordsetFilter) -> Query {
+    let mut query = Query::default();
+    if let Within::Owned(_) = within {
+        query.push(" AND z.deleted = '0'");
+    }
+    if let Some(wanted) = filter.status.as_deref() {
+        let column = status(&mut query, within);
+        query.and_text(dialect, &column, Some(wanted));
     }
     query
         .and_name(dialect, "r.name_key", filter.name.as_deref())
@@ -163,10 +266,17 @@ fn matching(query: &mut Query, dialect: Dialect, within: Within<'_>, filter: &Re
         query.push(" AND r.zone_id = ").bind(zone);
     }
     if let Some(data) = filter.data.as_deref() {
+        // Matching the JSON text first spares most rows the decoding. JSON escapes none of these characters.
+        let is_plain = |c: char| c.is_ascii_graphic() && c != '"' && c != '\\';
+        if let Some(longest) = data.split(|c| c == '*' || !is_plain(c)).max_by_key(|run| run.len()) {
+            query.and_text(dialect, "r.records", Some(&format!("*{longest:.100}*")));
+        }
+        // Not EXISTS, which both engines may turn into a join that loses the order of the index.
         let each = dialect.each_text("r.records");
-        query.push(" AND EXISTS (SELECT 1 FROM ").push(&each).push(" WHERE TRUE");
-        query.and_text(dialect, "d.value", Some(data)).push(")");
+        query.push(" AND (SELECT count(*) FROM ").push(&each).push(" WHERE TRUE");
+        query.and_text(dialect, "d.value", Some(data)).push(") > 0");
     }
+    query
 }
 
 const fn sort(key: RecordsetSortKey) -> &'static str {

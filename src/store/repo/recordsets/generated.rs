@@ -2,7 +2,7 @@
 //!
 //! Invariants: they are managed, use the zone's TTL, and keep the same row for the lifetime of the zone.
 
-use super::{add, by_name_type, update};
+use super::{add, by_name_type, update, update_records};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::RecordsetId;
 use crate::domain::time::Timestamp;
@@ -85,7 +85,8 @@ pub async fn set_generated_over(
         add(tx, &[&generated(zone, kind, records, generation, now)]).await?;
         return Ok(Some(Generated { line: line(None), is_new: true, released: 0 }));
     };
-    if set.managed && set.ttl.is_none() && set.records == records {
+    let was_generated = set.managed && set.ttl.is_none();
+    if was_generated && set.records == records {
         return Ok(None);
     }
     let before = RrSet { ttl: set.ttl.take(), records: std::mem::replace(&mut set.records, records) };
@@ -95,7 +96,11 @@ pub async fn set_generated_over(
     if zone.progress.propagated != Generation::NEVER {
         set.change = Action::Update;
     }
-    update(tx, &mut set, now).await?;
+    if was_generated {
+        update_records(tx, &set, now).await?;
+    } else {
+        update(tx, &mut set, now).await?;
+    }
     // An empty recordset did not exist in DNS.
     let before = (!before.records.is_empty()).then_some(before);
     Ok(Some(Generated { line: line(before), is_new: false, released }))

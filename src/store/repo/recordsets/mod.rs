@@ -9,6 +9,7 @@ mod change_context;
 mod changeset_context;
 mod find;
 mod generated;
+mod indexes;
 mod located;
 pub mod managed;
 mod past;
@@ -17,7 +18,8 @@ pub(crate) mod sink;
 
 pub use self::change_context::{Ground, Subject, free_grounds, ground, grounds};
 pub use self::changeset_context::{Spread, spread};
-pub use self::find::{Within, find, find_exact_first, find_in_zone};
+pub(crate) use self::find::Listing;
+pub use self::find::{Within, find, find_in_zone};
 pub use self::generated::{Generated, generated, set_generated, set_generated_over};
 pub use self::located::{Located, locate};
 pub use self::past::{PastPage, PastSet, page_at};
@@ -72,8 +74,12 @@ pub async fn insert(tx: &mut dyn Tx, set: &Recordset) -> Result<(), StoreError> 
 
 /// Inserts recordsets with a deferred statement. The caller must have locked their zones and checked for duplicates.
 pub async fn add(tx: &mut dyn Tx, sets: &[&Recordset]) -> Result<(), StoreError> {
-    let rows = sets.iter().map(|set| values(set)).collect::<Result<_, _>>()?;
-    tx.insert_later(sql::insert_into("recordsets", &INSERT_COLUMNS).into(), rows).await
+    let rows: Vec<_> = sets.iter().map(|set| values(set)).collect::<Result<_, _>>()?;
+    // Not `insert_later`, which is row by row on SQLite: the table's triggers add a cost to each statement.
+    for Query { sql, args } in sql::insert_many(&sql::insert_into("recordsets", &INSERT_COLUMNS), rows) {
+        tx.defer(sql, args).await?;
+    }
+    Ok(())
 }
 
 /// Bulk-inserts recordsets. Violates [`TAKEN`] if a zone has one with the same name and type.
@@ -173,6 +179,15 @@ pub async fn update(tx: &mut dyn Tx, set: &mut Recordset, now: Timestamp) -> Res
     set.version += 1;
     set.updated_at = Some(now);
     Ok(())
+}
+
+/// Like [`update`], if only the records, the generation and the change differ from the stored row. SQLite rewrites the
+/// index entries of every column that a statement names, changed or not.
+async fn update_records(tx: &mut dyn Tx, set: &Recordset, now: Timestamp) -> Result<(), StoreError> {
+    let sql = "UPDATE recordsets SET records = $1, generation = $2, change = $3, updated_at = $4, \
+               version = version + 1 WHERE id = $5 AND version = $6";
+    let args = args![json(&set.records)?, set.generation, set.change.as_str(), now, set.id, set.version];
+    tx.defer_checked(sql, args, "recordset").await
 }
 
 /// Deletes a recordset and returns whether it existed.

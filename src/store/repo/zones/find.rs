@@ -2,14 +2,24 @@
 //!
 //! Invariants: a zone shared with the caller's project is listed once, like the project's own zones.
 
+use super::super::list::counts::Counts;
+use super::super::list::indexed::IndexedList;
+use super::super::list::range::{self, Candidates, Part, Range, lookup};
 use super::super::list::{List, owned};
+use super::super::{Effort, ListError};
 use super::row::{self, COLUMNS, FROM};
+use crate::domain::ids::ProjectId;
 use crate::domain::page::{Page, PageRequest, Scope, ZoneFilter, ZoneSortKey};
 use crate::domain::zone::Zone;
-use crate::store::driver::Tx;
+use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;
-use crate::store::sql::Query;
-use crate::store::value::args;
+use crate::store::sql::{Query, is_exact, name_has_prefix};
+use crate::store::value::Value;
+
+/// The condition of the indexes for lists. Every name satisfies it; V0016 says why it is there.
+pub(in crate::store::repo) const LISTED: &str = " AND z.deleted = '0' AND z.name <> ''";
+/// Selects the zones that are not ACTIVE as one index range: every other status sorts after it.
+pub(in crate::store::repo) const NOT_ACTIVE: &str = " AND z.status > 'ACTIVE'";
 
 /// Returns a page of the zones visible in `scope`. Fails with [`StoreError::MarkerNotFound`] for an unknown or
 /// invisible marker.
@@ -19,54 +29,235 @@ pub async fn find(
     filter: &ZoneFilter,
     page: &PageRequest<ZoneSortKey>,
 ) -> Result<Page<Zone>, StoreError> {
-    let mut visible = Query::new(" WHERE z.deleted = '0'");
-    and_visible(tx, &mut visible, scope).await?;
+    list(tx, scope, filter, page, Effort::Search).await.map_err(ListError::into_store_error)
+}
+
+/// Like [`find`], with a limit on the effort.
+pub(crate) async fn list(
+    tx: &mut dyn Tx,
+    scope: &Scope,
+    filter: &ZoneFilter,
+    page: &PageRequest<ZoneSortKey>,
+    effort: Effort,
+) -> Result<Page<Zone>, ListError> {
+    range::configure(tx).await?;
     let dialect = tx.dialect();
-    let list =
-        List { columns: COLUMNS, from: FROM, id: "z.id", sort: sort(page.sort_key), former: former(scope) };
-    let (rows, total) = list
-        .page(tx, visible, page, |query| {
-            query
-                .and_name(dialect, "z.name_key", filter.name.as_deref())
-                .and_text(dialect, "z.kind", filter.kind.as_deref())
-                .and_text(dialect, "z.email", filter.email.as_deref())
-                .and_text(dialect, "z.status", filter.status.as_deref())
-                .and_text(dialect, "z.description", filter.description.as_deref())
-                .and_decimal(dialect, "z.ttl", filter.ttl.as_deref());
-            if let Some(end) = filter.name.as_deref().and_then(reversed_suffix) {
-                query.and_starts("z.name_rev", &end);
-            }
-            if filter.hide_catalogs {
-                query.push(" AND z.kind <> 'CATALOG'");
-            }
-        })
-        .await?;
+    let own = Counts::of(tx, "zones", scope).await?;
+    let (mut indexes, mut shared) = (Indexes { dialect, scope, shared_with: None }, Counts::default());
+    if let Scope::Project(Some(project)) = scope {
+        let mut query = shared_zones(dialect, project, "z.kind, count(*) AS n");
+        query.push(" GROUP BY z.kind");
+        shared = Counts::read(tx, query).await?;
+        indexes.shared_with = (shared.total() > 0).then_some(project);
+    }
+    let list = |filter: &ZoneFilter| IndexedList {
+        list: List {
+            columns: COLUMNS,
+            from: FROM,
+            id: "z.id",
+            sort: sort(page.sort_key),
+            former: former(scope),
+        },
+        join: String::new(),
+        visible: indexes.visible(),
+        filter: conditions(dialect, filter),
+        size: own.total() + shared.total(),
+        total: None,
+        all: indexes.with_shared(Candidates::of(&indexes.by_creation(), &["z.created_at"])),
+        narrower: indexes.narrower(filter),
+        parts: Some(indexes.parts(page.sort_key)),
+    };
+    // The counters give the total if only the type is filtered. ACTIVE zones are what the few others leave of it.
+    let kind = filter.kind.as_deref().filter(|kind| is_exact(kind));
+    let by_kind = ZoneFilter {
+        kind: kind.map(str::to_owned),
+        hide_catalogs: filter.hide_catalogs,
+        ..ZoneFilter::default()
+    };
+    let is_wanted =
+        |of: &str| kind.is_none_or(|kind| kind == of) && !(filter.hide_catalogs && of == "CATALOG");
+    let of_kind = own.matching(is_wanted) + shared.matching(is_wanted);
+    let total = if *filter == by_kind {
+        Some(of_kind)
+    } else if *filter == (ZoneFilter { status: Some("ACTIVE".into()), ..by_kind.clone() }) {
+        let mut others =
+            IndexedList { narrower: vec![indexes.with_shared(indexes.not_active())], ..list(&by_kind) };
+        others.filter.push(NOT_ACTIVE);
+        others.count_if_few(tx, page).await?.map(|others| of_kind.saturating_sub(others))
+    } else {
+        None
+    };
+    let (rows, total) = IndexedList { total, ..list(filter) }.page(tx, page, effort).await?;
     let items = rows.into_iter().map(row::zone).collect::<Result<_, _>>()?;
     Ok(Page { items, total: Some(total) })
 }
 
-/// Appends a condition that the zone is owned by or shared with the caller's project.
-async fn and_visible(tx: &mut dyn Tx, query: &mut Query, scope: &Scope) -> Result<(), StoreError> {
-    let project = match scope {
-        Scope::AllProjects => return Ok(()),
-        Scope::Project(None) => {
-            query.push(" AND z.project_id IS NULL");
-            return Ok(());
-        }
-        Scope::Project(Some(project)) => project,
-    };
-    let sql = "SELECT 1 AS one FROM shares WHERE target_project_id = $1 LIMIT 1";
-    if tx.row(sql, args![project]).await?.is_none() {
-        // Without the UNION, the index on project and creation time serves pages directly.
-        query.push(" AND z.project_id = ").bind(project);
-        return Ok(());
+fn conditions(dialect: Dialect, filter: &ZoneFilter) -> Query {
+    let mut query = Query::default();
+    query
+        .and_name(dialect, "z.name_key", filter.name.as_deref())
+        .and_text(dialect, "z.kind", filter.kind.as_deref())
+        .and_text(dialect, "z.email", filter.email.as_deref())
+        .and_text(dialect, "z.status", filter.status.as_deref())
+        .and_text(dialect, "z.description", filter.description.as_deref())
+        .and_decimal(dialect, "z.ttl", filter.ttl.as_deref());
+    if filter.hide_catalogs {
+        query.push(" AND z.kind <> 'CATALOG'");
     }
     query
-        .push(" AND z.id IN (SELECT o.id FROM zones o WHERE o.deleted = '0' AND o.project_id = ")
-        .bind(project);
-    query.push(" UNION ALL SELECT s.zone_id FROM shares s WHERE s.target_project_id = ").bind(project);
-    query.push(")");
-    Ok(())
+}
+
+/// The indexes of the zones in a scope.
+struct Indexes<'a> {
+    dialect: Dialect,
+    scope: &'a Scope,
+    /// The scope's project, if other projects share zones with it.
+    shared_with: Option<&'a ProjectId>,
+}
+
+impl Indexes<'_> {
+    /// The conditions that a zone is owned by or shared with the scope's project.
+    fn visible(&self) -> Query {
+        let mut query = Query::new(" AND z.deleted = '0'");
+        match (self.shared_with, self.scope) {
+            (Some(project), _) => {
+                let project = query.argument(project);
+                query.push(&format!(
+                    " AND (z.project_id = {project} OR (SELECT count(*) FROM shares s \
+                     WHERE s.zone_id = z.id AND s.target_project_id = {project}) > 0)"
+                ))
+            }
+            (None, Scope::AllProjects) => &mut query,
+            (None, Scope::Project(None)) => query.push(" AND z.project_id IS NULL"),
+            (None, Scope::Project(Some(project))) => query.push(" AND z.project_id = ").bind(project),
+        };
+        query
+    }
+
+    /// All zones of an index, whatever the scope.
+    fn whole(&self, index: &str) -> Range {
+        Range::new(self.dialect, "zones", "z", index).and(|query| query.push(LISTED))
+    }
+
+    /// The scope's own zones, in the index for all projects or in the one that begins with the project.
+    fn own(&self, of_all: &str, of_project: &str) -> Range {
+        self.whole(if *self.scope == Scope::AllProjects { of_all } else { of_project }).owned_by(self.scope)
+    }
+
+    fn by_creation(&self) -> Range {
+        self.own("zones_created", "zones_project")
+    }
+
+    fn by_name(&self) -> Range {
+        self.own("sqlite_autoindex_zones_2", "zones_project_name")
+    }
+
+    fn by_status(&self) -> Range {
+        self.own("zones_status", "zones_project_status")
+    }
+
+    fn by_ttl(&self) -> Range {
+        self.own("zones_ttl", "zones_project_ttl")
+    }
+
+    fn not_active(&self) -> Candidates {
+        Candidates::of(&self.by_status().and(|query| query.push(NOT_ACTIVE)), &["z.status", "z.id"])
+    }
+
+    fn shared(&self) -> Option<Candidates> {
+        let project = self.shared_with?;
+        Some(Candidates::selected("z", |columns| shared_zones(self.dialect, project, columns)))
+    }
+
+    fn with_shared(&self, own: Candidates) -> Vec<Candidates> {
+        std::iter::once(own).chain(self.shared()).collect()
+    }
+
+    /// The index ranges that the filter selects.
+    fn narrower(&self, filter: &ZoneFilter) -> Vec<Vec<Candidates>> {
+        let mut found = Vec::new();
+        let name = filter.name.as_deref();
+        if let Some(name) = name.filter(|name| name_has_prefix(name)) {
+            let range = self.by_name().and(|query| query.and_name_range("z.name_key", name));
+            found.push(self.with_shared(Candidates::of(&range, &["z.name_key"])));
+        }
+        if let Some(end) = name.and_then(reversed_suffix) {
+            let range = self.whole("zones_name_rev").and(|query| query.and_starts("z.name_rev", &end));
+            found.push(vec![Candidates::of(&range, &["z.name_rev"])]);
+        }
+        if let Some(status) = filter.status.as_deref().filter(|status| is_exact(status)) {
+            let range = self.by_status().and(|query| query.and_equal("z.status", status));
+            found.push(self.with_shared(Candidates::of(&range, &["z.status", "z.id"])));
+        }
+        if let Some(ttl) = filter.ttl.as_deref().and_then(|ttl| ttl.parse::<i64>().ok()) {
+            let range = self.by_ttl().and(|query| query.and_equal("z.ttl", ttl));
+            found.push(self.with_shared(Candidates::of(&range, &["z.ttl", "z.id"])));
+        }
+        let of_kind = |index, condition, column| {
+            vec![Candidates::of(&self.whole(index).and(|query| query.push(condition)), &[column])]
+        };
+        found.extend(match filter.kind.as_deref() {
+            Some("SECONDARY") => {
+                Some(of_kind("zones_refresh", " AND z.kind = 'SECONDARY'", "z.transferred_at"))
+            }
+            Some("CATALOG") => Some(of_kind("zones_catalog", " AND z.kind = 'CATALOG'", "z.pool_id")),
+            _ => None,
+        });
+        found
+    }
+
+    /// The visible zones in the order of `key`.
+    fn parts(&self, key: ZoneSortKey) -> Vec<Part> {
+        let sorted = |range| vec![Part::Sorted(range, sort(key), "z.id")];
+        let by_id = |range, key| Part::ById { range, key, class: None };
+        let own_by_id = || self.own("sqlite_autoindex_zones_1", "zones_project_id");
+        let mut parts = match (key, self.scope) {
+            (ZoneSortKey::CreatedAt, _) => sorted(self.by_creation()),
+            (ZoneSortKey::Id, _) => vec![by_id(own_by_id(), None)],
+            (ZoneSortKey::Name, _) => vec![Part::Grouped(self.by_name(), "z.name_key")],
+            (ZoneSortKey::Serial, _) => sorted(self.own("zones_serial", "zones_project_serial")),
+            (ZoneSortKey::Ttl, _) => sorted(self.by_ttl()),
+            (ZoneSortKey::Status, _) => sorted(self.by_status()),
+            (ZoneSortKey::UpdatedAt, _) => {
+                vec![
+                    Part::Sorted(self.active_by_update(), "u.updated_at", "u.id"),
+                    Part::Unsorted(self.not_active()),
+                ]
+            }
+            (ZoneSortKey::TenantId, Scope::Project(project)) => {
+                vec![by_id(own_by_id(), Some(project.as_ref().map_or("", ProjectId::as_str).into()))]
+            }
+            (ZoneSortKey::TenantId, Scope::AllProjects) => {
+                let range = self.whole("zones_project_id");
+                let owned = range.clone().and(|query| query.push(" AND z.project_id IS NOT NULL"));
+                let unowned = range.within("project_id", Value::Null);
+                vec![by_id(unowned, Some("".into())), Part::Sorted(owned, "z.project_id", "z.id")]
+            }
+        };
+        parts.extend(self.shared().map(Part::Unsorted));
+        parts
+    }
+
+    fn active_by_update(&self) -> Range {
+        let index = match self.scope {
+            Scope::AllProjects => "sqlite_autoindex_zone_updates_1",
+            Scope::Project(_) => "zone_updates_project",
+        };
+        let mut range = Range::new(self.dialect, "zone_updates", "u", index).owned_by(self.scope);
+        range.from.push_str(&lookup(self.dialect, "zones", "z", "u.id"));
+        range
+    }
+}
+
+/// Selects `columns` of the zones that other projects share with `project`.
+fn shared_zones(dialect: Dialect, project: &ProjectId, columns: &str) -> Query {
+    let zones = lookup(dialect, "zones", "z", "s.zone_id");
+    let mut query = Query::new(&format!("SELECT {columns} FROM shares s{zones} WHERE z.deleted = '0'"));
+    let project = query.argument(project);
+    query.push(&format!(
+        " AND s.target_project_id = {project} AND (z.project_id IS NULL OR z.project_id <> {project})"
+    ));
+    query
 }
 
 /// Selects the zones that the caller's project owned, or that were recently shared with it.

@@ -26,6 +26,8 @@ pub use self::tree::{
     Around, ancestors, by_name, children_count, children_of_project, descendants, last_serial, reparent,
 };
 
+pub(crate) use self::find::list;
+pub(super) use self::find::{LISTED, NOT_ACTIVE};
 pub(super) use self::row::zone as read;
 
 use std::borrow::Cow;

@@ -5,6 +5,10 @@
 //! - Sort expressions are never NULL, so key comparisons skip no rows.
 //! - A page starts after the marker's position even if the marker no longer matches the filters or has been deleted.
 
+pub(super) mod counts;
+pub(super) mod indexed;
+pub(super) mod range;
+
 use uuid::Uuid;
 
 use crate::domain::page::{Direction, PageRequest, Scope};
@@ -139,8 +143,7 @@ impl List {
     /// The sort key of a marker that may have left the list: from its row, which outlives a zone's deletion, or else
     /// from its tombstone.
     pub(super) async fn former_key(&self, tx: &mut dyn Tx, marker: Uuid) -> Result<Value, StoreError> {
-        let mut words = self.from.split(' ');
-        let (table, alias) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+        let (table, alias) = self.table();
         if let Some(key) = self.key_in(tx, &format!("{table} {alias}"), self.former.clone(), marker).await? {
             return Ok(key);
         }
@@ -149,6 +152,22 @@ impl List {
         self.key_in(tx, &format!("tombstones {alias}"), former, marker)
             .await?
             .ok_or(StoreError::MarkerNotFound)
+    }
+
+    /// The sort key of a marker that satisfies the conditions `visible`, or that has left the list.
+    async fn marker_key(&self, tx: &mut dyn Tx, visible: &Query, marker: Uuid) -> Result<Value, StoreError> {
+        let mut scope = everything();
+        scope.append(visible);
+        match self.key_in(tx, self.from, scope, marker).await? {
+            Some(key) => Ok(key),
+            None => self.former_key(tx, marker).await,
+        }
+    }
+
+    /// The listed table and its alias.
+    fn table(&self) -> (&'static str, &'static str) {
+        let mut words = self.from.split(' ');
+        (words.next().unwrap_or_default(), words.next().unwrap_or_default())
     }
 
     async fn key_in(

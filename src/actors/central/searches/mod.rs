@@ -1,0 +1,180 @@
+//! Runs lists, and keeps the ones that must scan from slowing other requests.
+//!
+//! A list first tries to get by with indexes. If it cannot, it is a *search* and waits for a slot of its project and then
+//! for one of this central.
+//!
+//! Invariants:
+//! - A waiting search holds no database connection.
+//! - A search ends at its deadline or when it is cancelled. Dropping its transaction stops the statement in the database.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout, timeout_at};
+use tokio_util::sync::CancellationToken;
+
+use super::CentralService;
+use super::api::lookups::CancelSearch;
+use super::error::CentralError;
+use crate::config::SearchConfig;
+use crate::domain::ids::{ProjectId, RequestId};
+use crate::store::repo::{Effort, ListError};
+use crate::store::{Store, Tx};
+use crate::sync::keyed_semaphore::KeyedSemaphore;
+use crate::transport::{Cx, Fault, FaultCode, Handle};
+
+/// An indexed list that takes longer starts again as a search. It may be skipping the recordsets of deleted zones.
+const INDEXED_TIMEOUT: Duration = Duration::from_secs(2);
+/// How many cancellations are remembered, for those that arrive before their search.
+const REMEMBERED_CANCELLATIONS: usize = 256;
+
+/// The searches of one central.
+#[derive(Debug)]
+pub(super) struct Searches {
+    config: SearchConfig,
+    running: Semaphore,
+    running_per_project: KeyedSemaphore<Option<ProjectId>>,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    accepted: Vec<Search>,
+    cancelled: VecDeque<RequestId>,
+    last_number: u64,
+}
+
+/// A search that runs or waits.
+#[derive(Debug)]
+struct Search {
+    /// Tells apart the searches of a request that was sent twice.
+    number: u64,
+    request: RequestId,
+    project: Option<ProjectId>,
+    cancel: CancellationToken,
+}
+
+/// Removes its search from the accepted ones when it is dropped.
+struct Accepted<'a> {
+    state: &'a Mutex<State>,
+    number: u64,
+    cancel: CancellationToken,
+}
+
+impl Drop for Accepted<'_> {
+    fn drop(&mut self) {
+        self.state.lock().accepted.retain(|search| search.number != self.number);
+    }
+}
+
+impl Searches {
+    pub(super) fn new(config: SearchConfig) -> Self {
+        Self {
+            config,
+            running: Semaphore::new(config.max_running.clamp(1, Semaphore::MAX_PERMITS)),
+            running_per_project: KeyedSemaphore::new(config.max_running_per_project),
+            state: Mutex::default(),
+        }
+    }
+
+    /// Runs `list` on a snapshot, and again as a search if it needs one.
+    pub(super) async fn list<'a, T, F>(&self, store: &Store, cx: &Cx, list: F) -> Result<T, Fault>
+    where
+        T: Send,
+        F: for<'t> Fn(&'t mut (dyn Tx + 'a), Effort) -> BoxFuture<'t, Result<T, ListError>> + Send + Sync,
+    {
+        let fault = |error: ListError| Fault::from(CentralError::Store(error.into_store_error()));
+        let read = |effort| {
+            let list = &list;
+            store.read::<T, ListError, _>(move |tx| list(tx, effort))
+        };
+        let is_slow = match timeout(INDEXED_TIMEOUT, read(Effort::Indexed)).await {
+            Ok(Err(ListError::NeedsSearch)) => false,
+            Ok(outcome) => return outcome.map_err(fault),
+            Err(_elapsed) => true,
+        };
+        match self.search(cx, read(Effort::Search)).await {
+            Ok(outcome) => outcome.map_err(fault),
+            // The database may be the cause, and the project's other requests not.
+            Err(refusal) if is_slow && refusal == too_many_searches() => Err(overloaded()),
+            Err(refusal) => Err(refusal),
+        }
+    }
+
+    /// Runs `work` within the limits.
+    async fn search<T>(&self, cx: &Cx, work: impl Future<Output = T> + Send) -> Result<T, Fault> {
+        let accepted = self.accept(cx)?;
+        let run = async {
+            let queued = Instant::now();
+            let left = || self.config.queue_timeout.saturating_sub(queued.elapsed());
+            let own = self.running_per_project.acquire(cx.caller.project.clone());
+            let _own = timeout(left(), own).await.map_err(|_| too_many_searches())?;
+            let _any = timeout(left(), self.running.acquire()).await.map_err(|_| overloaded())?;
+            Ok(work.await)
+        };
+        tokio::select! {
+            biased;
+            () = accepted.cancel.cancelled() => Err(cancelled()),
+            outcome = timeout_at(cx.deadline, run) => outcome.unwrap_or_else(|_| Err(Fault::timeout())),
+        }
+    }
+
+    fn accept(&self, cx: &Cx) -> Result<Accepted<'_>, Fault> {
+        let (project, mut state) = (&cx.caller.project, self.state.lock());
+        if state.cancelled.contains(&cx.request) {
+            return Err(cancelled());
+        }
+        let own = state.accepted.iter().filter(|search| search.project == *project).count();
+        if own >= self.config.max_accepted_per_project {
+            return Err(too_many_searches());
+        }
+        if state.accepted.len() >= self.config.max_accepted {
+            return Err(overloaded());
+        }
+        state.last_number += 1;
+        let (number, cancel) = (state.last_number, CancellationToken::new());
+        state.accepted.push(Search {
+            number,
+            request: cx.request,
+            project: project.clone(),
+            cancel: cancel.clone(),
+        });
+        Ok(Accepted { state: &self.state, number, cancel })
+    }
+
+    fn cancel(&self, request: RequestId) {
+        let mut state = self.state.lock();
+        for search in state.accepted.iter().filter(|search| search.request == request) {
+            search.cancel.cancel();
+        }
+        state.cancelled.truncate(REMEMBERED_CANCELLATIONS - 1);
+        state.cancelled.push_front(request);
+    }
+}
+
+impl Handle<CancelSearch> for CentralService {
+    async fn handle(&self, cx: &Cx, _: CancelSearch) -> Result<(), Fault> {
+        self.searches.cancel(cx.request);
+        Ok(())
+    }
+}
+
+fn too_many_searches() -> Fault {
+    Fault::new(FaultCode::Other(429), "too_many_requests")
+        .with_message("The project has too many searches in progress; retry later or use a narrower filter")
+}
+
+fn overloaded() -> Fault {
+    Fault::new(FaultCode::Overloaded, "overloaded").with_message("Too many searches are in progress")
+}
+
+fn cancelled() -> Fault {
+    Fault::new(FaultCode::Other(499), "client_closed_request")
+        .with_message("The search was stopped because the client closed its connection")
+}

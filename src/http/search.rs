@@ -1,0 +1,58 @@
+//! List calls, which central stops if the client leaves.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use super::context::Ctx;
+use super::error::ApiError;
+use crate::actors::central::api::Central;
+use crate::actors::central::api::lookups::CancelSearch;
+use crate::transport::Message;
+
+/// How often the client's connection is checked during a call.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// Timeout for sending a cancellation.
+const CANCEL_TIMEOUT: Duration = Duration::from_secs(5);
+
+impl Ctx {
+    /// Like [`Self::central`], for a list that may turn out to be a search.
+    pub(super) async fn search<M: Message<To = Central>>(&self, message: M) -> Result<M::Reply, ApiError> {
+        // The server drops this future if the connection is reset, but not if it is closed.
+        let mut unanswered = CancelOnDrop(Some(self));
+        let mut call = pin!(self.central(message));
+        tokio::select! {
+            biased;
+            reply = &mut call => {
+                unanswered.0 = None;
+                return reply;
+            }
+            () = self.client_leaves() => drop(unanswered),
+        }
+        // A client that has only stopped sending still gets the page of an indexed list.
+        call.await
+    }
+
+    async fn client_leaves(&self) {
+        let Some(connection) = &self.connection else { return std::future::pending().await };
+        loop {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+            if connection.is_closed() {
+                return;
+            }
+        }
+    }
+}
+
+struct CancelOnDrop<'a>(Option<&'a Ctx>);
+
+impl Drop for CancelOnDrop<'_> {
+    fn drop(&mut self) {
+        let (Some(ctx), Ok(runtime)) = (self.0, tokio::runtime::Handle::try_current()) else { return };
+        let (central, cx) = (ctx.api.central.clone(), ctx.cx.detached(CANCEL_TIMEOUT));
+        drop(runtime.spawn(async move {
+            if let Err(fault) = central.fanout(&cx, CancelSearch).await {
+                tracing::debug!(%fault, "failed to cancel a search; it ends at its deadline");
+            }
+        }));
+    }
+}

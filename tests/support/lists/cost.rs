@@ -1,0 +1,209 @@
+//! The work of a page does not grow with the number of zones or recordsets. Work is what the engine counts for the
+//! statements of a list, not time.
+
+use std::borrow::Cow;
+
+use futures::future::BoxFuture;
+use ordain::domain::page::{
+    Direction, PageRequest, RecordsetFilter, RecordsetSortKey, Scope, ZoneFilter, ZoneSortKey,
+};
+use ordain::store::repo::recordsets::{self, Within};
+use ordain::store::repo::zones;
+use ordain::store::suite::fixtures::of;
+use ordain::store::{Dialect, Mode, Row, Store, StoreError, Tx, Value, Vault};
+use uuid::Uuid;
+
+use crate::engine::Database;
+use crate::support::filled;
+
+/// More zones than a list reads to choose an index.
+const ZONES: u32 = 1200;
+
+type Statement = (Cow<'static, str>, Vec<Value>);
+type Done<'a, T> = BoxFuture<'a, Result<T, StoreError>>;
+
+/// Passes a reader's statements on and keeps a copy.
+struct Recorder(Box<dyn Tx>, Vec<Statement>);
+
+impl Tx for Recorder {
+    fn dialect(&self) -> Dialect {
+        self.0.dialect()
+    }
+
+    fn entrust(&mut self, vault: Vault) {
+        self.0.entrust(vault);
+    }
+
+    fn vault(&self) -> &Vault {
+        self.0.vault()
+    }
+
+    fn query(&mut self, sql: Cow<'static, str>, args: Vec<Value>) -> Done<'_, Vec<Row>> {
+        self.1.push((sql.clone(), args.clone()));
+        self.0.query(sql, args)
+    }
+
+    fn execute(&mut self, sql: Cow<'static, str>, args: Vec<Value>) -> Done<'_, u64> {
+        self.1.push((sql.clone(), args.clone()));
+        self.0.execute(sql, args)
+    }
+
+    fn query_all(&mut self, queries: Vec<Statement>) -> Done<'_, Vec<Vec<Row>>> {
+        self.1.extend(queries.clone());
+        self.0.query_all(queries)
+    }
+
+    fn insert_all(
+        &mut self,
+        table: &'static str,
+        of: &'static [&'static str],
+        rows: Vec<Vec<Value>>,
+    ) -> Done<'_, ()> {
+        self.0.insert_all(table, of, rows)
+    }
+
+    fn doomed(&self) -> Option<&StoreError> {
+        self.0.doomed()
+    }
+
+    fn doom(&mut self, why: StoreError) {
+        self.0.doom(why);
+    }
+
+    fn commit(self: Box<Self>) -> Done<'static, ()> {
+        self.0.commit()
+    }
+
+    fn rollback(self: Box<Self>) -> BoxFuture<'static, ()> {
+        self.0.rollback()
+    }
+}
+
+#[derive(Debug)]
+enum List {
+    Zones(Scope, ZoneFilter, ZoneSortKey),
+    Recordsets(Scope, RecordsetFilter, RecordsetSortKey),
+    InLargeZone(RecordsetFilter, RecordsetSortKey),
+}
+
+impl List {
+    /// Reads a page and returns the id of its last row.
+    async fn read(
+        &self,
+        tx: &mut dyn Tx,
+        large: u32,
+        direction: Direction,
+        marker: Option<Uuid>,
+    ) -> Option<Uuid> {
+        let limit = 20;
+        let page = |sort_key| PageRequest { limit, marker, sort_key, direction };
+        let sets = match self {
+            &Self::Zones(ref scope, ref filter, sort_key) => {
+                let page = PageRequest { limit, marker, sort_key, direction };
+                return zones::find(tx, scope, filter, &page)
+                    .await
+                    .unwrap()
+                    .items
+                    .pop()
+                    .map(|zone| zone.id.uuid());
+            }
+            Self::Recordsets(scope, filter, key) => {
+                recordsets::find(tx, Within::Owned(scope), filter, &page(*key)).await.unwrap()
+            }
+            Self::InLargeZone(filter, key) => {
+                let (zone, page) = (filled::zone_id(large), page(*key));
+                recordsets::find_in_zone(tx, zone, &Scope::AllProjects, filter, &page).await.unwrap().unwrap()
+            }
+        };
+        sets.items.last().map(|set| set.id.uuid())
+    }
+}
+
+fn lists() -> Vec<List> {
+    use {RecordsetSortKey as R, ZoneSortKey as Z};
+    let text = |text: &str| Some(text.to_owned());
+    let (all_zones, all_sets) = (ZoneFilter::default, RecordsetFilter::default);
+    let zone_filters = [
+        ZoneFilter { hide_catalogs: true, ..all_zones() },
+        ZoneFilter { name: text("z77.example."), ..all_zones() },
+        ZoneFilter { name: text("z77.*"), ..all_zones() },
+        ZoneFilter { name: text("*z77.example."), ..all_zones() },
+        ZoneFilter { kind: text("PRIMARY"), ..all_zones() },
+        ZoneFilter { kind: text("SECONDARY"), ..all_zones() },
+        ZoneFilter { status: text("ACTIVE"), ..all_zones() },
+        ZoneFilter { status: text("ERROR"), ..all_zones() },
+        ZoneFilter { ttl: text("60"), ..all_zones() },
+    ];
+    let set_filters = [
+        RecordsetFilter { name: text("host-3.z77.example."), ..all_sets() },
+        RecordsetFilter { name: text("host-3.z77.*"), kind: text("A"), ..all_sets() },
+        RecordsetFilter { data: Some(filled::address(77, 3)), ..all_sets() },
+        RecordsetFilter { data: text("10.0.2.*"), ..all_sets() },
+        RecordsetFilter { kind: text("MX"), ..all_sets() },
+        RecordsetFilter { status: text("ACTIVE"), ..all_sets() },
+        RecordsetFilter { status: text("PENDING"), ..all_sets() },
+        RecordsetFilter { ttl: text("60"), ..all_sets() },
+    ];
+    let set_keys = [R::CreatedAt, R::Id, R::UpdatedAt, R::ZoneId, R::Name, R::Type, R::Ttl];
+    let mut lists = Vec::new();
+    // A zone is shared with `sharing`. `small` has few zones, all in the middle of the others.
+    for scope in [Scope::AllProjects, of("large"), of("sharing"), of("small")] {
+        let keys = [Z::CreatedAt, Z::Id, Z::UpdatedAt, Z::Name, Z::TenantId, Z::Serial, Z::Ttl, Z::Status];
+        lists.extend(keys.map(|key| List::Zones(scope.clone(), all_zones(), key)));
+        lists.extend(zone_filters.clone().map(|filter| List::Zones(scope.clone(), filter, Z::CreatedAt)));
+        let keys = set_keys.into_iter().chain([R::TenantId]);
+        lists.extend(keys.map(|key| List::Recordsets(scope.clone(), all_sets(), key)));
+        let filters = set_filters.iter().cloned().chain([RecordsetFilter { kind: text("A"), ..all_sets() }]);
+        lists.extend(filters.map(|filter| List::Recordsets(scope.clone(), filter, R::CreatedAt)));
+    }
+    lists.extend(set_keys.map(|key| List::InLargeZone(all_sets(), key)));
+    lists.extend(set_filters.map(|filter| List::InLargeZone(filter, R::CreatedAt)));
+    lists
+}
+
+/// The work for the first two pages of each list, in both directions.
+async fn work(database: &Database, lists: &[List], large: u32) -> Vec<u64> {
+    let mut all = Vec::new();
+    for list in lists {
+        let mut tx = Recorder(database.store.begin(Mode::Read).await.unwrap(), Vec::new());
+        for direction in [Direction::Ascending, Direction::Descending] {
+            let marker = list.read(&mut tx, large, direction, None).await;
+            list.read(&mut tx, large, direction, marker).await;
+        }
+        all.push(database.work(tx.1).await);
+    }
+    all
+}
+
+/// Adds the `step`th lot of zones to two projects.
+async fn grow(store: &Store, step: u32) {
+    let start = step * 10 * ZONES;
+    filled::zones(store, "large", start..start + ZONES, filled::HOSTS).await;
+    filled::zones(store, "sharing", start + 2 * ZONES..start + 3 * ZONES, 1).await;
+}
+
+#[tokio::test]
+async fn work_of_a_page_does_not_grow_with_the_tables() {
+    let (database, lists) = (Database::migrated().await, lists());
+    let store = &database.store;
+    grow(store, 0).await;
+    filled::zones(store, "small", ZONES..ZONES + 30, filled::HOSTS).await;
+    let [large, larger] = [ZONES + 100, ZONES + 101];
+    filled::zones(store, "large", large..large + 1, ZONES).await;
+    let share = "INSERT INTO shares (id, zone_id, project_id, target_project_id, created_at) \
+                 VALUES ($1, $1, 'large', 'sharing', 1)";
+    let shared = store.transact(|tx| tx.execute(share.into(), vec![filled::zone_id(77).into()]));
+    shared.await.unwrap();
+    let before = work(&database, &lists, large).await;
+
+    grow(store, 1).await;
+    filled::zones(store, "large", larger..larger + 1, 2 * ZONES).await;
+    for statistics in ["without statistics", "with statistics"] {
+        let after = work(&database, &lists, larger).await;
+        let grown = lists.iter().zip(before.iter().zip(after));
+        let grown = grown.filter(|(_, (before, after))| *after > **before * 5 / 4 + Database::SLACK);
+        let grown: Vec<_> = grown.map(|(list, work)| format!("{work:?} {list:?}")).collect();
+        assert!(grown.is_empty() && !before.contains(&0), "{statistics}:\n{}", grown.join("\n"));
+        store.transact(|tx| tx.execute("ANALYZE".into(), Vec::new())).await.unwrap();
+    }
+}
