@@ -2,7 +2,7 @@
 //!
 //! `cargo bench --profile ci --bench measure` runs everything. To select parts, name them after `--`: `changes`,
 //! `bind`, `nameservers`, `writes`, `dns`, `dnssec`, `large`, `files`, `start`, `import`, `metrics`, `migrate`, `peers`,
-//! `size`, `updates`.
+//! `size`, `updates`, `lists`.
 //! `bind`, `dns`, `large` and `updates` need BIND 9, and `migrate` needs MariaDB (`scripts/lib/install.sh`).
 //!
 //! Invariants:
@@ -25,6 +25,7 @@ mod files;
 mod http;
 mod import;
 mod large;
+mod lists;
 mod metrics;
 mod migrate;
 mod peers;
@@ -79,6 +80,9 @@ async fn main() {
     }
     if wanted("metrics") {
         metrics::measure(&mut table).await;
+    }
+    if wanted("lists") {
+        lists::measure(&mut table).await;
     }
     if wanted("migrate") {
         migrate::measure(&mut table).await;
