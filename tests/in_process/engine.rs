@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use ordain::store::{Connections, Store, StoreError, Value};
+use rusqlite::config::DbConfig;
 use rusqlite::{Connection, StatementStatus, params_from_iter};
 use tempfile::TempDir;
 use tokio::time::timeout;
@@ -36,6 +37,8 @@ impl Database {
     /// Runs the statements and counts the steps of SQLite's virtual machine.
     pub(crate) async fn work(&self, statements: Vec<(Cow<'static, str>, Vec<Value>)>) -> u64 {
         let connection = Connection::open(self.folder.path().join("ordain.db")).unwrap();
+        // As the driver does, so that a plan does not depend on the arguments.
+        connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true).unwrap();
         let steps = |(sql, args): (Cow<'static, str>, Vec<Value>)| {
             let mut statement = connection.prepare(&sql.replace('$', "?")).unwrap();
             statement.query_map(params_from_iter(args), |_| Ok(())).unwrap().for_each(Result::unwrap);

@@ -133,7 +133,8 @@ async fn searches_are_limited_per_project_and_end_with_their_client() {
     server.until_ready();
     let (locker, observer) = (database.client().await, database.client().await);
     let until_running = async |count: i64| {
-        let sql = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'";
+        let sql = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() \
+                   AND wait_event_type = 'Lock' AND query LIKE '%FROM recordsets%'";
         let reached = async {
             while observer.query_one(sql, &[]).await.unwrap().get::<_, i64>(0) != count {
                 sleep(Duration::from_millis(20)).await;

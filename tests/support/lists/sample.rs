@@ -93,7 +93,8 @@ impl Sample {
                     tx.execute(sql.into(), args).await?;
                 }
                 for zone in &deleted {
-                    zones::mark_gone(tx, zone, at(2)).await?;
+                    let sql = "UPDATE zones SET deleted = 'gone', deleted_at = 2 WHERE id = $1";
+                    tx.execute(sql.into(), vec![zone.id.into()]).await?;
                 }
                 Ok::<_, StoreError>(())
             })
