@@ -3,6 +3,8 @@
 //! Invariant: any message may be lost, duplicated or delayed. A message only names what to check; the work to do is in
 //! the database.
 
+pub mod dnssec;
+
 use serde::{Deserialize, Serialize};
 
 use crate::domain::dns::host_port::HostPort;
@@ -70,22 +72,4 @@ pub struct RefreshShards {
 pub struct Recovered {
     /// Number of zones claimed.
     pub zones: u32,
-}
-
-/// Messages for signed zones. They are a table of their own, because the released `Handlers` cannot gain supertraits.
-pub mod dnssec {
-    use super::{Deserialize, Recovered, Serialize, ShardLease, Worker, rpcs};
-
-    rpcs! { Worker;
-        "check_dnssec" CheckDnssec => Recovered, repeatable;
-    }
-
-    /// Takes the DNSSEC steps that are due in these shards: renewals of signatures, and rollovers.
-    #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-    pub struct CheckDnssec {
-        /// The shards to scan. Their fencing tokens are checked in the transactions that write.
-        pub leases: Vec<ShardLease>,
-        /// Maximum number of zones to check.
-        pub limit: u32,
-    }
 }

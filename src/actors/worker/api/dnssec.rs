@@ -1,0 +1,20 @@
+//! The message for signed zones. It has a table of its own, because the released `Handlers` cannot gain supertraits.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Recovered, Worker};
+use crate::domain::service::shard_lease::ShardLease;
+use crate::rpcs;
+
+rpcs! { Worker;
+    "check_dnssec" CheckDnssec => Recovered, repeatable;
+}
+
+/// Takes the DNSSEC steps that are due in these shards: renewals of signatures, and rollovers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckDnssec {
+    /// The shards to scan. Their fencing tokens are checked in the transactions that write.
+    pub leases: Vec<ShardLease>,
+    /// Maximum number of zones to check.
+    pub limit: u32,
+}
