@@ -17,6 +17,7 @@ mod health;
 pub mod load;
 mod masters;
 mod mdns;
+mod mdns_options;
 mod mdns_tls;
 mod neutron;
 mod notifications;
@@ -53,6 +54,7 @@ pub use dnssec::DnssecConfig;
 pub use health::HealthConfig;
 pub use masters::MastersConfig;
 pub use mdns::MdnsConfig;
+pub use mdns_options::{CookieSecret, MdnsOptions, RateLimitConfig};
 pub use mdns_tls::MdnsTlsConfig;
 pub use neutron::{Interface, NeutronConfig, RegionUrl};
 pub use notifications::{NotificationDriver, NotificationsConfig, PayloadFormat};
@@ -145,7 +147,7 @@ impl Config {
     }
 
     fn read(root: &mut Section<'_>) -> Settings {
-        let (keystone, mdns_tls, notification_quorum_queue);
+        let (keystone, mdns_options, mdns_tls, notification_quorum_queue);
         let (api_tls, masters);
         let searches;
         let config = Self {
@@ -185,12 +187,14 @@ impl Config {
             producer: root.section("producer", "Periodic tasks.", ProducerConfig::read),
             mdns: {
                 let mdns;
-                (mdns, mdns_tls) = root.section("mdns", "Built-in name server and hidden primary.", |s| {
-                    (
-                        MdnsConfig::read(s),
-                        s.section("tls", "DNS over TLS, HTTPS and QUIC.", MdnsTlsConfig::read),
-                    )
-                });
+                (mdns, mdns_options, mdns_tls) =
+                    root.section("mdns", "Built-in name server and hidden primary.", |s| {
+                        (
+                            MdnsConfig::read(s),
+                            MdnsOptions::read(s),
+                            s.section("tls", "DNS over TLS, HTTPS and QUIC.", MdnsTlsConfig::read),
+                        )
+                    });
                 mdns
             },
             database: root.section("database", "Database connection.", DatabaseConfig::read),
@@ -235,6 +239,7 @@ impl Config {
             dnssec,
             keystone,
             masters,
+            mdns_options,
             mdns_tls,
             metrics,
             notification_quorum_queue,

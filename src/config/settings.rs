@@ -10,8 +10,8 @@ use serde_json::{Map, Value};
 use super::SearchConfig;
 use super::parse::reader::read_tree;
 use super::{
-    ApiTls, Config, DnssecConfig, KeystoneOptions, MastersConfig, MdnsTlsConfig, MetricsConfig, Mistake,
-    SinkConfig, TracesConfig,
+    ApiTls, Config, DnssecConfig, KeystoneOptions, MastersConfig, MdnsOptions, MdnsTlsConfig, MetricsConfig,
+    Mistake, SinkConfig, TracesConfig,
 };
 
 /// The complete configuration. Dereferences to [`Config`].
@@ -28,6 +28,8 @@ pub struct Settings {
     pub keystone: KeystoneOptions,
     /// The further keys of `[worker.xfr]`.
     pub masters: MastersConfig,
+    /// The further keys of `[mdns]`.
+    pub mdns_options: MdnsOptions,
     /// The encrypted listeners of the built-in name server.
     pub mdns_tls: MdnsTlsConfig,
     /// Prometheus metrics.

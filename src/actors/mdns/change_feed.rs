@@ -1,15 +1,19 @@
-//! Polls the change feed, which covers lost wake-up messages.
+//! Polls the change feed, which covers lost wake-up messages, and fills the directory and the cache from it.
+//!
+//! A sweep reads the whole feed, a few pages in each pass. The first sweep only fills the directory. The second follows
+//! immediately and loads zones while the cache has room.
 //!
 //! Invariants:
 //! - Each pass rereads the last 5 s, because changes can commit out of order.
 //! - Every 30 s a pass rereads 120 s, to cover the slowest transaction.
-//! - Every 10 min a pass reads the whole feed, which also evicts zones whose rows were purged.
+//! - Every 10 min a sweep starts, which also evicts zones whose rows were purged.
 
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use tokio::sync::Mutex;
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -22,6 +26,8 @@ use crate::store::repo::zones::{self, Published};
 use crate::transport::{Cx, Fault};
 
 const PAGE_SIZE: u32 = 1000;
+/// Recent changes wait for at most this many pages of a sweep.
+const SWEEP_PAGES_PER_PASS: usize = 10;
 /// In feed positions, which are microseconds unless changes arrive faster than that.
 const OVERLAP: i64 = 5_000_000;
 const LONG_OVERLAP: i64 = 120_000_000;
@@ -34,100 +40,172 @@ pub struct Follower {
     loader: Arc<Loader>,
     keys: Arc<Keys>,
     cursor: Mutex<Cursor>,
+    is_sweeping: AtomicBool,
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Default)]
 struct Cursor {
-    position: i64,
+    /// The newest position read; `None` before the first sweep.
+    position: Option<i64>,
     last_long_pass: Option<Instant>,
+    /// The start of the last complete sweep that loaded zones.
     swept: Option<Instant>,
+    sweep: Option<Sweep>,
+}
+
+#[derive(Debug)]
+struct Sweep {
+    started: Instant,
+    after: (i64, ZoneId),
+    /// The zones that were in memory at the start, in order, and whether the feed has shown them since.
+    loaded: Vec<(ZoneId, bool)>,
+    missing: HashSet<ZoneId>,
 }
 
 impl Follower {
     pub(super) fn new(loader: Arc<Loader>, keys: Arc<Keys>) -> Self {
-        Self {
-            loader,
-            keys,
-            cursor: Mutex::new(Cursor { position: i64::MIN, last_long_pass: None, swept: None }),
-        }
+        Self { loader, keys, cursor: Mutex::default(), is_sweeping: AtomicBool::new(false) }
     }
 
-    /// Refreshes the TSIG keys, reads the feed from the last position and loads the changed zones.
+    /// Reads the TSIG keys and the first page of the directory, which takes the same time for any number of zones.
+    pub(super) async fn begin(&self) -> Result<(), StoreError> {
+        self.advance(1).await
+    }
+
+    /// Like a pass, but completes the sweeps that are due.
     pub(super) async fn catch_up(&self) -> Result<(), StoreError> {
+        self.advance(usize::MAX).await
+    }
+
+    /// Refreshes the TSIG keys, applies the recent changes, and reads up to `pages` pages of a sweep.
+    async fn advance(&self, pages: usize) -> Result<(), StoreError> {
+        let cursor = &mut *self.cursor.lock().await;
+        self.is_sweeping.store(false, Ordering::Relaxed);
         self.keys.refresh().await?;
-        let Cursor { position, last_long_pass, swept } = *self.cursor.lock();
-        let started = Instant::now();
-        let is_due = |last: Option<Instant>, every| last.is_none_or(|at| started.duration_since(at) >= every);
-        let (long_pass, sweep) =
-            (is_due(last_long_pass, LONG_OVERLAP_INTERVAL), is_due(swept, SWEEP_INTERVAL));
-        let from = match (sweep, long_pass) {
-            (true, _) => i64::MIN,
-            (false, true) => position.saturating_sub(LONG_OVERLAP),
-            (false, false) => position.saturating_sub(OVERLAP),
-        };
-        let (mut from, mut served, mut missing) =
-            ((from, ZoneId::from(Uuid::max())), HashSet::new(), HashSet::new());
+        self.follow(cursor).await?;
+        let is_sweeping = |cursor: &Cursor| cursor.sweep.is_some() || is_due(cursor.swept, SWEEP_INTERVAL);
+        for _ in 0..pages {
+            if !is_sweeping(cursor) {
+                break;
+            }
+            self.sweep_page(cursor).await?;
+        }
+        self.is_sweeping.store(is_sweeping(cursor), Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Applies the changes since the last position.
+    async fn follow(&self, cursor: &mut Cursor) -> Result<(), StoreError> {
+        let Some(position) = cursor.position else { return Ok(()) };
+        let (started, is_long) = (Instant::now(), is_due(cursor.last_long_pass, LONG_OVERLAP_INTERVAL));
+        let overlap = if is_long { LONG_OVERLAP } else { OVERLAP };
+        let mut after = (position.saturating_sub(overlap), Uuid::max().into());
         loop {
-            let (position, zone) = from;
-            let page = self
-                .loader
-                .store()
-                .read(|tx| Box::pin(zones::published_after(tx, position, zone, PAGE_SIZE)))
-                .await?;
-            let Some(last) = page.last() else { break };
-            from = (last.position, last.id);
-            served.extend(page.iter().filter(|entry| !entry.withdrawn).map(|entry| entry.id));
-            missing.extend(page.iter().filter(|entry| entry.missing).map(|entry| entry.id));
-            // Mark zones as missing until they are loaded, so that a parent zone does not return NXDOMAIN for their
-            // names.
-            self.update_missing(page.iter().filter(|entry| entry.missing));
-            let complete = page.len() < usize::try_from(PAGE_SIZE).unwrap_or(usize::MAX);
-            self.load_all(page.iter().filter(|entry| self.needs_load(entry)).map(|entry| entry.id)).await?;
-            self.update_missing(page.iter().filter(|entry| !entry.missing && !self.needs_load(entry)));
-            self.cursor.lock().position = last.position;
-            if complete {
+            let page = self.apply_page(&mut after).await?;
+            if !page.is_empty() {
+                cursor.position = Some(after.0);
+            }
+            if is_last(&page) {
                 break;
             }
         }
-        if sweep {
-            self.loader.catalog().missing().retain(&missing);
-            let mut ids = self.loader.catalog().ids();
-            ids.sort_unstable();
-            self.load_all(ids.into_iter().filter(|id| !served.contains(id))).await?;
-            self.cursor.lock().swept = Some(started);
-        }
-        if long_pass || sweep {
-            self.cursor.lock().last_long_pass = Some(started);
+        if is_long {
+            cursor.last_long_pass = Some(started);
         }
         Ok(())
     }
 
-    fn update_missing<'s>(&self, entries: impl Iterator<Item = &'s Published>) {
-        for entry in entries {
-            self.loader.catalog().missing().set(entry.id, entry.pool_id, &entry.name, entry.missing);
-        }
-    }
-
-    /// Returns true if the in-memory zone differs from the feed entry.
-    fn needs_load(&self, entry: &Published) -> bool {
-        match self.loader.catalog().zone(entry.id) {
-            None => !entry.withdrawn,
-            Some(zone) => {
-                let version = zone.version();
-                entry.withdrawn || version.serial != entry.serial || version.pool_id != entry.pool_id
+    async fn sweep_page(&self, cursor: &mut Cursor) -> Result<(), StoreError> {
+        let catalog = self.loader.catalog();
+        let sweep = match &mut cursor.sweep {
+            Some(sweep) => sweep,
+            none => {
+                let started = Instant::now();
+                let end = self.loader.store().read(|tx| Box::pin(zones::feed_end(tx))).await?;
+                // A restored database may end before the last position.
+                cursor.position = Some(cursor.position.map_or(end, |position| position.min(end)));
+                cursor.last_long_pass.get_or_insert(started);
+                let loaded = catalog.ids().into_iter().map(|id| (id, false)).collect();
+                none.insert(Sweep {
+                    started,
+                    after: (i64::MIN, Uuid::max().into()),
+                    loaded,
+                    missing: HashSet::new(),
+                })
+            }
+        };
+        let page = self.apply_page(&mut sweep.after).await?;
+        sweep.missing.extend(page.iter().filter(|entry| entry.missing).map(|entry| entry.id));
+        for entry in &page {
+            let at = sweep.loaded.binary_search_by_key(&entry.id, |(id, _)| *id);
+            if let Some((_, is_seen)) = at.ok().and_then(|at| sweep.loaded.get_mut(at)) {
+                *is_seen = true;
             }
         }
+        if !is_last(&page) {
+            return Ok(());
+        }
+        catalog.missing().retain(&sweep.missing);
+        let purged = sweep.loaded.iter().filter(|(_, is_seen)| !is_seen).map(|(id, _)| *id).collect();
+        self.loader.load_all(purged).await?;
+        let (zones, took) = (catalog.listed(), sweep.started.elapsed());
+        if !catalog.is_listed() {
+            catalog.finish_listing();
+            tracing::info!(zones, ?took, "published zones listed");
+        } else if cursor.swept.replace(sweep.started).is_none() {
+            tracing::info!(
+                zones = catalog.len(),
+                of = zones,
+                bytes = catalog.memory(),
+                ?took,
+                "published zones loaded"
+            );
+        }
+        cursor.sweep = None;
+        Ok(())
     }
 
-    async fn load_all(&self, ids: impl Iterator<Item = ZoneId> + Send) -> Result<(), StoreError> {
-        self.loader.load_all(ids.collect()).await
+    /// Applies the page of the feed that follows `after`, and moves `after` to its end.
+    async fn apply_page(&self, after: &mut (i64, ZoneId)) -> Result<Vec<Published>, StoreError> {
+        let (catalog, (position, zone)) = (self.loader.catalog(), *after);
+        let store = self.loader.store();
+        let page = store.read(|tx| Box::pin(zones::published_after(tx, position, zone, PAGE_SIZE))).await?;
+        let (mut outdated, preloads) = (Vec::new(), catalog.is_listed() && catalog.has_room());
+        for entry in &page {
+            // A zone is always listed or marked as missing, so that its parent does not return NXDOMAIN for its names.
+            if !entry.withdrawn {
+                catalog.list(entry.id, &entry.name);
+            }
+            catalog.missing().set(entry.id, entry.pool_id, &entry.name, entry.missing);
+            match catalog.cached(entry.id).map(|zone| zone.identity()) {
+                Some(loaded) if !entry.withdrawn && loaded == (entry.id, entry.pool_id, entry.serial) => {}
+                Some(_) => outdated.push(entry.id),
+                None if entry.withdrawn => catalog.unlist(entry.id),
+                None => outdated.extend(preloads.then_some(entry.id)),
+            }
+        }
+        self.loader.load_all(outdated).await?;
+        *after = page.last().map_or(*after, |last| (last.position, last.id));
+        Ok(page)
     }
+}
+
+fn is_due(last: Option<Instant>, interval: Duration) -> bool {
+    last.is_none_or(|at| at.elapsed() >= interval)
+}
+
+fn is_last(page: &[Published]) -> bool {
+    page.len() < usize::try_from(PAGE_SIZE).unwrap_or(usize::MAX)
 }
 
 impl Reconcile for Follower {
     const NAME: &'static str = "mdns";
 
     async fn pass(&self, _cx: &Cx) -> Result<(), Fault> {
-        self.catch_up().await.map_err(|error| super::fault(&error))
+        self.advance(SWEEP_PAGES_PER_PASS).await.map_err(|error| super::fault(&error))
+    }
+
+    fn has_more(&self) -> bool {
+        self.is_sweeping.load(Ordering::Relaxed)
     }
 }

@@ -140,7 +140,7 @@ async fn load_and_wake(loader: Arc<Loader>, zones: Vec<Stale>, waiters: Vec<Wait
     wake(waiters);
 }
 
-fn wake(waiters: Vec<Waiter>) {
+pub(super) fn wake(waiters: Vec<Waiter>) {
     for waiter in waiters {
         // The waiter may have timed out.
         let _: Result<(), ()> = waiter.send(());

@@ -18,7 +18,7 @@ use super::ixfr_cache::{IxfrCache, is_small};
 use super::read;
 use crate::dns::authority::zone_table::Catalog;
 use crate::dns::wire::QName;
-use crate::dns::zone::{EditError, RrSet, ZoneData, ZoneEdit, ZoneVersion};
+use crate::dns::zone::{EditError, RrSet, StoredZone, ZoneData, ZoneEdit, ZoneVersion};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
@@ -29,6 +29,8 @@ use crate::store::repo::published::{self, PublishedSet, PublishedZone, Renewal};
 use crate::store::{Store, StoreError, Tx};
 
 const MAX_CONCURRENT_LOADS: usize = 4;
+/// Leaves permits for the zones that queries wait for.
+const MAX_BACKGROUND_LOADS: usize = 2;
 /// Number of striped zone locks.
 const LOCK_STRIPES: usize = 256;
 /// Zones per batched read, and the most recordsets that a zone in a batch may have.
@@ -123,9 +125,13 @@ impl Loader {
         id: ZoneId,
         published: Option<Generation>,
     ) -> Result<(), StoreError> {
-        let has =
-            |published| self.catalog.zone(id).is_some_and(|zone| zone.version().generation >= published);
+        let has = |published| self.catalog.version(id).is_some_and(|version| version.generation >= published);
         self.load_unless(id, || published.is_some_and(has)).await
+    }
+
+    /// Loads a zone, unless any version of it is in memory.
+    pub(super) async fn ensure_loaded(self: &Arc<Self>, id: ZoneId) -> Result<(), StoreError> {
+        self.load_unless(id, || self.catalog.is_loaded(id)).await
     }
 
     /// Loads a stale zone, unless memory has caught up in the meantime.
@@ -139,7 +145,7 @@ impl Loader {
         id: ZoneId,
         is_done: impl Fn() -> bool + Send,
     ) -> Result<(), StoreError> {
-        if is_done() || (self.catalog.zone(id).is_none() && self.initial_loads.load(self, id).await?) {
+        if is_done() || (!self.catalog.is_loaded(id) && self.initial_loads.load(self, id).await?) {
             return Ok(());
         }
         // Another load may complete it while this one waits for the zone lock.
@@ -187,28 +193,33 @@ impl Loader {
                     }
                 };
                 self.ixfr_cache.set(id, cached_change);
-                self.catalog.put(Arc::new(*zone));
+                self.catalog.store(StoredZone::compact(*zone));
             }
         }
         Ok(())
     }
 
-    /// Loads many zones, batching the small ones that are not in memory yet.
+    /// Updates the zones that are in memory, and loads the others, small ones in batches, while the cache has room.
     pub(super) async fn load_all(&self, ids: Vec<ZoneId>) -> Result<(), StoreError> {
-        let (known, new): (Vec<_>, Vec<_>) = ids.into_iter().partition(|id| self.catalog.zone(*id).is_some());
-        let (new, mut single) =
-            if new.len() < MIN_BATCH_SIZE { (Vec::new(), new) } else { (new, Vec::new()) };
-        single.extend(known);
-        let batches: Vec<Vec<ZoneId>> = new.chunks(MAX_BATCH_SIZE).map(<[_]>::to_vec).collect();
-        let batches = futures::stream::iter(batches.into_iter().map(|batch| self.load_batch(batch)));
-        let rest: Vec<Vec<ZoneId>> = batches.buffer_unordered(MAX_CONCURRENT_LOADS).try_collect().await?;
-        single.extend(rest.into_iter().flatten());
-        let loads = futures::stream::iter(single.into_iter().map(|id| self.load_single(id, || false)));
-        loads.buffer_unordered(MAX_CONCURRENT_LOADS).try_collect::<()>().await
+        let (known, mut new): (Vec<_>, Vec<_>) = ids.into_iter().partition(|id| self.catalog.is_loaded(*id));
+        let updates = futures::stream::iter(known.into_iter().map(|id| self.load_single(id, || false)));
+        updates.buffer_unordered(MAX_CONCURRENT_LOADS).try_collect::<()>().await?;
+        if new.len() >= MIN_BATCH_SIZE {
+            let batches: Vec<Vec<ZoneId>> = new.chunks(MAX_BATCH_SIZE).map(<[_]>::to_vec).collect();
+            let batches = batches.into_iter().take_while(|_| self.catalog.has_room());
+            let batches = futures::stream::iter(batches.map(|batch| self.load_batch(batch)));
+            new = batches.buffer_unordered(MAX_BACKGROUND_LOADS).try_concat().await?;
+        }
+        let is_full = |id| !self.catalog.has_room() && !self.catalog.is_loaded(id);
+        let loads =
+            futures::stream::iter(new.into_iter().map(|id| self.load_single(id, move || is_full(id))));
+        loads.buffer_unordered(MAX_BACKGROUND_LOADS).try_collect::<()>().await
     }
 
     /// Loads zones with one read. Returns those that must be loaded individually.
     pub(super) async fn load_batch(&self, ids: Vec<ZoneId>) -> Result<Vec<ZoneId>, StoreError> {
+        // If a newer version were loaded and evicted meanwhile, this read would replace it unnoticed.
+        let _pinned = self.catalog.pin(ids.clone());
         let mut before = HashMap::with_capacity(ids.len());
         for id in &ids {
             if let Some(zone_lock) = self.zone_lock(*id) {
@@ -228,9 +239,9 @@ impl Loader {
             let Some(zone_lock) = self.zone_lock(id) else { continue };
             let loads = zone_lock.lock().await;
             // A concurrent load may have seen a newer version or a withdrawal.
-            if before.get(&id) == Some(&*loads) && self.catalog.zone(id).is_none() {
+            if before.get(&id) == Some(&*loads) && !self.catalog.is_loaded(id) {
                 self.ixfr_cache.set(id, None);
-                self.catalog.put(Arc::new(data));
+                self.catalog.store(StoredZone::compact(data));
                 self.counts.lock().batched += 1;
                 rest.remove(&id);
             }
@@ -275,7 +286,8 @@ impl Loader {
         published: Vec<PublishedZone>,
     ) -> Result<Vec<Stale>, StoreError> {
         // A negative answer carries the enclosing zone's serial, and that zone may have been deleted.
-        let enclosing_id = self.catalog.enclosing(qname).map(|memory| memory.version().id);
+        let enclosing = self.catalog.deepest(qname, qname.labels(), None);
+        let enclosing_id = enclosing.ok().flatten().map(|memory| memory.identity().0);
         let enclosing_id = enclosing_id.filter(|id| !published.iter().any(|zone| zone.id == *id));
         let mut seen: Vec<Stale> =
             published.into_iter().map(|zone| Stale { id: zone.id, published: Some(zone) }).collect();
@@ -288,9 +300,7 @@ impl Loader {
 
     /// Returns true if memory has exactly the published version, or nothing if the zone must not be served.
     pub(super) fn is_current(&self, zone: &PublishedZone) -> bool {
-        let memory = self.catalog.zone(zone.id);
-        let published = read::version(zone.clone());
-        memory.as_ref().map(|zone| zone.version()) == published.as_ref()
+        self.catalog.version(zone.id) == read::version(zone.clone())
     }
 }
 

@@ -1,11 +1,11 @@
-//! The built-in name server, which serves the published zones from memory.
+//! The built-in name server, which serves the published zones from a cache in memory.
 //!
 //! Call [`MdnsService::load`] first, then run [`MdnsService::follower`] periodically and call [`MdnsService::listen`].
 //! [`MdnsService::responder`] answers the same queries without sockets.
 //!
 //! Invariants:
 //! - The database is the source of truth, and memory only converges towards it.
-//! - No query is answered before all zones have been loaded once.
+//! - A query for a zone that is not in memory waits for it, or gets SERVFAIL.
 
 pub mod api;
 mod change_feed;
@@ -16,6 +16,7 @@ mod ixfr_cache;
 mod keys;
 mod load;
 mod notify_in;
+mod on_demand;
 mod read;
 mod updates;
 
@@ -24,7 +25,7 @@ use std::sync::Arc;
 use crate::actors::central::api::Central;
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
-use crate::config::MdnsConfig;
+use crate::config::{MdnsConfig, MdnsOptions, Settings};
 use crate::dns::authority::zone_table::Catalog;
 use crate::dns::authority::{Authority, Peer};
 use crate::dns::server::{BindError, Limits, Responder, Server};
@@ -39,6 +40,7 @@ use ixfr::IxfrReader;
 use keys::Keys;
 use load::Loader;
 use notify_in::NotifyHandler;
+use on_demand::OnDemand;
 use updates::UpdateForwarder;
 
 /// Limit on concurrent transfers when records are not held in memory.
@@ -58,7 +60,7 @@ impl MdnsService {
     /// `worker`, if given. `clock` supplies the time for TSIG.
     #[must_use]
     pub fn new(store: Store, clock: Clock, config: MdnsConfig, worker: Option<ServiceRef<Worker>>) -> Self {
-        Self::with_central(store, clock, config, worker, None)
+        Self::with_central(store, clock, config, &Settings::default().mdns_options, worker, None)
     }
 
     /// Like [`Self::new`], but dynamic updates are forwarded to `central`, if given.
@@ -66,11 +68,12 @@ impl MdnsService {
         store: Store,
         clock: Clock,
         config: MdnsConfig,
+        options: &MdnsOptions,
         worker: Option<ServiceRef<Worker>>,
         central: Option<ServiceRef<Central>>,
     ) -> Self {
         let updates = central.map(|central| Arc::new(UpdateForwarder::new(store.clone(), central)) as _);
-        let catalog = Arc::new(Catalog::default());
+        let catalog = Arc::new(Catalog::bounded(options.max_memory));
         let loader = Arc::new(Loader::new(store, Arc::clone(&catalog), config.answer_queries));
         let allowed = config.allow_transfer.clone();
         let may_transfer = move |peer: &Peer| allowed.iter().any(|net| net.contains(peer.address.ip()));
@@ -87,12 +90,19 @@ impl MdnsService {
         let transfers = config.max_transfers.min(transfers);
         let responder = Responder::new(authority, backing, transfers, config.max_message_size)
             .with_clock(clock)
+            .with_options(options)
+            .with_source(Arc::new(OnDemand::new(Arc::clone(&loader))))
             .with_updates(updates);
         let follower = Arc::new(Follower::new(Arc::clone(&loader), keys));
         Self { loader, follower, responder: Arc::new(responder), config }
     }
 
-    /// Loads all published zones and returns their number. Call it before serving queries.
+    /// Prepares for queries in constant time. The follower then loads the zones.
+    pub(crate) async fn begin(&self) -> Result<(), StoreError> {
+        self.follower.begin().await
+    }
+
+    /// Loads the published zones that fit into the cache, and returns their number.
     ///
     /// # Errors
     /// If the database fails. Some zones may be loaded by then; the call can be retried.

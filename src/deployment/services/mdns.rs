@@ -1,4 +1,4 @@
-//! Start-up of the mdns service: loads the published zones, then listens.
+//! Start-up of the mdns service: it listens at once, and loads zones in the background.
 
 use std::sync::Arc;
 
@@ -26,15 +26,15 @@ impl Assembly {
             store.clone(),
             self.edges.clock,
             self.config.mdns.clone(),
+            &self.config.mdns_options,
             Some(self.transport.service_ref()),
             Some(self.transport.service_ref()),
         ));
-        let zones = retry_with_backoff(condition, || async { Ok(service.load().await?) }).await?;
-        tracing::info!(zones, "published zones loaded");
+        retry_with_backoff(condition, || async { Ok(service.begin().await?) }).await?;
         self.state.lock().responder = Some(Arc::clone(service.responder()));
         let responder = Arc::clone(service.responder());
         self.telemetry.metrics.add_collector(move |samples| {
-            let zones = responder.authority().catalog().len();
+            let zones = responder.authority().catalog().listed();
             samples.gauge("ordain_dns_zones", "Zones that the name server serves.").set(zones as u64);
             responder.counters.collect(samples);
         });

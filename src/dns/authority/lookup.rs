@@ -4,7 +4,7 @@
 //! Invariant: at most one map lookup per label, stopping at the first name that does not exist.
 
 use crate::dns::wire::{QName, kind};
-use crate::dns::zone::{Node, ZoneData};
+use crate::dns::zone::{Node, NodeView, ZoneData, ZoneView};
 
 /// The result of a lookup.
 #[derive(Debug, Clone, Copy)]
@@ -34,25 +34,40 @@ pub enum Located<'z> {
 /// Looks up `name`, which must be the zone's own name or below it.
 #[must_use]
 pub fn locate<'z>(zone: &'z ZoneData, name: &QName) -> Located<'z> {
+    match find(ZoneView::Full(zone), name) {
+        (Found::Here(NodeView::Full(node)), _) => Located::Here(node),
+        (Found::Wildcard(NodeView::Full(node)), _) => Located::Wildcard(node),
+        (Found::Cut(NodeView::Full(node)), labels) => Located::Cut { node, labels },
+        (Found::Redirect(NodeView::Full(node)), labels) => Located::Redirect { node, labels },
+        _ => Located::Nowhere,
+    }
+}
+
+/// [`Located`] for a zone in either form.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Found<'z> {
+    Here(NodeView<'z>),
+    Wildcard(NodeView<'z>),
+    Cut(NodeView<'z>),
+    Redirect(NodeView<'z>),
+    Nowhere,
+}
+
+/// Like [`locate`]. Also returns the label count of the last existing name on the way.
+pub(super) fn find<'z>(zone: ZoneView<'z>, name: &QName) -> (Found<'z>, usize) {
     let mut here = zone.apex();
     for labels in zone.origin_labels() + 1..=name.labels() {
         if here.set(kind::DNAME).is_some() {
-            return Located::Redirect { node: here, labels: labels - 1 };
+            return (Found::Redirect(here), labels - 1);
         }
-        let Some(node) = zone.visible_node(name.last(labels)) else {
+        let Some(node) = zone.node(name.last(labels)) else {
             let wildcard = name.with_wildcard(labels - 1, |key| zone.node(key));
-            return wildcard.map_or(Located::Nowhere, Located::Wildcard);
+            return (wildcard.map_or(Found::Nowhere, Found::Wildcard), labels - 1);
         };
         if node.set(kind::NS).is_some() {
-            return Located::Cut { node, labels };
+            return (Found::Cut(node), labels);
         }
         here = node;
     }
-    Located::Here(here)
-}
-
-/// The label count of the longest ancestor of `name` that exists.
-pub(super) fn closest_encloser(zone: &ZoneData, name: &QName) -> usize {
-    let below = zone.origin_labels() + 1..=name.labels();
-    zone.origin_labels() + below.take_while(|labels| zone.visible_node(name.last(*labels)).is_some()).count()
+    (Found::Here(here), name.labels())
 }

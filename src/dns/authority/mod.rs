@@ -8,6 +8,7 @@
 pub mod lookup;
 mod proof;
 mod reply;
+mod search;
 pub mod unavailable;
 pub mod zone_table;
 
@@ -15,10 +16,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use self::reply::Reply;
-use self::zone_table::Catalog;
-use super::wire::{Full, Names, Opcode, Rcode, Request, Unreadable, Writer, class, kind};
+pub(crate) use self::search::Need;
+use self::search::Search;
+use self::zone_table::{Cached, Catalog};
+use super::wire::{Full, Names, Opcode, QName, Rcode, Request, Unreadable, Writer, class, kind};
 use super::xfr::TransferRequest;
-use super::zone::ZoneData;
+use super::zone::ZoneView;
 
 /// Entries for name compression in one answer.
 const NAME_SLOTS: usize = 64;
@@ -48,6 +51,35 @@ pub enum Outcome {
     Silent,
     /// The answer is a zone transfer, which takes more than one message.
     Transfer(Box<TransferRequest>),
+}
+
+/// What a response is about. Responses with the same subject count against the same rate limit, so that varying the
+/// query name or type does not evade it.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Subject {
+    /// The labels of the query name that matter: those of the answer's owner, of a wildcard's parent, of a zone cut, or
+    /// else of the zone. None for errors.
+    pub(crate) labels: usize,
+    /// The type of the first answer.
+    pub(crate) kind: Option<u16>,
+}
+
+/// Why a request has no zone to be answered from.
+enum Failure {
+    Code(Rcode),
+    Need(Need),
+}
+
+impl From<Rcode> for Failure {
+    fn from(rcode: Rcode) -> Self {
+        Self::Code(rcode)
+    }
+}
+
+impl From<Need> for Failure {
+    fn from(need: Need) -> Self {
+        Self::Need(need)
+    }
 }
 
 /// Decides which clients may transfer zones.
@@ -112,23 +144,79 @@ impl Authority {
         }
     }
 
-    /// Answers an already parsed request.
+    /// Answers an already parsed request. A zone that is not in memory gives SERVFAIL.
     pub fn answer_request(&self, request: &Request<'_>, peer: &Peer, out: &mut Vec<u8>) -> Outcome {
-        if request.opcode == Opcode::Query && matches!(request.question.kind, kind::AXFR | kind::IXFR) {
-            match self.transfer(request, peer) {
-                Ok(Transfer::Versions(transfer)) => return Outcome::Transfer(Box::new(transfer)),
-                Ok(Transfer::OnlySoa(zone)) => {
-                    self.write(request, &zone, peer, out, |reply| reply.only_soa())
-                }
-                Err(rcode) => self.fail(request, rcode, out),
+        match self.try_answer(request, peer, &[], out) {
+            Ok((outcome, _)) => outcome,
+            Err(_) => {
+                self.fail(request, Rcode::ServFail, out);
+                Outcome::Answered
             }
-            return Outcome::Answered;
         }
-        match self.check(request) {
-            Ok(zone) => self.write(request, &zone, peer, out, |reply| reply.resolve(&self.catalog)),
-            Err(rcode) => self.fail(request, rcode, out),
+    }
+
+    /// Answers a request, or appends nothing and says what memory lacks. `listed` are the names whose
+    /// [`Need::Listing`] has been met.
+    pub(crate) fn try_answer(
+        &self,
+        request: &Request<'_>,
+        peer: &Peer,
+        listed: &[QName],
+        out: &mut Vec<u8>,
+    ) -> Result<(Outcome, Subject), Need> {
+        let search = self.search(request, listed);
+        let answered = if request.opcode == Opcode::Query
+            && matches!(request.question.kind, kind::AXFR | kind::IXFR)
+        {
+            match self.transfer(request, peer, search) {
+                Ok(Transfer::Versions(transfer)) => {
+                    return Ok((Outcome::Transfer(transfer), Subject::default()));
+                }
+                Ok(Transfer::OnlySoa(zone)) => {
+                    Ok(self.write(request, zone.view(), peer, out, |reply| reply.only_soa())?)
+                }
+                Err(failure) => Err(failure),
+            }
+        } else {
+            match self.check(request, search) {
+                Ok(zone) => Ok(self.write(request, zone.view(), peer, out, |reply| reply.resolve(search))?),
+                Err(failure) => Err(failure),
+            }
+        };
+        match answered {
+            Ok(subject) => Ok((Outcome::Answered, subject)),
+            Err(Failure::Code(rcode)) => {
+                self.fail(request, rcode, out);
+                Ok((Outcome::Answered, Subject::default()))
+            }
+            Err(Failure::Need(need)) => Err(need),
         }
-        Outcome::Answered
+    }
+
+    /// True if a served zone answers the request.
+    pub(crate) fn has_zone_for(&self, request: &Request<'_>, listed: &[QName]) -> Result<bool, Need> {
+        match self.check(request, self.search(request, listed)) {
+            Ok(_) => Ok(true),
+            Err(Failure::Code(_)) => Ok(false),
+            Err(Failure::Need(need)) => Err(need),
+        }
+    }
+
+    /// A valid TSIG key is sufficient authorization.
+    pub(crate) fn may_transfer(&self, request: &Request<'_>, peer: &Peer) -> bool {
+        request.scope.is_some() || self.transfers.allows(peer)
+    }
+
+    fn search<'s>(&'s self, request: &Request<'_>, listed: &'s [QName]) -> Search<'s> {
+        Search { catalog: &self.catalog, scope: request.scope, listed }
+    }
+
+    /// Appends an empty answer with the TC bit.
+    pub(crate) fn truncated(&self, request: &Request<'_>, out: &mut Vec<u8>) {
+        let mut names = Names::<NAME_SLOTS>::any_case();
+        let mut writer = Writer::reply(out, &mut names, request, usize::from(u16::MAX), self.max_udp);
+        writer.truncate();
+        writer.finish(Rcode::NoError);
     }
 
     /// Appends an answer without records.
@@ -146,13 +234,20 @@ impl Authority {
 
     /// Answers a SOA query below the apex of a zone whose records are not in memory, which would be refused. Update
     /// clients find the zone of a name in that way. Returns false, and appends nothing, for any other request.
-    pub(crate) fn name_enclosing_zone(&self, request: &Request<'_>, peer: &Peer, out: &mut Vec<u8>) -> bool {
+    pub(crate) fn name_enclosing_zone(
+        &self,
+        request: &Request<'_>,
+        peer: &Peer,
+        listed: &[QName],
+        out: &mut Vec<u8>,
+    ) -> bool {
         let question = &request.question;
-        let is_below = |zone: &Arc<ZoneData>| zone.origin_labels() < question.name.labels();
-        let zone = self.check(request).ok().filter(|zone| question.kind == kind::SOA && !zone.is_complete());
-        let Some(zone) = zone.filter(is_below) else { return false };
-        self.write(request, &zone, peer, out, |reply| reply.deny(Rcode::NoError));
-        true
+        let Ok(zone) = self.check(request, self.search(request, listed)) else { return false };
+        let zone = zone.view();
+        question.kind == kind::SOA
+            && !zone.is_complete()
+            && zone.origin_labels() < question.name.labels()
+            && self.write(request, zone, peer, out, |reply| reply.deny(Rcode::NoError)).is_ok()
     }
 
     /// The error code for an invalid NOTIFY, or `None` if it is valid.
@@ -181,66 +276,67 @@ impl Authority {
     }
 
     /// Validates the request and finds the zone to answer from.
-    fn check(&self, request: &Request<'_>) -> Result<Arc<ZoneData>, Rcode> {
+    fn check(&self, request: &Request<'_>, search: Search<'_>) -> Result<Arc<Cached>, Failure> {
         let question = &request.question;
         if request.edns.is_some_and(|edns| edns.version > 0) {
-            return Err(Rcode::BadVers);
+            return Err(Rcode::BadVers.into());
         }
         // The responder verifies signatures and sets the scope; no scope means no valid key (RFC 8945, section 5.2.1).
         if request.signed && request.scope.is_none() {
-            return Err(Rcode::NotAuth);
+            return Err(Rcode::NotAuth.into());
         }
         if request.opcode == Opcode::Notify {
             // The responder handles NOTIFY for secondary zones before it gets here.
-            return Err(Rcode::NotAuth);
+            return Err(Rcode::NotAuth.into());
         }
         match question.kind {
-            0 | kind::OPT => return Err(Rcode::FormErr),
+            0 | kind::OPT => return Err(Rcode::FormErr.into()),
             kind::AXFR | kind::IXFR | kind::ANY => {}
-            kind::FIRST_META..=kind::ANY => return Err(Rcode::NotImp),
+            kind::FIRST_META..=kind::ANY => return Err(Rcode::NotImp.into()),
             _ => {}
         }
         if question.class != class::IN {
-            return Err(Rcode::Refused);
+            return Err(Rcode::Refused.into());
         }
         if self.only_signed && !request.signed {
-            return Err(Rcode::Refused);
+            return Err(Rcode::Refused.into());
         }
-        let zone = self.catalog.enclosing_in(&question.name, request.scope).ok_or(Rcode::Refused)?;
-        if question.kind == kind::DS && zone.origin_labels() == question.name.labels() {
+        let (name, labels) = (&question.name, question.name.labels());
+        let zone = search.enclosing(name, labels)?.ok_or(Rcode::Refused)?;
+        if question.kind == kind::DS && zone.view().origin_labels() == labels && labels > 0 {
             // A parent without the delegation does not know that the name exists.
-            let has_cut = |parent: &Arc<ZoneData>| {
-                parent.node(question.name.key()).is_some_and(|node| node.set(kind::NS).is_some())
+            let has_cut = |parent: &Arc<Cached>| {
+                parent.view().node(name.key()).is_some_and(|node| node.set(kind::NS).is_some())
             };
-            return Ok(self.catalog.above(&question.name, request.scope).filter(has_cut).unwrap_or(zone));
+            return Ok(search.enclosing(name, labels - 1)?.filter(has_cut).unwrap_or(zone));
         }
         Ok(zone)
     }
 
-    fn transfer(&self, request: &Request<'_>, peer: &Peer) -> Result<Transfer, Rcode> {
+    fn transfer(&self, request: &Request<'_>, peer: &Peer, search: Search<'_>) -> Result<Transfer, Failure> {
         let question = &request.question;
         let incremental = question.kind == kind::IXFR;
         if incremental && request.known_serial.is_none() {
-            return Err(Rcode::FormErr);
+            return Err(Rcode::FormErr.into());
         }
         // RFC 5936, section 4.2: a transfer over UDP is not defined.
         if !incremental && peer.carrier == Carrier::Udp {
-            return Err(Rcode::NotImp);
+            return Err(Rcode::NotImp.into());
         }
-        let zone = self.check(request)?;
-        if zone.origin_labels() != question.name.labels() {
-            return Err(Rcode::NotAuth);
+        let zone = self.check(request, search)?;
+        if zone.view().origin_labels() != question.name.labels() {
+            return Err(Rcode::NotAuth.into());
         }
-        // A valid TSIG key is sufficient authorization.
-        if request.scope.is_none() && !self.transfers.allows(peer) {
-            return Err(Rcode::Refused);
+        if !self.may_transfer(request, peer) {
+            return Err(Rcode::Refused.into());
         }
-        let up_to_date = request.known_serial.is_some_and(|known| known.is_at_least(zone.version().serial));
+        let (_, _, serial) = zone.identity();
+        let up_to_date = request.known_serial.is_some_and(|known| known.is_at_least(serial));
         if incremental && up_to_date {
             return Ok(Transfer::OnlySoa(zone));
         }
-        let limit = self.udp_limit(request);
-        Ok(Transfer::Versions(TransferRequest::new(request, zone, *peer, limit)))
+        let (zone, limit) = (zone.unpacked().ok_or(Rcode::ServFail)?, self.udp_limit(request));
+        Ok(Transfer::Versions(Box::new(TransferRequest::new(request, zone, *peer, limit))))
     }
 
     /// The largest datagram that may answer a request.
@@ -251,19 +347,25 @@ impl Authority {
     fn write(
         &self,
         request: &Request<'_>,
-        zone: &ZoneData,
+        zone: ZoneView<'_>,
         peer: &Peer,
         out: &mut Vec<u8>,
         fill: impl FnOnce(&mut Reply<'_, '_, '_>) -> Result<Rcode, Full>,
-    ) {
+    ) -> Result<Subject, Need> {
         let limit = match peer.carrier {
             Carrier::Udp => self.udp_limit(request),
             Carrier::Tcp => u16::MAX,
         };
-        let mut names = Names::any_case();
+        let (start, mut names) = (out.len(), Names::any_case());
         let mut writer = Writer::reply(out, &mut names, request, usize::from(limit), self.max_udp);
         writer.authoritative();
-        let filled = fill(&mut Reply::new(request, zone, &mut writer));
+        let mut reply = Reply::new(request, zone, &mut writer);
+        let filled = fill(&mut reply);
+        let Reply { subject, need, .. } = reply;
+        if let Some(need) = need {
+            out.truncate(start);
+            return Err(need);
+        }
         let rcode = filled.unwrap_or_else(|Full| match peer.carrier {
             Carrier::Udp => {
                 writer.truncate();
@@ -275,12 +377,13 @@ impl Authority {
             }
         });
         writer.finish(rcode);
+        Ok(subject)
     }
 }
 
 enum Transfer {
-    Versions(TransferRequest),
-    OnlySoa(Arc<ZoneData>),
+    Versions(Box<TransferRequest>),
+    OnlySoa(Arc<Cached>),
 }
 
 #[cfg(test)]

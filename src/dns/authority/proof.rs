@@ -3,22 +3,22 @@
 //! Invariant: a record that proves two things is listed once.
 
 use crate::dns::wire::QName;
-use crate::dns::zone::{Denial, Node, ZoneData};
+use crate::dns::zone::{Denial, NodeView, ZoneView};
 
 /// The owners of the denial records of one response.
 pub(super) struct Proofs<'z> {
-    zone: &'z ZoneData,
+    zone: ZoneView<'z>,
     denial: Denial<'z>,
-    owners: Vec<&'z Node>,
+    owners: Vec<NodeView<'z>>,
 }
 
 impl<'z> Proofs<'z> {
-    pub(super) fn new(zone: &'z ZoneData) -> Self {
+    pub(super) fn new(zone: ZoneView<'z>) -> Self {
         Self { zone, denial: zone.denial(), owners: Vec::new() }
     }
 
     /// The type of the records, and their owners.
-    pub(super) fn into_records(self) -> (u16, Vec<&'z Node>) {
+    pub(super) fn into_records(self) -> (u16, Vec<NodeView<'z>>) {
         (self.denial.kind(), self.owners)
     }
 
@@ -70,8 +70,8 @@ impl<'z> Proofs<'z> {
         }
     }
 
-    fn list(&mut self, owner: &'z Node) {
-        if !self.owners.iter().any(|listed| std::ptr::eq(*listed, owner)) {
+    fn list(&mut self, owner: NodeView<'z>) {
+        if !self.owners.iter().any(|listed| listed.address() == owner.address()) {
             self.owners.push(owner);
         }
     }

@@ -6,12 +6,12 @@
 
 use std::borrow::Cow;
 
-use super::NAME_SLOTS;
-use super::lookup::{Located, closest_encloser, locate};
+use super::lookup::{Found, find};
 use super::proof::Proofs;
-use super::zone_table::Catalog;
+use super::search::{Need, Search};
+use super::{NAME_SLOTS, Subject};
 use crate::dns::wire::{Full, QName, Rcode, Request, Section, Writer, kind, rrsig};
-use crate::dns::zone::{Node, RrSet, ZoneData};
+use crate::dns::zone::{NodeView, SetView, ZoneView};
 use crate::domain::dns::name::MAX_WIRE;
 
 /// The longest CNAME chain that is followed.
@@ -22,40 +22,44 @@ const MAX_HOSTS: usize = 16;
 /// A response being built from one zone.
 pub(super) struct Reply<'z, 'w, 'o> {
     request: &'z Request<'z>,
-    zone: &'z ZoneData,
+    zone: ZoneView<'z>,
     writer: &'w mut Writer<'o, NAME_SLOTS>,
     is_signed: bool,
     /// Collected while aliases are followed, because the answer section must be complete first.
     proofs: Option<Proofs<'z>>,
+    pub(super) subject: Subject,
+    /// If set, the response is incomplete and must be discarded.
+    pub(super) need: Option<Need>,
 }
 
 /// What follows the answer section.
 enum Ending<'z> {
     Nothing(Rcode),
     /// The answer's last set, whose targets may have addresses.
-    Found(&'z RrSet),
+    Found(SetView<'z>),
     Negative(Rcode),
     /// The zone cut and its label count.
-    Referral(&'z Node, usize),
+    Referral(NodeView<'z>, usize),
 }
 
 impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
     pub(super) fn new(
         request: &'z Request<'z>,
-        zone: &'z ZoneData,
+        zone: ZoneView<'z>,
         writer: &'w mut Writer<'o, NAME_SLOTS>,
     ) -> Self {
         let is_signed =
             request.edns.is_some_and(|edns| edns.dnssec_ok) && zone.apex().set(kind::RRSIG).is_some();
-        Self { request, zone, writer, is_signed, proofs: None }
+        let subject = Subject { labels: zone.origin_labels(), kind: None };
+        Self { request, zone, writer, is_signed, proofs: None, subject, need: None }
     }
 
     /// Fills in the answer to the question.
-    pub(super) fn resolve(&mut self, catalog: &Catalog) -> Result<Rcode, Full> {
+    pub(super) fn resolve(&mut self, search: Search<'_>) -> Result<Rcode, Full> {
         if !self.zone.is_complete() {
             return self.resolve_soa();
         }
-        match self.follow(catalog)? {
+        match self.follow(search)? {
             Ending::Nothing(rcode) => self.write_proofs().map(|()| rcode),
             Ending::Found(set) => {
                 self.write_proofs()?;
@@ -68,84 +72,76 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
     }
 
     /// Writes the answer section, following aliases within the zone.
-    fn follow(&mut self, catalog: &Catalog) -> Result<Ending<'z>, Full> {
-        let (zone, question, scope) = (self.zone, &self.request.question, self.request.scope);
+    fn follow(&mut self, search: Search<'_>) -> Result<Ending<'z>, Full> {
+        let (zone, question) = (self.zone, &self.request.question);
         let wanted = question.kind;
         let mut name = Cow::Borrowed(&question.name);
         let mut owner: Cow<'z, [u8]> = Cow::Borrowed(question.asked_name());
-        let is_missing = |name: &QName| catalog.missing().is_between(zone.origin_labels(), name, scope);
-        // Stop following aliases that lead into another zone; the resolver continues from there.
-        let is_here = |name: &QName| {
-            let nearest = catalog.enclosing_in(name, scope);
-            let is_parents = wanted == kind::DS && name.labels() == zone.origin_labels();
-            nearest.is_some_and(|nearest| nearest.origin_key() == zone.origin_key())
-                && !is_missing(name)
-                && !is_parents
-        };
-        let mut aliases: [Option<&Node>; MAX_ALIASES] = [None; MAX_ALIASES];
+        let mut aliases = [0; MAX_ALIASES];
         for at in 0..MAX_ALIASES {
-            let located = locate(zone, &name);
-            if at == 0 && !matches!(located, Located::Cut { .. }) && is_missing(&name) {
+            let (found, labels) = find(zone, &name);
+            if at == 0 && !matches!(found, Found::Cut(_)) && self.is_missing(search, &name) {
                 return Ok(Ending::Nothing(Rcode::ServFail));
             }
-            let (node, is_wildcard) = match located {
-                Located::Here(node) => (node, false),
-                Located::Wildcard(node) => (node, true),
-                Located::Cut { node, labels } if wanted == kind::DS && labels == name.labels() => {
-                    (node, false)
-                }
-                Located::Cut { node, labels } => {
+            let (node, is_wildcard) = match found {
+                Found::Here(node) => (node, false),
+                Found::Wildcard(node) => (node, true),
+                Found::Cut(node) if wanted == kind::DS && labels == name.labels() => (node, false),
+                Found::Cut(node) => {
                     if at == 0 {
                         self.writer.unauthoritative();
+                        self.subject.labels = labels;
                     }
                     if node.set(kind::DS).is_none() {
                         self.prove(|proofs| proofs.no_data(&name, labels));
                     }
                     return Ok(Ending::Referral(node, labels));
                 }
-                Located::Redirect { node, labels } => {
+                Found::Redirect(node) => {
                     let Some(alias) = self.redirect(&owner, &name, node, labels)? else {
                         return Ok(Ending::Nothing(Rcode::YxDomain));
                     };
                     let Some(key) = QName::read(&alias) else { return Ok(Ending::Nothing(Rcode::ServFail)) };
-                    if matches!(wanted, kind::CNAME | kind::ANY) || !is_here(&key) {
+                    if matches!(wanted, kind::CNAME | kind::ANY) || !self.is_here(search, &key) {
                         break;
                     }
                     (owner, name) = (Cow::Owned(alias), Cow::Owned(key));
                     continue;
                 }
-                Located::Nowhere => {
-                    self.prove(|proofs| proofs.no_match(&name, closest_encloser(zone, &name)));
+                Found::Nowhere => {
+                    self.prove(|proofs| proofs.no_match(&name, labels));
                     return Ok(Ending::Negative(Rcode::NxDomain));
                 }
             };
             let Some(set) = choose(node, wanted) else {
                 self.prove(|proofs| match is_wildcard {
-                    true => proofs.no_match(&name, closest_encloser(zone, &name)),
-                    false => proofs.no_data(&name, name.labels()),
+                    true => proofs.no_match(&name, labels),
+                    false => proofs.no_data(&name, labels),
                 });
                 return Ok(Ending::Negative(Rcode::NoError));
             };
-            if aliases.iter().flatten().any(|seen| std::ptr::eq(*seen, node)) {
+            if at == 0 {
+                self.subject = Subject { labels, kind: Some(set.kind) };
+            } else if aliases.contains(&node.address()) {
                 return Ok(Ending::Nothing(Rcode::ServFail));
             }
             if is_wildcard {
-                self.prove(|proofs| proofs.no_name(&name, closest_encloser(zone, &name)));
+                self.prove(|proofs| proofs.no_name(&name, labels));
             }
             self.set(Section::Answer, &owner, node, set)?;
             if wanted == kind::ANY {
                 break;
             }
-            if set.kind() == wanted {
+            if set.kind == wanted {
                 return Ok(Ending::Found(set));
             }
             if let Some(slot) = aliases.get_mut(at) {
-                *slot = Some(node);
+                *slot = node.address();
             }
             let Some((target, key)) = set.records().next().and_then(|t| Some((t, QName::read(t)?))) else {
                 return Ok(Ending::Nothing(Rcode::ServFail));
             };
-            if !is_here(&key) {
+            if !self.is_here(search, &key) {
                 break;
             }
             (owner, name) = (Cow::Borrowed(target), Cow::Owned(key));
@@ -153,23 +149,42 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
         Ok(Ending::Nothing(Rcode::NoError))
     }
 
+    /// True if this zone answers for the target of an alias. Otherwise the resolver continues from there.
+    fn is_here(&mut self, search: Search<'_>, target: &QName) -> bool {
+        let labels = self.zone.origin_labels();
+        let is_parents = self.request.question.kind == kind::DS && target.labels() == labels;
+        if is_parents || target.last(labels) != self.zone.origin_key() || self.is_missing(search, target) {
+            return false;
+        }
+        let nearest = search.enclosing(target, target.labels()).unwrap_or_else(|need| {
+            self.need = Some(need);
+            None
+        });
+        nearest.is_some_and(|nearest| nearest.view().origin_labels() == labels)
+    }
+
+    /// True if the name belongs to a closer zone that is unavailable.
+    fn is_missing(&self, search: Search<'_>, name: &QName) -> bool {
+        search.catalog.missing().is_between(self.zone.origin_labels(), name, search.scope)
+    }
+
     /// Adds the DNAME and its synthesized CNAME, and returns the target. `None` if the target name is too long.
     fn redirect(
         &mut self,
         owner: &[u8],
         name: &QName,
-        node: &Node,
+        node: NodeView<'_>,
         labels: usize,
     ) -> Result<Option<Vec<u8>>, Full> {
         let Some(set) = node.set(kind::DNAME) else { return Ok(None) };
-        self.set(Section::Answer, node.owner(), node, set)?;
+        self.set(Section::Answer, &node.owner(), node, set)?;
         let below = owner.len() - name.last(labels).len();
         let mut alias = owner.get(..below).unwrap_or_default().to_vec();
         alias.extend(set.records().next().unwrap_or_default());
         if alias.len() > MAX_WIRE {
             return Ok(None);
         }
-        self.writer.record(Section::Answer, owner, kind::CNAME, set.ttl(), &alias)?;
+        self.writer.record(Section::Answer, owner, kind::CNAME, set.ttl, &alias)?;
         Ok(Some(alias))
     }
 
@@ -185,7 +200,9 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
 
     /// Answers with the SOA record alone.
     pub(super) fn only_soa(&mut self) -> Result<Rcode, Full> {
-        self.writer.set(Section::Answer, self.zone.apex().owner(), self.zone.soa())?;
+        let apex = self.zone.apex();
+        let Some(soa) = apex.set(kind::SOA) else { return Ok(Rcode::ServFail) };
+        self.writer.set_view(Section::Answer, &apex.owner(), soa)?;
         Ok(Rcode::NoError)
     }
 
@@ -208,24 +225,30 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
     }
 
     /// Adds a set to the authority section, with at most the TTL of negative answers (RFC 9077).
-    fn negative_set(&mut self, node: &Node, kind: u16) -> Result<(), Full> {
+    fn negative_set(&mut self, node: NodeView<'_>, kind: u16) -> Result<(), Full> {
         let Some(set) = node.set(kind) else { return Ok(()) };
-        let (owner, ttl) = (node.owner(), set.ttl().min(self.zone.negative_ttl()));
+        let (owner, ttl) = (&*node.owner(), set.ttl.min(self.zone.negative_ttl()));
         set.records().try_for_each(|data| self.writer.record(Section::Authority, owner, kind, ttl, data))?;
         self.signatures(Section::Authority, owner, node, kind, ttl)
     }
 
     /// Adds a set of `node` and its signatures, under the name `owner`.
-    fn set(&mut self, section: Section, owner: &[u8], node: &Node, set: &RrSet) -> Result<(), Full> {
-        self.writer.set(section, owner, set)?;
-        self.signatures(section, owner, node, set.kind(), set.ttl())
+    fn set(
+        &mut self,
+        section: Section,
+        owner: &[u8],
+        node: NodeView<'_>,
+        set: SetView<'_>,
+    ) -> Result<(), Full> {
+        self.writer.set_view(section, owner, set)?;
+        self.signatures(section, owner, node, set.kind, set.ttl)
     }
 
     fn signatures(
         &mut self,
         section: Section,
         owner: &[u8],
-        node: &Node,
+        node: NodeView<'_>,
         covered: u16,
         max_ttl: u32,
     ) -> Result<(), Full> {
@@ -238,23 +261,26 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
 
     /// Adds a referral: the NS records, the DS records or the proof that there are none, and the required in-domain
     /// glue (RFC 9471).
-    fn refer(&mut self, cut: &Node, labels: usize) -> Result<Rcode, Full> {
+    fn refer(&mut self, cut: NodeView<'_>, labels: usize) -> Result<Rcode, Full> {
         let Some(servers) = cut.set(kind::NS) else { return Ok(Rcode::ServFail) };
-        self.writer.set(Section::Authority, cut.owner(), servers)?;
+        let owner = &*cut.owner();
+        self.writer.set_view(Section::Authority, owner, servers)?;
         if let Some(digests) = cut.set(kind::DS).filter(|_| self.is_signed) {
-            self.set(Section::Authority, cut.owner(), cut, digests)?;
+            self.set(Section::Authority, owner, cut, digests)?;
         }
         self.write_proofs()?;
-        let (inside, elsewhere): (Vec<_>, Vec<_>) =
-            servers.records().filter_map(QName::read).partition(|host| host.last(labels) == cut.key());
+        let (inside, elsewhere): (Vec<_>, Vec<_>) = servers
+            .records()
+            .filter_map(QName::read)
+            .partition(|host| host.last(labels).eq_ignore_ascii_case(owner));
         inside.iter().try_for_each(|host| self.addresses(host))?;
         let _: Result<(), Full> = elsewhere.iter().try_for_each(|host| self.addresses(host));
         Ok(Rcode::NoError)
     }
 
     /// Adds the addresses of an RRset's target hosts while there is room. They are optional.
-    fn add_addresses(&mut self, set: &RrSet) {
-        let before_host = match set.kind() {
+    fn add_addresses(&mut self, set: SetView<'_>) {
+        let before_host = match set.kind {
             kind::NS => 0,
             kind::MX => 2,
             kind::SRV => 6,
@@ -262,13 +288,13 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
         };
         let zone = self.zone;
         let hosts = set.records().filter_map(|data| QName::read(data.get(before_host..)?));
-        let mut added: [Option<&Node>; MAX_HOSTS] = [None; MAX_HOSTS];
+        let mut added = [None; MAX_HOSTS];
         for node in hosts.filter_map(|host| zone.node(host.key())) {
-            if added.iter().flatten().any(|seen| std::ptr::eq(*seen, node)) {
+            if added.contains(&Some(node.address())) {
                 continue;
             }
             let Some(slot) = added.iter_mut().find(|slot| slot.is_none()) else { return };
-            *slot = Some(node);
+            *slot = Some(node.address());
             if self.addresses_at(node).is_err() {
                 return;
             }
@@ -280,9 +306,9 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
         self.zone.node(host.key()).map_or(Ok(()), |node| self.addresses_at(node))
     }
 
-    fn addresses_at(&mut self, node: &Node) -> Result<(), Full> {
+    fn addresses_at(&mut self, node: NodeView<'_>) -> Result<(), Full> {
         for set in [kind::A, kind::AAAA].into_iter().filter_map(|kind| node.set(kind)) {
-            self.set(Section::Additional, node.owner(), node, set)?;
+            self.set(Section::Additional, &node.owner(), node, set)?;
         }
         Ok(())
     }
@@ -290,11 +316,11 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
 
 /// The set that answers a query at a node: the wanted one, or else its CNAME. ANY gets the smallest set of the owner's
 /// own data (RFC 8482, section 4.1).
-fn choose(node: &Node, wanted: u16) -> Option<&RrSet> {
+fn choose(node: NodeView<'_>, wanted: u16) -> Option<SetView<'_>> {
     match wanted {
         kind::ANY => {
-            let is_data = |set: &&RrSet| !matches!(set.kind(), kind::RRSIG | kind::NSEC | kind::NSEC3);
-            node.sets().iter().filter(is_data).min_by_key(|set| set.size())
+            let is_data = |set: &SetView<'_>| !matches!(set.kind, kind::RRSIG | kind::NSEC | kind::NSEC3);
+            node.sets().filter(is_data).min_by_key(|set| set.packed.len())
         }
         _ => node.set(wanted).or_else(|| node.set(kind::CNAME)),
     }

@@ -1,137 +1,373 @@
-//! The table of zones in memory.
+//! The directory of all served zones, and the cache of those that are in memory.
+//!
+//! The directory knows a zone only by its id and a keyed 64-bit hash of its name. A hash collision costs one needless
+//! load, because a loaded zone's name is compared.
 //!
 //! Invariants:
-//! - A reader sees a zone before or after a change, never in between.
+//! - A reader sees a zone before or after a change, never in between. An evicted zone stays in the directory, so its
+//!   parent never answers for it.
 //! - The last version put is served, so callers must order their updates.
 //! - Among zones with one name, the default pool's is served, or else the one with the lowest id.
+//! - Only pinned zones and the one stored last can take the cache over its limit.
+//! - Lock order: the index, then one shard. Queries take only a shard.
 
-use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::hash::BuildHasher;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::hash::{BuildHasher as _, Hasher as _, RandomState};
+use std::ops::{Bound, Deref};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use parking_lot::RwLock;
+use parking_lot::{Mutex, MutexGuard, RwLock};
+use uuid::Uuid;
 
 use super::unavailable::Missing;
 use crate::dns::tsig::Scope;
 use crate::dns::wire::QName;
-use crate::dns::zone::ZoneData;
+use crate::dns::zone::{StoredZone, ZoneData, ZoneVersion};
+use crate::domain::dns::name::Name;
 use crate::domain::ids::{PoolId, ZoneId};
 
 /// Names are spread over this many locks, so that writers rarely block readers.
-const SHARDS: usize = 64;
+const SHARDS: usize = 256;
+/// Bytes per zone in the directory, and in addition per loaded zone.
+const LISTED_MEMORY: usize = 96;
+const LOADED_MEMORY: usize = 128;
 
-type Shard = RwLock<HashMap<Box<[u8]>, Vec<Arc<ZoneData>>>>;
+/// Zones by the hash of their name and their id; `None` if not loaded.
+type Shard = RwLock<BTreeMap<(u64, ZoneId), Option<Arc<Cached>>>>;
 
-/// The zones in memory.
+/// The served zones.
 #[derive(Debug)]
 pub struct Catalog {
     by_name: Box<[Shard]>,
-    by_id: RwLock<HashMap<ZoneId, Arc<ZoneData>>>,
+    index: Mutex<Index>,
+    /// A bit for each label count that a zone's name has had. Other suffixes of a name need no lookup.
+    depths: AtomicU64,
+    is_listed: AtomicBool,
+    max_memory: usize,
     missing: Missing,
-    hasher: std::hash::RandomState,
+    hasher: RandomState,
 }
 
+#[derive(Debug, Default)]
+struct Index {
+    hashes: BTreeMap<ZoneId, u64>,
+    loaded: BTreeSet<ZoneId>,
+    /// Of the loaded zones.
+    memory: usize,
+    pins: HashMap<ZoneId, usize>,
+    newest: Option<ZoneId>,
+    /// The zone that eviction examined last.
+    hand: Option<ZoneId>,
+}
+
+/// A loaded zone.
+#[derive(Debug)]
+pub(crate) struct Cached {
+    zone: StoredZone,
+    /// Queried since eviction last examined it.
+    is_used: AtomicBool,
+}
+
+impl Deref for Cached {
+    type Target = StoredZone;
+
+    fn deref(&self) -> &StoredZone {
+        &self.zone
+    }
+}
+
+/// Protects zones from eviction until it is dropped.
+#[derive(Debug)]
+pub(crate) struct Pinned<'c> {
+    catalog: &'c Catalog,
+    ids: Vec<ZoneId>,
+}
+
+/// A table without a memory limit, whose zones are all [put](Catalog::put) into it.
 impl Default for Catalog {
     fn default() -> Self {
-        Self {
-            by_name: (0..SHARDS).map(|_| RwLock::default()).collect(),
-            by_id: RwLock::default(),
-            missing: Missing::default(),
-            hasher: std::hash::RandomState::new(),
-        }
+        Self { is_listed: AtomicBool::new(true), ..Self::bounded(usize::MAX) }
     }
 }
 
 impl Catalog {
+    /// A table of at most `max_memory` bytes, whose directory is incomplete until [`Self::finish_listing`].
+    pub(crate) fn bounded(max_memory: usize) -> Self {
+        Self {
+            by_name: (0..SHARDS).map(|_| RwLock::default()).collect(),
+            index: Mutex::default(),
+            depths: AtomicU64::new(0),
+            is_listed: AtomicBool::new(false),
+            max_memory,
+            missing: Missing::default(),
+            hasher: RandomState::new(),
+        }
+    }
+
     /// The zones that are unavailable.
     #[must_use]
     pub const fn missing(&self) -> &Missing {
         &self.missing
     }
 
-    /// The closest zone that encloses `name`.
+    /// The closest zone that encloses `name`, if it is in memory.
     #[must_use]
     pub fn enclosing(&self, name: &QName) -> Option<Arc<ZoneData>> {
-        self.deepest(name, name.labels(), None)
+        self.enclosing_in(name, None)
     }
 
-    /// The closest zone in `scope` that encloses `name`.
+    /// The closest zone in `scope` that encloses `name`, if it is in memory.
     #[must_use]
     pub fn enclosing_in(&self, name: &QName, scope: Option<Scope>) -> Option<Arc<ZoneData>> {
-        self.deepest(name, name.labels(), scope)
+        self.deepest(name, name.labels(), scope).ok()??.unpacked()
     }
 
     /// Like [`Self::enclosing_in`], but never a zone called `name` itself: the parent's side of a zone cut.
     #[must_use]
     pub fn above(&self, name: &QName, scope: Option<Scope>) -> Option<Arc<ZoneData>> {
-        self.deepest(name, name.labels().checked_sub(1)?, scope)
+        self.deepest(name, name.labels().checked_sub(1)?, scope).ok()??.unpacked()
     }
 
-    fn deepest(&self, name: &QName, labels: usize, scope: Option<Scope>) -> Option<Arc<ZoneData>> {
-        (0..=labels).rev().find_map(|labels| self.exactly(name.last(labels), scope))
+    /// The closest zone in `scope` that encloses the last `labels` labels of `name`. The error is a zone that must be
+    /// loaded to tell.
+    pub(crate) fn deepest(
+        &self,
+        name: &QName,
+        labels: usize,
+        scope: Option<Scope>,
+    ) -> Result<Option<Arc<Cached>>, ZoneId> {
+        let depths = self.depths.load(Ordering::Acquire);
+        let candidates = (0..=labels).rev().filter(|labels| depths & depth_bit(*labels) != 0);
+        candidates
+            .map(|labels| self.exactly(name.last(labels), scope))
+            .find_map(Result::transpose)
+            .transpose()
     }
 
     /// The zone of exactly this name, given as a key.
-    fn exactly(&self, key: &[u8], scope: Option<Scope>) -> Option<Arc<ZoneData>> {
-        let shard = self.shard(key)?.read();
-        let namesakes = shard.get(key)?;
-        let Some(scope) = scope else { return namesakes.first().cloned() };
-        namesakes.iter().find(|zone| scope.covers(zone.version().id, zone.version().pool_id)).cloned()
+    fn exactly(&self, key: &[u8], scope: Option<Scope>) -> Result<Option<Arc<Cached>>, ZoneId> {
+        let hash = self.hash(key);
+        let Some(shard) = self.shard(hash).map(RwLock::read) else { return Ok(None) };
+        let mut best = None;
+        for ((_, id), zone) in shard.range((hash, Uuid::nil().into())..).take_while(|(at, _)| at.0 == hash) {
+            let zone = zone.as_ref().ok_or(*id)?;
+            // An unused namesake would be evicted, only to be loaded again by the next query.
+            if !zone.is_used.load(Ordering::Relaxed) {
+                zone.is_used.store(true, Ordering::Relaxed);
+            }
+            let (_, pool, _) = zone.identity();
+            let fits = zone.view().origin_key() == key && scope.is_none_or(|scope| scope.covers(*id, pool));
+            if fits && best.is_none_or(|(_, other)| other != PoolId::DEFAULT && pool == PoolId::DEFAULT) {
+                best = Some((zone, pool));
+            }
+        }
+        Ok(best.map(|(zone, _)| Arc::clone(zone)))
     }
 
     /// The version of a zone that is in memory.
     #[must_use]
     pub fn zone(&self, id: ZoneId) -> Option<Arc<ZoneData>> {
-        self.by_id.read().get(&id).cloned()
+        self.cached(id)?.unpacked()
     }
 
+    /// Like [`Self::zone`], without its records.
+    pub(crate) fn version(&self, id: ZoneId) -> Option<ZoneVersion> {
+        self.cached(id)?.version()
+    }
+
+    pub(crate) fn cached(&self, id: ZoneId) -> Option<Arc<Cached>> {
+        let hash = *self.index.lock().hashes.get(&id)?;
+        self.shard(hash)?.read().get(&(hash, id))?.clone()
+    }
+
+    pub(crate) fn is_loaded(&self, id: ZoneId) -> bool {
+        self.index.lock().loaded.contains(&id)
+    }
+
+    /// The zones in memory, in ascending order.
     #[must_use]
     pub fn ids(&self) -> Vec<ZoneId> {
-        self.by_id.read().keys().copied().collect()
+        self.index.lock().loaded.iter().copied().collect()
     }
 
+    /// The number of zones in memory.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.by_id.read().len()
+        self.index.lock().loaded.len()
     }
 
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.by_id.read().is_empty()
+        self.len() == 0
+    }
+
+    /// The number of zones in the directory.
+    pub(crate) fn listed(&self) -> usize {
+        self.index.lock().hashes.len()
+    }
+
+    /// An estimate of the bytes that the directory and the loaded zones take.
+    pub(crate) fn memory(&self) -> usize {
+        let index = self.index.lock();
+        index.memory + index.hashes.len() * LISTED_MEMORY
+    }
+
+    /// True while zones should be loaded ahead of their first query. The last 5 % are left for zones to grow.
+    pub(crate) fn has_room(&self) -> bool {
+        let index = self.index.lock();
+        index.memory < self.budget(&index) / 20 * 19
+    }
+
+    /// True once every zone is in the directory, so that a name without an enclosing entry is not ours.
+    pub(crate) fn is_listed(&self) -> bool {
+        self.is_listed.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn finish_listing(&self) {
+        self.is_listed.store(true, Ordering::Release);
+    }
+
+    /// Adds a zone to the directory, unless it is there.
+    pub(crate) fn list(&self, id: ZoneId, name: &Name) {
+        let hash = self.hash(&name.to_wire().to_ascii_lowercase());
+        self.depths.fetch_or(depth_bit(name.label_count()), Ordering::AcqRel);
+        let mut index = self.index.lock();
+        if !index.hashes.contains_key(&id) {
+            self.replace(&mut index, id, hash, None);
+        }
     }
 
     /// Serves this version. It may be older than the current one after a database restore.
     pub fn put(&self, zone: Arc<ZoneData>) {
-        let mut by_id = self.by_id.write();
-        by_id.insert(zone.version().id, Arc::clone(&zone));
-        if let Some(shard) = self.shard(zone.origin_key()) {
-            let mut shard = shard.write();
-            let namesakes = shard.entry(zone.origin_key().into()).or_default();
-            namesakes.retain(|other| other.version().id != zone.version().id);
-            namesakes.push(zone);
-            namesakes.sort_by_key(|z| (z.version().pool_id != PoolId::DEFAULT, z.version().id));
+        self.store(StoredZone::Full(zone));
+    }
+
+    /// Like [`Self::put`], for a zone in either form. Evicts other zones if the cache is full.
+    pub(crate) fn store(&self, zone: StoredZone) {
+        let ((id, ..), hash) = (zone.identity(), self.hash(zone.view().origin_key()));
+        self.depths.fetch_or(depth_bit(zone.view().origin_labels()), Ordering::AcqRel);
+        let mut index = self.index.lock();
+        if zone.memory() > self.budget(&index) && !index.loaded.contains(&id) {
+            tracing::warn!(zone_id = %id, bytes = zone.memory(), "zone is larger than the cache; raise [mdns] max_memory");
         }
+        let zone = Arc::new(Cached { zone, is_used: AtomicBool::new(index.loaded.contains(&id)) });
+        let _dropped_without_the_lock = self.replace(&mut index, id, hash, Some(zone));
+        index.newest = Some(id);
+        self.evict(index);
     }
 
     /// Stops serving a zone. Returns false if it was not served.
     pub fn remove(&self, id: ZoneId) -> bool {
-        let mut by_id = self.by_id.write();
-        let Some(zone) = by_id.remove(&id) else { return false };
-        if let Some(shard) = self.shard(zone.origin_key()) {
-            let mut shard = shard.write();
-            if let Entry::Occupied(mut namesakes) = shard.entry(zone.origin_key().into()) {
-                namesakes.get_mut().retain(|other| other.version().id != id);
-                if namesakes.get().is_empty() {
-                    namesakes.remove();
-                }
-            }
+        self.remove_from(self.index.lock(), id)
+    }
+
+    /// Like [`Self::remove`], unless the zone is loaded.
+    pub(crate) fn unlist(&self, id: ZoneId) {
+        let index = self.index.lock();
+        if !index.loaded.contains(&id) {
+            self.remove_from(index, id);
         }
+    }
+
+    fn remove_from(&self, mut index: MutexGuard<'_, Index>, id: ZoneId) -> bool {
+        let Some(hash) = index.hashes.remove(&id) else { return false };
+        let old = self.shard(hash).and_then(|shard| shard.write().remove(&(hash, id))).flatten();
+        index.loaded.remove(&id);
+        index.memory = index.memory.saturating_sub(memory_of(old.as_ref()));
+        drop(index);
         true
     }
 
-    fn shard(&self, key: &[u8]) -> Option<&Shard> {
-        let hash = self.hasher.hash_one(key);
+    pub(crate) fn pin(&self, ids: Vec<ZoneId>) -> Pinned<'_> {
+        let mut index = self.index.lock();
+        for id in &ids {
+            *index.pins.entry(*id).or_default() += 1;
+        }
+        Pinned { catalog: self, ids }
+    }
+
+    /// Sets a zone's entry and returns the previous version.
+    fn replace(
+        &self,
+        index: &mut Index,
+        id: ZoneId,
+        hash: u64,
+        new: Option<Arc<Cached>>,
+    ) -> Option<Arc<Cached>> {
+        index.memory += memory_of(new.as_ref());
+        if new.is_some() {
+            index.loaded.insert(id);
+        } else {
+            index.loaded.remove(&id);
+        }
+        let mut old = self.shard(hash)?.write().insert((hash, id), new).flatten();
+        if let Some(former) = index.hashes.insert(id, hash).filter(|former| *former != hash) {
+            old = self.shard(former)?.write().remove(&(former, id)).flatten();
+        }
+        index.memory = index.memory.saturating_sub(memory_of(old.as_ref()));
+        old
+    }
+
+    /// The bytes for loaded zones: what the directory leaves, but at least a quarter of the limit.
+    fn budget(&self, index: &Index) -> usize {
+        self.max_memory.saturating_sub(index.hashes.len() * LISTED_MEMORY).max(self.max_memory / 4)
+    }
+
+    /// Evicts zones until the rest fit, by the clock algorithm: a zone that was queried is spared for one round.
+    fn evict(&self, mut index: MutexGuard<'_, Index>) {
+        let mut evicted = Vec::new();
+        for _ in 0..2 * index.loaded.len() {
+            if index.memory <= self.budget(&index) {
+                break;
+            }
+            let after = (index.hand.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+            index.hand = index.loaded.range(after).next().or_else(|| index.loaded.first()).copied();
+            let Some((id, hash)) = index.hand.and_then(|id| Some((id, *index.hashes.get(&id)?))) else {
+                break;
+            };
+            let zone = self.shard(hash).and_then(|shard| shard.read().get(&(hash, id))?.clone());
+            let is_used = zone.is_some_and(|zone| zone.is_used.swap(false, Ordering::Relaxed));
+            if !is_used && index.newest != Some(id) && !index.pins.contains_key(&id) {
+                evicted.push(self.replace(&mut index, id, hash, None));
+            }
+        }
+        // Freeing a large zone takes a while.
+        drop(index);
+        drop(evicted);
+    }
+
+    fn hash(&self, key: &[u8]) -> u64 {
+        let mut hasher = self.hasher.build_hasher();
+        hasher.write(key);
+        hasher.finish()
+    }
+
+    fn shard(&self, hash: u64) -> Option<&Shard> {
         self.by_name.get(usize::try_from(hash % SHARDS as u64).unwrap_or(0))
     }
+}
+
+impl Drop for Pinned<'_> {
+    fn drop(&mut self) {
+        let mut index = self.catalog.index.lock();
+        for id in &self.ids {
+            if let Entry::Occupied(mut pins) = index.pins.entry(*id) {
+                *pins.get_mut() -= 1;
+                if *pins.get() == 0 {
+                    pins.remove();
+                }
+            }
+        }
+        self.catalog.evict(index);
+    }
+}
+
+fn memory_of(zone: Option<&Arc<Cached>>) -> usize {
+    zone.map_or(0, |zone| LOADED_MEMORY + zone.memory())
+}
+
+fn depth_bit(labels: usize) -> u64 {
+    1 << labels.min(63)
 }

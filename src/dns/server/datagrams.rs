@@ -1,24 +1,35 @@
-//! A UDP socket that responds from the address that was queried (RFC 2181, section 4.1).
+//! A UDP socket that receives and sends in batches, and responds from the address that was queried (RFC 2181, section
+//! 4.1).
 //!
-//! A wildcard socket uses packet info to learn each datagram's destination and to set the response's source.
+//! A wildcard socket uses packet info to learn each datagram's destination and to set the response's source. Sending
+//! never waits: watching for free buffer space would wake the receivers after every response.
 
 use std::io::{self, IoSlice, IoSliceMut};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::ops::Range;
 use std::os::fd::AsRawFd as _;
 
 use nix::cmsg_space;
+use nix::errno::Errno;
 use nix::libc::{in_addr, in_pktinfo, in6_addr, in6_pktinfo};
 use nix::sys::socket::{
-    ControlMessage, ControlMessageOwned, MsgFlags, RecvMsg, SockaddrStorage, recvmsg, sendmsg, setsockopt,
-    sockopt,
+    ControlMessage, ControlMessageOwned, MsgFlags, MultiHeaders, RecvMsg, SockaddrStorage, recvmmsg,
+    sendmmsg, setsockopt, sockopt,
 };
 use socket2::{Domain, Socket, Type};
 use tokio::io::Interest;
-use tokio::net::UdpSocket;
+use tokio::io::unix::AsyncFd;
+
+/// Datagrams per system call.
+const BATCH: usize = 32;
+/// Longer requests are truncated; no valid query needs more.
+const MAX_REQUEST_SIZE: usize = 4096;
+/// Requested for each direction. The system may grant less.
+const SOCKET_BUFFER: usize = 1 << 20;
 
 #[derive(Debug)]
 pub(super) struct Datagrams {
-    socket: UdpSocket,
+    socket: AsyncFd<Socket>,
     is_wildcard: bool,
 }
 
@@ -30,11 +41,57 @@ pub(super) struct Sender {
     destination: Option<IpAddr>,
 }
 
+/// A batch of received datagrams.
+pub(super) struct Requests {
+    buffers: Vec<u8>,
+    /// The length and sender of the datagram in each buffer.
+    received: Vec<(usize, Option<Sender>)>,
+}
+
+impl Requests {
+    pub(super) fn new() -> Self {
+        Self { buffers: vec![0; BATCH * MAX_REQUEST_SIZE], received: Vec::with_capacity(BATCH) }
+    }
+
+    /// True if more datagrams may be waiting.
+    pub(super) const fn is_full(&self) -> bool {
+        self.received.len() == BATCH
+    }
+
+    /// The datagrams that can be replied to.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&[u8], Sender)> {
+        self.buffers.chunks(MAX_REQUEST_SIZE).zip(&self.received).filter_map(|(buffer, (length, from))| {
+            Some((buffer.get(..*length)?, from.filter(|from| from.address.port() != 0)?))
+        })
+    }
+}
+
+/// A batch of responses.
+#[derive(Default)]
+pub(super) struct Responses {
+    octets: Vec<u8>,
+    messages: Vec<(Range<usize>, Sender)>,
+}
+
+impl Responses {
+    /// Adds what `write` appends to the buffer, if anything, as a response.
+    pub(super) fn add<T>(&mut self, to: Sender, write: impl FnOnce(&mut Vec<u8>) -> T) -> T {
+        let start = self.octets.len();
+        let result = write(&mut self.octets);
+        if self.octets.len() > start {
+            self.messages.push((start..self.octets.len(), to));
+        }
+        result
+    }
+}
+
 impl Datagrams {
     /// Binds the socket. With `only_v6`, the IPv6 wildcard does not include IPv4.
     pub(super) fn bind(address: SocketAddr, only_v6: bool) -> io::Result<Self> {
         let socket = Socket::new(Domain::for_address(address), Type::DGRAM, None)?;
         socket.set_nonblocking(true)?;
+        socket.set_recv_buffer_size(SOCKET_BUFFER)?;
+        socket.set_send_buffer_size(SOCKET_BUFFER)?;
         if only_v6 {
             socket.set_only_v6(true)?;
         }
@@ -45,79 +102,98 @@ impl Datagrams {
             _ => {}
         }
         socket.bind(&address.into())?;
-        Ok(Self { socket: UdpSocket::from_std(socket.into())?, is_wildcard })
+        #[allow(
+            deprecated,
+            reason = "sound here, because `Socket` owns its descriptor; the successor is unsafe"
+        )]
+        let socket = AsyncFd::with_interest(socket, Interest::READABLE)?;
+        Ok(Self { socket, is_wildcard })
     }
 
-    /// Resolves when there may be something to receive.
-    pub(super) async fn readable(&self) -> io::Result<()> {
-        self.socket.readable().await
-    }
-
-    /// Receives a datagram without waiting, truncated to the buffer's size.
-    pub(super) fn try_receive(&self, datagram: &mut [u8]) -> io::Result<(usize, Sender)> {
-        if !self.is_wildcard {
-            let (length, address) = self.socket.try_recv_from(datagram)?;
-            return Ok((length, Sender { address, destination: None }));
+    /// Waits for datagrams and replaces the batch with them. It may be empty. Cancellation loses none.
+    pub(super) async fn receive(&self, requests: &mut Requests) -> io::Result<()> {
+        requests.received.clear();
+        let mut ready = self.socket.readable().await?;
+        match self.try_receive(requests) {
+            Ok(()) if requests.is_full() => {}
+            // A short batch has emptied the socket, which saves the call that would report it.
+            Ok(()) | Err(Errno::EAGAIN) => ready.clear_ready(),
+            Err(error) => return Err(error.into()),
         }
-        self.socket.try_io(Interest::READABLE, || {
-            let (mut parts, mut space) = ([IoSliceMut::new(datagram)], cmsg_space!(in6_pktinfo));
-            let received: RecvMsg<'_, '_, SockaddrStorage> =
-                recvmsg(self.socket.as_raw_fd(), &mut parts, Some(&mut space), MsgFlags::empty())?;
-            let address = received.address.as_ref().and_then(address_in);
-            let address = address.ok_or_else(|| io::Error::other("datagram has no source address"))?;
-            let destination = received.cmsgs()?.find_map(|message| match message {
-                ControlMessageOwned::Ipv4PacketInfo(info) => {
-                    Some(Ipv4Addr::from(info.ipi_spec_dst.s_addr.to_ne_bytes()).into())
-                }
-                ControlMessageOwned::Ipv6PacketInfo(info) => {
-                    Some(Ipv6Addr::from(info.ipi6_addr.s6_addr).into())
-                }
-                _ => None,
-            });
-            Ok((received.bytes, Sender { address, destination }))
-        })
+        Ok(())
     }
 
-    /// Sends a response. A failure is only logged, as UDP allows loss.
-    pub(super) async fn send(&self, answer: &[u8], to: Sender) {
-        if let Err(error) = self.answer(answer, to).await {
-            tracing::debug!(%error, to = %to.address, "failed to send a UDP response");
-        }
+    fn try_receive(&self, requests: &mut Requests) -> nix::Result<()> {
+        // The kernel overwrites the lengths in the headers, so they cannot be reused.
+        let mut headers =
+            MultiHeaders::preallocate(BATCH, self.is_wildcard.then(|| cmsg_space!(in6_pktinfo)));
+        let mut buffers = requests.buffers.chunks_mut(MAX_REQUEST_SIZE);
+        let mut parts: [_; BATCH] =
+            std::array::from_fn(|_| [IoSliceMut::new(buffers.next().unwrap_or_default())]);
+        let received = recvmmsg(self.socket.as_raw_fd(), &mut headers, &mut parts, MsgFlags::empty(), None)?;
+        requests.received.extend(received.map(|message| (message.bytes, sender_of(&message))));
+        Ok(())
     }
 
-    async fn answer(&self, answer: &[u8], to: Sender) -> io::Result<()> {
-        loop {
-            match self.try_answer(answer, to) {
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.socket.writable().await?,
-                sent => return sent.map(drop),
+    /// Sends the responses and empties the batch. A failure is only logged, as UDP allows loss.
+    pub(super) fn send(&self, responses: &mut Responses) {
+        for mut rest in
+            responses.messages.chunk_by(|(_, one), (_, other)| one.destination == other.destination)
+        {
+            while let Some((_, to)) = rest.first() {
+                let batch = rest.get(..BATCH).unwrap_or(rest);
+                let sent = self.try_send(&responses.octets, batch, to.destination).unwrap_or_else(|error| {
+                    tracing::debug!(%error, to = %to.address, "failed to send a UDP response");
+                    1
+                });
+                rest = rest.get(sent.max(1)..).unwrap_or_default();
             }
         }
+        responses.messages.clear();
+        responses.octets.clear();
     }
 
-    fn try_answer(&self, answer: &[u8], to: Sender) -> io::Result<usize> {
-        let send = |from: ControlMessage<'_>| {
-            let address = SockaddrStorage::from(to.address);
-            self.socket.try_io(Interest::WRITABLE, || {
-                let parts = [IoSlice::new(answer)];
-                Ok(sendmsg(self.socket.as_raw_fd(), &parts, &[from], MsgFlags::empty(), Some(&address))?)
-            })
+    /// Returns how many were sent. An error concerns the first message.
+    fn try_send(
+        &self,
+        octets: &[u8],
+        messages: &[(Range<usize>, Sender)],
+        source: Option<IpAddr>,
+    ) -> nix::Result<usize> {
+        let part =
+            |(range, _): &(Range<usize>, _)| [IoSlice::new(octets.get(range.clone()).unwrap_or_default())];
+        let parts: Vec<_> = messages.iter().map(part).collect();
+        let addresses: Vec<_> =
+            messages.iter().map(|(_, to)| Some(SockaddrStorage::from(to.address))).collect();
+        let (v4, v6);
+        let (control, space) = match source {
+            None => (None, None),
+            Some(IpAddr::V4(source)) => {
+                let ipi_spec_dst = in_addr { s_addr: u32::from_ne_bytes(source.octets()) };
+                v4 = in_pktinfo { ipi_ifindex: 0, ipi_spec_dst, ipi_addr: in_addr { s_addr: 0 } };
+                (Some(ControlMessage::Ipv4PacketInfo(&v4)), Some(cmsg_space!(in_pktinfo)))
+            }
+            Some(IpAddr::V6(source)) => {
+                v6 = in6_pktinfo { ipi6_addr: in6_addr { s6_addr: source.octets() }, ipi6_ifindex: 0 };
+                (Some(ControlMessage::Ipv6PacketInfo(&v6)), Some(cmsg_space!(in6_pktinfo)))
+            }
         };
-        match to.destination {
-            None => self.socket.try_send_to(answer, to.address),
-            Some(IpAddr::V4(destination)) => send(ControlMessage::Ipv4PacketInfo(&in_pktinfo {
-                ipi_ifindex: 0,
-                ipi_spec_dst: in_addr { s_addr: u32::from_ne_bytes(destination.octets()) },
-                ipi_addr: in_addr { s_addr: 0 },
-            })),
-            Some(IpAddr::V6(destination)) => send(ControlMessage::Ipv6PacketInfo(&in6_pktinfo {
-                ipi6_addr: in6_addr { s6_addr: destination.octets() },
-                ipi6_ifindex: 0,
-            })),
-        }
+        let mut headers = MultiHeaders::preallocate(messages.len(), space);
+        let socket = self.socket.as_raw_fd();
+        Ok(sendmmsg(socket, &mut headers, &parts, &addresses, control.as_slice(), MsgFlags::empty())?.count())
     }
 }
 
-fn address_in(storage: &SockaddrStorage) -> Option<SocketAddr> {
+fn sender_of(message: &RecvMsg<'_, '_, SockaddrStorage>) -> Option<Sender> {
+    let storage = message.address.as_ref()?;
     let v4 = storage.as_sockaddr_in().map(|v4| SocketAddr::V4((*v4).into()));
-    v4.or_else(|| storage.as_sockaddr_in6().map(|v6| SocketAddr::V6((*v6).into())))
+    let address = v4.or_else(|| storage.as_sockaddr_in6().map(|v6| SocketAddr::V6((*v6).into())))?;
+    let destination = message.cmsgs().ok()?.find_map(|message| match message {
+        ControlMessageOwned::Ipv4PacketInfo(info) => {
+            Some(Ipv4Addr::from(info.ipi_spec_dst.s_addr.to_ne_bytes()).into())
+        }
+        ControlMessageOwned::Ipv6PacketInfo(info) => Some(Ipv6Addr::from(info.ipi6_addr.s6_addr).into()),
+        _ => None,
+    });
+    Some(Sender { address, destination })
 }

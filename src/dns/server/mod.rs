@@ -5,14 +5,18 @@
 
 pub(crate) mod certificate;
 mod connection;
+mod cookie;
 mod counters;
 mod datagrams;
 pub(crate) mod encrypted;
 #[cfg(feature = "testing")]
 mod in_memory;
-mod pending_soa;
+mod on_demand;
+mod pending;
+mod rate_limit;
 mod responder;
 mod signed;
+mod spoofing;
 mod tcp;
 mod udp;
 
@@ -32,11 +36,12 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use datagrams::Datagrams;
-use pending_soa::PendingSoa;
+use pending::Pending;
 
 pub use connection::serve_connection;
 #[cfg(feature = "testing")]
 pub use in_memory::Unplugged;
+pub(crate) use on_demand::ZoneSource;
 pub use responder::{Backing, BackingError, InMemory, Reply, Responder, Sets, ZoneReader};
 pub(crate) use signed::{Updates, ZoneKey};
 
@@ -113,14 +118,13 @@ impl Server {
         for (address, udp, tcp) in sockets {
             server.addresses.push(address);
             let udp = Arc::new(udp);
-            let pending = PendingSoa::new(Arc::clone(&udp), Arc::clone(&responder), server.tasks.clone());
+            let pending = Pending::new(Arc::clone(&udp), Arc::clone(&responder), server.tasks.clone());
             for _ in 0..receivers {
                 let receiver = udp::Receiver {
                     socket: Arc::clone(&udp),
                     responder: Arc::clone(&responder),
                     pending: pending.clone(),
                     waiting: Arc::clone(&waiting),
-                    tasks: server.tasks.clone(),
                 };
                 server.tasks.spawn(receiver.run(server.stop.clone()));
             }

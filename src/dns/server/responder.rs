@@ -10,7 +10,10 @@ use async_trait::async_trait;
 use thiserror::Error;
 use tokio::sync::{Semaphore, mpsc};
 
+use super::cookie::Cookies;
 use super::counters::Counters;
+use super::on_demand::{ZoneSource, shows_serial};
+use super::rate_limit::RateLimiter;
 use super::signed::Updates;
 use crate::clock::Clock;
 use crate::dns::authority::{Authority, Carrier, Outcome, Peer};
@@ -103,6 +106,10 @@ pub struct Responder {
     pub(super) backing: Arc<dyn Backing>,
     /// Without it, updates get NOTIMP.
     pub(super) updates: Option<Arc<dyn Updates>>,
+    /// Without it, all zones must be in memory.
+    pub(super) source: Option<Arc<dyn ZoneSource>>,
+    pub(super) cookies: Option<Cookies>,
+    pub(super) limiter: Option<RateLimiter>,
     transfers: Semaphore,
     message_size: u16,
     pub(super) clock: Clock,
@@ -124,6 +131,9 @@ impl Responder {
             authority,
             backing,
             updates: None,
+            source: None,
+            cookies: None,
+            limiter: None,
             transfers,
             message_size,
             clock: Clock::system(),
@@ -144,6 +154,11 @@ impl Responder {
         Self { updates, ..self }
     }
 
+    /// Sets the source of the zones that are not in memory.
+    pub(crate) fn with_source(self, source: Arc<dyn ZoneSource>) -> Self {
+        Self { source: Some(source), ..self }
+    }
+
     /// The part that answers from memory.
     #[must_use]
     pub const fn authority(&self) -> &Authority {
@@ -152,30 +167,59 @@ impl Responder {
 
     /// Answers from memory, appending to `out`. `None` if the request needs [`Self::respond`].
     pub fn respond_now(&self, message: &[u8], peer: &Peer, out: &mut Vec<u8>) -> Option<Outcome> {
+        self.respond_inline(message, peer, false, out)
+    }
+
+    /// Like [`Self::respond_now`]. `is_fresh` says that [`Self::refresh`] has run since the request arrived.
+    pub(super) fn respond_inline(
+        &self,
+        message: &[u8],
+        peer: &Peer,
+        is_fresh: bool,
+        out: &mut Vec<u8>,
+    ) -> Option<Outcome> {
         let start = out.len();
-        let outcome = self.answer_from_memory(message, peer, out);
+        let outcome = self.answer_from_memory(message, peer, is_fresh, out);
         if matches!(outcome, Some(Outcome::Answered)) {
             self.counters.response(peer.carrier, out.get(start..).unwrap_or_default());
         }
         outcome
     }
 
-    fn answer_from_memory(&self, message: &[u8], peer: &Peer, out: &mut Vec<u8>) -> Option<Outcome> {
-        match Request::read(message) {
-            Ok(request) if request.signed || shows_serial(&request) || request.opcode == Opcode::Notify => {
-                None
+    fn answer_from_memory(
+        &self,
+        message: &[u8],
+        peer: &Peer,
+        is_fresh: bool,
+        out: &mut Vec<u8>,
+    ) -> Option<Outcome> {
+        let (start, mut options) = (out.len(), &[][..]);
+        let mut read = Request::read_with_options(message, &mut options);
+        let request = match &mut read {
+            Ok(request) if request.signed || request.opcode == Opcode::Notify => return None,
+            Ok(request) => request,
+            Err(Unreadable::Silent) => return Some(Outcome::Silent),
+            Err(Unreadable::Refuse(_)) if self.updates.is_some() && Request::is_update(message) => {
+                return None;
             }
-            Ok(request) => Some(self.authority.answer_request(&request, peer, out)),
-            Err(Unreadable::Silent) => Some(Outcome::Silent),
-            Err(Unreadable::Refuse(_)) if self.updates.is_some() && Request::is_update(message) => None,
             Err(Unreadable::Refuse(refusal)) => {
-                refusal.write(out);
-                Some(Outcome::Answered)
+                self.refuse(message, refusal, peer, out);
+                return Some(Outcome::Answered);
             }
+        };
+        if shows_serial(request) && !is_fresh && self.needs_refresh(request, peer, &[]).unwrap_or(true) {
+            return None;
         }
+        let Some(client) = self.check_cookie(request, options, peer, out) else {
+            return Some(Outcome::Answered);
+        };
+        let (outcome, subject) = self.authority.try_answer(request, peer, &[], out).ok()?;
+        let is_dropped = matches!(outcome, Outcome::Answered)
+            && !self.release(request, (peer, &client), subject, out, start);
+        Some(if is_dropped { Outcome::Silent } else { outcome })
     }
 
-    /// The name of an unsigned SOA query, which [`Authority::answer`] can answer after a [`Self::refresh`].
+    /// The name of an unsigned SOA query, which [`Self::respond_inline`] can answer after a [`Self::refresh`].
     pub(super) fn only_outdated(&self, message: &[u8]) -> Option<QName> {
         let request = Request::read(message).ok()?;
         let is_soa_query =
@@ -201,12 +245,12 @@ impl Responder {
         if let Some(updates) = self.updates.as_deref().filter(|_| Request::is_update(message)) {
             return self.update(updates, message, peer, prefix).await;
         }
-        let mut out = vec![0; prefix];
-        let mut request = match Request::read(message) {
+        let (mut out, mut options) = (vec![0; prefix], &[][..]);
+        let mut request = match Request::read_with_options(message, &mut options) {
             Ok(request) => request,
             Err(Unreadable::Silent) => return Reply::Silent,
             Err(Unreadable::Refuse(refusal)) => {
-                refusal.write(&mut out);
+                self.refuse(message, &refusal, peer, &mut out);
                 return Reply::Message(out);
             }
         };
@@ -219,7 +263,18 @@ impl Responder {
             request.reserve = verified.signer.room();
             (signer, by_update_key) = (Some(verified.signer), key.is_some());
         }
-        match self.answer(&request, by_update_key, peer, &mut out).await {
+        let outcome = match self.check_cookie(&mut request, options, peer, &mut out) {
+            Some(client) => match self.answer(&request, by_update_key, peer, &mut out).await {
+                (Outcome::Answered, subject)
+                    if !self.release(&request, (peer, &client), subject, &mut out, prefix) =>
+                {
+                    Outcome::Silent
+                }
+                (outcome, _) => outcome,
+            },
+            None => Outcome::Answered,
+        };
+        match outcome {
             Outcome::Silent => Reply::Silent,
             Outcome::Answered => {
                 if let Some(signer) = &mut signer {
@@ -237,31 +292,6 @@ impl Responder {
                 Reply::Message(out)
             }
         }
-    }
-
-    async fn answer(
-        &self,
-        request: &Request<'_>,
-        by_update_key: bool,
-        peer: &Peer,
-        out: &mut Vec<u8>,
-    ) -> Outcome {
-        let name = &request.question.name;
-        if request.opcode == Opcode::Notify {
-            let rcode = match self.authority.notify_flaw(request) {
-                Some(flaw) => flaw,
-                None => self.backing.notified(name, request.known_serial, peer).await,
-            };
-            self.authority.acknowledge(request, rcode, out);
-            return Outcome::Answered;
-        }
-        if shows_serial(request) {
-            self.backing.refresh(name).await;
-        }
-        if by_update_key && self.authority.name_enclosing_zone(request, peer, out) {
-            return Outcome::Answered;
-        }
-        self.authority.answer_request(request, peer, out)
     }
 
     /// The difference for an IXFR request, if it is known and smaller than the zone.
@@ -445,10 +475,4 @@ async fn send(sink: &mpsc::Sender<Vec<u8>>, frame: Vec<u8>) -> Result<usize, Tra
     let octets = frame.len();
     sink.send(frame).await.map_err(|_| TransferError::ClientGone)?;
     Ok(octets)
-}
-
-/// True if the response reveals the zone's current serial.
-const fn shows_serial(request: &Request<'_>) -> bool {
-    matches!(request.opcode, Opcode::Query)
-        && matches!(request.question.kind, kind::SOA | kind::AXFR | kind::IXFR)
 }

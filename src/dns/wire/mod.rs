@@ -15,4 +15,4 @@ pub use header::{Opcode, Rcode, class, flag, kind};
 pub use qname::QName;
 pub use request::{Edns, Question, Refusal, Request, Unreadable};
 pub use writer::{Full, Section, Writer};
-pub(crate) use writer::{append_record, head, opt, put};
+pub(crate) use writer::{append_option, append_record, head, opt, opt_with_number, put};

@@ -79,7 +79,31 @@ pub struct Refusal<'a> {
 impl<'a> Request<'a> {
     /// Parses a request. The error says how to respond to a malformed one.
     pub fn read(message: &'a [u8]) -> Result<Self, Unreadable<'a>> {
-        Self::read_with(message, Opcode::of)
+        Self::read_with(message, Opcode::of, &mut &[][..])
+    }
+
+    /// Like [`Self::read`], and sets `options` to the data of the OPT record.
+    pub(crate) fn read_with_options(
+        message: &'a [u8],
+        options: &mut &'a [u8],
+    ) -> Result<Self, Unreadable<'a>> {
+        Self::read_with(message, Opcode::of, options)
+    }
+
+    /// The data of the first EDNS option with this code.
+    pub(crate) fn option(options: &'a [u8], code: u16) -> Option<&'a [u8]> {
+        let mut cursor = Cursor { message: options, at: 0 };
+        std::iter::from_fn(|| cursor.option()).find_map(|(found, data)| (found == code).then_some(data))
+    }
+
+    /// The OPT record and its data, if the message is a query that has nothing else.
+    pub(crate) fn without_question(message: &'a [u8]) -> Option<(Edns, &'a [u8])> {
+        let mut cursor = Cursor { message, at: 2 };
+        let is_query = Opcode::of(cursor.u16()?) == Some(Opcode::Query);
+        let has_one_record = cursor.take(8)? == [0, 0, 0, 0, 0, 0, 0, 1];
+        let record = cursor.record().filter(|record| record.kind == kind::OPT && record.owner_is_root)?;
+        let edns = record.edns()?;
+        (is_query && has_one_record && edns.version == 0).then_some((edns, record.data))
     }
 
     /// True for a request with the opcode UPDATE (RFC 2136).
@@ -90,10 +114,14 @@ impl<'a> Request<'a> {
     /// Parses the framing of an update, with its zone as the question. [`Opcode`] is released without UPDATE, so only
     /// `flags` tells it from a query.
     pub(crate) fn read_update(message: &'a [u8]) -> Result<Self, Unreadable<'a>> {
-        Self::read_with(message, |_| Some(Opcode::Query))
+        Self::read_with(message, |_| Some(Opcode::Query), &mut &[][..])
     }
 
-    fn read_with(message: &'a [u8], opcode: impl Fn(u16) -> Option<Opcode>) -> Result<Self, Unreadable<'a>> {
+    fn read_with(
+        message: &'a [u8],
+        opcode: impl Fn(u16) -> Option<Opcode>,
+        options: &mut &'a [u8],
+    ) -> Result<Self, Unreadable<'a>> {
         let mut cursor = Cursor { message, at: 0 };
         let mut word = || cursor.u16();
         let (Some(id), Some(flags), Some(questions), Some(answers), Some(authorities), Some(additionals)) =
@@ -126,14 +154,19 @@ impl<'a> Request<'a> {
             scope: None,
             reserve: 0,
         };
-        if request.read_records(&mut cursor, answers, authorities, additionals).is_none() {
+        if request.read_records(&mut cursor, [answers, authorities, additionals], options).is_none() {
             return refuse(Rcode::FormErr, octets);
         }
         Ok(request)
     }
 
     /// Walks the other three sections; `None` if any part is malformed.
-    fn read_records(&mut self, cursor: &mut Cursor<'a>, an: u16, ns: u16, ar: u16) -> Option<()> {
+    fn read_records(
+        &mut self,
+        cursor: &mut Cursor<'a>,
+        [an, ns, ar]: [u16; 3],
+        options: &mut &'a [u8],
+    ) -> Option<()> {
         for _ in 0..an {
             let record = cursor.record_before_signature()?;
             if record.kind == kind::SOA && self.opcode == Opcode::Notify {
@@ -157,6 +190,7 @@ impl<'a> Request<'a> {
                         return None;
                     }
                     self.edns = Some(record.edns()?);
+                    *options = record.data;
                 }
                 kind::TSIG => self.signed = true,
                 _ => {}
@@ -197,6 +231,12 @@ impl<'a> Cursor<'a> {
 
     fn u32(&mut self) -> Option<u32> {
         Some(u32::from_be_bytes(self.take(4)?.try_into().ok()?))
+    }
+
+    /// The code and data of an EDNS option.
+    fn option(&mut self) -> Option<(u16, &'a [u8])> {
+        let (code, length) = (self.u16()?, self.u16()?);
+        Some((code, self.take(usize::from(length))?))
     }
 
     /// The first name of a message has nothing before it to point at, so it is uncompressed.
@@ -246,9 +286,7 @@ impl Record<'_> {
     fn edns(&self) -> Option<Edns> {
         let mut options = Cursor { message: self.data, at: 0 };
         while options.at < self.data.len() {
-            options.u16()?;
-            let length = options.u16()?;
-            options.take(usize::from(length))?;
+            options.option()?;
         }
         let [_, version, high, _] = self.ttl.to_be_bytes();
         Some(Edns { payload: self.class, version, dnssec_ok: high & 0x80 != 0 })

@@ -7,7 +7,7 @@ use super::compress::Names;
 use super::header::{Rcode, class, flag, kind};
 use super::request::{Edns, Refusal, Request};
 use super::rrsig;
-use crate::dns::zone::RrSet;
+use crate::dns::zone::{RrSet, SetView};
 
 /// Octets of an OPT record without options.
 const OPT_SIZE: usize = 11;
@@ -109,11 +109,16 @@ impl<'o, const SLOTS: usize> Writer<'o, SLOTS> {
     /// # Errors
     /// If they do not fit. After that no more records can be added.
     pub fn set(&mut self, section: Section, owner: &[u8], set: &RrSet) -> Result<(), Full> {
+        self.set_view(section, owner, set.view())
+    }
+
+    /// Like [`Self::set`].
+    pub(crate) fn set_view(&mut self, section: Section, owner: &[u8], set: SetView<'_>) -> Result<(), Full> {
         let mark = self.buffer.len();
         let counts = self.counts;
         set.records()
             .try_for_each(|data| {
-                self.record(section, owner, set.kind(), rrsig::ttl(set.kind(), set.ttl(), data), data)
+                self.record(section, owner, set.kind, rrsig::ttl(set.kind, set.ttl, data), data)
             })
             .inspect_err(|Full| {
                 self.buffer.truncate(mark);
@@ -202,12 +207,26 @@ impl Refusal<'_> {
 
 /// Appends our OPT record.
 pub(crate) fn opt(buffer: &mut Vec<u8>, edns: Edns, payload: u16, rcode: Rcode) {
-    let [_, extended] = (rcode.number() >> 4).to_be_bytes();
+    opt_with_number(buffer, edns, payload, rcode.number());
+}
+
+/// Like [`opt`], for a response code that [`Rcode`] may lack.
+pub(crate) fn opt_with_number(buffer: &mut Vec<u8>, edns: Edns, payload: u16, rcode: u16) {
+    let [_, extended] = (rcode >> 4).to_be_bytes();
     let high = if edns.dnssec_ok { 0x80 } else { 0 };
     buffer.push(0);
     buffer.extend_from_slice(&kind::OPT.to_be_bytes());
     buffer.extend_from_slice(&payload.to_be_bytes());
     buffer.extend_from_slice(&[extended, 0, high, 0, 0, 0]);
+}
+
+/// Adds an option to the empty OPT record at the end of the buffer.
+pub(crate) fn append_option(buffer: &mut Vec<u8>, code: u16, data: &[u8]) {
+    let (at, length) = (buffer.len().saturating_sub(2), u16::try_from(data.len()).unwrap_or(0));
+    put(buffer, at, length + 4);
+    buffer.extend_from_slice(&code.to_be_bytes());
+    buffer.extend_from_slice(&length.to_be_bytes());
+    buffer.extend_from_slice(data);
 }
 
 /// Fills in the header of the message that begins at octet `start` of the buffer.

@@ -19,6 +19,11 @@ const SHARD_NAMES: usize = 256;
 /// The average shard size above which a zone is resharded.
 const SHARD_NAMES_MAX: usize = 2048;
 const MAX_SHARDS: usize = 1 << 14;
+/// Estimated bytes beyond the names and data, for a zone, a node, a set and a denial record's place in its chain.
+const ZONE_MEMORY: usize = 512;
+const NODE_MEMORY: usize = 112;
+const SET_MEMORY: usize = 56;
+const LINK_MEMORY: usize = 48;
 
 /// Why a set cannot be in the zone, or the zone cannot be served.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -55,6 +60,7 @@ impl ZoneEdit {
             soa: RrSet::none(kind::SOA),
             negative_ttl: 0,
             records: 0,
+            memory: ZONE_MEMORY,
             complete: true,
             shards: empty_shards(expected),
             apex: apex.clone(),
@@ -89,17 +95,19 @@ impl ZoneEdit {
             self.ensure(&path.name, self.data.origin_labels + depth);
         }
         self.relink(&path.name, kind, Some(&set));
-        let added = set.records().count();
+        self.data.records += set.records().count();
+        self.data.memory += SET_MEMORY + set.size();
         let owner = name.to_wire();
         let removed = self.change(path.name.key(), |node| {
             if node.sets.is_empty() {
                 node.cased = cased(&owner, &node.key);
             }
             let removed = take(node, kind);
+            node.sets.reserve_exact(1);
             node.sets.push(set);
             removed
         });
-        self.data.records = (self.data.records + added).saturating_sub(removed);
+        self.uncount(removed);
         Ok(())
     }
 
@@ -111,7 +119,7 @@ impl ZoneEdit {
         }
         self.relink(&path.name, kind, None);
         let removed = self.change(path.name.key(), |node| take(node, kind));
-        self.data.records = self.data.records.saturating_sub(removed);
+        self.uncount(removed);
         for depth in (1..=path.depth).rev() {
             let labels = self.data.origin_labels + depth;
             let key = path.name.last(labels);
@@ -120,6 +128,7 @@ impl ZoneEdit {
                 break;
             }
             self.shard(key, |shard| shard.remove(key));
+            self.data.memory = self.data.memory.saturating_sub(NODE_MEMORY + key.len());
             self.change(path.name.last(labels - 1), |parent| {
                 parent.children = parent.children.saturating_sub(1);
             });
@@ -161,6 +170,12 @@ impl ZoneEdit {
         Ok(Path { name: key, depth })
     }
 
+    fn uncount(&mut self, removed: Option<RrSet>) {
+        let Some(set) = removed else { return };
+        self.data.records = self.data.records.saturating_sub(set.records().count());
+        self.data.memory = self.data.memory.saturating_sub(SET_MEMORY + set.size());
+    }
+
     /// Updates the order of denial records before a set is replaced by `new`.
     fn relink(&mut self, owner: &QName, kind: u16, new: Option<&RrSet>) {
         if !matches!(kind, kind::NSEC | kind::NSEC3) {
@@ -174,9 +189,11 @@ impl ZoneEdit {
         }
         if let Some(old) = old {
             self.data.chains.remove(&old);
+            self.data.memory = self.data.memory.saturating_sub(LINK_MEMORY + old.len());
         }
         if let Some(new) = new {
             self.data.chains.insert(&new);
+            self.data.memory += LINK_MEMORY + new.len();
         }
     }
 
@@ -187,6 +204,7 @@ impl ZoneEdit {
             return;
         }
         insert(&mut self.data, NodeRef::new(Node::new(key.into())));
+        self.data.memory += NODE_MEMORY + key.len();
         self.change(name.last(labels.saturating_sub(1)), |parent| parent.children += 1);
     }
 
@@ -232,10 +250,9 @@ fn reshard(data: &mut ZoneData, names: usize) {
     }
 }
 
-/// Removes an RRset and returns its record count.
-fn take(node: &mut Node, kind: u16) -> usize {
-    let at = node.sets.iter().position(|set| set.kind() == kind);
-    at.map_or(0, |at| node.sets.remove(at).records().count())
+fn take(node: &mut Node, kind: u16) -> Option<RrSet> {
+    let at = node.sets.iter().position(|set| set.kind() == kind)?;
+    Some(node.sets.remove(at))
 }
 
 fn cased(owner: &[u8], key: &[u8]) -> Option<Box<[u8]>> {

@@ -6,7 +6,9 @@
 mod chain;
 mod edit;
 mod node;
+mod packed;
 mod part;
+mod view;
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -17,6 +19,7 @@ pub use edit::{EditError, ZoneEdit};
 use node::NodeRef;
 pub use node::{Node, RrSet};
 pub use part::{Part, PartMark};
+pub(crate) use view::{NodeView, SetView, StoredZone, ZoneView};
 
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
@@ -54,6 +57,8 @@ pub struct ZoneData {
     soa: RrSet,
     negative_ttl: u32,
     records: usize,
+    /// An estimate of the allocated bytes.
+    memory: usize,
     complete: bool,
     shards: Box<[Arc<HashSet<NodeRef>>]>,
     /// Empty, and without an allocation, in an unsigned zone.
@@ -122,7 +127,7 @@ impl ZoneData {
 
     /// The kind of denial in use: the first NSEC3 chain that an NSEC3PARAM record announces (RFC 5155, section 7.3), or
     /// else NSEC.
-    pub(crate) fn denial(&self) -> Denial<'_> {
+    fn denial(&self) -> Denial<'_> {
         let announced = self.apex.set(kind::NSEC3PARAM).into_iter().flat_map(RrSet::records);
         // Records with flags are ignored (RFC 5155, section 4.1.2).
         let mut usable = announced.filter(|data| data.get(1) == Some(&0)).filter_map(Denial::nsec3);
@@ -130,14 +135,14 @@ impl ZoneData {
     }
 
     /// The owner of the record that matches (`true`) or covers (`false`) a name, given as a key.
-    pub(crate) fn denial_owner(&self, denial: Denial<'_>, key: &[u8]) -> Option<(&Node, bool)> {
+    fn denial_owner(&self, denial: Denial<'_>, key: &[u8]) -> Option<(&Node, bool)> {
         let wanted = denial.link_for(key, self.origin_labels);
         let found = self.chains.at_or_before(&wanted)?;
         Some((self.node(&chain::owner(found, &self.origin_key))?, *found == *wanted))
     }
 
     /// Like [`Self::node`], but a name that only owns an NSEC3 record does not exist (RFC 5155, section 7.2.8).
-    pub(crate) fn visible_node(&self, key: &[u8]) -> Option<&Node> {
+    fn visible_node(&self, key: &[u8]) -> Option<&Node> {
         self.node(key).filter(|node| self.chains.is_empty() || !node.is_only_hashed())
     }
 

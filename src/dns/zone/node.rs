@@ -10,6 +10,7 @@ use std::hint::black_box;
 use std::ops::Deref;
 use std::sync::Arc;
 
+use super::view::SetView;
 use crate::dns::wire::kind;
 use crate::domain::dns::rdata::RDataError;
 use crate::domain::dns::record_type::RecordType;
@@ -179,13 +180,15 @@ impl RrSet {
 
     /// The data of each record in wire form, names uncompressed.
     pub fn records(&self) -> impl Iterator<Item = &[u8]> + Send {
-        let mut rest = &*self.packed;
-        std::iter::from_fn(move || {
-            let (length, after) = rest.split_first_chunk()?;
-            let (data, after) = after.split_at_checked(usize::from(u16::from_be_bytes(*length)))?;
-            rest = after;
-            Some(data)
-        })
+        self.view().records()
+    }
+
+    pub(crate) fn view(&self) -> SetView<'_> {
+        SetView { kind: self.kind, ttl: self.ttl, packed: &self.packed }
+    }
+
+    pub(super) fn from_view(SetView { kind, ttl, packed }: SetView<'_>) -> Self {
+        Self { kind, ttl, packed: packed.into() }
     }
 
     /// Octets of all its records' data, their lengths included.

@@ -65,6 +65,7 @@ fn names_above_a_name_exist_and_vanish_with_it() {
     let two = edit.finish().unwrap();
     assert_eq!(keys(&two), ["example.org.".to_owned()].into());
     assert_eq!((two.records(), one.records()), (1, 2));
+    assert_eq!(two.memory, 512 + 56 + soa().size(), "removals give their memory back");
     assert_eq!(keys(&one).len(), 3, "the earlier version stays as it was");
 }
 
@@ -115,6 +116,32 @@ fn growing_zone_is_resharded() {
     let edited = ZoneEdit::from(&zone, version(2));
     let shared = zone.shards.iter().zip(&edited.data.shards).all(|(a, b)| Arc::ptr_eq(a, b));
     assert!(shared, "an edit copies nothing until it changes something");
+}
+
+#[test]
+fn packing_keeps_records_case_and_version() {
+    let content = |zone: &ZoneData| {
+        let nodes = zone.nodes().map(|node| (node.owner().to_vec(), format!("{:?}", node.sets())));
+        (zone.version().clone(), zone.is_complete(), zone.memory, nodes.collect::<BTreeSet<_>>())
+    };
+    let mut edit = ZoneEdit::from(&example(), version(2));
+    edit.put(&name("plain.example.org."), address(5)).unwrap();
+    let hashed = RrSet::new(kind::NSEC3, 1, [[1, 0, 0, 0, 0].as_slice()]).unwrap();
+    edit.put(&name("hash.example.org."), hashed).unwrap();
+    edit.only_soa();
+    let zone = edit.finish().unwrap();
+    let packed = StoredZone::compact(zone.clone());
+    assert!(packed.memory() * 4 < zone.memory);
+    assert_eq!(content(&packed.unpacked().unwrap()), content(&zone));
+    let exists = |text| packed.view().node(&name(text).to_wire()).is_some();
+    assert!(exists("a.example.org.") && !exists("hash.example.org.") && !exists("plain.example.com."));
+}
+
+#[test]
+fn zone_with_too_much_data_at_one_name_is_not_packed() {
+    let mut edit = ZoneEdit::from(&example(), version(2));
+    edit.put(&name("example.org."), RrSet::new(16, 1, [&[0; 40_000][..], &[1; 40_000]]).unwrap()).unwrap();
+    assert!(matches!(StoredZone::compact(edit.finish().unwrap()), StoredZone::Full(_)));
 }
 
 proptest! {

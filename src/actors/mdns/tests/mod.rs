@@ -25,7 +25,9 @@ use crate::domain::zone::status::{Action, Progress, Status};
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
 use crate::store::repo::{journal, recordsets, versions, zones};
 
+mod cache;
 mod change_feed;
+mod spoofing;
 mod transfers;
 
 /// A database with helpers that write to it as central and the worker do.

@@ -5,7 +5,7 @@ use hickory_proto::op::Message;
 
 use super::super::*;
 use super::support::{TCP, UDP, authority, exchange, name, question, with_edns, zone};
-use crate::dns::zone::{RrSet, ZoneEdit};
+use crate::dns::zone::{RrSet, ZoneData, ZoneEdit};
 
 /// Adds an NSEC chain through `owners`, and a signature of `size` octets for each of their sets.
 fn signed(zone: &ZoneData, owners: &[&str], size: usize) -> ZoneData {

@@ -6,7 +6,7 @@ use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::{Name as HickoryName, RecordType as HickoryType};
 
 use super::super::*;
-use crate::dns::zone::{RrSet, ZoneEdit, ZoneVersion};
+use crate::dns::zone::{RrSet, StoredZone, ZoneData, ZoneEdit, ZoneVersion};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::{Field, RData};
 use crate::domain::dns::record_type::RecordType;
@@ -114,8 +114,28 @@ pub(in crate::dns) fn octets(authority: &Authority, message: &[u8], peer: &Peer)
     }
 }
 
+/// A copy whose small zones are packed, which must not change any answer.
+fn packed(authority: &Authority) -> Authority {
+    let catalog = Catalog::default();
+    for zone in authority.catalog.ids().into_iter().filter_map(|id| authority.catalog.zone(id)) {
+        catalog.store(StoredZone::compact((*zone).clone()));
+    }
+    Authority::new(Arc::new(catalog), |_: &Peer| true, authority.max_udp)
+}
+
+fn is_transfer(message: &Message) -> bool {
+    message.queries.iter().any(|query| matches!(query.query_type(), HickoryType::AXFR | HickoryType::IXFR))
+}
+
 pub(in crate::dns) fn exchange(authority: &Authority, message: &Message, peer: &Peer) -> Message {
     let answer = octets(authority, &message.to_vec().unwrap(), peer).expect("an answer");
+    if !authority.only_signed && !is_transfer(message) {
+        assert_eq!(
+            octets(&packed(authority), &message.to_vec().unwrap(), peer).as_ref(),
+            Some(&answer),
+            "packed"
+        );
+    }
     let answer = Message::from_vec(&answer).expect("a readable answer");
     assert_eq!(answer.metadata.id, message.metadata.id);
     assert_eq!(answer.queries, message.queries);

@@ -6,6 +6,7 @@
 //! - A deleted zone releases its name immediately, but keeps its row until it is purged.
 
 mod create_context;
+mod feed;
 mod find;
 mod hidden;
 mod locks;
@@ -15,6 +16,7 @@ mod tree;
 pub(crate) mod update_keys;
 
 pub use self::create_context::{Plot, Wish, plots};
+pub(crate) use self::feed::feed_end;
 pub use self::find::find;
 pub use self::hidden::{discard, hide, reveal};
 pub use self::locks::{hold_for_create, hold_for_delete, hold_key_names, hold_pools};

@@ -1,0 +1,119 @@
+//! Reads zones that queries need and memory lacks.
+//!
+//! Invariants:
+//! - Queries for one zone share a load, which continues if they time out.
+//! - Names are looked up only while the directory is incomplete, with one read in flight.
+//! - Waiting queries and running loads are bounded.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+
+use super::load::Loader;
+use crate::dns::authority::Need;
+use crate::dns::server::ZoneSource;
+use crate::domain::dns::name::Name;
+use crate::domain::ids::ZoneId;
+use crate::store::StoreError;
+use crate::store::repo::published;
+use crate::sync::batcher::{Batcher, Runner};
+
+/// Resolvers have tried another server by then.
+const TIMEOUT: Duration = Duration::from_secs(4);
+const MAX_WAITERS: usize = 4096;
+const MAX_LOADS: usize = 4096;
+const NAMES_PER_READ: usize = 512;
+
+/// Signalled on success; dropped on failure.
+type Waiter = oneshot::Sender<()>;
+
+#[derive(Debug)]
+pub(super) struct OnDemand {
+    loader: Arc<Loader>,
+    zones: Batcher<ZoneId, Waiter>,
+    names: Batcher<(), (Name, Waiter)>,
+    loads: Arc<Semaphore>,
+}
+
+impl OnDemand {
+    pub(super) fn new(loader: Arc<Loader>) -> Self {
+        let loads = Arc::new(Semaphore::new(MAX_LOADS));
+        Self { loader, zones: Batcher::default(), names: Batcher::default(), loads }
+    }
+
+    /// Drops the waiter if a limit is reached. The reads run in their own tasks, because any waiter may be cancelled.
+    fn enqueue(&self, need: &Need, waiter: Waiter) {
+        let loader = Arc::clone(&self.loader);
+        match need {
+            Need::Zone(id) => {
+                if let Ok(Some(runner)) = self.zones.push(id, waiter, MAX_WAITERS)
+                    && let Ok(permit) = Arc::clone(&self.loads).try_acquire_owned()
+                {
+                    tokio::spawn(load(loader, *id, runner, permit));
+                }
+            }
+            Need::Listing(name) => {
+                if let Ok((name, _)) = Name::from_wire(name.key())
+                    && let Ok(Some(runner)) = self.names.push(&(), (name, waiter), MAX_WAITERS)
+                {
+                    tokio::spawn(list(loader, runner));
+                }
+            }
+        }
+    }
+}
+
+#[async_trait]
+impl ZoneSource for OnDemand {
+    async fn fetch(&self, need: &Need) -> bool {
+        let (waiter, done) = oneshot::channel();
+        self.enqueue(need, waiter);
+        matches!(tokio::time::timeout(TIMEOUT, done).await, Ok(Ok(())))
+    }
+}
+
+async fn load(
+    loader: Arc<Loader>,
+    id: ZoneId,
+    mut runner: Runner<ZoneId, Waiter>,
+    _permit: OwnedSemaphorePermit,
+) {
+    while let Some(waiters) = runner.next_batch(usize::MAX) {
+        wake(waiters, loader.ensure_loaded(id).await);
+    }
+}
+
+async fn list(loader: Arc<Loader>, mut runner: Runner<(), (Name, Waiter)>) {
+    while let Some(batch) = runner.next_batch(NAMES_PER_READ) {
+        let (names, waiters): (Vec<Name>, Vec<_>) = batch.into_iter().unzip();
+        wake(waiters, list_enclosing(&loader, names).await);
+    }
+}
+
+/// Adds the zones that enclose these names to the directory.
+async fn list_enclosing(loader: &Loader, names: Vec<Name>) -> Result<(), StoreError> {
+    let mut suffixes: HashSet<Name> = names.iter().flat_map(Name::ancestors).collect();
+    suffixes.extend(names);
+    for names in Vec::from_iter(suffixes).chunks(NAMES_PER_READ) {
+        let found = loader.store().read(|tx| Box::pin(published::find_all(tx, names))).await?;
+        for zone in found.into_iter().flatten() {
+            if zone.missing {
+                loader.catalog().missing().set(zone.id, zone.pool_id, &zone.name, true);
+            } else if !zone.withheld {
+                loader.catalog().list(zone.id, &zone.name);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// A failure is logged quietly, because every query would repeat it. The change feed reports the outage.
+fn wake(waiters: Vec<Waiter>, outcome: Result<(), StoreError>) {
+    match outcome {
+        Ok(()) => super::freshness::wake(waiters),
+        Err(error) => tracing::debug!(%error, "failed to read a zone for a query"),
+    }
+}

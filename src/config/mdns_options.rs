@@ -1,0 +1,171 @@
+//! The keys of `[mdns]` that [`super::MdnsConfig`] has no field for: the cache, cookies and rate limiting.
+//!
+//! Invariant: cookie secrets are never printed.
+
+use std::fmt;
+
+use serde_json::Value;
+
+use super::parse::network::Network;
+use super::parse::reader::Section;
+use super::parse::setting::{Setting, expected};
+
+/// Further keys of `[mdns]`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MdnsOptions {
+    /// Memory budget in bytes for the zone directory and the cached zones.
+    pub max_memory: usize,
+    /// Answer DNS cookies (RFC 7873).
+    pub cookies: bool,
+    /// The first secret makes server cookies, and all verify them. If empty, each process uses a random one.
+    pub cookie_secrets: Vec<CookieSecret>,
+    /// Response rate limiting.
+    pub rate_limit: RateLimitConfig,
+}
+
+impl MdnsOptions {
+    pub(super) fn read(s: &mut Section<'_>) -> Self {
+        let Bytes(max_memory) = s.get(
+            "max_memory",
+            Bytes(1 << 30),
+            "Memory budget for zones, in bytes or with a unit such as MB or GiB. Zones that do not fit are read \
+             from the database when they are queried.",
+        );
+        s.check("max_memory", max_memory >= 1 << 16, || String::from("must be at least 64KiB"));
+        Self {
+            max_memory,
+            cookies: s.get("cookies", true, "Answer DNS cookies (RFC 7873)."),
+            cookie_secrets: s.get(
+                "cookie_secrets",
+                Vec::new(),
+                "Secrets for server cookies, each 32 hexadecimal digits (openssl rand -hex 16). The first makes \
+                 cookies, all verify them. Servers behind one address need the same secrets. If empty, each \
+                 process uses a random one.",
+            ),
+            rate_limit: s.section("rate_limit", "Response rate limiting over UDP.", RateLimitConfig::read),
+        }
+    }
+}
+
+/// `[mdns.rate_limit]`
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RateLimitConfig {
+    /// Equivalent responses per second to one client network; 0 disables limiting.
+    pub responses_per_second: u32,
+    /// One in this many limited responses is sent truncated instead of dropped; 0 drops all.
+    pub slip: u32,
+    /// Clients that are never limited.
+    pub exempt: Vec<Network>,
+}
+
+impl RateLimitConfig {
+    fn read(s: &mut Section<'_>) -> Self {
+        Self {
+            responses_per_second: s.get(
+                "responses_per_second",
+                0,
+                "Equivalent responses per second to one IPv4 /24 or IPv6 /56; 0 disables limiting. TCP, signed \
+                 queries and valid cookies are never limited.",
+            ),
+            slip: s.get(
+                "slip",
+                2,
+                "One in this many limited responses is sent empty and truncated, so that real clients retry; the \
+                 others are dropped. 0 drops all.",
+            ),
+            exempt: s.get(
+                "exempt",
+                Vec::new(),
+                "CIDR blocks that are never limited. List the workers and the pools' name servers.",
+            ),
+        }
+    }
+}
+
+/// The key of server cookies (RFC 9018).
+#[derive(Clone, PartialEq, Eq)]
+pub struct CookieSecret(pub(crate) [u8; 16]);
+
+impl fmt::Debug for CookieSecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("CookieSecret")
+    }
+}
+
+impl Setting for CookieSecret {
+    fn read(value: &Value) -> Result<Self, String> {
+        let digits =
+            value.as_str().filter(|text| text.len() == 32 && text.bytes().all(|b| b.is_ascii_hexdigit()));
+        let number = digits.and_then(|digits| u128::from_str_radix(digits, 16).ok());
+        number
+            .map(|number| Self(number.to_be_bytes()))
+            .ok_or_else(|| String::from("expected 32 hexadecimal digits"))
+    }
+
+    fn print(&self) -> String {
+        String::from("\"***\"")
+    }
+}
+
+/// A size, with or without a unit.
+struct Bytes(usize);
+
+/// Larger binary units first, which is the order for printing.
+const UNITS: [(&str, usize); 6] = [
+    ("GiB", 1 << 30),
+    ("MiB", 1 << 20),
+    ("KiB", 1 << 10),
+    ("GB", 1_000_000_000),
+    ("MB", 1_000_000),
+    ("kB", 1000),
+];
+
+impl Setting for Bytes {
+    fn read(value: &Value) -> Result<Self, String> {
+        let with_unit = |(unit, factor): (&str, usize)| {
+            value.as_str()?.strip_suffix(unit)?.trim_end().parse::<usize>().ok()?.checked_mul(factor)
+        };
+        let bytes = usize::read(value).ok().or_else(|| UNITS.into_iter().find_map(with_unit));
+        bytes.map(Self).ok_or_else(|| expected("a size such as \"512MB\" or \"2GiB\"", value))
+    }
+
+    fn print(&self) -> String {
+        let unit = UNITS.into_iter().find(|(_, factor)| self.0.is_multiple_of(*factor));
+        unit.map_or_else(|| self.0.to_string(), |(unit, factor)| format!("\"{}{unit}\"", self.0 / factor))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::super::{Config, Settings};
+
+    #[test]
+    fn max_memory_takes_units() {
+        let read = |size| Settings::from_tree(json!({"mdns": {"max_memory": size}}));
+        for (size, bytes) in
+            [(json!("512MB"), 512_000_000), (json!("2 GiB"), 2 << 30), (json!(70_000), 70_000)]
+        {
+            assert_eq!(read(size).unwrap().mdns_options.max_memory, bytes);
+        }
+        for size in [json!("1KiB"), json!("-1MB"), json!("much"), json!("99999999999999GiB")] {
+            assert_eq!(read(size).unwrap_err()[0].path, "mdns.max_memory");
+        }
+    }
+
+    #[test]
+    fn cookie_secrets_are_validated_and_redacted() {
+        let tree = |secret: &str| json!({"mdns": {"cookie_secrets": [secret]}});
+        let secret = "e5e973e5a6b2a43f48e7dc849e37bfcf";
+        assert_eq!(
+            Settings::from_tree(tree(secret)).unwrap().mdns_options.cookie_secrets[0].0[..2],
+            [0xe5, 0xe9]
+        );
+        assert!(!Config::show(tree(secret)).contains("e5e9"));
+        let mistakes = Settings::from_tree(tree(&secret[..31])).unwrap_err();
+        assert!(mistakes[0].path == "mdns.cookie_secrets" && !mistakes[0].problem.contains("e5e9"));
+    }
+}

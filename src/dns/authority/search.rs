@@ -1,0 +1,35 @@
+//! Finds the zone for a name, or says what must be read from the database first.
+
+use std::sync::Arc;
+
+use super::zone_table::{Cached, Catalog};
+use crate::dns::tsig::Scope;
+use crate::dns::wire::QName;
+use crate::domain::ids::ZoneId;
+
+/// What memory lacks to answer a request.
+#[derive(Debug)]
+pub(crate) enum Need {
+    Zone(ZoneId),
+    /// The directory entries of the zones that enclose a name.
+    Listing(Box<QName>),
+}
+
+/// The zones as one request sees them.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Search<'s> {
+    pub(super) catalog: &'s Catalog,
+    pub(super) scope: Option<Scope>,
+    /// The names whose [`Need::Listing`] has been met.
+    pub(super) listed: &'s [QName],
+}
+
+impl Search<'_> {
+    /// The closest zone that encloses the last `labels` labels of `name`.
+    pub(super) fn enclosing(self, name: &QName, labels: usize) -> Result<Option<Arc<Cached>>, Need> {
+        if !self.catalog.is_listed() && !self.listed.iter().any(|listed| listed.key() == name.key()) {
+            return Err(Need::Listing(Box::new(name.clone())));
+        }
+        self.catalog.deepest(name, labels, self.scope).map_err(Need::Zone)
+    }
+}

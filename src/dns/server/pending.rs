@@ -1,0 +1,81 @@
+//! UDP requests that wait for the database. SOA queries are grouped by name, which saves a task and a timer per query.
+//!
+//! Invariants: a check starts after its queries arrived, and later queries wait for the next one. Names do not wait for
+//! each other. Each request holds a permit.
+
+use std::sync::Arc;
+
+use tokio::sync::OwnedSemaphorePermit;
+use tokio_util::task::TaskTracker;
+
+use super::datagrams::{Datagrams, Responses, Sender};
+use super::responder::{Reply, Responder};
+use crate::dns::authority::{Carrier, Peer};
+use crate::dns::wire::QName;
+use crate::sync::batcher::{Batcher, Runner};
+
+#[derive(Debug)]
+struct PendingRequest {
+    message: Box<[u8]>,
+    from: Sender,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl PendingRequest {
+    const fn peer(&self) -> Peer {
+        Peer { address: self.from.address, carrier: Carrier::Udp }
+    }
+}
+
+/// The pending requests of one socket.
+#[derive(Debug, Clone)]
+pub(super) struct Pending {
+    socket: Arc<Datagrams>,
+    responder: Arc<Responder>,
+    tasks: TaskTracker,
+    by_name: Batcher<Vec<u8>, PendingRequest>,
+}
+
+impl Pending {
+    pub(super) fn new(socket: Arc<Datagrams>, responder: Arc<Responder>, tasks: TaskTracker) -> Self {
+        Self { socket, responder, tasks, by_name: Batcher::default() }
+    }
+
+    pub(super) fn add(&self, message: &[u8], from: Sender, permit: OwnedSemaphorePermit) {
+        let request = PendingRequest { message: message.into(), from, _permit: permit };
+        let Some(name) = self.responder.only_outdated(message) else { return self.spawn(request) };
+        // The permits bound the queues.
+        if let Ok(Some(runner)) = self.by_name.push(name.key(), request, usize::MAX) {
+            self.tasks.spawn(self.clone().serve(name, runner));
+        }
+    }
+
+    /// Answers a request in its own task.
+    fn spawn(&self, request: PendingRequest) {
+        let (socket, responder) = (Arc::clone(&self.socket), Arc::clone(&self.responder));
+        self.tasks.spawn(async move {
+            if let Reply::Message(answer) = responder.respond(&request.message, &request.peer(), 0).await {
+                let mut responses = Responses::default();
+                responses.add(request.from, |out| out.extend(answer));
+                socket.send(&mut responses);
+            }
+            drop(request);
+        });
+    }
+
+    /// Refreshes the zone of `name` and answers the queued queries, until none is left.
+    async fn serve(self, name: QName, mut runner: Runner<Vec<u8>, PendingRequest>) {
+        let mut responses = Responses::default();
+        while let Some(waiting) = runner.next_batch(usize::MAX) {
+            self.responder.refresh(&name).await;
+            for request in waiting {
+                let answer =
+                    |out: &mut _| self.responder.respond_inline(&request.message, &request.peer(), true, out);
+                if responses.add(request.from, answer).is_none() {
+                    self.spawn(request);
+                }
+            }
+            self.socket.send(&mut responses);
+        }
+    }
+}
