@@ -73,7 +73,9 @@ pub(super) async fn reconcile(
     let mut attempts = 1..=MAX_ATTEMPTS;
     let changes = loop {
         attempts.next();
-        match apply::apply(store, edges.clock, &specs, options.clone()).await {
+        match apply::apply_visiting(store, edges.clock, &specs, options.clone(), apply::Visit::AfterChange)
+            .await
+        {
             Err(PoolUpdateError::Store(StoreError::Unique { .. })) if !attempts.is_empty() => {}
             Err(PoolUpdateError::Overtaken { name }) => {
                 tracing::info!(

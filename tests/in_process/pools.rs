@@ -65,6 +65,26 @@ fn new_ns_record_reaches_every_zone() {
 }
 
 #[test]
+fn start_and_reload_visit_zones_only_after_a_pool_change() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, TWO_SERVERS).unwrap();
+    let path = file.path().to_owned();
+    run(async move {
+        let world =
+            World::start(Spec::all_in_one().configured(|config| config.pools_file = Some(path))).await?;
+        world.api().create_zone("example.org.").await?;
+        world.deployment().reload().await?;
+        assert_eq!(update(&world, TWO_SERVERS, Options::default()).await?, [], "the reload updated the zone");
+
+        let edit = "UPDATE recordsets SET records = '[\"edited.test.\"]' WHERE kind = 'NS'";
+        world.store().transact(|tx| tx.execute(edit.into(), Vec::new())).await?;
+        world.deployment().reload().await?;
+        assert_eq!(update(&world, TWO_SERVERS, Options::default()).await?.len(), 1, "the reload did not");
+        Ok(())
+    });
+}
+
+#[test]
 fn new_ns_record_is_published_without_worker_wakeup() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;

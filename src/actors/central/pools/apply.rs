@@ -101,6 +101,25 @@ pub async fn apply(
     specs: &[PoolSpec],
     options: Options,
 ) -> Result<Vec<Change>, PoolUpdateError> {
+    apply_visiting(store, clock, specs, options, Visit::Always).await
+}
+
+/// When the zones of a pool are compared with its NS set, which takes time in proportion to their number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Visit {
+    Always,
+    /// Only if the pool has changed, now or in an update that was interrupted.
+    AfterChange,
+}
+
+/// Like [`apply`].
+pub(crate) async fn apply_visiting(
+    store: &Store,
+    clock: Clock,
+    specs: &[PoolSpec],
+    options: Options,
+    visit: Visit,
+) -> Result<Vec<Change>, PoolUpdateError> {
     let mentioned = |pool: &Pool| specs.iter().any(|s| s.id == Some(pool.id) || s.name == pool.name);
     let mut absent = Vec::new();
     if options.delete_absent {
@@ -113,7 +132,7 @@ pub async fn apply(
     }
     let mut changes = Vec::new();
     for spec in specs {
-        changes.extend(apply_one(store, clock, spec, &options).await?);
+        changes.extend(apply_one(store, clock, spec, &options, visit).await?);
     }
     for pool in absent {
         let now = clock.now();
@@ -128,6 +147,7 @@ async fn apply_one(
     clock: Clock,
     spec: &PoolSpec,
     options: &Options,
+    visit: Visit,
 ) -> Result<Option<Change>, PoolUpdateError> {
     let now = clock.now();
     let (old, has_default) = store.read(|tx| Box::pin(find(tx, spec, options.default_pool))).await?;
@@ -152,7 +172,14 @@ async fn apply_one(
         store.transact(|tx| Box::pin(catalogs::reconcile(tx, pool.id, now))).await?;
     }
     let fence = Fence { resource: UPDATE_FENCE, token: options.token };
-    let zones = sync_ns_records(store, clock, &pool, fence, None, usize::MAX).await?;
+    let visits = visit == Visit::Always
+        || old.is_none()
+        || store.read(|tx| Box::pin(pool_work::is_left(tx, pool.id, pool.version))).await?;
+    let zones = if visits {
+        sync_ns_records(store, clock, &pool, fence, None, usize::MAX).await?
+    } else {
+        Vec::new()
+    };
     Ok(match old {
         None => Some(Change::Created(pool)),
         Some(old) if old.version == pool.version && zones.is_empty() => None,
