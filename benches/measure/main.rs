@@ -4,6 +4,7 @@
 //! `bind`, `nameservers`, `writes`, `dns`, `dnssec`, `large`, `files`, `start`, `import`, `metrics`, `migrate`, `peers`,
 //! `size`, `updates`, `lists`.
 //! `bind`, `dns`, `large` and `updates` need BIND 9, and `migrate` needs MariaDB (`scripts/lib/install.sh`).
+//! The part `sizing` needs Knot and 10 GB of disk.
 //!
 //! Invariants:
 //! - The server is a separate process on free ports of 127.0.0.1, with durable commits to a temporary directory.
@@ -33,6 +34,7 @@ mod powerdns;
 mod seasoned;
 mod seed;
 mod size;
+mod sizing;
 mod start;
 mod steal;
 #[path = "../../tests/support/mod.rs"]
@@ -73,7 +75,10 @@ async fn main() {
         large::whole_file(&mut table).await;
     }
     if wanted("start") {
-        start::measure(&mut table).await;
+        start::measure(&mut table);
+    }
+    if wanted("sizing") {
+        sizing::measure(&mut table).await;
     }
     if wanted("import") {
         import::measure(&mut table).await;

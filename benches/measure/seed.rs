@@ -53,7 +53,7 @@ pub(crate) async fn database(folder: &Path) -> Store {
     Store::open(&format!("sqlite:{}/ordain.db", folder.display())).await.unwrap()
 }
 
-fn new_zone(origin: &str, addresses: usize, active: bool) -> Zone {
+pub(crate) fn new_zone(origin: &str, addresses: usize, active: bool) -> Zone {
     let now = Clock::system().now();
     let created = Progress::created();
     let progress = if active {
@@ -89,7 +89,7 @@ fn new_zone(origin: &str, addresses: usize, active: bool) -> Zone {
     }
 }
 
-fn set(zone: &Zone, name: &str, kind: RecordType, data: &str, managed: bool) -> Recordset {
+pub(crate) fn set(zone: &Zone, name: &str, kind: RecordType, data: &str, managed: bool) -> Recordset {
     Recordset {
         id: RecordsetId::random(),
         zone_id: zone.id,

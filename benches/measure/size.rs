@@ -17,8 +17,6 @@ const ZONES: u32 = 100_000;
 /// Recordsets per zone, including SOA and NS.
 const RECORDSETS: u32 = 20;
 const LOG_SETTINGS: &str = "log.level = \"info,ordain::actors::reconcile=debug\"\n";
-/// Time limit for the name server to load all zones.
-const START: Duration = Duration::from_secs(300);
 /// How long to observe the idle server's reconcile passes.
 const IDLE: Duration = Duration::from_secs(20);
 /// Rounds per workload. They are short because machine speed varies within seconds.
@@ -42,9 +40,11 @@ pub(crate) async fn measure(table: &mut Table) {
     let begun = Instant::now();
     fill(&postgres, url.rsplit('/').next().unwrap().split('?').next().unwrap()).await;
     eprintln!("{ZONES} zones written in {:?}", begun.elapsed());
-    let begun = Instant::now();
-    server.start_within(START);
+    let (begun, before) = (Instant::now(), server.log().len());
+    server.start_again();
     let started = begun.elapsed();
+    crate::sizing::logged(&server, before, "published zones loaded").await;
+    let loaded = begun.elapsed();
     let quiet = server.log().len();
     sleep(IDLE).await;
     let ticks = passes(&server.log()[quiet..]);
@@ -65,6 +65,7 @@ pub(crate) async fn measure(table: &mut Table) {
         table.beside(vec![(*what).to_owned(), median[0].to_string(), median[1].to_string(), share]);
     }
     table.row(format!("start {full}, until it answers"), format!("{:.1} s", started.as_secs_f64()));
+    table.row("… until all are in memory", format!("{:.1} s", loaded.as_secs_f64()));
     table.row("… resident memory", memory(server.pid().unwrap(), "VmRSS"));
     table.times("… a pass of an idle producer or any other", ticks);
 }

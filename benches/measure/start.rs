@@ -1,41 +1,19 @@
-//! Startup time and memory use with many zones.
+//! Startup time and memory use of an idle server.
 
-use hickory_proto::rr::RecordType;
 use tokio::time::Instant;
 
-use crate::seed;
-use crate::support::dns::answer;
 use crate::support::server::Server;
 use crate::table::{Table, millis};
 
-/// A records per zone.
-const ADDRESSES: usize = 8;
-
-/// Measures startup for several database sizes. The process is killed first, so the time includes WAL recovery.
-pub(crate) async fn measure(table: &mut Table) {
-    for zones in [0, 1000, 10_000] {
-        let folder = tempfile::tempdir().unwrap();
-        let mut server = Server::dev(folder.path());
-        server.kill();
-        let store = seed::database(&folder.path().join("data")).await;
-        for number in 0..zones {
-            seed::zone(&store, &format!("zone{number}.example."), ADDRESSES, true).await;
-        }
-        drop(store);
-        let begun = Instant::now();
-        server.start_again();
-        let took = begun.elapsed();
-        if zones > 0 {
-            let last = format!("host-7.zone{}.example.", zones - 1);
-            let found = answer(&server.dns(), &last, RecordType::A, false).await;
-            assert_eq!(found, Ok(vec![String::from("10.0.0.7")]));
-        }
-        table.row(
-            format!("start with {zones} zones of {} recordsets, until it answers", ADDRESSES + 2),
-            millis(took),
-        );
-        table.row(format!("… resident memory with {zones} zones"), memory(server.pid().unwrap(), "VmRSS"));
-    }
+/// The process is killed first, so the time includes WAL recovery.
+pub(crate) fn measure(table: &mut Table) {
+    let folder = tempfile::tempdir().unwrap();
+    let mut server = Server::dev(folder.path());
+    server.kill();
+    let begun = Instant::now();
+    server.start_again();
+    table.row("start without zones, until it answers", millis(begun.elapsed()));
+    table.row("… resident memory", memory(server.pid().unwrap(), "VmRSS"));
 }
 
 /// Formats a memory field of `/proc/PID/status`, such as `VmRSS`.
