@@ -101,11 +101,12 @@ impl CentralService {
         dry_run: bool,
         lag: &Lag,
     ) -> Result<Applied, CentralError> {
+        // Read first: a rollback keeps, without records, a recordset that is older than its journal entry.
+        let now = self.clock.now();
         let mut staged = Staged::default();
         let mut applied =
             self.stage_in(tx, cx, zone, &existing, items, error_path, dry_run, &mut staged).await?;
         if !dry_run && applied.effects.iter().any(|one| one.effect != Effect::Unchanged) {
-            let now = self.clock.now();
             recordsets::insert_many(tx, &staged.new).await?;
             journal::append_by(tx, applied.zone.id, &staged.entries, now, &author(cx)).await?;
             zones::advance(tx, &mut applied.zone, now).await?;

@@ -179,13 +179,14 @@ impl Batch<'_> {
         let cx = Cx { caller: Arc::new(Identity { user, project, ..Identity::system() }), ..job.cx.clone() };
         // Only this path validates the items as a client's.
         let (zone, path) = (self.zone.clone(), ErrorPath::ByIndex);
+        // Read first, as in `change_in`.
+        let (at, author) = (central.clock.now(), author(&cx));
         let staged = central.stage_in(tx, &cx, zone, &self.existing, &items, path, false, &mut self.staged);
         let Applied { zone, effects, .. } = match staged.await {
             Ok(applied) => applied,
             Err(CentralError::Refused(fault)) => return Ok(Err(refused(fault, &items))),
             Err(CentralError::Store(error)) => return Err(error),
         };
-        let (at, author) = (central.clock.now(), author(&cx));
         let line = |entry| Line { zone: zone.id, entry, at, author: author.clone() };
         self.lines.extend(self.staged.entries.drain(..).map(line));
         for Effected { effect, recordset, .. } in effects {
