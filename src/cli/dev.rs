@@ -42,6 +42,7 @@ impl Dev {
         if let Some(address) = self.dns {
             config.mdns.listen = vec![address];
         }
+        let has_console = config.console.enabled;
         let _logging = telemetry::init(&config.log)?;
         super::run_in_system(async move {
             let mut signals = Signals::new()?;
@@ -55,7 +56,7 @@ impl Dev {
                 anyhow::Ok(deployment)
             };
             let Some(deployment) = signals.unless_stopped(start).await.transpose()? else { return Ok(()) };
-            self.print_greeting(&deployment);
+            self.print_greeting(&deployment, has_console);
             run_until_stopped(deployment, signals).await
         })
     }
@@ -78,10 +79,10 @@ impl Dev {
     }
 
     /// Prints example commands that can be pasted into a shell.
-    fn print_greeting(&self, deployment: &Deployment) {
+    fn print_greeting(&self, deployment: &Deployment, has_console: bool) {
         let (Some(api), Some(dns)) = (deployment.api_address(), deployment.dns_address()) else { return };
         let (host, port, data) = (dns.ip(), dns.port(), self.data_dir.display());
-        let greeting = format!(
+        let mut greeting = format!(
             "\
 Ordain is ready: API http://{api}, DNS {dns} (UDP and TCP), data in {data}.
 In another terminal:
@@ -97,6 +98,12 @@ In another terminal:
 Stop with Ctrl-C; the data persists across restarts.
 "
         );
+        if has_console {
+            // Browsers do not open 0.0.0.0.
+            let host =
+                if api.ip().is_unspecified() { format!("localhost:{}", api.port()) } else { api.to_string() };
+            greeting += &format!("\nWeb console: http://{host}/console/\n");
+        }
         if let Err(error) = super::print_stdout(greeting) {
             tracing::warn!(error = format!("{error:#}"), "failed to print the getting-started message");
         }

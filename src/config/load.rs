@@ -63,6 +63,7 @@ impl Sources {
         let inside = |name: &str| data_dir.join(name).to_string_lossy().into_owned();
         let presets = vec![
             ("api.listen", String::from("127.0.0.1:9001")),
+            ("api.console", String::from("true")),
             ("mdns.listen", String::from("127.0.0.1:5354")),
             ("database.url", format!("sqlite:{}", inside("ordain.db"))),
             ("coordinator.state_path", inside("coordinator")),

@@ -7,6 +7,7 @@ mod amqp;
 mod api;
 mod auth;
 mod central;
+mod console;
 mod coordinator;
 mod cors;
 mod database;
@@ -48,6 +49,7 @@ pub use amqp::{AmqpConfig, BrokerUrl};
 pub use api::{AdminExtension, ApiConfig, ApiTls};
 pub use auth::{AuthConfig, AuthStrategy, KeystoneConfig, KeystoneOptions, Password};
 pub use central::{CentralConfig, QuotaDriver, SchedulerFilter, SoaConfig};
+pub use console::ConsoleConfig;
 pub use cors::CorsConfig;
 pub use database::{DatabaseConfig, DatabaseUrl, PostgresUrl};
 pub use dnssec::DnssecConfig;
@@ -148,13 +150,15 @@ impl Config {
 
     fn read(root: &mut Section<'_>) -> Settings {
         let (keystone, mdns_options, mdns_tls, notification_quorum_queue);
-        let (api_tls, masters);
+        let (api_tls, console, masters);
         let searches;
         let config = Self {
             node: root.section("node", "Process identity and shutdown.", NodeConfig::read),
             api: {
                 let api;
-                (api, api_tls) = root.section("api", "REST API.", |s| (ApiConfig::read(s), ApiTls::read(s)));
+                (api, api_tls, console) = root.section("api", "REST API.", |s| {
+                    (ApiConfig::read(s), ApiTls::read(s), ConsoleConfig::read(s))
+                });
                 api
             },
             cors: root.section("cors", "Cross-origin (CORS) access to the API.", CorsConfig::read),
@@ -236,6 +240,7 @@ impl Config {
         Settings {
             config,
             api_tls,
+            console,
             dnssec,
             keystone,
             masters,

@@ -11,7 +11,7 @@ use crate::actors::lifecycle::Tier;
 use crate::config::{AuthStrategy, Settings};
 use crate::dns::server::certificate::Certificate;
 use crate::health::Condition;
-use crate::http::{Api, ApiServer, ApiSettings, Authentication, HealthCheck, HealthServer};
+use crate::http::{Api, ApiServer, ApiSettings, Authentication, Console, HealthCheck, HealthServer};
 use crate::remote::neutron::Neutron;
 use crate::transport::{Fault, TransportExt as _};
 
@@ -50,6 +50,7 @@ impl Assembly {
         let check = self.health_check(self.config.health.detailed);
         let api =
             Api::unshared(self.transport.service_ref(), self.referee.clone(), auth, neutron, settings, check);
+        let api = api.with_console(Console::new(&self.config), self.transport.service_ref());
         Ok(Arc::new(api.observed(&self.telemetry, self.config.metrics.on_api)))
     }
 

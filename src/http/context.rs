@@ -77,6 +77,13 @@ impl Ctx {
         }
     }
 
+    /// Whether `rule` allows the caller to act within its own project.
+    pub(super) async fn may(&self, rule: Rule) -> Result<bool, ApiError> {
+        let caller = &self.cx.caller;
+        let target = Target::owned_by(caller.project.as_ref());
+        Ok(self.api.policy.decide(rule, caller, &target).await? == Decision::Allowed)
+    }
+
     /// Fails if the identity service reports that the project does not exist.
     pub(super) async fn expect_project(&self, project: &ProjectId) -> Result<(), ApiError> {
         match self.api.auth.may_have_project(self.token.as_ref(), project).await {

@@ -7,6 +7,7 @@
 
 mod admin;
 mod auth;
+mod console;
 mod context;
 mod error;
 mod extract;
@@ -39,9 +40,11 @@ pub use local::{LocalApi, Reply};
 pub use server::{ApiServer, ServerHandle};
 pub use settings::ApiSettings;
 
+pub(crate) use self::console::Console;
 use self::middleware::rate_limit::RateLimiter;
 use self::middleware::traffic::Counters;
 use crate::actors::central::api::Central;
+use crate::actors::producer::api::Producer;
 use crate::remote::neutron::Neutron;
 use crate::remote::policy::Referee;
 use crate::telemetry::Telemetry;
@@ -63,6 +66,9 @@ pub struct Api {
     telemetry: Telemetry,
     /// Disabled unless the API itself serves `/metrics`.
     served_metrics: Metrics,
+    console: Console,
+    /// Reports the state of the coordinator.
+    producer: Option<ServiceRef<Producer>>,
 }
 
 impl Api {
@@ -91,6 +97,7 @@ impl Api {
         let limiter = RateLimiter::new(settings.rate_limit, settings.rate_burst);
         let (counters, document) = (Arc::default(), openapi::Document::default());
         let (telemetry, served_metrics) = (Telemetry::default(), Metrics::default());
+        let (console, producer) = (Console::default(), None);
         Self {
             central,
             policy,
@@ -103,7 +110,14 @@ impl Api {
             document,
             telemetry,
             served_metrics,
+            console,
+            producer,
         }
+    }
+
+    /// Adds the web console, and the producer that its cluster status comes from.
+    pub(crate) fn with_console(self, console: Console, producer: ServiceRef<Producer>) -> Self {
+        Self { console, producer: Some(producer), ..self }
     }
 
     /// Records metrics and spans. With `serve_metrics`, also serves `/metrics`.

@@ -10,7 +10,7 @@ use super::error::{ApiError, json};
 use super::openapi::{self, Operation};
 use super::routes::Routes;
 use super::settings::ApiSettings;
-use super::{Api, admin, health, links, v2};
+use super::{Api, admin, console, health, links, v2};
 
 /// Id, status and release date of each API version.
 const VERSIONS: [(&str, &str, &str); 6] = [
@@ -45,6 +45,7 @@ struct Link<'a> {
 
 pub(super) fn configure(config: &mut web::ServiceConfig) {
     routes().register(config);
+    console::configure(config);
     config.service(web::resource(["/admin", "/admin/{rest:.*}"]).to(admin_disabled));
 }
 
@@ -61,6 +62,7 @@ fn routes() -> Routes {
         });
     health::routes(&mut routes);
     openapi::routes(&mut routes);
+    console::routes(&mut routes);
     routes
 }
 

@@ -16,6 +16,7 @@ mod propagation_status;
 mod secondary;
 mod services;
 mod sink;
+mod status;
 mod store_sqlite;
 #[path = "../support/mod.rs"]
 mod support;

@@ -27,6 +27,9 @@ async fn change_propagates_and_survives_restarts() {
     assert_eq!(answer(&server.dns(), "www.example.org.", RecordType::A, false).await, expected);
     let again = json!({"name": "example.org.", "email": "admin@example.org"});
     server.expect(409, "POST", "/v2/zones", Some(&again));
+    assert_eq!(server.expect(200, "GET", "/v2/status/propagation", None)["error_count"], 0);
+    let activity = server.expect(200, "GET", "/v2/status/activity", None);
+    assert!(activity["steps"].as_array().unwrap().iter().any(|step| step["latency_max_ms"].is_u64()));
 
     // Without its database the API returns 503 immediately, and it recovers when the database is back.
     postgres.stop();

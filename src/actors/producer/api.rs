@@ -1,5 +1,7 @@
 //! Messages handled by the producer.
 
+pub mod cluster;
+
 use serde::{Deserialize, Serialize};
 
 use crate::rpcs;

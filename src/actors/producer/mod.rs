@@ -24,6 +24,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::api::RunTask;
 pub use self::notifier::{AmqpOutlet, Emission, LogOutlet, Outlet};
+pub(crate) use self::ownership::GROUP as PRODUCERS;
 use self::ownership::Ownership;
 use crate::actors::central::api::Central;
 use crate::actors::reconcile::{Cadence, Nudge, Reconcile, Reconciler};

@@ -25,7 +25,7 @@ use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::service::tick::Tick;
 use crate::health::Condition;
 
-const GROUP: Group = Group::sharded(GroupName::literal("producer"), Shard::COUNT);
+pub(crate) const GROUP: Group = Group::sharded(GroupName::literal("producer"), Shard::COUNT);
 const REJOIN_DELAY: Duration = Duration::from_secs(1);
 
 /// How long work in progress may delay a handover. It could be blocked on the database indefinitely.

@@ -6,6 +6,7 @@
 
 mod api;
 pub(super) mod central;
+mod cluster_status;
 mod heartbeat;
 pub(super) mod mdns;
 mod producer;

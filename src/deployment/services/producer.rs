@@ -5,9 +5,11 @@ use std::sync::Arc;
 use coordinator::{Member, MemberId};
 
 use super::Assembly;
+use super::cluster_status::ReportingProducer;
 use crate::actors::heartbeat::Tell;
 use crate::actors::lifecycle::Tier;
 use crate::actors::producer::{self, Peers, ProducerService};
+use crate::deployment::operator::{Operator, OperatorError};
 use crate::deployment::{StartError, notifications, token_floor};
 use crate::health::Condition;
 use crate::transport::{Service, TransportExt};
@@ -16,6 +18,11 @@ impl Assembly {
     pub(super) async fn producer(&self, condition: &Condition) -> Result<(), StartError> {
         let seat = self.health.condition("coordinator");
         let coordinator = self.coordinator(condition).await?;
+        let operator = match Operator::new(&self.config, None).await {
+            Err(OperatorError::Start(error)) => return Err(error),
+            // Any other error says that the coordinator is not a cluster.
+            operator => operator.ok(),
+        };
         self.central_reachable.cancelled().await;
         self.raise_tokens();
         let at = producer::api::Producer::endpoint();
@@ -31,11 +38,19 @@ impl Assembly {
         };
         // Release the shards as soon as a drain begins, while the other services are still stopping.
         let stop = self.draining.child_token();
-        let running =
-            ProducerService::start(coordinator, me, &peers, &self.producer_config(), &stop, self.runtime());
+        let running = ProducerService::start(
+            Arc::clone(&coordinator),
+            me,
+            &peers,
+            &self.producer_config(),
+            &stop,
+            self.runtime(),
+        );
         let (service_stats, observed) = (Arc::clone(&running.service), Arc::clone(&running.service));
         self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
-        self.serve(Tier::Producer, at, running.service, producer::api::routes()).await?;
+        let service = Arc::new(ReportingProducer { service: running.service, coordinator, operator });
+        let routes = producer::api::routes().and(producer::api::cluster::routes());
+        self.serve(Tier::Producer, at, service, routes).await?;
         self.start_heartbeat(self.heartbeat(at).telling(Tell::new(move || service_stats.stats())));
         let lifecycle = &mut self.state.lock().lifecycle;
         for task in running.tasks {

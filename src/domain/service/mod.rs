@@ -1,5 +1,6 @@
 //! Service instances and the sharding of periodic work.
 
+pub mod activity;
 pub mod shard;
 pub mod shard_lease;
 pub mod status;

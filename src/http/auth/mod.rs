@@ -146,6 +146,12 @@ impl Authentication {
         matches!(self.0, Kind::Tokens(_))
     }
 
+    /// The Keystone client, if that is the strategy.
+    pub(super) fn keystone_client(&self) -> Option<&Keystone> {
+        let Kind::Tokens(TokenAuth { keystone, .. }) = &self.0 else { return None };
+        keystone.as_deref()
+    }
+
     /// Returns false only if Keystone reports that the project does not exist. Access denied and outages count as true.
     pub(super) async fn may_have_project(&self, token: Option<&Token>, project: &ProjectId) -> bool {
         let Kind::Tokens(TokenAuth { keystone: Some(keystone), runtime, .. }) = &self.0 else { return true };

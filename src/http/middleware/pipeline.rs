@@ -1,5 +1,5 @@
-//! Middleware for `/v2` and `/admin`. In order: request id, body limit, authentication, rate limit, request flags,
-//! maintenance mode, trailing slashes, the handler, and error rendering.
+//! Middleware for `/v2` and `/admin`. In order: request id, cross-site guard, body limit, authentication, rate limit,
+//! request flags, maintenance mode, trailing slashes, the handler, and error rendering.
 //!
 //! Invariants:
 //! - Every response has `X-Openstack-Request-Id`, matching the id in error bodies and logs.
@@ -22,6 +22,7 @@ use crate::actors::central::api::outbox::EmitFault;
 use crate::domain::ids::RequestId;
 use crate::http::Api;
 use crate::http::auth::Caller;
+use crate::http::console;
 use crate::http::context::Prepared;
 use crate::http::error::ApiError;
 use crate::http::extract::flags;
@@ -118,6 +119,7 @@ async fn prepare(
     if request.method() == Method::OPTIONS {
         return Ok(Step::Answer(HttpResponse::Ok().finish()));
     }
+    console::guard::check(&api, request.head())?;
     let length = request.headers().get(CONTENT_LENGTH).and_then(|value| value.to_str().ok());
     let max_bytes = api.settings.body_limit(request.path()) as u64;
     if length.and_then(|digits| digits.parse::<u64>().ok()).is_some_and(|length| length > max_bytes) {

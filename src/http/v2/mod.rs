@@ -15,6 +15,7 @@ mod quotas;
 mod recordsets;
 mod service_statuses;
 mod shares;
+mod status;
 mod tlds;
 mod transfer_accepts;
 mod transfer_requests;
@@ -40,6 +41,8 @@ pub(super) fn routes() -> Routes {
     let mut routes = Routes::with_prefix("/v2");
     limits::routes(&mut routes);
     service_statuses::routes(&mut routes);
+    status::routes(&mut routes);
+    super::console::session::routes(&mut routes);
     tlds::routes(&mut routes);
     blacklists::routes(&mut routes);
     tsigkeys::routes(&mut routes);

@@ -8,6 +8,7 @@
 //! - Tokens and passwords are sent only to Keystone and never appear in errors or logs.
 
 mod token;
+mod user;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +19,7 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
+pub(crate) use self::user::UserLogin;
 use super::http::{Answer, Ask, HttpClient, HttpError, Token, TrustError, encoded};
 use super::tls::ClientTls;
 use crate::clock::Clock;

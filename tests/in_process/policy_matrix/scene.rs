@@ -17,7 +17,7 @@ use crate::support::neutron::Neutron;
 const OWNER: &str = "owner";
 const CALLER: &str = "caller";
 /// Paths that need no authentication.
-const PUBLIC_PATHS: [&str; 3] = ["/", "/healthcheck", "/openapi.json"];
+const PUBLIC_PATHS: [&str; 4] = ["/", "/console", "/healthcheck", "/openapi.json"];
 /// Owner-only resources: a foreign one must get the same response as an unknown one.
 const OWNER_ONLY: [&str; 6] = ["zone", "recordset", "share", "task", "accept", "fip"];
 

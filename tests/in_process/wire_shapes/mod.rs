@@ -38,6 +38,7 @@ fn every_table<V: Visit>(visit: &mut V) {
     central::api::updates::describe(visit);
     mdns::api::describe(visit);
     producer::api::describe(visit);
+    producer::api::cluster::describe(visit);
     ordain::actors::sink::api::describe(visit);
     worker::api::describe(visit);
     worker::api::dnssec::describe(visit);
@@ -173,7 +174,7 @@ fn every_table_is_traced() {
                 tables(&path, found);
             } else if path.extension().is_some_and(|extension| extension == "rs") {
                 let text = std::fs::read_to_string(&path).unwrap();
-                *found += text.lines().filter(|line| line.starts_with("rpcs! {")).count();
+                *found += text.lines().filter(|line| line.trim_start().starts_with("rpcs! {")).count();
             }
         }
     }

@@ -2,6 +2,7 @@
 
 pub(crate) mod blacklists;
 pub(crate) mod leases;
+pub(crate) mod overview;
 pub(crate) mod quotas;
 pub(crate) mod reports;
 pub(crate) mod service_statuses;

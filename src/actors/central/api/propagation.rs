@@ -1,12 +1,14 @@
-//! The state of a zone on each of its name servers.
+//! The state of a zone on each of its name servers, and the operators' overview of all zones.
 
 use serde::{Deserialize, Serialize};
 
 use super::Central;
 use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{NameserverId, ZoneId};
+use crate::domain::ids::{NameserverId, PoolId, ProjectId, ZoneId};
 use crate::domain::pool::threshold::Answer;
+use crate::domain::service::activity::ActivityStep;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::problem::Problem;
@@ -16,6 +18,8 @@ use crate::rpcs;
 rpcs! { Central;
     "zone_problems"   ReportProblems => (),                repeatable, key = zone_id;
     "get_propagation" GetPropagation => PropagationStatus, repeatable;
+    "get_propagation_overview" GetPropagationOverview => PropagationOverview, repeatable;
+    "get_activity" GetActivity => Vec<ActivityStep>, repeatable;
 }
 
 /// Replaces the problems that a zone has on its targets and name servers. Only services may send it.
@@ -57,4 +61,60 @@ pub struct ServerStatus {
     pub seen: Option<(Answer, Timestamp)>,
     /// What is wrong with the server or its target, and since when.
     pub error: Option<(String, Timestamp)>,
+}
+
+/// Returns the changes and the propagation latency of the last ten minutes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GetActivity;
+
+/// Returns each name server's lag, and the zones in ERROR.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GetPropagationOverview;
+
+/// The reply to [`GetPropagationOverview`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PropagationOverview {
+    /// All pools.
+    pub pools: Vec<PoolLag>,
+    /// The number of zones in ERROR.
+    pub error_count: u64,
+    /// The first of them by name.
+    pub error_zones: Vec<ErrorZone>,
+}
+
+/// The lag of one pool's name servers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PoolLag {
+    /// Pool ID.
+    pub id: PoolId,
+    /// The pool's name.
+    pub name: String,
+    /// Its name servers.
+    pub nameservers: Vec<ServerLag>,
+}
+
+/// How far one name server is behind.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerLag {
+    /// The server's address.
+    pub at: HostPort,
+    /// The zones whose current serial it has not confirmed.
+    pub zones_behind: u64,
+    /// How long the oldest of them has been waiting.
+    pub lag_seconds: u64,
+    /// A current problem of the server or its target.
+    pub error: Option<String>,
+}
+
+/// A zone in ERROR.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ErrorZone {
+    /// Zone ID.
+    pub id: ZoneId,
+    /// The zone's name.
+    pub name: Name,
+    /// Its owner.
+    pub project_id: Option<ProjectId>,
+    /// Why it is in ERROR.
+    pub reason: String,
 }

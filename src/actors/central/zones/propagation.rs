@@ -9,7 +9,7 @@ use crate::actors::central::api::propagation::{
 };
 use crate::actors::central::error::CentralError;
 use crate::domain::auth::policy::{Rule, Target};
-use crate::domain::pool::Pool;
+use crate::domain::pool::{Nameserver, Pool};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::{Problem, Source};
 use crate::domain::zone::status::Status;
@@ -72,6 +72,25 @@ impl Handle<GetPropagation> for CentralService {
     }
 }
 
+/// Why a zone is not ACTIVE, with the details that only operators may see.
+pub(crate) async fn detailed_reason(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    pool: Option<Pool>,
+) -> Result<Option<String>, StoreError> {
+    let (problems, refresh) =
+        (zone_problems::of_zone(tx, zone.id).await?, refreshes::get(tx, zone.id).await?);
+    let signing_error = dnssec::get(tx, zone.id).await?.and_then(|state| state.error);
+    Ok(Observations { zone, pool, states: Vec::new(), problems, refresh, signing_error, with_details: true }
+        .reason())
+}
+
+/// What can keep a zone from a name server. Its targets come first, because their problem is the cause of the server's.
+pub(crate) fn sources(pool: &Pool, server: &Nameserver) -> impl Iterator<Item = Source> {
+    let targets = pool.targets.iter().filter(|target| target.notify_at() == server.at);
+    targets.map(|target| Source::Target(target.id)).chain([Source::Nameserver(server.id)])
+}
+
 /// What is stored about one zone's propagation.
 struct Observations<'z> {
     zone: &'z Zone,
@@ -89,13 +108,9 @@ impl Observations<'_> {
         let Some(pool) = self.pool.as_ref().filter(|_| self.zone.kind != ZoneKind::Catalog) else {
             return Vec::new();
         };
-        let status = |server: &crate::domain::pool::Nameserver| {
-            let targets = pool.targets.iter().filter(|target| target.notify_at() == server.at);
-            // The target's problem is the cause of the name server's.
-            let mut sources =
-                targets.map(|target| Source::Target(target.id)).chain([Source::Nameserver(server.id)]);
-            let problem =
-                sources.find_map(|source| self.problems.iter().find(|(one, _)| one.source == source));
+        let status = |server: &Nameserver| {
+            let problem = sources(pool, server)
+                .find_map(|source| self.problems.iter().find(|(one, _)| one.source == source));
             let state = self.states.iter().find(|state| state.nameserver_id == server.id);
             ServerStatus {
                 at: server.at.clone(),

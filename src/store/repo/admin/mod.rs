@@ -3,6 +3,7 @@
 pub mod blacklists;
 pub(crate) mod gauges;
 pub(crate) mod migrated;
+pub(crate) mod overview;
 pub mod quotas;
 pub mod reports;
 pub mod secrets;

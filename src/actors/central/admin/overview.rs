@@ -1,0 +1,94 @@
+//! Handlers for the operators' overview in [`crate::actors::central::api::propagation`].
+//!
+//! Invariant: the replies span all projects and name internal addresses, so they need the rules for both.
+
+use crate::actors::central::CentralService;
+use crate::actors::central::api::propagation::{
+    ErrorZone, GetActivity, GetPropagationOverview, PoolLag, PropagationOverview, ServerLag,
+};
+use crate::actors::central::error::CentralError;
+use crate::actors::central::zones::propagation::{detailed_reason, sources};
+use crate::domain::auth::policy::{Rule, Target};
+use crate::domain::pool::{Nameserver, Pool};
+use crate::domain::service::activity::{self, ActivityStep};
+use crate::domain::time::Timestamp;
+use crate::store::repo::admin::overview::{self, Backlog, Failing};
+use crate::store::repo::{pools, zones};
+use crate::store::{StoreError, Tx};
+use crate::transport::{Cx, Fault, Handle};
+
+const MAX_ERROR_ZONES: u64 = 50;
+
+impl CentralService {
+    fn allow_overview(&self, cx: &Cx) -> Result<(), Fault> {
+        self.allow(cx, Rule::GetPool, &Target::default())?;
+        self.allow(cx, Rule::AllTenants, &Target::owned_by(cx.caller.project.as_ref()))
+    }
+}
+
+impl Handle<GetPropagationOverview> for CentralService {
+    async fn handle(&self, cx: &Cx, _: GetPropagationOverview) -> Result<PropagationOverview, Fault> {
+        self.allow_overview(cx)?;
+        let now = self.clock.now();
+        let found = self.store.read(|tx| Box::pin(read_overview(tx, now))).await;
+        Ok(found.map_err(CentralError::Store)?)
+    }
+}
+
+async fn read_overview(tx: &mut dyn Tx, now: Timestamp) -> Result<PropagationOverview, StoreError> {
+    let pools = pools::list(tx).await?;
+    let (backlogs, failing) = (overview::backlogs(tx).await?, overview::failing(tx).await?);
+    let (error_count, ids) = overview::zones_in_error(tx, MAX_ERROR_ZONES).await?;
+    let mut error_zones = Vec::new();
+    for id in ids {
+        let Some(zone) = zones::get_any(tx, id).await? else { continue };
+        let pool = pools.iter().find(|pool| pool.id == zone.pool_id).cloned();
+        let reason = detailed_reason(tx, &zone, pool).await?.unwrap_or_default();
+        error_zones.push(ErrorZone { id, name: zone.name, project_id: zone.project_id, reason });
+    }
+    let lag = |pool: &Pool| PoolLag {
+        id: pool.id,
+        name: pool.name.clone(),
+        nameservers: pool
+            .nameservers
+            .iter()
+            .map(|one| server_lag(pool, one, &backlogs, &failing, now))
+            .collect(),
+    };
+    Ok(PropagationOverview { pools: pools.iter().map(lag).collect(), error_count, error_zones })
+}
+
+fn server_lag(
+    pool: &Pool,
+    server: &Nameserver,
+    backlogs: &[Backlog],
+    failing: &[Failing],
+    now: Timestamp,
+) -> ServerLag {
+    let backlog = backlogs.iter().find(|backlog| backlog.nameserver == server.id);
+    let problem = sources(pool, server).find_map(|source| failing.iter().find(|one| one.source == source));
+    // A silent server's serial is unknown, so its backlog dates only from each zone's newest change.
+    let since =
+        backlog.map(|backlog| problem.map_or(backlog.since, |problem| problem.since.min(backlog.since)));
+    ServerLag {
+        at: server.at.clone(),
+        zones_behind: backlog.map_or(0, |backlog| backlog.zones),
+        lag_seconds: since.map_or(0, |since| now.since(since).as_secs()),
+        error: problem.map(|problem| problem.summary.clone()),
+    }
+}
+
+impl Handle<GetActivity> for CentralService {
+    async fn handle(&self, cx: &Cx, _: GetActivity) -> Result<Vec<ActivityStep>, Fault> {
+        self.allow_overview(cx)?;
+        let start = activity::start(self.clock.now());
+        let found = self.store.read(|tx| {
+            Box::pin(async move {
+                let (changes, truncated) = overview::changes(tx, start).await?;
+                let confirmed = overview::confirmations(tx, start).await?;
+                Ok::<_, CentralError>(activity::series(start, &changes, truncated, &confirmed))
+            })
+        });
+        Ok(found.await?)
+    }
+}

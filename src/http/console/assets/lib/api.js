@@ -1,0 +1,111 @@
+// The REST client. The token lives in sessionStorage, so it ends with the tab and is never sent by the browser itself.
+
+/** @import {Task, Violation} from '../../types.js' */
+
+/**
+ * @typedef {object} Options
+ * @property {Record<string, string | number | undefined>} [query] Empty values are left out.
+ * @property {object} [body] Sent as JSON; a file is sent as a zone file.
+ * @property {boolean} [allProjects]
+ * @property {AbortSignal} [signal]
+ */
+
+const MAX_RETRIES = 2;
+const MAX_RETRY_SECONDS = 5;
+
+/** @type {Record<number, string>} */
+const STATUS_TEXT = {
+  0: 'The server cannot be reached.',
+  401: 'The token is invalid or has expired.',
+  403: 'You do not have permission to do this.',
+  413: 'This is too large, or exceeds a quota.',
+  429: 'The server is busy. Try again in a moment.',
+  503: 'The service is unavailable. Try again in a moment.',
+};
+
+export class ApiError extends Error {
+  /**
+   * @param {number} status 0 if there was no response.
+   * @param {{type?: string, message?: string, request_id?: string, errors?: {errors: Violation[]}}} body
+   */
+  constructor(status, body) {
+    const violations = body.errors?.errors ?? [];
+    const own = body.type === 'forbidden' ? '' : body.message || violations.map((one) => one.message).join('\n');
+    super(own || STATUS_TEXT[status] || `The request failed with status ${status}.`);
+    this.status = status;
+    this.type = body.type;
+    this.requestId = body.request_id;
+    this.violations = violations;
+  }
+}
+
+/**
+ * Resolves after a delay, or rejects as soon as the signal is aborted.
+ * @param {number} milliseconds
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<void>}
+ */
+export function sleep(milliseconds, signal) {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const abort = () => reject(signal?.reason);
+    signal?.addEventListener('abort', abort, { once: true });
+    setTimeout(() => {
+      signal?.removeEventListener('abort', abort);
+      resolve();
+    }, milliseconds);
+  });
+}
+
+/**
+ * Sends a request, and returns the response's JSON, a Blob for a zone file, or null. A read that the server sheds is
+ * repeated after its Retry-After.
+ * @param {string} method
+ * @param {string} path Relative to the API's root.
+ * @param {Options} options
+ * @returns {Promise<any>}
+ */
+export async function request(method, path, { query = {}, body, allProjects, signal } = {}) {
+  const url = new URL(`../${path}`, location.href);
+  for (const [name, value] of Object.entries(query)) {
+    if (value !== undefined && value !== '') url.searchParams.set(name, String(value));
+  }
+  const [headers, token] = [new Headers(), sessionStorage.getItem('token')];
+  if (token) headers.set('X-Auth-Token', token);
+  if (allProjects) headers.set('X-Auth-All-Projects', 'true');
+  if (body) headers.set('Content-Type', body instanceof Blob ? 'text/dns' : 'application/json');
+  const payload = body instanceof Blob ? body : JSON.stringify(body);
+  for (let retries = 0; ; retries += 1) {
+    const response = await fetch(url, { method, headers, body: payload, signal, cache: 'no-store' }).catch(() => {
+      signal?.throwIfAborted();
+      throw new ApiError(0, {});
+    });
+    if (response.status === 204) return null;
+    if (response.ok) {
+      return response.headers.get('Content-Type')?.startsWith('text/dns') ? response.blob() : response.json();
+    }
+    const wait = Number(response.headers.get('Retry-After') ?? Infinity);
+    if (method === 'GET' && retries < MAX_RETRIES && wait <= MAX_RETRY_SECONDS) {
+      await sleep(wait * 1000, signal);
+      continue;
+    }
+    const error = new ApiError(response.status, await response.json().catch(() => ({})));
+    // A 401 with a type is about the request, not the token.
+    if (error.status === 401 && !error.type) dispatchEvent(new Event('unauthorized'));
+    throw error;
+  }
+}
+
+/**
+ * Waits until an import or export has ended.
+ * @param {string} path
+ * @param {Options} options
+ * @returns {Promise<Task>}
+ */
+export async function finished(path, options) {
+  for (let delay = 50; ; delay = Math.min(delay * 2, 1000)) {
+    await sleep(delay, options.signal);
+    const task = await request('GET', path, options);
+    if (task.status !== 'PENDING') return task;
+  }
+}

@@ -1,0 +1,108 @@
+// Converts between what people type or read and what the API uses.
+
+import { h } from './dom.js';
+
+/** @type {[Intl.RelativeTimeFormatUnit, number, string][]} */
+const UNITS = [['day', 86400, 'd'], ['hour', 3600, 'h'], ['minute', 60, 'min'], ['second', 1, 's']];
+
+/** @param {number} value */
+export const number = (value) => value.toLocaleString('en');
+
+/**
+ * @param {number} value
+ * @param {string} noun
+ */
+export const count = (value, noun) => `${number(value)} ${noun}${value === 1 ? '' : 's'}`;
+
+/** @param {number} seconds */
+export function duration(seconds) {
+  const [, size, unit] = UNITS.find(([, size]) => seconds >= 2 * size) ?? ['second', 1, 's'];
+  return `${Math.floor(seconds / size)} ${unit}`;
+}
+
+/**
+ * The API's times are in UTC but do not say so.
+ * @param {string} text
+ */
+export const date = (text) => new Date(`${text.slice(0, 19)}Z`);
+
+/** @param {Date} at */
+function relative(at) {
+  const seconds = (at.getTime() - Date.now()) / 1000;
+  const [unit, size] = UNITS.find(([, size]) => Math.abs(seconds) >= size) ?? ['second', 1];
+  if (Math.abs(seconds) < 5) return 'just now';
+  return new Intl.RelativeTimeFormat('en').format(Math.round(seconds / size), unit);
+}
+
+/**
+ * Shows a time as "5 minutes ago", with the exact one as its tooltip.
+ * @param {string} text
+ */
+export function time(text) {
+  const at = date(text);
+  return h('time', { datetime: at.toISOString(), title: at.toLocaleString() }, relative(at));
+}
+
+export function refreshTimes() {
+  for (const element of document.querySelectorAll('time')) element.textContent = relative(new Date(element.dateTime));
+}
+
+/** @param {{host: string, port: number}} server */
+export function address({ host, port }) {
+  if (port === 53) return host;
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+/**
+ * Splits a list that is separated by commas or spaces.
+ * @param {string} text
+ */
+export const words = (text) => text.split(/[\s,]+/).filter(Boolean);
+
+/**
+ * Adds the final dot, and writes international labels in their `xn--` form.
+ * @param {string} name
+ */
+export function absolute(name) {
+  const encode = (/** @type {string} */ label) =>
+    /^[ -~]*$/.test(label) || !URL.canParse(`http://${label}`) ? label : new URL(`http://${label}`).hostname;
+  return `${name.trim().replace(/\.$/, '').split('.').map(encode).join('.')}.`;
+}
+
+/**
+ * @param {string} name
+ * @param {string} zone
+ */
+const isWithin = (name, zone) => `.${name}`.toLowerCase().endsWith(`.${zone}`.toLowerCase());
+
+/**
+ * Completes a name that is typed within a zone: `www`, `www.example.org` or `@`.
+ * @param {string} typed
+ * @param {string} zone
+ */
+export function qualified(typed, zone) {
+  if (['', '@'].includes(typed.trim())) return zone;
+  const name = absolute(typed);
+  return typed.trim().endsWith('.') || isWithin(name, zone) ? name : name + zone;
+}
+
+/**
+ * The inverse of `qualified`.
+ * @param {string} name
+ * @param {string} zone
+ */
+export function shortened(name, zone) {
+  return isWithin(name, zone) ? name.slice(0, -zone.length - 1) || '@' : name;
+}
+
+/**
+ * A name filter that matches only this name.
+ * @param {string} name
+ */
+export const literal = (name) => name.replaceAll('*', '\\*');
+
+/**
+ * The filter for a search. A prefix can use an index, so it is the default; a `*` in the text asks for a pattern.
+ * @param {string} text
+ */
+export const pattern = (text) => (text === '' || text.includes('*') ? text : `${text}*`);

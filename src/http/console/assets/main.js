@@ -1,0 +1,165 @@
+// The frame around all pages: sign-in, navigation, theme and keyboard shortcuts.
+
+/** @import {Page, Session} from '../types.js' */
+/** @import {Child} from './lib/dom.js' */
+import { ApiError, request } from './lib/api.js';
+import { fill, h } from './lib/dom.js';
+import { refreshTimes } from './lib/format.js';
+import { button, dialog, empty, failure, iconButton, loading } from './lib/ui.js';
+import { importPage } from './pages/import.js';
+import { referencePage } from './pages/reference.js';
+import { signInPage } from './pages/sign-in.js';
+import { statusPage } from './pages/status.js';
+import { zonesPage } from './pages/zones.js';
+import { zonePage } from './zone/page.js';
+
+const SHORTCUTS = [
+  ['/', 'Search'],
+  ['n', 'New zone, record or key'],
+  ['r', 'Review the edits'],
+  ['Ctrl+Enter', 'Submit a form'],
+  ['Esc', 'Close a dialog'],
+  ['?', 'Show this list'],
+];
+
+const header = h('header');
+const main = h('main', { tabindex: -1 });
+/** @type {Session | null} */
+let session = null;
+let strategy = '';
+let visit = new AbortController();
+
+function toggleTheme() {
+  const root = document.documentElement;
+  const system = matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light';
+  const theme = (root.dataset.theme || system) === 'dark' ? 'light' : 'dark';
+  // Choosing the system's theme means following the system again.
+  root.dataset.theme = theme === system ? '' : theme;
+  localStorage.setItem('theme', root.dataset.theme);
+}
+
+function showShortcuts() {
+  dialog('Keyboard shortcuts', () =>
+    h('dl', { class: 'facts' }, SHORTCUTS.map(([key, text]) => [h('dt', {}, h('kbd', {}, key)), h('dd', {}, text)])));
+}
+
+/** @param {KeyboardEvent} event */
+function runShortcut(event) {
+  const isTyping = event.target instanceof Element && event.target.closest('input, textarea, select');
+  if (isTyping || event.ctrlKey || event.metaKey || event.altKey || document.querySelector('dialog[open]')) return;
+  const control = document.querySelector(`[aria-keyshortcuts="${CSS.escape(event.key)}"]`);
+  if (!(control instanceof HTMLElement)) return;
+  event.preventDefault();
+  control.focus();
+  control.click();
+}
+
+async function signOut() {
+  try {
+    // A pasted token is the user's to revoke: it may be in use elsewhere.
+    if (sessionStorage.getItem('issued')) await request('DELETE', 'console/login');
+  } finally {
+    sessionStorage.clear();
+    session = null;
+    history.replaceState(null, '', '#/zones');
+    await show();
+  }
+}
+
+/** @param {string} current */
+function drawHeader(current) {
+  const link = (/** @type {string} */ name, /** @type {string} */ text) =>
+    h('a', { href: `#/${name}`, 'aria-current': name === current && 'page', 'data-key': name }, text);
+  const shortcuts = iconButton('keyboard', 'Keyboard shortcuts', showShortcuts);
+  shortcuts.setAttribute('aria-keyshortcuts', '?');
+  shortcuts.classList.add('desktop');
+  const user = session && `User ${session.user_id}, project ${session.project_id}, roles ${session.roles.join(', ')}`;
+  fill(header, h('div', {},
+    button('Skip to content', () => main.focus(), { class: 'skip' }),
+    h('a', { class: 'brand', href: '#/zones', 'aria-label': 'Ordain' },
+      h('img', { src: 'icon.svg', alt: '' }), h('span', {}, 'Ordain')),
+    h('nav', { 'aria-label': 'Main' },
+      link('zones', 'Zones'), session?.is_admin && link('status', 'Status'), link('api', 'API')),
+    session && h('span', { class: 'user desktop', title: user },
+      strategy === 'none' ? 'No authentication' : (sessionStorage.getItem('issued') ?? session.user_id)),
+    shortcuts,
+    iconButton('theme', 'Switch between light and dark', toggleTheme),
+    session && strategy !== 'none' && button('Sign out', signOut, { class: 'quiet' })));
+}
+
+/**
+ * @param {string[]} path
+ * @param {Omit<Page, 'session'>} context
+ * @returns {Child | Promise<Child>}
+ */
+function route([name, id, tab], context) {
+  if (name === 'api') return referencePage(context);
+  if (!session) return signInPage(strategy, () => show());
+  const page = { ...context, session };
+  if (name === 'zones' && !id) return zonesPage(page);
+  if (name === 'zones' && id && /^[0-9a-f-]{36}$/.test(id)) return zonePage(page, id, tab ?? 'records');
+  if (name === 'import') return importPage(page);
+  if (name === 'status') return statusPage(page);
+  return [h('h1', {}, 'Not found'), empty('There is no such page', h('a', { href: '#/zones' }, 'Go to the zones'))];
+}
+
+/** Finds out who the user is, unless that is known or nobody has signed in. */
+async function identify() {
+  strategy ||= (await request('GET', 'console/login')).strategy;
+  if (session || (strategy !== 'none' && !sessionStorage.getItem('token'))) return;
+  try {
+    session = await request('GET', 'v2/session');
+  } catch (error) {
+    if (!(error instanceof ApiError && error.status === 401)) throw error;
+    expire();
+  }
+}
+
+/** Forgets a token that the API no longer accepts. Unapplied edits stay for the next sign-in. */
+function expire() {
+  sessionStorage.removeItem('token');
+  sessionStorage.removeItem('issued');
+  sessionStorage.setItem('expired', 'true');
+  session = null;
+}
+
+/** Shows the page that the address names. */
+async function show() {
+  visit.abort();
+  const { signal } = (visit = new AbortController());
+  const [target = '', search] = location.hash.replace(/^#\/?/, '').split('?');
+  const path = (target || 'zones').split('/');
+  for (const open of document.querySelectorAll('dialog')) open.close();
+  // The old page stays for a moment, so that a quick answer causes no flicker.
+  const slow = setTimeout(() => signal.aborted || fill(main, loading()), 300);
+  /** @type {Child} */
+  let content;
+  try {
+    await identify();
+    content = await route(path, { signal, query: new URLSearchParams(search) });
+  } catch (error) {
+    content = [h('h1', {}, 'This page cannot be shown'), failure(error, button('Try again', show, { class: 'small' }))];
+  }
+  clearTimeout(slow);
+  if (signal.aborted) return;
+  const isFirst = !header.hasChildNodes();
+  drawHeader(path[0] === 'import' ? 'zones' : (path[0] ?? ''));
+  fill(main, content);
+  document.title = `${main.querySelector('h1')?.textContent} · Ordain`;
+  scrollTo(0, 0);
+  const wanted = main.querySelector('[autofocus]');
+  if (wanted instanceof HTMLElement) wanted.focus();
+  else if (!isFirst && !main.contains(document.activeElement)) main.focus({ preventScroll: true });
+}
+
+document.documentElement.dataset.theme = localStorage.getItem('theme') ?? '';
+fill(document.body, header, main, h('div', { id: 'toasts', role: 'status' }));
+addEventListener('hashchange', show);
+addEventListener('keydown', runShortcut);
+addEventListener('unauthorized', () => {
+  if (!session) return;
+  expire();
+  show();
+});
+setInterval(refreshTimes, 5000);
+show();

@@ -1,0 +1,113 @@
+// The DNSSEC switch, the DS records for the registrar, and the keys.
+
+/** @import {Dnssec, ZonePage} from '../../types.js' */
+import { h } from '../lib/dom.js';
+import { time } from '../lib/format.js';
+import { live } from '../lib/live.js';
+import { ask, badge, button, field, notice, section, select, snippet, table } from '../lib/ui.js';
+
+/** @type {Record<string, [text: string, tone: string]>} */
+const STATES = {
+  unsigned: ['Unsigned', ''],
+  signing: ['Signing', 'busy'],
+  signed: ['Signed', 'good'],
+  unsigning: ['Switching off', 'busy'],
+};
+
+/** @type {Record<string, string>} */
+const ALGORITHMS = { ecdsap256sha256: 'ECDSA P-256', ed25519: 'Ed25519' };
+
+/** @typedef {(method: string, path: string, body?: object) => Promise<void>} Send */
+
+/**
+ * @param {Dnssec} dnssec
+ * @param {Send} send
+ */
+function toggle({ enabled, state }, send) {
+  if (enabled) {
+    const warning = 'If your registrar has a DS record, remove it next. The zone stays signed until that is confirmed.';
+    ask({ title: 'Switch DNSSEC off?', label: 'Switch off', danger: true }, h('p', {}, warning), () => send('PUT', '', { enabled: false }));
+    return undefined;
+  }
+  // A zone that is still signed keeps its keys.
+  if (state !== 'unsigned') return send('PUT', '', { enabled: true });
+  const algorithm = select(Object.entries(ALGORITHMS), null);
+  const denial = select([['nsec', 'NSEC'], ['nsec3', 'NSEC3']], null);
+  const scheme = select([['single', 'One combined key'], ['split', 'Separate KSK and ZSK']], null);
+  ask({ title: 'Switch DNSSEC on', label: 'Sign the zone' }, [
+    field('Algorithm', algorithm, 'ECDSA P-256 is the most widely supported.'),
+    field('Denial of existence', denial, 'NSEC lets anyone list the zone’s names; NSEC3 makes that harder.'),
+    field('Keys', scheme),
+  ], () => send('PUT', '', { enabled: true, algorithm: algorithm.value, denial: denial.value, key_scheme: scheme.value }));
+  return undefined;
+}
+
+/**
+ * @param {NonNullable<Dnssec['next_step']>} step
+ * @param {Send} send
+ */
+function nextStep({ action, at, waits_for: waitsFor }, send) {
+  const label = { ds_added: 'The DS record is in place', ds_removed: 'The DS record is removed' }[waitsFor ?? ''];
+  const claim = waitsFor === 'ds_added' ? 'has exactly the DS records shown here' : 'no longer has the old DS record';
+  const confirm = () => ask({ title: 'Confirm the parent zone', label: 'Confirm' },
+    h('p', {}, `Confirm only if the parent zone ${claim}. Otherwise validating resolvers may reject this zone.`),
+    () => send('POST', '/confirm'));
+  return notice(label ? 'warn' : '',
+    h('div', {}, h('strong', {}, 'Next: '), action, at && h('small', {}, 'Due ', time(at)),
+      waitsFor === 'nameservers' && h('small', {}, 'Waits for all name servers.')),
+    label && button(label, confirm, { 'data-key': 'confirm' }));
+}
+
+/**
+ * @param {Dnssec} dnssec
+ * @param {Send} send
+ */
+function keyList({ keys, state }, send) {
+  const rollOver = (/** @type {string} */ role) => ask({ title: `Roll the ${role.toUpperCase()} over?`, label: 'Start rollover' },
+    h('p', {}, `A new key replaces it step by step.${role === 'zsk' ? '' : ' You will have to change the DS record at your registrar.'}`),
+    () => send('POST', '/rollover', { role }));
+  const isOnly = (/** @type {string} */ role) => keys.filter((key) => key.role === role).length === 1;
+  return keys.length > 0 && section('Keys', table('keys', ['Key tag', 'Role', 'Algorithm', 'State', 'Created', ''], keys.map((key) => ({
+    cells: [
+      h('code', { title: key.dnskey }, key.key_tag),
+      key.role.toUpperCase(),
+      ALGORITHMS[key.algorithm] ?? key.algorithm,
+      key.state.replaceAll('_', ' '),
+      time(key.created_at),
+      state === 'signed' && isOnly(key.role) && button('Roll over', () => rollOver(key.role), { class: 'small', 'data-key': key.id }),
+    ],
+  }))));
+}
+
+/** @param {ZonePage} page */
+export function dnssecTab({ call, changed, signal }) {
+  /** @type {Send} */
+  const send = async (method, path, body) => {
+    await call(method, `/dnssec${path}`, { body });
+    changed();
+    region.reload();
+  };
+  const view = (/** @type {Dnssec} */ dnssec) => {
+    const { enabled, state, ds, denial, next_step: step, signatures_expire_at: expiry, error } = dnssec;
+    const children = dnssec.undelegated_children;
+    const control = { class: 'switch', role: 'switch', 'aria-checked': String(enabled), 'aria-label': 'DNSSEC', 'data-key': 'switch' };
+    return [
+      h('div', { class: 'stack' },
+        h('div', { class: 'card setting' },
+          h('div', {},
+            h('div', { class: 'row' }, h('h2', {}, 'DNSSEC'), badge(...(STATES[state] ?? [state, '']))),
+            h('p', { class: 'hint' }, expiry
+              ? [`Uses ${denial?.toUpperCase()}. The first signature expires `, time(expiry), ', and is renewed well before.']
+              : 'Signs the zone, so that resolvers can verify its answers.')),
+          button(null, () => toggle(dnssec, send), control)),
+        error && notice('bad', error),
+        children.length > 0 && notice('warn', `These child zones need NS records here, or they fail validation: ${children.join(', ')}`),
+        step && nextStep(step, send),
+        ds.length > 0 && snippet(`DS record${ds.length > 1 ? 's' : ''} for your registrar`, ds.join('\n'))),
+      keyList(dnssec, send),
+    ];
+  };
+  const interval = (/** @type {Dnssec} */ { state, next_step: step }) => (step || state.endsWith('ing') ? 1000 : 10_000);
+  const region = live(signal, (own) => call('GET', '/dnssec', { signal: own }), view, interval);
+  return region.element;
+}

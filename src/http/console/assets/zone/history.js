@@ -1,0 +1,86 @@
+// A zone's history as diffs, and the rollback to an earlier serial.
+
+/** @import {Change, Content, Difference, Recordset, ZonePage} from '../../types.js' */
+import { diffs } from '../lib/diff.js';
+import { fill, h, icon } from '../lib/dom.js';
+import { time } from '../lib/format.js';
+import { paged } from '../lib/live.js';
+import { ask, badge, button, empty, toast } from '../lib/ui.js';
+import { keyOf } from './draft.js';
+
+/**
+ * What a rollback would change now. The dry run has the outcome; the present state is in the later history.
+ * @param {ZonePage} page
+ * @param {number} serial
+ * @returns {Promise<Difference[]>}
+ */
+async function preview({ call }, serial) {
+  /** @type {{changes: {result: string, recordset: Recordset}[]}} */
+  const { changes } = await call('POST', '/tasks/rollback', { body: { serial, dry_run: true } });
+  /** @type {Map<string, Content | null>} */
+  const present = new Map();
+  for (let marker, more = true; more;) {
+    /** @type {{changes: Change[], links: {next?: string}}} */
+    const later = await call('GET', '/changes', { query: { since: serial, limit: 'max', marker } });
+    for (const set of later.changes.flatMap((change) => change.recordsets)) present.set(keyOf(set), set.new);
+    [marker, more] = [later.changes.at(-1)?.generation, !!later.links.next];
+  }
+  return changes.filter(({ result }) => result !== 'unchanged').map(({ result, recordset }) => {
+    const { name, type, ttl, records } = recordset;
+    if (result === 'deleted') return { name, type, old: { ttl, records }, new: null };
+    return { name, type, old: present.get(keyOf(recordset)) ?? null, new: { ttl, records } };
+  });
+}
+
+/**
+ * @param {ZonePage} page
+ * @param {number} serial
+ */
+async function rollBack(page, serial) {
+  let shown = await preview(page, serial);
+  if (page.signal.aborted) return;
+  if (shown.length === 0) {
+    toast('The records are already as they were then');
+    return;
+  }
+  const list = h('div', {}, diffs(shown));
+  const hint = h('p', { class: 'hint' }, 'This makes the following changes under a new serial, so it can be undone too.');
+  ask({ title: `Roll back to serial ${serial}`, label: 'Roll back' }, [hint, list], async () => {
+    const now = await preview(page, serial);
+    if (JSON.stringify(now) !== JSON.stringify(shown)) {
+      fill(list, diffs((shown = now)));
+      throw new Error('Conflict: someone else has changed the zone meanwhile. Check the updated list.');
+    }
+    await page.call('POST', '/tasks/rollback', { body: { serial } });
+    page.changed();
+    toast(`Rolled back to serial ${serial}`);
+  });
+}
+
+/** @param {ZonePage} page */
+export function historyTab(page) {
+  const { zone, call, signal } = page;
+  const entry = (/** @type {Change} */ { generation, serial, created_at: at, user_id: user, recordsets, dnssec }, isNewest = false) =>
+    h('li', {},
+      h('div', { class: 'row' },
+        h('div', {},
+          h('strong', {}, serial === null ? 'Not published yet' : `Serial ${serial}`),
+          h('span', { class: 'hint' }, time(at), ` by ${user ?? 'Ordain'}`)),
+        isNewest ? badge('Current') : serial !== null && zone.type === 'PRIMARY' &&
+          button([icon('undo'), 'Roll back to this'], () => rollBack(page, serial), { class: 'small', 'data-key': generation })),
+      dnssec && h('p', {}, `DNSSEC: ${dnssec}`),
+      diffs(recordsets));
+  const list = paged(signal, {
+    noun: 'change',
+    limit: 20,
+    load: async (paging, own) => {
+      const body = await call('GET', '/changes', { query: { ...paging, sort_dir: 'desc' }, signal: own });
+      return { items: /** @type {Change[]} */ (body.changes), body };
+    },
+    view: (changes, isFirst) => (changes.length === 0
+      ? empty('No changes yet', 'Each change of this zone appears here, with its author.')
+      : h('ol', { class: 'history' }, changes.map((change, at) => entry(change, isFirst && at === 0)))),
+  });
+  page.onChange(() => list.reload());
+  return list.element;
+}

@@ -1,0 +1,85 @@
+// Keys for dynamic updates, with the configuration for certbot.
+
+/** @import {UpdateKey, ZonePage} from '../../types.js' */
+import { fill, h, icon } from '../lib/dom.js';
+import { time, words } from '../lib/format.js';
+import { live } from '../lib/live.js';
+import { ask, button, dialog, empty, field, iconButton, input, notice, snippet, table } from '../lib/ui.js';
+
+/** @param {string} text */
+const shellQuoted = (text) => `'${text.replaceAll("'", "'\\''")}'`;
+
+/**
+ * @param {ZonePage} page
+ * @param {UpdateKey} key
+ */
+function showSecret({ session, zone }, key) {
+  const host = input({ value: session.update_host ?? location.hostname.replace(/^\[|\]$/g, '') });
+  const port = input({ type: 'number', min: 1, max: 65535, value: session.update_port ?? 53 });
+  const configuration = h('div');
+  const draw = () => fill(configuration, snippet('rfc2136.ini', [
+    `dns_rfc2136_server = ${host.value}`,
+    `dns_rfc2136_port = ${port.value}`,
+    `dns_rfc2136_name = ${key.name}`,
+    `dns_rfc2136_secret = ${key.secret}`,
+    'dns_rfc2136_algorithm = HMAC-SHA256',
+  ].join('\n')));
+  draw();
+  const domain = zone.name.slice(0, -1);
+  const command = `certbot certonly --dns-rfc2136 --dns-rfc2136-credentials rfc2136.ini \\
+  -d ${shellQuoted(domain)} -d ${shellQuoted(`*.${domain}`)}`;
+  dialog(`Key ${key.name}`, (close) => [
+    h('div', { class: 'stack' },
+      notice('warn', 'Copy the secret now. It cannot be shown again.'),
+      h('div', { class: 'pair uneven', oninput: draw },
+        field('Server', host, 'The IP address at which certbot reaches Ordain’s name server.'), field('Port', port)),
+      configuration,
+      snippet('Get a certificate', command),
+      snippet('Or use nsupdate', `nsupdate -y ${shellQuoted(`hmac-sha256:${key.name}:${key.secret}`)}`)),
+    h('div', { class: 'buttons' }, button('Done', close, { class: 'primary' })),
+  ], 'wide');
+}
+
+/** @param {ZonePage} page */
+export function keysTab(page) {
+  const { call, signal } = page;
+  const create = () => {
+    const name = input({ required: true, autofocus: true, value: 'certbot' });
+    const [names, types] = [input({ value: '_acme-challenge.*' }), input({ value: 'TXT' })];
+    ask({ title: 'New update key', label: 'Create key' }, [
+      field('Key name', name),
+      field('Names it may change', names, 'Patterns for full names with their final dot; * matches anything. Empty allows all.'),
+      field('Types it may change', types, 'Empty allows all. The defaults are just enough for certbot.'),
+    ], async (close) => {
+      const limit = (/** @type {string} */ text) => (text.trim() === '' ? null : words(text));
+      const body = { name: name.value.trim(), names: limit(names.value), types: limit(types.value.toUpperCase()) };
+      const key = await call('POST', '/update_keys', { body });
+      close();
+      list.reload();
+      showSecret(page, key);
+    });
+  };
+  const remove = (/** @type {UpdateKey} */ key) => ask({ title: `Delete the key ${key.name}?`, label: 'Delete key', danger: true },
+    h('p', {}, 'Clients that use it can no longer update the zone.'), async () => {
+      await call('DELETE', `/update_keys/${key.id}`);
+      list.reload();
+    });
+  const view = (/** @type {{update_keys: UpdateKey[]}} */ { update_keys: keys }) => (keys.length === 0
+    ? empty('No update keys', 'Create one to get certificates with certbot.')
+    : table('keys', ['Key', 'Names', 'Types', 'Created', ''], keys.map((key) => ({
+      cells: [
+        key.name,
+        key.names?.map((one) => h('code', { class: 'line' }, one)) ?? 'All',
+        key.types?.join(', ') ?? 'All',
+        time(key.created_at),
+        iconButton('trash', `Delete ${key.name}`, () => remove(key)),
+      ],
+    }))));
+  const list = live(signal, (own) => call('GET', '/update_keys', { query: { limit: 'max' }, signal: own }), view);
+  return [
+    h('div', { class: 'toolbar' },
+      h('p', { class: 'hint' }, 'A key lets certbot, a DHCP server or nsupdate change records over DNS (RFC 2136).'),
+      button([icon('plus'), 'New key'], create, { class: 'primary', 'aria-keyshortcuts': 'n' })),
+    list.element,
+  ];
+}

@@ -1,0 +1,124 @@
+// The page of one zone: its heading, its live state on each name server, and the tabs.
+
+/** @import {Page, Propagation, ServerState, Zone, ZonePage} from '../../types.js' */
+/** @import {Child} from '../lib/dom.js' */
+import { ApiError, finished, request } from '../lib/api.js';
+import { fill, h, icon } from '../lib/dom.js';
+import { address } from '../lib/format.js';
+import { live } from '../lib/live.js';
+import { button, empty, notice, statusBadge } from '../lib/ui.js';
+import { dnssecTab } from './dnssec.js';
+import { historyTab } from './history.js';
+import { keysTab } from './keys.js';
+import { recordsTab } from './records.js';
+import { settingsTab } from './settings.js';
+
+/** @type {{name: string, title: string, view: (page: ZonePage) => Child, primaryOnly?: boolean}[]} */
+const TABS = [
+  { name: 'records', title: 'Records', view: recordsTab },
+  { name: 'history', title: 'History', view: historyTab },
+  { name: 'dnssec', title: 'DNSSEC', view: dnssecTab, primaryOnly: true },
+  { name: 'keys', title: 'Update keys', view: keysTab, primaryOnly: true },
+  { name: 'settings', title: 'Settings', view: settingsTab },
+];
+
+/** @param {ZonePage} page */
+async function download({ zone, call, allProjects }) {
+  const path = `v2/zones/tasks/exports/${(await call('POST', '/tasks/export')).id}`;
+  try {
+    const task = await finished(path, { allProjects });
+    if (task.status !== 'COMPLETE') throw new Error(`The export failed: ${task.message}`);
+    const href = URL.createObjectURL(await request('GET', `${path}/export`, { allProjects }));
+    h('a', { href, download: `${zone.name}zone` }).click();
+    setTimeout(() => URL.revokeObjectURL(href), 60_000);
+  } finally {
+    // The task is of no further use. If it cannot be deleted, it does no harm either.
+    await request('DELETE', path, { allProjects }).catch(() => null);
+  }
+}
+
+/**
+ * @param {ServerState} server
+ * @param {string} status The zone's.
+ */
+function serverChip(server, status) {
+  const waiting = status === 'PENDING' && !server.error;
+  const behind = { BEHIND: `has ${server.serial}`, NO_ZONE: 'lacks the zone' }[server.state];
+  const [tone, text] = server.state === 'CURRENT' && !server.error
+    ? ['good', 'up to date']
+    : [waiting ? 'busy' : server.error ? 'bad' : 'warn', behind ?? (server.error ? 'no answer' : 'not confirmed')];
+  return h('li', { class: `badge ${tone}`, title: server.error }, h('code', {}, address(server)), text);
+}
+
+/** @param {Propagation} propagation */
+function propagationView({ status, serial, reason, nameservers }) {
+  return [
+    h('div', { class: 'propagation', role: 'status', 'aria-label': 'Propagation' },
+      h('span', {}, 'Serial ', h('code', {}, serial)),
+      h('ul', {}, nameservers.map((server) => serverChip(server, status)))),
+    reason && notice(status === 'ERROR' ? 'bad' : 'warn', reason.charAt(0).toUpperCase() + reason.slice(1)),
+  ];
+}
+
+const notFound = () => [
+  h('h1', {}, 'Zone not found'),
+  empty('This zone does not exist', 'It was deleted, or belongs to another project.',
+    h('a', { class: 'button', href: '#/zones' }, 'Go to the zones')),
+];
+
+/**
+ * @param {Page} page
+ * @param {string} id
+ * @param {string} tabName
+ */
+export async function zonePage(page, id, tabName) {
+  const { session, signal } = page;
+  /** @type {Zone | null} */
+  const zone = await request('GET', `v2/zones/${id}`, { allProjects: session.is_admin, signal }).catch((error) => {
+    if (error instanceof ApiError && error.status === 404) return null;
+    throw error;
+  });
+  if (!zone) return notFound();
+  const allProjects = session.is_admin && zone.project_id !== session.project_id;
+  /** @type {ZonePage['call']} */
+  const call = (method, path, options) => request(method, `v2/zones/${id}${path}`, { allProjects, ...options });
+  /** @type {(() => void)[]} */
+  const listeners = [];
+  const status = h('span', {}, statusBadge(zone.status));
+  let [seen, delay] = [`${zone.status} ${zone.serial}`, 100];
+
+  const load = async (/** @type {AbortSignal} */ own) => {
+    /** @type {Propagation} */
+    const now = await call('GET', '/nameservers/status', { signal: own });
+    if (seen !== `${now.status} ${now.serial}`) {
+      [seen, zone.serial] = [`${now.status} ${now.serial}`, now.serial];
+      fill(status, statusBadge(now.status));
+      for (const listener of listeners) listener();
+    }
+    return now;
+  };
+  // Most changes arrive within milliseconds, so the first polls come quickly.
+  const interval = (/** @type {Propagation} */ now) => (now.status === 'PENDING' ? (delay = Math.min(delay * 1.5, 1000)) : 4000);
+  const propagation = live(signal, load, propagationView, interval);
+  const changed = () => {
+    [seen, delay] = ['', 100];
+    propagation.reload();
+  };
+  /** @type {ZonePage} */
+  const context = { ...page, zone, call, allProjects, changed, onChange: (listener) => void listeners.push(listener) };
+  const tabs = TABS.filter((tab) => zone.type === 'PRIMARY' || !tab.primaryOnly);
+  const current = tabs.find((tab) => tab.name === tabName);
+  const about = [zone.description, zone.type === 'SECONDARY' && `Secondary of ${zone.masters.join(', ')}`,
+    allProjects && `Project ${zone.project_id}`].filter(Boolean).join(' · ');
+  return [
+    h('a', { class: 'back', href: '#/zones' }, 'Zones'),
+    h('div', { class: 'heading' },
+      h('div', { class: 'row' }, h('h1', {}, zone.name), status),
+      button([icon('download'), 'Export'], () => download(context))),
+    about ? h('p', { class: 'lead' }, about) : null,
+    h('div', { class: 'state' }, propagation.element),
+    h('nav', { class: 'tabs', 'aria-label': 'Zone' }, tabs.map((tab) =>
+      h('a', { href: `#/zones/${id}/${tab.name}`, 'aria-current': tab === current && 'page', 'data-key': tab.name }, tab.title))),
+    current ? current.view(context) : empty('There is no such tab', 'Choose one above.'),
+  ];
+}

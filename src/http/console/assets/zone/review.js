@@ -1,0 +1,91 @@
+// The dialog that shows the draft as a diff, applies it as one change set, and resolves conflicts.
+
+/** @import {Edit, Recordset, ZonePage} from '../../types.js' */
+/** @import {Draft} from './draft.js' */
+import { ApiError } from '../lib/api.js';
+import { diff, isSame } from '../lib/diff.js';
+import { fill, h } from '../lib/dom.js';
+import { count, literal } from '../lib/format.js';
+import { button, dialog, form, notice, submit, toast } from '../lib/ui.js';
+import { itemOf, keyOf } from './draft.js';
+
+const CONFLICTS = ['version_mismatch', 'recordset_not_found', 'duplicate_recordset'];
+
+/**
+ * @param {ZonePage} page
+ * @param {Edit} edit
+ * @returns {Promise<Recordset | null>}
+ */
+async function current({ call }, edit) {
+  const { recordsets } = await call('GET', '/recordsets', { query: { name: literal(edit.name), type: edit.type } });
+  return recordsets.find((/** @type {Recordset} */ set) => keyOf(set) === keyOf(edit)) ?? null;
+}
+
+/**
+ * @param {ZonePage} page
+ * @param {Draft} draft
+ */
+export function openReview(page, draft) {
+  /** @type {Map<Edit, {theirs: Recordset | null} | {messages: string[]}>} */
+  const refused = new Map();
+  const list = h('div', { class: 'stack' });
+  const apply = submit('');
+  apply.autofocus = true;
+
+  dialog('Review changes', (close) => {
+    const resolve = (/** @type {() => void} */ change) => () => {
+      change();
+      page.changed();
+      if (draft.edits.length === 0) close();
+      draw();
+      (list.querySelector('button') ?? apply).focus();
+    };
+    const entry = (/** @type {Edit} */ edit) => {
+      const problem = refused.get(edit);
+      const drop = resolve(() => draft.replace(draft.without(edit)));
+      if (!problem) return diff(edit);
+      if ('messages' in problem) {
+        return h('div', { class: 'stack tight' }, diff(edit),
+          notice('bad', problem.messages.join('\n'), button('Drop this edit', drop, { class: 'small' })));
+      }
+      const theirs = { ...edit, new: problem.theirs };
+      return h('div', { class: 'conflict stack tight', role: 'group', 'aria-label': 'Conflict' },
+        h('strong', {}, 'Conflict: someone else changed this after you loaded it.'),
+        h('div', { class: 'pair' },
+          h('div', {}, h('h3', {}, 'Theirs'), isSame(edit.old, theirs.new) ? 'Saved again, with the same content.' : diff(theirs)),
+          h('div', {}, h('h3', {}, 'Yours'), diff(edit))),
+        h('div', { class: 'row' },
+          button('Keep theirs', drop),
+          button('Use mine', resolve(() => draft.put(edit, problem.theirs, edit.new)))));
+    };
+    const draw = () => {
+      fill(list, draft.edits.toSorted((a, b) => Number(refused.has(b)) - Number(refused.has(a))).map(entry));
+      apply.textContent = `Apply ${count(draft.edits.length, 'change')}`;
+      apply.disabled = draft.edits.some((edit) => 'theirs' in (refused.get(edit) ?? {}));
+    };
+    draw();
+    const hint = h('p', { class: 'hint' }, 'These are applied together under one serial, or not at all.');
+    return form([hint, list], [button('Keep editing', close), apply], async () => {
+      const edits = draft.edits;
+      refused.clear();
+      try {
+        await page.call('POST', '/changesets', { body: { changes: edits.map(itemOf) } });
+      } catch (error) {
+        if (!(error instanceof ApiError && error.type === 'invalid_changeset')) throw error;
+        for (const [at, edit] of edits.entries()) {
+          const own = error.violations.filter(({ path }) => path[1] === at);
+          if (own.some(({ validator }) => CONFLICTS.includes(validator))) refused.set(edit, { theirs: await current(page, edit) });
+          else if (own.length > 0) refused.set(edit, { messages: own.map(({ message }) => message) });
+        }
+        if (refused.size === 0) throw error;
+        draw();
+        list.querySelector('button')?.focus();
+        throw new Error('Nothing was applied.', { cause: error });
+      }
+      close();
+      draft.replace([]);
+      page.changed();
+      toast(`Applied ${count(edits.length, 'change')}`);
+    });
+  }, 'wide');
+}

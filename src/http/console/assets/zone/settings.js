@@ -1,0 +1,59 @@
+// A zone's own fields, and its deletion.
+
+/** @import {ZonePage} from '../../types.js' */
+import { h } from '../lib/dom.js';
+import { absolute, words } from '../lib/format.js';
+import { ask, button, field, form, input, submit, toast } from '../lib/ui.js';
+
+/** @param {ZonePage} page */
+function remove({ zone, call }) {
+  const typed = input({ required: true, autofocus: true });
+  ask({ title: `Delete ${zone.name}`, label: 'Delete zone', danger: true }, [
+    h('p', {}, 'The zone and all its records are removed from the name servers. This cannot be undone.'),
+    field('Type the zone’s name to confirm', typed),
+  ], async () => {
+    if (absolute(typed.value).toLowerCase() !== zone.name.toLowerCase()) throw new Error('That is not this zone’s name.');
+    await call('DELETE', '');
+    toast(`Deleting ${zone.name}`);
+    location.hash = '#/zones';
+  });
+}
+
+/** @param {ZonePage} page */
+export function settingsTab(page) {
+  const { zone, call } = page;
+  const email = input({ required: true, value: zone.email });
+  const ttl = input({ required: true, type: 'number', min: 0, max: 2 ** 31 - 1, value: zone.ttl });
+  const masters = input({ required: true, value: zone.masters.join(', ') });
+  const description = input({ maxlength: 160, value: zone.description });
+  const isPrimary = zone.type === 'PRIMARY';
+  /** @type {Record<string, unknown>} */
+  const base = { ...zone };
+  const save = async () => {
+    const own = isPrimary ? { email: email.value.trim(), ttl: Number(ttl.value) } : { masters: words(masters.value) };
+    const differs = (/** @type {string} */ key, /** @type {unknown} */ value) => JSON.stringify(value) !== JSON.stringify(base[key]);
+    const changes = Object.entries({ ...own, description: description.value || null }).filter(([key, value]) => differs(key, value));
+    // The API has no precondition for a zone, so the edited fields are read again just before they are written.
+    const stored = await call('GET', '');
+    const conflicts = changes.map(([key]) => key).filter((key) => differs(key, stored[key]));
+    for (const key of conflicts) base[key] = stored[key];
+    if (conflicts.length > 0) {
+      const theirs = conflicts.map((key) => `${key} to “${stored[key] ?? ''}”`).join(' and ');
+      throw new Error(`Conflict: someone else changed ${theirs}. Save again to overwrite that.`);
+    }
+    if (changes.length > 0) await call('PATCH', '', { body: Object.fromEntries(changes) });
+    toast('Saved');
+    // Draws the whole page again, whose heading shows these fields too.
+    dispatchEvent(new Event('hashchange'));
+  };
+  return h('div', { class: 'stack narrow' },
+    h('div', { class: 'card' }, form([
+      isPrimary
+        ? [field('Contact email', email, 'Published in the SOA record.'), field('Default TTL in seconds', ttl, 'For records without their own.')]
+        : field('Masters', masters, 'The servers to transfer the zone from.'),
+      field('Description', description),
+    ], submit('Save'), save)),
+    h('div', { class: 'card setting' },
+      h('div', {}, h('h2', {}, 'Delete this zone'), h('p', { class: 'hint' }, 'Export it first if you may need it again.')),
+      button('Delete…', () => remove(page), { class: 'danger' })));
+}

@@ -1,0 +1,181 @@
+//! `/console/login`: how to sign in, and the exchange of a Keystone password for a token.
+//!
+//! The browser cannot ask Keystone itself: the console may connect to no other origin.
+//!
+//! Invariants:
+//! - The password goes only to Keystone. No log line or error contains any part of the request's body.
+//! - Keystone sees only this process's address, so attempts are limited here, per client address and in total.
+
+use actix_web::http::StatusCode;
+use actix_web::http::header::CACHE_CONTROL;
+use actix_web::{HttpRequest, HttpResponse, web};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use crate::domain::auth::identity::Identity;
+use crate::domain::ids::RequestId;
+use crate::http::Api;
+use crate::http::auth::noauth::header;
+use crate::http::error::{ApiError, json};
+use crate::http::extract::body::{Streamed, unsupported};
+use crate::http::middleware::forwarded::Origin;
+use crate::http::middleware::rate_limit::RateLimiter;
+use crate::http::openapi::{Body, Operation};
+use crate::http::routes::Routes;
+use crate::remote::http::Token;
+use crate::remote::keystone::{Keystone, KeystoneError, UserLogin};
+use crate::transport::{Fault, FaultCode};
+
+const ATTEMPTS_PER_SECOND: u32 = 1;
+const ATTEMPT_BURST: u32 = 10;
+const MAX_CONCURRENT_ATTEMPTS: usize = 16;
+
+#[derive(Debug)]
+pub(super) struct Limits {
+    per_client: Option<RateLimiter>,
+    in_flight: Semaphore,
+}
+
+impl Default for Limits {
+    fn default() -> Self {
+        Self {
+            per_client: RateLimiter::new(ATTEMPTS_PER_SECOND, ATTEMPT_BURST),
+            in_flight: Semaphore::new(MAX_CONCURRENT_ATTEMPTS),
+        }
+    }
+}
+
+#[derive(Serialize, JsonSchema)]
+struct LoginMethod {
+    /// The configured authentication: none, token or keystone.
+    #[schemars(example = &"keystone")]
+    strategy: &'static str,
+}
+
+/// A Keystone user and the project to work in.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+struct Credentials {
+    username: String,
+    password: String,
+    /// The project's name.
+    project: String,
+    /// The name of the user's domain, usually Default.
+    user_domain: String,
+    /// The name of the project's domain, usually Default.
+    project_domain: String,
+}
+
+#[derive(Serialize, JsonSchema)]
+struct IssuedToken {
+    /// The value for X-Auth-Token.
+    token: String,
+}
+
+pub(super) fn routes(routes: &mut Routes) {
+    routes
+        .at("/console/login", async || ApiError::method_not_allowed().respond(None))
+        .get(method, || {
+            Operation::new("getLoginMethod", "Shows how users of the web console sign in")
+                .answers::<LoginMethod>(200)
+                .fails(&[404])
+        })
+        .post(log_in, || {
+            Operation::new("logIn", "Exchanges a Keystone password for a token, if the web console is on")
+                .takes(Body::of::<Credentials>())
+                .answers::<IssuedToken>(201)
+                .fails(&[401, 404, 429, 503])
+        })
+        .delete(log_out, || {
+            Operation::new("logOut", "Revokes the Keystone token in X-Auth-Token, if the web console is on")
+                .done(204)
+                .fails(&[404, 429, 503])
+        });
+}
+
+/// These routes are outside the pipeline, which would otherwise render the error.
+fn respond(result: Result<HttpResponse, ApiError>) -> HttpResponse {
+    result.unwrap_or_else(|error| error.respond(Some(RequestId::random())))
+}
+
+fn require_console(api: &Api) -> Result<(), ApiError> {
+    match api.console.config.enabled {
+        true => Ok(()),
+        false => Err(Fault::not_found("console_not_found", "[api] console is off").into()),
+    }
+}
+
+async fn method(api: web::Data<Api>) -> HttpResponse {
+    let strategy = match (api.auth.keystone_client(), api.auth.is_by_token()) {
+        (Some(_), _) => "keystone",
+        (None, true) => "token",
+        (None, false) => "none",
+    };
+    respond(require_console(&api).map(|()| json(&mut HttpResponse::Ok(), &LoginMethod { strategy })))
+}
+
+fn keystone(api: &Api) -> Result<&Keystone, ApiError> {
+    require_console(api)?;
+    let missing = || Fault::not_found("keystone_not_found", "[auth] strategy is not keystone").into();
+    api.auth.keystone_client().ok_or_else(missing)
+}
+
+/// Counts one request to Keystone against the limits.
+fn admit<'a>(api: &'a Api, request: &HttpRequest) -> Result<SemaphorePermit<'a>, ApiError> {
+    let client = Origin::of(request.headers(), request.peer_addr(), &api.settings.trusted_proxies).client;
+    let bucket = Identity { user: client.map(|address| address.to_string()), ..Identity::default() };
+    let Limits { per_client, in_flight } = &api.console.logins;
+    if let Some(Err(wait)) = per_client.as_ref().map(|limiter| limiter.take(&bucket)) {
+        return Err(ApiError::RateLimited(wait.as_secs() + 1));
+    }
+    in_flight.try_acquire().map_err(|_| ApiError::RateLimited(1))
+}
+
+fn unavailable(error: &KeystoneError) -> ApiError {
+    tracing::warn!(%error, "keystone request for the console failed");
+    Fault::unavailable("identity_unavailable", "The identity service is unavailable").into()
+}
+
+async fn log_in(api: web::Data<Api>, request: HttpRequest, body: Result<Streamed, ApiError>) -> HttpResponse {
+    let attempt = async {
+        let (keystone, mut body) = (keystone(&api)?, body?);
+        // Another site's page cannot send this type without a preflight.
+        if body.media != "application/json" {
+            return Err(unsupported(&body.media));
+        }
+        // The parser's message could quote the password.
+        let given: Credentials = serde_json::from_slice(&body.all().await?).map_err(|_| {
+            ApiError::invalid_object(
+                "Expected an object with the strings username, password, project, user_domain and project_domain",
+            )
+        })?;
+        let _permit = admit(&api, &request)?;
+        let login = UserLogin {
+            user: &given.username,
+            user_domain: &given.user_domain,
+            password: &given.password,
+            project: &given.project,
+            project_domain: &given.project_domain,
+        };
+        let Some(token) = keystone.issue_token(&login).await.map_err(|error| unavailable(&error))? else {
+            let refused = Fault::new(FaultCode::Other(401), "invalid_credentials");
+            return Err(refused.with_message("Keystone refused this user name, password or project").into());
+        };
+        let mut response = HttpResponse::build(StatusCode::CREATED);
+        Ok(json(response.insert_header((CACHE_CONTROL, "no-store")), &IssuedToken { token }))
+    };
+    respond(attempt.await)
+}
+
+async fn log_out(api: web::Data<Api>, request: HttpRequest) -> HttpResponse {
+    let attempt = async {
+        let keystone = keystone(&api)?;
+        if let Some(token) = header(request.headers(), "x-auth-token").as_deref().and_then(Token::new) {
+            let _permit = admit(&api, &request)?;
+            keystone.revoke(&token).await.map_err(|error| unavailable(&error))?;
+        }
+        Ok(HttpResponse::NoContent().finish())
+    };
+    respond(attempt.await)
+}

@@ -1,0 +1,41 @@
+//! The web console: its embedded files, its sign-in, and the guard that keeps other sites' pages away from the API.
+//!
+//! Invariants: the console has no privileges and no server-side session. It calls `/v2` with the user's own token.
+
+mod files;
+pub(super) mod guard;
+mod login;
+pub(super) mod session;
+
+use std::net::SocketAddr;
+
+use actix_web::web;
+
+use super::routes::Routes;
+use crate::config::{ConsoleConfig, Settings};
+
+/// The console's settings and state.
+#[derive(Debug, Default)]
+pub(crate) struct Console {
+    config: ConsoleConfig,
+    /// Where mdns accepts dynamic updates, as far as this process's configuration says.
+    mdns: Option<SocketAddr>,
+    logins: login::Limits,
+}
+
+impl Console {
+    pub(crate) fn new(settings: &Settings) -> Self {
+        let (config, mdns) = (settings.console.clone(), settings.mdns.listen.first().copied());
+        Self { config, mdns, logins: login::Limits::default() }
+    }
+}
+
+/// Adds the documented routes that need no token.
+pub(super) fn routes(routes: &mut Routes) {
+    login::routes(routes);
+}
+
+/// Mounts the files. Must follow [`routes`], whose paths it also matches.
+pub(super) fn configure(config: &mut web::ServiceConfig) {
+    config.service(web::resource(["/console", "/console/{file:.*}"]).to(files::serve));
+}

@@ -1,0 +1,98 @@
+// The shapes of the API's responses, as far as the console reads them. Only the type checker loads this file.
+
+/**
+ * @typedef {object} Session
+ * @property {string | null} user_id
+ * @property {string | null} project_id
+ * @property {string[]} roles
+ * @property {boolean} is_admin
+ * @property {string | null} update_host
+ * @property {number | null} update_port
+ */
+
+/**
+ * What the router gives a page.
+ * @typedef {object} Page
+ * @property {Session} session
+ * @property {URLSearchParams} query
+ * @property {AbortSignal} signal Aborted when the user leaves the page.
+ */
+
+/**
+ * What the zone page gives its tabs.
+ * @typedef {object} ZoneParts
+ * @property {Zone} zone
+ * @property {(method: string, path: string, options?: import('./assets/lib/api.js').Options) => Promise<any>} call
+ *   Sends a request to a path below the zone's.
+ * @property {boolean} allProjects Whether an admin is looking at another project's zone.
+ * @property {() => void} changed Reports that the tab has changed the zone.
+ * @property {(listener: () => void) => void} onChange Subscribes to changes of the zone, whoever made them.
+ * @typedef {Page & ZoneParts} ZonePage
+ */
+
+/**
+ * @typedef {object} Zone
+ * @property {string} id
+ * @property {string} name
+ * @property {string | null} project_id
+ * @property {string} email
+ * @property {string | null} description
+ * @property {number} ttl
+ * @property {number} serial
+ * @property {string} status
+ * @property {string} action
+ * @property {string} type
+ * @property {string[]} masters
+ * @property {string} created_at
+ * @property {string | null} updated_at
+ */
+
+/**
+ * @typedef {{ttl: number | null, records: string[], description?: string | null}} Content
+ * @typedef {Content & {id: string, zone_id: string, zone_name: string, name: string, type: string, status: string,
+ *   version: number}} Recordset
+ * @typedef {{name: string, type: string, old: Content | null, new: Content | null}} Difference
+ * @typedef {Difference & {old: Recordset | null}} Edit An edit that has not been applied yet.
+ * @typedef {{generation: number, serial: number | null, created_at: string, user_id: string | null,
+ *   recordsets: Difference[], dnssec?: string}} Change
+ * @typedef {{path: (string | number)[], message: string, validator: string}} Violation
+ * @typedef {{line: number | null, message: string}} Finding
+ * @typedef {{id: string, status: string, message: string | null, zone_id: string | null, errors?: Finding[],
+ *   warnings?: Finding[], total_errors?: number, total_warnings?: number}} Task
+ * @typedef {{id: string, name: string, names: string[] | null, types: string[] | null, created_at: string,
+ *   secret?: string}} UpdateKey
+ */
+
+/**
+ * @typedef {{host: string, port: number, state: string, serial: number | null, error: string | null}} ServerState
+ * @typedef {{status: string, serial: number, reason: string | null, nameservers: ServerState[]}} Propagation
+ */
+
+/**
+ * @typedef {object} Dnssec
+ * @property {boolean} enabled
+ * @property {string} state
+ * @property {string | null} denial
+ * @property {string | null} algorithm
+ * @property {{id: string, role: string, algorithm: string, key_tag: number, state: string, dnskey: string,
+ *   created_at: string}[]} keys
+ * @property {string[]} ds
+ * @property {{action: string, at: string | null, waits_for: string | null} | null} next_step
+ * @property {string | null} signatures_expire_at
+ * @property {string | null} error
+ * @property {string[]} undelegated_children
+ */
+
+/**
+ * @typedef {{id: string, hostname: string, service_name: string, status: string, heartbeated_at: string}} Service
+ * @typedef {{host: string, port: number, zones_behind: number, lag_seconds: number, error: string | null}} ServerLag
+ * @typedef {{pools: {name: string, nameservers: ServerLag[]}[], error_count: number,
+ *   error_zones: {id: string, name: string, project_id: string | null, reason: string}[]}} Overview
+ * @typedef {{coordinator: string, term: number | null, error: string | null, shard_count: number,
+ *   members: {name: string, address: string, role: string, reachable: boolean, entries_behind: number | null}[],
+ *   producers: {id: string, hostname: string, shards: {first: number, last: number}[]}[]}} Cluster
+ * @typedef {{start: string, changes: number | null, latency_median_ms: number | null,
+ *   latency_max_ms: number | null}} Step
+ */
+
+export {};

@@ -1,0 +1,113 @@
+//! Queries for the operators' overview of all zones.
+//!
+//! Invariant: they are polled, so each reads only zones that have trouble, or a bounded number of the newest rows.
+
+use std::collections::BTreeMap;
+
+use crate::domain::ids::{NameserverId, ZoneId};
+use crate::domain::service::activity::STEP_MICROS;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::problem::Source;
+use crate::store::driver::Tx;
+use crate::store::error::StoreError;
+use crate::store::row::Row;
+use crate::store::value::args;
+
+const MAX_CHANGES: u64 = 100_000;
+const MAX_CONFIRMATIONS: u64 = 5000;
+/// The second condition selects the index `zones_under_way`.
+const IN_ERROR: &str = "FROM zones WHERE deleted = '0' AND status <> 'ACTIVE' AND status = 'ERROR'";
+
+/// The zones whose serial a name server has not confirmed.
+pub(crate) struct Backlog {
+    pub(crate) nameserver: NameserverId,
+    pub(crate) zones: u64,
+    /// When the oldest missing serial was published.
+    pub(crate) since: Timestamp,
+}
+
+/// The problems that a name server or target has with any zone.
+pub(crate) struct Failing {
+    pub(crate) source: Source,
+    /// One of the problems.
+    pub(crate) summary: String,
+    pub(crate) since: Timestamp,
+}
+
+/// Returns the name servers that lag. With a threshold below 100 %, an ACTIVE zone can be missing on a server; it then
+/// has a problem. Serials are compared as in RFC 1982.
+pub(crate) async fn backlogs(tx: &mut dyn Tx) -> Result<Vec<Backlog>, StoreError> {
+    let sql = "SELECT s.nameserver_id, count(*) AS zones, MIN(COALESCE(\
+                 (SELECT MIN(v.published_at) FROM zone_versions v WHERE v.zone_id = z.id AND v.serial > s.serial), \
+                 z.published_at, z.created_at)) AS since \
+               FROM (SELECT id FROM zones WHERE deleted = '0' AND status <> 'ACTIVE' \
+                     UNION SELECT zone_id FROM zone_problems) c \
+               CROSS JOIN zones z CROSS JOIN nameserver_states s \
+               WHERE z.id = c.id AND s.zone_id = z.id AND z.deleted = '0' AND z.action <> 'DELETE' \
+                 AND EXISTS (SELECT 1 FROM pool_nameservers n WHERE n.id = s.nameserver_id AND n.pool_id = z.pool_id) \
+                 AND (s.serial IS NULL OR (z.serial - s.serial + 4294967296) % 4294967296 BETWEEN 1 AND 2147483647) \
+               GROUP BY s.nameserver_id";
+    let read = |mut row: Row| {
+        Ok(Backlog {
+            nameserver: row.id("nameserver_id")?,
+            zones: row.number("zones")?,
+            since: row.time("since")?,
+        })
+    };
+    tx.rows(sql, Vec::new()).await?.into_iter().map(read).collect()
+}
+
+pub(crate) async fn failing(tx: &mut dyn Tx) -> Result<Vec<Failing>, StoreError> {
+    let sql = "SELECT p.source, MIN(p.summary) AS summary, MIN(p.since) AS since \
+               FROM zone_problems p CROSS JOIN zones z WHERE z.id = p.zone_id AND z.deleted = '0' GROUP BY p.source";
+    let read = |mut row: Row| {
+        Ok(Failing { source: row.json("source")?, summary: row.text("summary")?, since: row.time("since")? })
+    };
+    tx.rows(sql, Vec::new()).await?.into_iter().map(read).collect()
+}
+
+/// Returns the number of zones in ERROR, and the first `limit` of them by name.
+pub(crate) async fn zones_in_error(tx: &mut dyn Tx, limit: u64) -> Result<(u64, Vec<ZoneId>), StoreError> {
+    let count = tx.count(format!("SELECT count(*) AS n {IN_ERROR}"), Vec::new()).await?;
+    // Sorting by an expression keeps the planner from walking the index of all names.
+    let rows =
+        tx.rows(format!("SELECT id {IN_ERROR} ORDER BY name_key || '' LIMIT {limit}"), Vec::new()).await?;
+    Ok((count, rows.into_iter().map(|mut row| row.id("id")).collect::<Result<_, _>>()?))
+}
+
+/// Counts changed recordsets by the number of their step after `start`. Also returns whether older ones were left out.
+pub(crate) async fn changes(
+    tx: &mut dyn Tx,
+    start: Timestamp,
+) -> Result<(BTreeMap<i64, u64>, bool), StoreError> {
+    let sql = format!(
+        "SELECT step, count(*) AS n FROM (SELECT (at - $1) / {STEP_MICROS} AS step FROM zone_journal \
+         WHERE at >= $1 AND kind <> 'SOA' ORDER BY at DESC LIMIT {MAX_CHANGES}) newest GROUP BY step"
+    );
+    let mut counts = BTreeMap::new();
+    for mut row in tx.rows(sql, args![start]).await? {
+        counts.insert(row.int("step")?, row.number::<u64>("n")?);
+    }
+    let truncated = counts.values().sum::<u64>() >= MAX_CHANGES;
+    Ok((counts, truncated))
+}
+
+/// Returns when the serials of ACTIVE zones that were published after `start` were published and confirmed.
+pub(crate) async fn confirmations(
+    tx: &mut dyn Tx,
+    start: Timestamp,
+) -> Result<Vec<(Timestamp, Timestamp)>, StoreError> {
+    let sql = format!(
+        "SELECT z.published_at, (SELECT MAX(s.seen_at) FROM nameserver_states s \
+           WHERE s.zone_id = z.id AND s.serial = z.serial) AS confirmed_at \
+         FROM zones z WHERE z.feed_at >= $1 AND z.status = 'ACTIVE' AND z.published_at >= $1 \
+         ORDER BY z.feed_at DESC LIMIT {MAX_CONFIRMATIONS}"
+    );
+    let mut found = Vec::new();
+    for mut row in tx.rows(sql, args![start]).await? {
+        if !row.is_null("confirmed_at")? {
+            found.push((row.time("published_at")?, row.time("confirmed_at")?));
+        }
+    }
+    Ok(found)
+}

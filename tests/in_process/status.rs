@@ -1,0 +1,114 @@
+//! `/v2/status/…`, `/v2/session`, and the guard against other sites' pages.
+
+use std::time::Duration;
+
+use actix_web::http::Method;
+use ordain::testing::{ApiClient, Failure, Manner, Spec, World, run};
+use serde_json::{Value, json};
+
+async fn get(client: &ApiClient, path: &str) -> Result<Value, Failure> {
+    Ok(serde_json::from_slice(&client.send(Method::GET, path, None).await?.body)?)
+}
+
+#[test]
+fn overview_names_the_lagging_server_and_the_failed_zone_until_they_recover() {
+    run(async {
+        let world = World::start(Spec::all_in_one().nameservers(2)).await?;
+        let owner = world.api().clone().member_of("owner");
+        let zone = owner.create_zone("example.org.").await?.id;
+        owner.create_zone("quiet.example.").await?;
+        world.advance(Duration::from_secs(60)).await;
+        let overview = async || get(world.api(), "/v2/status/propagation").await;
+        let calm = overview().await?;
+        assert_eq!(
+            (&calm["error_count"], &calm["pools"][0]["nameservers"][1]["zones_behind"]),
+            (&json!(0), &json!(0))
+        );
+
+        world.nameserver(2).behave(Manner::Silent);
+        owner.create_recordset(&zone, "www.example.org.", "A", &["192.0.2.1"]).await?;
+        world.advance(Duration::from_secs(600)).await;
+        let found = overview().await?;
+        let [fine, silent] = [0, 1].map(|at| &found["pools"][0]["nameservers"][at]);
+        assert_eq!(fine, &calm["pools"][0]["nameservers"][0]);
+        assert_eq!((&silent["zones_behind"], &silent["error"]), (&json!(1), &json!("does not answer")));
+        assert!((580..=600).contains(&silent["lag_seconds"].as_u64().unwrap()), "{silent}");
+        let failed = &found["error_zones"][0];
+        assert_eq!(
+            (&found["error_count"], &failed["id"], &failed["project_id"]),
+            (&json!(1), &json!(zone), &json!("owner"))
+        );
+        assert!(failed["reason"].as_str().unwrap().contains(silent["host"].as_str().unwrap()), "{failed}");
+
+        world.nameserver(2).behave(Manner::Normal);
+        world.advance(Duration::from_secs(1200)).await;
+        assert_eq!(overview().await?, calm);
+        Ok(())
+    });
+}
+
+#[test]
+fn activity_counts_changes_and_measures_the_slowest_server() {
+    run(async {
+        let world = World::start(Spec::all_in_one().nameservers(2)).await?;
+        let zone = world.api().create_zone("example.org.").await?.id;
+        world.advance(Duration::from_secs(700)).await;
+        world.nameserver(2).lag(Duration::from_secs(3));
+        for name in ["a.example.org.", "b.example.org."] {
+            world.api().create_recordset(&zone, name, "A", &["192.0.2.1"]).await?;
+            world.advance(Duration::from_secs(30)).await;
+        }
+        let activity = get(world.api(), "/v2/status/activity").await?;
+        let values = |key: &str| -> Vec<u64> {
+            activity["steps"].as_array().unwrap().iter().filter_map(|step| step[key].as_u64()).collect()
+        };
+        assert_eq!((values("changes").len(), values("changes").iter().sum::<u64>()), (60, 2));
+        assert!(matches!(values("latency_max_ms")[..], [3000..10_000]), "{activity}");
+        Ok(())
+    });
+}
+
+#[test]
+fn only_producer_owns_every_shard() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        world.advance(Duration::from_secs(1)).await;
+        let cluster = get(world.api(), "/v2/status/cluster").await?;
+        assert_eq!((&cluster["coordinator"], &cluster["members"]), (&json!("solo"), &json!([])));
+        assert_eq!(cluster["producers"][0]["hostname"], "world");
+        assert_eq!(cluster["producers"][0]["shards"], json!([{"first": 0, "last": 4095}]));
+        Ok(())
+    });
+}
+
+#[test]
+fn session_shows_the_caller() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        assert_eq!(get(world.api(), "/v2/session").await?["is_admin"], true);
+        let member = get(&world.api().clone().member_of("p1"), "/v2/session").await?;
+        assert_eq!((&member["project_id"], &member["is_admin"]), (&json!("p1"), &json!(false)));
+        Ok(())
+    });
+}
+
+#[test]
+fn console_is_off_by_default_but_the_guard_is_on() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        for path in ["/console", "/console/", "/console/login"] {
+            assert_eq!(world.api().raw(Method::GET, path, &[], "").await?.status.as_u16(), 404, "{path}");
+        }
+        let zone = world.api().create_zone("example.org.").await?.id;
+        // This request has no body, so a browser sends it without a preflight.
+        let path = format!("/v2/zones/{zone}/tasks/abandon");
+        for (host, kind) in [("127.0.0.1:9001", "cross_site_request"), ("other.example", "unknown_host")] {
+            let headers = [("Host", host), ("Origin", "http://other.example")];
+            let reply = world.api().raw(Method::POST, &path, &headers, "").await?;
+            let body: Value = serde_json::from_slice(&reply.body)?;
+            assert_eq!((reply.status.as_u16(), &body["type"]), (403, &json!(kind)));
+        }
+        assert_eq!(world.api().zone(&zone).await?.id, zone);
+        Ok(())
+    });
+}
