@@ -56,6 +56,12 @@ for program in "$@"; do
             done
             compgen -G "/usr/lib/*/pdns/liblmdbbackend.so" >/dev/null || missing+=(pdns-backend-lmdb)
             ;;
+        node) need node nodejs; need npm npm ;;
+        chromium)
+            need chromium chromium
+            [ -e /usr/share/fonts/truetype/dejavu/DejaVuSansMono.ttf ] || missing+=(fonts-dejavu-core)
+            [ -d /usr/share/fonts/opentype/inter ] || missing+=(fonts-inter)
+            ;;
         shellcheck) need shellcheck shellcheck ;;
         certbot) /usr/bin/python3 -c 'import certbot_dns_rfc2136' 2>/dev/null || missing+=(python3-certbot-dns-rfc2136) ;;
         prometheus) need promtool prometheus ;;

@@ -1,0 +1,14 @@
+// Makes the README's screenshot, in the file that the argument names.
+
+import { closeBrowser, open, shows } from './support/browser.js';
+import { Server } from './support/server.js';
+import { RECORDS, makeEdits } from './support/tour.js';
+
+const server = await Server.dev();
+const zone = await server.zone('example.org.', RECORDS, { description: 'Company website and mail' });
+await open(server, zone, async (page) => {
+  await makeEdits(page);
+  await shows(page, '3 changes not applied');
+  await page.getByRole('heading').click();
+  await page.screenshot({ path: process.argv[2] });
+}, { viewport: { width: 1200, height: 924 } }).finally(() => Promise.all([closeBrowser(), server.stop()]));

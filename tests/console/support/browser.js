@@ -1,0 +1,146 @@
+// One headless Chromium for all tests of a process. It can reach only loopback.
+
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import axe from 'axe-core';
+import { chromium } from 'playwright-core';
+import { LIMIT } from './server.js';
+
+/** Text that shows whether a page treats it as markup. `open` fails the test if the element appears. */
+export const MARKUP = '<img src=x id=injected onerror=alert(1)>';
+const PHONE = { width: 375, height: 740 };
+const DESKTOP = { width: 1200, height: 760 };
+
+const ASSETS = new URL('../../../src/http/console/assets/', import.meta.url);
+let launched;
+
+export function browser() {
+  return (launched ??= chromium.launch({
+    executablePath: process.env.ORDAIN_CHROMIUM ?? '/usr/bin/chromium',
+    args: [
+      '--disable-background-networking',
+      '--disable-component-update',
+      '--disable-gpu',
+      '--no-proxy-server',
+      // Names under .test lead here, as they would after DNS rebinding. All others fail without a query.
+      '--host-resolver-rules=MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1',
+    ],
+  }));
+}
+
+/** Runs `visit(label)` with the page in each theme and width. */
+export async function inEveryLook(page, visit) {
+  for (const [width, viewport] of [['phone', PHONE], ['desktop', DESKTOP]]) {
+    await page.setViewportSize(viewport);
+    for (const colorScheme of ['dark', 'light']) {
+      await page.emulateMedia({ colorScheme });
+      await visit(`${width}-${colorScheme}`);
+    }
+  }
+}
+
+export async function closeBrowser() {
+  await (await launched)?.close();
+}
+
+/** Serves the console's files from the working tree, under the binary's own security policy. */
+async function serveFromDisk(context, server) {
+  const policy = (await fetch(server.console)).headers.get('Content-Security-Policy');
+  await context.route((url) => url.pathname.startsWith('/console/') && !url.pathname.endsWith('/login'), (route) => {
+    const name = new URL(route.request().url()).pathname.replace('/console/', '') || 'index.html';
+    return route.fulfill({ path: fileURLToPath(new URL(name, ASSETS)), headers: { 'Content-Security-Policy': policy } });
+  });
+}
+
+/**
+ * Opens the console in a new profile and runs `steps` on the page. Fails on a script error, a violation of the security
+ * policy, a request to another origin, or injected markup.
+ */
+export async function open(server, path, steps, options = {}) {
+  const context = await (await browser()).newContext({
+    viewport: DESKTOP,
+    reducedMotion: 'reduce',
+    permissions: ['clipboard-read', 'clipboard-write'],
+    ...options,
+  });
+  context.setDefaultTimeout(Number(process.env.ORDAIN_CONSOLE_TIMEOUT ?? LIMIT));
+  if (process.env.ORDAIN_CONSOLE_FROM_DISK) await serveFromDisk(context, server);
+  const [page, problems] = [await context.newPage(), []];
+  page.on('pageerror', (error) => problems.push(error.stack));
+  page.on('console', (message) => {
+    if (message.type() === 'error' && !message.text().startsWith('Failed to load resource')) problems.push(message.text());
+  });
+  page.on('request', (request) => {
+    const url = new URL(request.url());
+    if (url.origin !== server.url || url.pathname.endsWith('/x')) problems.push(`requested ${url}`);
+  });
+  try {
+    await page.goto(`${server.console}#${path}`);
+    const result = await steps(page);
+    assert.equal(await page.locator('#injected').count(), 0);
+    assert.deepEqual(problems, []);
+    return result;
+  } catch (error) {
+    console.error(problems.join('\n'), '\nThe page shows:\n', await page.locator('body').innerText());
+    throw error;
+  } finally {
+    await context.close();
+  }
+}
+
+export const click = (scope, name, role = 'button') => scope.getByRole(role, { name, exact: true }).click();
+export const shows = (scope, text) => scope.getByText(text).first().waitFor();
+export const row = (page, text) => page.getByRole('row').filter({ hasText: text });
+export const clipboard = (page) => page.evaluate(() => navigator.clipboard.readText());
+
+/** Fills in fields by their labels. */
+export async function enter(scope, fields) {
+  for (const [label, value] of Object.entries(fields)) {
+    const control = scope.getByLabel(label, { exact: true });
+    await ((await control.evaluate((element) => element.tagName)) === 'SELECT' ? control.selectOption(value) : control.fill(value));
+  }
+}
+
+/** Fills in the open dialog, submits it, and waits until it has closed. */
+export async function complete(page, fields, button) {
+  const dialog = await page.getByRole('dialog').elementHandle();
+  await enter(page.getByRole('dialog'), fields);
+  await click(page.getByRole('dialog'), button);
+  await dialog.waitForElementState('hidden');
+}
+
+export async function addRecord(page, Name, Type, Values, more = {}) {
+  await click(page, 'Add record');
+  await complete(page, { Name, Type, Values, ...more }, 'Add to changes');
+}
+
+export async function editRecord(page, label, fields) {
+  await click(page, `Edit ${label}`);
+  await complete(page, fields, 'Add to changes');
+}
+
+export async function applyDraft(page, button) {
+  await click(page, 'Review');
+  await complete(page, {}, button);
+}
+
+export async function dropFile(page, name, content) {
+  const dataTransfer = await page.evaluateHandle(([name, content]) => {
+    const transfer = new DataTransfer();
+    transfer.items.add(new File([content], name));
+    return transfer;
+  }, [name, content]);
+  await page.dispatchEvent('main', 'drop', { dataTransfer });
+}
+
+export const downloaded = async (download) => readFileSync(await download.path(), 'utf8');
+
+/** Fails on a serious or critical finding of axe-core, and if the page is wider than the window. */
+export async function assertAccessible(page, name = page.url()) {
+  if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe.source);
+  const { violations } = await page.evaluate(() => window.axe.run({ resultTypes: ['violations'], preload: false }));
+  const serious = violations.filter(({ impact }) => ['serious', 'critical'].includes(impact));
+  assert.deepEqual(serious.flatMap(({ id, nodes }) => nodes.map((node) => `${name}: ${id}: ${node.html} ${node.failureSummary}`)), []);
+  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} scrolls sideways`);
+}
