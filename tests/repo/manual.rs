@@ -60,7 +60,8 @@ fn configuration_reference_matches_sample() {
 
 fn pages(folder: &Path) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    entries.flat_map(|path| if path.is_dir() { pages(&path) } else { vec![path] }).collect()
+    let files = entries.flat_map(|path| if path.is_dir() { pages(&path) } else { vec![path] });
+    files.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect()
 }
 
 fn has_heading(page: &Path, anchor: &str) -> bool {

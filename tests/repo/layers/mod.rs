@@ -25,7 +25,7 @@ fn sources(folders: &[&str]) -> Vec<PathBuf> {
     while let Some(folder) = open.pop() {
         for entry in std::fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
-            if path.is_dir() {
+            if path.is_dir() && !path.ends_with("node_modules") {
                 open.push(path);
             } else if path.extension() == Some(OsStr::new("rs")) {
                 files.push(path.strip_prefix(root()).unwrap().to_owned());
