@@ -173,7 +173,7 @@ impl Authority {
                     return Ok((Outcome::Transfer(transfer), Subject::default()));
                 }
                 Ok(Transfer::OnlySoa(zone)) => {
-                    Ok(self.write(request, zone.view(), peer, out, |reply| reply.only_soa())?)
+                    Ok(self.write(request, zone.view(), peer, out, Reply::only_soa)?)
                 }
                 Err(failure) => Err(failure),
             }

@@ -51,11 +51,11 @@ fn negative_ttl(records: &[Record]) -> i64 {
 
 impl Served {
     /// Notes that a server had these records at some time in `span`.
-    pub(super) fn saw(&mut self, records: Vec<Record>, span: Span) {
+    pub(super) fn saw(&mut self, records: &[Record], span: Span) {
         let serial =
             |record: &Record| if let RData::SOA(soa) = &record.data { Some(soa.serial) } else { None };
         if let Some(serial) = records.iter().find_map(serial) {
-            let (known, same) = self.0.entry(serial).or_insert((span, records.clone()));
+            let (known, same) = self.0.entry(serial).or_insert_with(|| (span, records.to_vec()));
             assert_eq!(same.len(), records.len(), "serial {serial} has two contents");
             known.1 = span.1;
         }
@@ -126,7 +126,7 @@ impl Served {
                 }
                 match kind {
                     RecordType::DNSKEY => {
-                        key_sets.push((held, keys(records).map(|(tag, _)| tag).collect::<BTreeSet<_>>()))
+                        key_sets.push((held, keys(records).map(|(tag, _)| tag).collect::<BTreeSet<_>>()));
                     }
                     _ => data.push(held),
                 }
@@ -137,7 +137,7 @@ impl Served {
             for (key_set, published) in &key_sets {
                 let Some(span) = overlap(*span, key_set.span) else { continue };
                 assert!(
-                    !(&(named & published)).is_disjoint(&key_set.signers),
+                    !(named & published).is_disjoint(&key_set.signers),
                     "DS {named:?} and {}",
                     key_set.what
                 );

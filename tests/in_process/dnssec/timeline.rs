@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use actix_web::http::Method;
-use ordain::testing::{Failure, Manner, Spec, World, run};
+use ordain::domain::dns::name::Name;
+use ordain::domain::dns::serial::Serial;
+use ordain::testing::{Failure, FakeServer, Manner, Spec, World, run};
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
@@ -49,17 +51,17 @@ struct Observer {
 impl Observer {
     /// Notes what each server has, also one that our workers cannot reach. Returns true if that changed.
     fn look(&mut self, world: &World, force: bool) -> bool {
-        let names = NAMES.map(|name| ordain::domain::dns::name::Name::parse(name).unwrap());
+        let names = NAMES.map(|name| Name::parse(name).unwrap());
         let servers = [1, 2].map(|number| world.nameserver(number));
         let serials = servers
             .iter()
-            .flat_map(|server| names.iter().map(|name| server.serial(name).map(|one| one.number())));
+            .flat_map(|server| names.iter().map(|name| server.serial(name).map(Serial::number)));
         let serials: Vec<_> = serials.collect();
         let (now, has_changed) = (world.clock().now().seconds(), serials != self.serials);
         if has_changed || force {
-            for zones in servers.iter().map(ordain::testing::FakeServer::zones) {
+            for zones in servers.iter().map(FakeServer::zones) {
                 for (served, name) in self.zones.iter_mut().zip(&names) {
-                    served.saw(zones.get(name).cloned().unwrap_or_default(), (now, now + 1));
+                    served.saw(zones.get(name).map_or(&[], Vec::as_slice), (now, now + 1));
                 }
             }
         }

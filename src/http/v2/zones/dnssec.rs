@@ -110,7 +110,8 @@ async fn configure(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
                 "algorithm" => algorithm = choice(value, member, Algorithm::NAMES, Algorithm::from_text)?,
                 "key_scheme" => scheme = choice(value, member, Scheme::NAMES, Scheme::from_text)?,
                 _ => {
-                    enabled = Some(value.as_bool().ok_or_else(|| bad_value("enabled must be true or false"))?)
+                    enabled =
+                        Some(value.as_bool().ok_or_else(|| bad_value("enabled must be true or false"))?);
                 }
             }
             Ok(())

@@ -15,7 +15,7 @@ use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::BoundQuery;
 use crate::store::row::Row;
-use crate::store::sql::{Query, statement_chunks};
+use crate::store::sql::{Query, insert_into, statement_chunks};
 use crate::store::value::{Value, args};
 
 const SELECT: &str = "SELECT place, name, has_data, sets FROM dnssec_owners WHERE zone_id = ";
@@ -197,7 +197,7 @@ async fn insert(
         match rows.len() {
             0 => {}
             1..MIN_BULK_ROWS => {
-                tx.insert_later(crate::store::sql::insert_into(table, columns).into(), rows).await?
+                tx.insert_later(insert_into(table, columns).into(), rows).await?;
             }
             _ => tx.insert_all(table, columns, rows).await?,
         }
