@@ -173,7 +173,12 @@ impl Authority {
                     return Ok((Outcome::Transfer(transfer), Subject::default()));
                 }
                 Ok(Transfer::OnlySoa(zone)) => {
-                    Ok(self.write(request, zone.view(), peer, out, Reply::only_soa)?)
+                    #[expect(
+                        clippy::redundant_closure_for_method_calls,
+                        reason = "the method has fixed lifetimes"
+                    )]
+                    let written = self.write(request, zone.view(), peer, out, |reply| reply.only_soa());
+                    Ok(written?)
                 }
                 Err(failure) => Err(failure),
             }
