@@ -12,7 +12,7 @@ use crate::files::{file, import};
 use crate::http::Client;
 use crate::support::dnssec::{transfer, verify};
 use crate::support::nameserver::{NameServer, Product};
-use crate::support::server::Server;
+use crate::support::server::{LIMIT, Server};
 use crate::table::{Table, millis};
 
 const RECORDS: usize = 100_000;
@@ -46,7 +46,12 @@ async fn knot(origin: &str) -> Duration {
     until_answered(&knot.dns(), &format!("host-0.{origin}"), RecordType::A, Instant::now()).await;
     let started = Instant::now();
     knot.shell("echo '    dnssec-signing: on' >> /etc/knot/knot.conf; knotc -c /etc/knot/knot.conf reload");
-    until_answered(&knot.dns(), origin, RecordType::DNSKEY, started).await;
+    // Knot may leave queries unanswered while it signs.
+    let query = format!("dig @192.0.2.11 -p 53 +short +time=1 +tries=1 {origin} DNSKEY || true");
+    while !knot.shell(&query).contains("257 3 13") {
+        assert!(started.elapsed() < LIMIT, "Knot does not sign:\n{}", knot.log());
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
     started.elapsed()
 }
 
