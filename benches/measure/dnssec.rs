@@ -1,6 +1,6 @@
 //! Signing a large zone beside Knot, and one change in that zone with and without signatures.
 //!
-//! Both servers sign with ECDSA P-256, NSEC and as many threads, and store the signed zone.
+//! Both servers sign with ECDSA P-256, NSEC and as many threads. Knot's time is what signing adds to its start.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::files::{file, import};
 use crate::http::Client;
 use crate::support::dnssec::{transfer, verify};
 use crate::support::nameserver::{NameServer, Product};
-use crate::support::server::{LIMIT, Server};
+use crate::support::server::Server;
 use crate::table::{Table, millis};
 
 const RECORDS: usize = 100_000;
@@ -31,27 +31,21 @@ fn row(table: &mut Table, what: &str, ours: Vec<Duration>, theirs: Vec<Duration>
     table.beside(vec![what.to_owned(), millis(ours), millis(theirs), ratio]);
 }
 
-/// The time from switching signing on for a loaded zone until Knot answers with its key.
-async fn knot(origin: &str) -> Duration {
+/// The time until a starting Knot serves the zone. Version 3.2.6 crashes if a reload switches signing on for it.
+async fn knot(origin: &str, signs: bool) -> Duration {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("zone");
     std::fs::write(&path, file(origin, RECORDS)).unwrap();
     let threads = std::thread::available_parallelism().unwrap().get().min(4);
     let config = format!(
         "policy:\n  - id: csk\n    single-type-signing: on\n    signing-threads: {threads}\n\
-         zone:\n  - domain: {origin}\n    file: {}\n    dnssec-policy: csk\n",
+         zone:\n  - domain: {origin}\n    file: {}\n    dnssec-policy: csk\n    dnssec-signing: {signs}\n",
         path.display()
     );
-    let knot = NameServer::start_with(Product::Knot, 1, false, &config);
-    until_answered(&knot.dns(), &format!("host-0.{origin}"), RecordType::A, Instant::now()).await;
     let started = Instant::now();
-    knot.shell("echo '    dnssec-signing: on' >> /etc/knot/knot.conf; knotc -c /etc/knot/knot.conf reload");
-    // Knot may leave queries unanswered while it signs.
-    let query = format!("dig @192.0.2.11 -p 53 +short +time=1 +tries=1 {origin} DNSKEY || true");
-    while !knot.shell(&query).contains("257 3 13") {
-        assert!(started.elapsed() < LIMIT, "Knot does not sign:\n{}", knot.log());
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    let knot = NameServer::start_with(Product::Knot, 1, false, &config);
+    until_answered(&knot.dns(), origin, if signs { RecordType::DNSKEY } else { RecordType::SOA }, started)
+        .await;
     started.elapsed()
 }
 
@@ -69,7 +63,7 @@ pub(crate) async fn measure(table: &mut Table) {
             until_answered(&server.dns(), &origin, RecordType::DNSKEY, started).await;
             ours.push(started.elapsed());
             until_active(&mut client, &zone, started).await;
-            theirs.push(knot(&origin).await);
+            theirs.push(knot(&origin, true).await.saturating_sub(knot(&origin, false).await));
             client = Client::connect(server.api()).await;
         }
         zones.push((origin, zone, Vec::new()));
