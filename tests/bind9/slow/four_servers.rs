@@ -27,7 +27,7 @@ fn settle(cloud: &Deployment, count: usize) {
     while ["&status=ACTIVE", ""].iter().any(|query| list(query)["metadata"]["total_count"] != count) {
         if Instant::now() > deadline {
             let stuck =
-                ["&status=ERROR", "&status=PENDING"].map(|query| list(query)["zones"][0]["id"].take());
+                ["&status=ERROR", "&status=PENDING"].map(|query| list(query)["zones"][0]["id"].clone());
             let path =
                 format!("/v2/zones/{}/nameservers/status", stuck.iter().find_map(|id| id.as_str()).unwrap());
             panic!("a zone is stuck: {}", cloud.ordain.request("GET", &path, None).1);
