@@ -11,7 +11,7 @@ use ordain::config::{AmqpConfig, BrokerUrl, Config};
 use ordain::transport::suite::patient;
 use ordain::transport::suite::probe::{InLane, Nudge, PassGate, Probe, ProbeState, routes};
 use ordain::transport::{
-    Amqp, Drained, Fault, FaultCode, Host, HostConfig, Place, RetryPolicy, Service, ServiceRef, Serving,
+    Amqp, Cx, Drained, Fault, FaultCode, Host, HostConfig, Place, RetryPolicy, Service, ServiceRef, Serving,
     Transport, run_threaded,
 };
 use tokio::time::{Instant, timeout};
@@ -171,8 +171,10 @@ fn assert_casts_wait_for_next_instance(quorum: bool) {
         }
         // There are more casts than the instance can prefetch, so the rest stay in the broker's queue.
         let leaving = tokio::spawn(drain(serving));
+        // A call may still reach the queue, where it waits out its deadline. The casts must not expire meanwhile.
+        let brief = || Cx::system(Duration::from_millis(250));
         let gone = async {
-            while probe(&on).call(&patient(), PassGate(7)).await != Err(Fault::unreachable("probe")) {}
+            while probe(&on).call(&brief(), PassGate(7)).await != Err(Fault::unreachable("probe")) {}
         };
         timeout(LIMIT, gone).await.unwrap();
         state.open(1);
