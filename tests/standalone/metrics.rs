@@ -14,11 +14,7 @@ use crate::support::part::{Part, ask};
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::server::Server;
-
-fn create_zone(server: &Server, name: &str) -> String {
-    let zone = json!({"name": name, "email": "admin@example.org"});
-    format!("/v2/zones/{}", server.expect(202, "POST", "/v2/zones", Some(&zone))["id"].as_str().unwrap())
-}
+use crate::support::update::create_zone;
 
 fn status(at: SocketAddr, method: &str, path: &str) -> u16 {
     ask(at, method, path, &[], "").unwrap().status

@@ -113,7 +113,7 @@ fn chain(records: &[String]) -> BTreeSet<String> {
 }
 
 /// Signs the zone, and verifies it after each of `count` changes, before it calls `then` with its records. At the end,
-/// signing it anew must give the same chain.
+/// signing the whole zone again must give the same chain.
 pub(crate) fn change_and_verify(
     server: &Server,
     zone: &str,

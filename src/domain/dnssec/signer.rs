@@ -5,7 +5,7 @@
 //! [`position`].
 //!
 //! Invariants:
-//! - Signing in steps gives the same chain as signing anew.
+//! - Incremental signing gives the same chain as signing the whole zone.
 //! - A signature is kept while its data and keys are unchanged, unless it is due for renewal.
 //! - At a delegation only DS and NSEC are signed. Names below a delegation or a DNAME are not.
 
