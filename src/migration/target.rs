@@ -20,6 +20,7 @@ use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::recordset::Recordset;
+use crate::store::bulk::BulkLoad;
 use crate::store::repo::admin::migrated;
 use crate::store::repo::{recordsets, zones};
 use crate::store::{Mode, Store, StoreError, Tx, Value, copy};
@@ -69,7 +70,7 @@ pub(super) struct Target {
     /// `None` in a dry run if there is no schema yet.
     store: Option<Store>,
     /// `None` in a dry run.
-    tx: Option<Box<dyn Tx>>,
+    tx: Option<(Box<dyn Tx>, BulkLoad)>,
     dry_run: bool,
 }
 
@@ -145,15 +146,15 @@ impl Target {
     pub(super) async fn begin(&mut self, pools: &Pools) -> Result<(), MigrationError> {
         let Some(store) = self.store.as_ref().filter(|_| !self.dry_run) else { return Ok(()) };
         let mut tx = store.begin(Mode::Write).await?;
-        copy::begin_bulk(&mut *tx).await?;
         migrated::clear(&mut *tx).await?;
+        let load = BulkLoad::begin(&mut *tx).await?;
         let mut staged = pools.staging.begin(Mode::Read).await?;
         for table in copy::tables(&mut *staged).await? {
             if !table.is_empty_in(&mut *staged).await? {
                 table.copy(&mut *staged, &mut *tx).await?;
             }
         }
-        self.tx = Some(tx);
+        self.tx = Some((tx, load));
         Ok(())
     }
 
@@ -164,7 +165,7 @@ impl Target {
         clock: Clock,
     ) -> Result<(), MigrationError> {
         while let Some(batch) = batches.recv().await {
-            if let Some(tx) = &mut self.tx {
+            if let Some((tx, _)) = &mut self.tx {
                 write(&mut **tx, batch, clock.now()).await?;
             }
         }
@@ -172,8 +173,8 @@ impl Target {
     }
 
     pub(super) async fn commit(self) -> Result<(), MigrationError> {
-        let Some(mut tx) = self.tx else { return Ok(()) };
-        copy::end_bulk(&mut *tx).await?;
+        let Some((mut tx, load)) = self.tx else { return Ok(()) };
+        load.end(&mut *tx).await?;
         Ok(tx.commit().await?)
     }
 }

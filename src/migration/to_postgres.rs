@@ -5,6 +5,7 @@ use super::source::unreadable;
 use super::target::{open_for_bulk, refused, running_services};
 use crate::clock::Clock;
 use crate::config::{Config, DatabaseUrl, PostgresUrl};
+use crate::store::bulk::BulkLoad;
 use crate::store::{Mode, Store, copy};
 
 /// Copies every table from the database of `config` to the one at `url`, and creates its schema if there is none.
@@ -45,7 +46,6 @@ pub async fn to_postgres(
         Some(_) => target.expect_schema().await.map_err(|error| refused(error.to_string()))?,
     }
     let mut to = target.begin(Mode::Write).await?;
-    copy::begin_bulk(&mut *to).await?;
     let tables = copy::tables(&mut *from).await?;
     for table in &tables {
         // `ordain db migrate` may have left the token of its lock. The source's tokens replace it.
@@ -55,9 +55,10 @@ pub async fn to_postgres(
             return Err(refused(format!("it is not empty: the table {} has rows", table.name)));
         }
     }
+    let load = BulkLoad::begin(&mut *to).await?;
     for table in &tables {
         copied(table.name, table.copy(&mut *from, &mut *to).await?);
     }
-    copy::end_bulk(&mut *to).await?;
+    load.end(&mut *to).await?;
     Ok(to.commit().await?)
 }

@@ -63,29 +63,6 @@ fn names(rows: Vec<Row>) -> Result<Vec<String>, StoreError> {
     rows.into_iter().map(|mut row| row.text("name")).collect()
 }
 
-/// Prepares a write transaction for millions of rows.
-pub(crate) async fn begin_bulk(target: &mut dyn Tx) -> Result<(), StoreError> {
-    let setting = match target.dialect() {
-        // 128 MiB, for the indexes on random ids.
-        Dialect::Sqlite => "PRAGMA cache_size = -131072",
-        // Foreign key checks are planned once, while the tables are still empty.
-        Dialect::Postgres => "SET LOCAL enable_seqscan = off",
-    };
-    target.run(setting, args![]).await.map(drop)
-}
-
-/// Gives the planner statistics about the new rows.
-pub(crate) async fn end_bulk(target: &mut dyn Tx) -> Result<(), StoreError> {
-    if target.dialect() == Dialect::Postgres {
-        let sql = "SELECT tablename::text AS name FROM pg_tables WHERE schemaname = current_schema() \
-                   AND tableowner = current_user";
-        for table in names(target.rows(sql, args![]).await?)? {
-            target.run(format!("ANALYZE \"{}\"", table.replace('"', "\"\"")), args![]).await?;
-        }
-    }
-    Ok(())
-}
-
 impl Table {
     /// True if `tx`, the source or the target, has no row in this table.
     pub(crate) async fn is_empty_in(&self, tx: &mut dyn Tx) -> Result<bool, StoreError> {

@@ -6,6 +6,7 @@
 //! - `read` sees a single snapshot.
 
 mod backup;
+pub(crate) mod bulk;
 mod connections;
 pub(crate) mod copy;
 pub mod driver;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use hickory_proto::rr::RecordType;
+use ordain::store::Store;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -157,17 +158,36 @@ async fn everything_arrives_in_sqlite() {
     assert_eq!(moved.number("SELECT record_count FROM zones WHERE name = 'a.gone.example.org.'"), 9000);
     assert_eq!(moved.number("SELECT count(*) FROM pool_targets WHERE options LIKE '%hunter2%'"), 0);
     assert_eq!(moved.number("SELECT count(*) FROM tsig_keys WHERE secret LIKE '%aHVudGVyMg%'"), 0);
+
+    let fresh = moved.folder.path().join("fresh.db");
+    Store::open(&format!("sqlite:{}", fresh.display())).await.unwrap().migrate().await.unwrap();
+    let schema = |database: rusqlite::Connection| -> String {
+        let sql = "SELECT group_concat(sql, ';' ORDER BY name) FROM sqlite_master";
+        database.query_row(sql, [], |row| row.get(0)).unwrap()
+    };
+    assert_eq!(schema(moved.sqlite()), schema(rusqlite::Connection::open(fresh).unwrap()));
 }
 
 mod postgres {
-    use super::{Move, migrates_everything};
+    use super::{Move, Store, migrates_everything};
     use crate::support::postgres::Postgres;
+
+    async fn indexes(url: &str) -> String {
+        let (client, connection) = tokio_postgres::connect(url, tokio_postgres::NoTls).await.unwrap();
+        tokio::spawn(connection);
+        let sql = "SELECT string_agg(indexdef, ';' ORDER BY indexname) FROM pg_indexes \
+                   WHERE schemaname = current_schema()";
+        client.query_one(sql, &[]).await.unwrap().get(0)
+    }
 
     #[tokio::test]
     async fn everything_arrives() {
-        let moved = Move::with(Some(&Postgres::shared().database().await), &[]).await;
+        let url = Postgres::shared().database().await;
+        Store::open(&url).await.unwrap().migrate().await.unwrap();
+        let (moved, before) = (Move::with(Some(&url), &[]).await, indexes(&url).await);
         // The second migration replaces this one.
         moved.migrate(0, &[]);
         migrates_everything(&moved).await;
+        assert_eq!(indexes(&url).await, before);
     }
 }
