@@ -10,6 +10,7 @@ use super::{begin_version, delegations, moment};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::dnssec::{AdvanceDnssec, DueZone, FindDnssecDue, Observation, Probe};
 use crate::actors::central::error::CentralError;
+use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::read_stored;
@@ -28,16 +29,9 @@ use crate::transport::{Cx, Fault, Handle};
 /// After this time, a renewal that has not been published is requested again.
 const RENEWAL_RETRY: Duration = Duration::from_secs(60);
 
-fn expect_service(cx: &Cx) -> Result<(), Fault> {
-    match cx.caller.system {
-        true => Ok(()),
-        false => Err(Fault::forbidden("forbidden", "Only workers may send this message")),
-    }
-}
-
 impl Handle<FindDnssecDue> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindDnssecDue) -> Result<Vec<DueZone>, Fault> {
-        expect_service(cx)?;
+        expect_worker(cx)?;
         let ranges = &m.leases.iter().map(ShardLease::range).collect::<Vec<_>>();
         let found = self.store.read(|tx| {
             Box::pin(async move {
@@ -57,7 +51,7 @@ impl Handle<FindDnssecDue> for CentralService {
 
 impl Handle<AdvanceDnssec> for CentralService {
     async fn handle(&self, cx: &Cx, m: AdvanceDnssec) -> Result<Vec<ZoneId>, Fault> {
-        expect_service(cx)?;
+        expect_worker(cx)?;
         let (mut to_publish, mut failure) = (Vec::new(), None);
         for (id, revision, seen) in &m.zones {
             let step =

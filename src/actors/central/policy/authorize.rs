@@ -22,6 +22,14 @@ pub(crate) fn scope(cx: &Cx) -> Scope {
     }
 }
 
+/// Refuses users, whatever their roles.
+pub(crate) fn expect_worker(cx: &Cx) -> Result<(), Fault> {
+    match cx.caller.system {
+        true => Ok(()),
+        false => Err(Fault::forbidden("forbidden", "Only workers may send this message")),
+    }
+}
+
 /// Whether the caller can see `owner`'s zones without a share.
 pub(crate) fn has_direct_access(cx: &Cx, owner: Option<&ProjectId>) -> bool {
     cx.caller.flags.all_projects || owner == cx.caller.project.as_ref()

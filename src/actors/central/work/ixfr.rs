@@ -14,6 +14,7 @@ use crate::actors::central::CentralService;
 use crate::actors::central::api::ixfr::FinishIxfr;
 use crate::actors::central::api::work::{RefreshOutcome, TransferredSet};
 use crate::actors::central::error::CentralError;
+use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
@@ -28,9 +29,7 @@ const RRSIG: RecordType = RecordType::Other(46);
 
 impl Handle<FinishIxfr> for CentralService {
     async fn handle(&self, cx: &Cx, m: FinishIxfr) -> Result<RefreshOutcome, Fault> {
-        if !cx.caller.system {
-            return Err(Fault::forbidden("forbidden", "Only workers may send this message"));
-        }
+        expect_worker(cx)?;
         let (work, m): (&ZoneWork, _) = (&self.work, &m);
         // This reads the whole zone, so it runs before the lock is taken. A newer version fails the serial check.
         let size = work.store.read(|tx| Box::pin(recordsets::text_size(tx, m.zone))).await;

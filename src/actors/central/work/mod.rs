@@ -21,6 +21,7 @@ use super::api::work::{self, TransferredSet};
 use super::dnssec::signer::Signer;
 use super::error::CentralError;
 use super::notifications::Emitter;
+use super::policy::authorize::expect_worker;
 use crate::clock::Clock;
 use crate::config::NotificationsConfig;
 use crate::domain::ids::{InstanceId, PoolId};
@@ -78,9 +79,7 @@ macro_rules! delegate {
     ($($message:ident)+) => {$(
         impl Handle<work::$message> for CentralService {
             async fn handle(&self, cx: &Cx, m: work::$message) -> Result<<work::$message as Message>::Reply, Fault> {
-                if !cx.caller.system {
-                    return Err(Fault::forbidden("forbidden", "Only workers may send this message"));
-                }
+                expect_worker(cx)?;
                 self.work.handle(cx, m).await
             }
         }

@@ -8,6 +8,7 @@ use crate::actors::central::api::propagation::{
     GetPropagation, PropagationStatus, ReportProblems, ServerStatus,
 };
 use crate::actors::central::error::CentralError;
+use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::auth::policy::{Rule, Target};
 use crate::domain::pool::{Nameserver, Pool};
 use crate::domain::time::Timestamp;
@@ -22,9 +23,7 @@ use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<ReportProblems> for CentralService {
     async fn handle(&self, cx: &Cx, m: ReportProblems) -> Result<(), Fault> {
-        if !cx.caller.system {
-            return Err(Fault::forbidden("forbidden", "Only workers may send this message"));
-        }
+        expect_worker(cx)?;
         let (m, now) = (&m, self.clock.now());
         let stored = self.store.transact(|tx| Box::pin(store_problems(tx, m, now)));
         Ok(stored.await.map_err(CentralError::Store)?)
