@@ -6,11 +6,12 @@ use std::process::{Child, Command, Stdio};
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::nameservers::deployment::{Deployment, create_zone};
+use crate::nameservers::deployment::Deployment;
 use crate::support::dnssec::{ORIGIN, change_and_verify, output, transfer, verify};
 use crate::support::nameserver::{NameServer, Product};
 use crate::support::ports::free_port;
 use crate::support::server::{LIMIT, Server, run};
+use crate::support::update::create_zone;
 
 fn with_bind() -> Deployment {
     Deployment::start(|mdns| vec![NameServer::start(Product::Bind, mdns)])

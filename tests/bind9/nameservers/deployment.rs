@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::support::nameserver::{NameServer, pool_of};
 use crate::support::server::Server;
@@ -15,12 +15,6 @@ pub(crate) struct Deployment {
     pub(crate) ordain: Server,
     pub(crate) servers: Vec<NameServer>,
     _folder: tempfile::TempDir,
-}
-
-pub(crate) fn create_zone(server: &Server, name: &str) -> String {
-    let zone =
-        server.expect(202, "POST", "/v2/zones", Some(&json!({"name": name, "email": "admin@example.org"})));
-    format!("/v2/zones/{}", zone["id"].as_str().unwrap())
 }
 
 impl Deployment {

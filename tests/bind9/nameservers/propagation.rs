@@ -2,8 +2,9 @@
 
 use serde_json::json;
 
-use super::deployment::{Deployment, create_zone};
+use super::deployment::Deployment;
 use crate::support::nameserver::{NameServer, Product};
+use crate::support::update::create_zone;
 
 fn zone_follows_the_api(product: Product, follows_catalog: bool) {
     let cloud = Deployment::start(|mdns| vec![NameServer::start_with(product, mdns, follows_catalog, "")]);

@@ -15,13 +15,13 @@ use ordain::testing::driver_suite::{self, Fixture, Masters};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::deployment::create_zone;
 use super::driver_for;
 use crate::support::dns::answer;
 use crate::support::nameserver::snippet;
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::certificates;
 use crate::support::server::{LIMIT, Server};
+use crate::support::update::create_zone;
 
 struct Fake {
     driver: &'static str,

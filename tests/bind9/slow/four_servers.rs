@@ -7,9 +7,10 @@ use hickory_proto::rr::RecordType;
 use serde_json::json;
 use tokio::time::Instant;
 
-use crate::nameservers::deployment::{Deployment, create_zone};
+use crate::nameservers::deployment::Deployment;
 use crate::support::dns::answer;
 use crate::support::nameserver::{NameServer, Product};
+use crate::support::update::create_zone;
 
 /// Longer than a failed propagation and its first retries.
 const SETTLE_LIMIT: Duration = Duration::from_secs(600);

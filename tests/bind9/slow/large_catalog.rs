@@ -4,9 +4,9 @@ use std::process::Command;
 
 use serde_json::json;
 
-use crate::nameservers::deployment::create_zone;
 use crate::support::nameserver::CATALOG;
 use crate::support::server::Server;
+use crate::support::update::create_zone;
 
 /// Writes members straight into the catalog, because creating their zones would take minutes.
 const ADD_MEMBERS: &str = "
