@@ -2,11 +2,14 @@
 //!
 //! `ORDAIN_TEST_ROUNDS=300 cargo test --test amqp instance_churn` runs more rounds to find rare interleavings.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use crate::support::proxy::Wire;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
+use crate::support::works::at;
 use ordain::config::{AmqpConfig, BrokerUrl, Config};
 use ordain::transport::suite::patient;
 use ordain::transport::suite::probe::{InLane, Nudge, PassGate, Probe, ProbeState, routes};
@@ -24,7 +27,11 @@ fn rounds() -> u64 {
 
 /// Starts a transport. Transports with the same `prefix` share exchanges and queues.
 async fn node(prefix: &str, quorum_queues: bool) -> Arc<Amqp> {
-    let urls = vec![BrokerUrl::parse(&Rabbit::shared().url()).unwrap()];
+    node_at(&Rabbit::shared().url(), prefix, quorum_queues).await
+}
+
+async fn node_at(url: &str, prefix: &str, quorum_queues: bool) -> Arc<Amqp> {
+    let urls = vec![BrokerUrl::parse(url).unwrap()];
     let exchange_prefix = prefix.to_owned();
     let config = AmqpConfig { urls, exchange_prefix, quorum_queues, ..Config::default().transport.amqp };
     let amqp = Amqp::start(config).await.unwrap();
@@ -155,10 +162,12 @@ fn calls_survive_churn_on_quorum_queues() {
     assert_calls_survive_churn(true);
 }
 
-/// Casts that are still queued when the last instance leaves are handled by the next instance.
-fn assert_casts_wait_for_next_instance(quorum: bool) {
+/// Casts that are still queued when the last instance leaves are handled by the next instance. With `stall`, the
+/// broker stops answering until the shutdown has timed out.
+fn assert_casts_wait_for_next_instance(quorum: bool, stall: bool) {
     run_threaded(async move {
-        let on = node(&unique_prefix(), quorum).await;
+        let wire = Wire::to(Rabbit::shared().address());
+        let on = node_at(&at(wire.address()), &unique_prefix(), quorum).await;
         let permits = HostConfig { permits: 1, ..HostConfig::default() };
         let (state, place) = (ProbeState::new(), Place::current().unwrap());
         let inbox = Host::start(Arc::clone(&state), routes(), permits, &place);
@@ -177,26 +186,45 @@ fn assert_casts_wait_for_next_instance(quorum: bool) {
             while probe(&on).call(&brief(), PassGate(7)).await != Err(Fault::unreachable("probe")) {}
         };
         timeout(LIMIT, gone).await.unwrap();
+        if stall {
+            wire.hold();
+        }
         state.open(1);
         timeout(LIMIT, leaving).await.unwrap().unwrap();
+        wire.mend();
         let (next, _serving) = mount(&on).await;
-        let here = state.noted_now().iter().filter(|number| **number < 100).count();
-        let there = timeout(LIMIT, next.noted(20 - here)).await.unwrap();
-        let mut all: Vec<_> = state.noted_now().into_iter().chain(there).collect();
-        all.retain(|number| *number < 100);
-        all.sort_unstable();
-        assert_eq!(all, (0..20).collect::<Vec<_>>());
+        // A shutdown that times out between republishing a cast and acknowledging it leaves two copies.
+        let mut missing: BTreeSet<u64> = (0..20).collect();
+        let mut handled = Vec::new();
+        loop {
+            missing.retain(|number| !handled.contains(number) && !state.noted_now().contains(number));
+            if missing.is_empty() {
+                break;
+            }
+            let more = timeout(LIMIT, next.noted(handled.len() + 1)).await;
+            handled = more.unwrap_or_else(|_| panic!("lost {missing:?}; the next instance got {handled:?}"));
+        }
     });
 }
 
 #[test]
 fn casts_wait_for_next_instance_in_classic_queue() {
-    assert_casts_wait_for_next_instance(false);
+    assert_casts_wait_for_next_instance(false, false);
 }
 
 #[test]
 fn casts_wait_for_next_instance_in_quorum_queue() {
-    assert_casts_wait_for_next_instance(true);
+    assert_casts_wait_for_next_instance(true, false);
+}
+
+#[test]
+fn casts_survive_a_timed_out_shutdown_in_classic_queue() {
+    assert_casts_wait_for_next_instance(false, true);
+}
+
+#[test]
+fn casts_survive_a_timed_out_shutdown_in_quorum_queue() {
+    assert_casts_wait_for_next_instance(true, true);
 }
 
 #[test]
