@@ -146,8 +146,9 @@ impl Target {
     pub(super) async fn begin(&mut self, pools: &Pools) -> Result<(), MigrationError> {
         let Some(store) = self.store.as_ref().filter(|_| !self.dry_run) else { return Ok(()) };
         let mut tx = store.begin(Mode::Write).await?;
+        let mut load = BulkLoad::begin(&mut *tx).await?;
         migrated::clear(&mut *tx).await?;
-        let load = BulkLoad::begin(&mut *tx).await?;
+        load.drop_indexes(&mut *tx).await?;
         let mut staged = pools.staging.begin(Mode::Read).await?;
         for table in copy::tables(&mut *staged).await? {
             if !table.is_empty_in(&mut *staged).await? {

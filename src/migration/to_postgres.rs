@@ -55,7 +55,8 @@ pub async fn to_postgres(
             return Err(refused(format!("it is not empty: the table {} has rows", table.name)));
         }
     }
-    let load = BulkLoad::begin(&mut *to).await?;
+    let mut load = BulkLoad::begin(&mut *to).await?;
+    load.drop_indexes(&mut *to).await?;
     for table in &tables {
         copied(table.name, table.copy(&mut *from, &mut *to).await?);
     }

@@ -32,21 +32,29 @@ pub(crate) struct BulkLoad {
 }
 
 impl BulkLoad {
-    /// On PostgreSQL, this blocks readers of zones and recordsets until the transaction ends.
     pub(crate) async fn begin(tx: &mut dyn Tx) -> Result<Self, StoreError> {
-        let (setting, list) = match tx.dialect() {
-            // 128 MiB, for the unique indexes on random ids.
-            Dialect::Sqlite => ("PRAGMA cache_size = -131072", SQLITE_INDEXES),
+        let setting = match tx.dialect() {
+            // 128 MiB, for the indexes on random ids.
+            Dialect::Sqlite => "PRAGMA cache_size = -131072",
             // Foreign key checks are planned once, while the tables are still empty.
-            Dialect::Postgres => ("SET LOCAL enable_seqscan = off", POSTGRES_INDEXES),
+            Dialect::Postgres => "SET LOCAL enable_seqscan = off",
         };
         tx.run(setting, args![]).await?;
-        let mut indexes = Vec::new();
+        Ok(Self { indexes: Vec::new() })
+    }
+
+    /// Call this after any deletes, whose cascades need the indexes. On PostgreSQL, it blocks readers of zones and
+    /// recordsets until the transaction ends.
+    pub(crate) async fn drop_indexes(&mut self, tx: &mut dyn Tx) -> Result<(), StoreError> {
+        let list = match tx.dialect() {
+            Dialect::Sqlite => SQLITE_INDEXES,
+            Dialect::Postgres => POSTGRES_INDEXES,
+        };
         for mut index in tx.rows(list, args![]).await? {
             tx.run(format!("DROP INDEX {}", index.text("name")?), args![]).await?;
-            indexes.push(index.text("definition")?);
+            self.indexes.push(index.text("definition")?);
         }
-        Ok(Self { indexes })
+        Ok(())
     }
 
     /// Builds the indexes, and gives the planner statistics about the new rows.
