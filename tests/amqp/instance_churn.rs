@@ -183,7 +183,7 @@ fn assert_casts_wait_for_next_instance(quorum: bool, stall: bool) {
         // A call may still reach the queue, where it waits out its deadline. The casts must not expire meanwhile.
         let brief = || Cx::system(Duration::from_millis(250));
         let gone = async {
-            while probe(&on).call(&brief(), PassGate(7)).await != Err(Fault::unreachable("probe")) {}
+            while probe(&on).call(&brief(), PassGate(107)).await != Err(Fault::unreachable("probe")) {}
         };
         timeout(LIMIT, gone).await.unwrap();
         if stall {
@@ -193,7 +193,6 @@ fn assert_casts_wait_for_next_instance(quorum: bool, stall: bool) {
         timeout(LIMIT, leaving).await.unwrap().unwrap();
         wire.mend();
         let (next, _serving) = mount(&on).await;
-        // A shutdown that times out between republishing a cast and acknowledging it leaves two copies.
         let mut missing: BTreeSet<u64> = (0..20).collect();
         let mut handled = Vec::new();
         loop {
@@ -203,6 +202,13 @@ fn assert_casts_wait_for_next_instance(quorum: bool, stall: bool) {
             }
             let more = timeout(LIMIT, next.noted(handled.len() + 1)).await;
             handled = more.unwrap_or_else(|_| panic!("lost {missing:?}; the next instance got {handled:?}"));
+        }
+        // Only a shutdown that times out between republishing a cast and acknowledging it leaves two copies.
+        if !stall {
+            handled.extend(state.noted_now());
+            handled.retain(|number| *number < 100);
+            handled.sort_unstable();
+            assert_eq!(handled, (0..20).collect::<Vec<_>>());
         }
     });
 }
