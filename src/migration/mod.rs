@@ -82,8 +82,8 @@ pub enum MigrationError {
     Open(#[from] StartError),
 }
 
-/// Copies a Designate database into the database of `config`, whose schema must be current or absent. Problems with
-/// single rows go to `observer`; if one is an error, nothing is committed unless [`Options::force`] is set.
+/// Copies a Designate database into the database of `config`, which must be unused or have the current schema. Problems
+/// with single rows go to `observer`; if one is an error, nothing is committed unless [`Options::force`] is set.
 ///
 /// # Errors
 /// If a database fails, the source is not a supported one, or the target has zones that would be lost.

@@ -82,6 +82,19 @@ pub(super) async fn open_for_bulk(config: &Config) -> Result<Store, MigrationErr
     Ok(open_store(&config).await?)
 }
 
+/// True if the database has no schema, or an outdated one that no deployment has used, as an interrupted run of an
+/// earlier release leaves it.
+pub(super) async fn needs_schema(store: &Store) -> Result<bool, StoreError> {
+    match store.schema_version().await? {
+        None => Ok(true),
+        Some(version) if version >= Store::latest_version() => Ok(false),
+        Some(_) => {
+            let used = "SELECT 1 AS n FROM pools UNION ALL SELECT 1 FROM service_statuses LIMIT 1";
+            Ok(store.read(|tx| Box::pin(tx.row(used, Vec::new()))).await?.is_none())
+        }
+    }
+}
+
 /// Returns the problem if services are using a database.
 pub(super) async fn running_services(tx: &mut dyn Tx, now: Timestamp) -> Result<Option<String>, StoreError> {
     let (running, seconds) =
@@ -95,7 +108,7 @@ pub(super) fn refused(reason: impl Into<String>) -> MigrationError {
 }
 
 impl Target {
-    /// Opens the database, and creates its schema if it has none.
+    /// Opens the database, and creates or completes its schema if no deployment has used it.
     pub(super) async fn open(config: &Config, dry_run: bool) -> Result<Self, MigrationError> {
         let mut target = Self { store: None, tx: None, dry_run };
         match &config.database.url {
@@ -106,9 +119,9 @@ impl Target {
             _ => {}
         }
         let store = open_for_bulk(config).await?;
-        match store.schema_version().await? {
-            None if dry_run => return Ok(target),
-            None if config.database.migrate => store.migrate().await?,
+        match needs_schema(&store).await? {
+            true if dry_run => return Ok(target),
+            true if config.database.migrate => store.migrate().await?,
             _ => store.expect_schema().await?,
         }
         target.store = Some(store);

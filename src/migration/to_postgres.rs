@@ -2,13 +2,13 @@
 
 use super::MigrationError;
 use super::source::unreadable;
-use super::target::{open_for_bulk, refused, running_services};
+use super::target::{needs_schema, open_for_bulk, refused, running_services};
 use crate::clock::Clock;
 use crate::config::{Config, DatabaseUrl, PostgresUrl};
 use crate::store::bulk::BulkLoad;
-use crate::store::{Mode, Store, copy};
+use crate::store::{Mode, Store, StoreError, copy};
 
-/// Copies every table from the database of `config` to the one at `url`, and creates its schema if there is none.
+/// Copies every table from the database of `config` to the one at `url`, and creates or completes its schema.
 /// Calls `copied` with the name and number of rows of each table.
 ///
 /// # Errors
@@ -41,10 +41,13 @@ pub async fn to_postgres(
     let mut config = config.clone();
     config.database.url = DatabaseUrl::Postgres(PostgresUrl::new(url.to_owned()));
     let target = open_for_bulk(&config).await?;
-    match target.schema_version().await? {
-        None => target.migrate().await?,
-        Some(_) => target.expect_schema().await.map_err(|error| refused(error.to_string()))?,
+    if needs_schema(&target).await? {
+        target.migrate().await?;
     }
+    target.expect_schema().await.map_err(|error| match error {
+        StoreError::Behind { .. } => refused("it is not empty: an earlier release has used it"),
+        error => refused(error.to_string()),
+    })?;
     let mut to = target.begin(Mode::Write).await?;
     let tables = copy::tables(&mut *from).await?;
     for table in &tables {

@@ -1,10 +1,14 @@
 //! Schema migrations, with one set of files per engine.
 //!
-//! Invariants: a released migration never changes, because its checksum is stored in the database. Both engines use the
-//! same migration numbers and names.
+//! Invariants:
+//! - A released migration never changes, because its checksum is stored in the database.
+//! - Both engines use the same migration numbers and names.
+//! - A migration and its history row are committed together, so an interrupted run can be repeated.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use refinery::Target;
 use rusqlite::{Connection, OpenFlags};
 use tokio_postgres::Client;
 
@@ -26,6 +30,10 @@ const MIGRATION_TIMEOUT_MS: &str = "600000";
 
 /// The resource name under which migration fencing tokens are stored.
 const FENCE_RESOURCE: &str = "schema";
+
+/// Releases up to this schema version committed a SQLite migration before its history row. Each of these migrations
+/// changes the schema, so the schema shows whether it ran. That need not hold for later ones.
+const LAST_NON_ATOMIC_VERSION: i32 = 17;
 
 /// Refuses a database that another application created, before anything is written to it. `tables` are its tables.
 fn expect_own(tables: &[String], is_migrated: bool) -> Result<(), StoreError> {
@@ -55,13 +63,14 @@ pub(super) fn expect_own_sqlite(path: &Path) -> Result<(), StoreError> {
         let mut statement = connection.prepare("SELECT name FROM sqlite_master WHERE type = 'table'")?;
         let tables = statement.query_map([], |row| row.get(0))?.collect::<Result<Vec<String>, _>>()?;
         let is_migrated =
-            connection.query_row("SELECT 1 FROM refinery_schema_history", [], |_| Ok(())).is_ok();
+            connection.query_row("SELECT 1 FROM refinery_schema_history", [], |_| Ok(())).is_ok()
+                || unrecorded_migration(&connection).is_ok_and(|version| version.is_some());
         Ok::<_, rusqlite::Error>((tables, is_migrated))
     };
     read().map_or(Ok(()), |(tables, is_migrated)| expect_own(&tables, is_migrated))
 }
 
-/// Migrates a SQLite database to the latest version.
+/// Migrates a SQLite database to the latest version, in one transaction.
 pub(super) fn sqlite(connection: &mut Connection, token: Option<u64>) -> Result<(), StoreError> {
     let sqlite_error = |e: rusqlite::Error| StoreError::Migration { reason: e.to_string() };
     let claim = |connection: &Connection, token: u64| {
@@ -75,8 +84,48 @@ pub(super) fn sqlite(connection: &mut Connection, token: Option<u64>) -> Result<
             claim(connection, token)?;
         }
     }
-    embedded::migrations::runner().run(connection).map_err(|e| migration_error(&e))?;
+    let run = |connection: &mut Connection, target| {
+        let runner = embedded::migrations::runner().set_grouped(true).set_target(target);
+        runner.run(connection).map_err(|e| migration_error(&e))
+    };
+    if let Err(error) = run(connection, Target::Latest) {
+        let Ok(Some(version)) = unrecorded_migration(connection) else { return Err(error) };
+        run(connection, Target::FakeVersion(version))?;
+        tracing::warn!(version, "added the missing history row of an interrupted schema migration");
+        run(connection, Target::Latest)?;
+    }
     token.map_or(Ok(()), |token| claim(connection, token))
+}
+
+/// Finds a migration that an earlier release committed without its history row: the schema is exactly that of the
+/// version after the last recorded one. Objects whose names no migration uses, such as an operator's index, are ignored.
+fn unrecorded_migration(connection: &Connection) -> Result<Option<i32>, rusqlite::Error> {
+    let next = "SELECT COALESCE(MAX(version), 0) + 1 FROM refinery_schema_history";
+    let next: i32 = connection.query_row(next, [], |row| row.get(0))?;
+    if next > LAST_NON_ATOMIC_VERSION {
+        return Ok(None);
+    }
+    let mut migrations = embedded::migrations::runner().get_migrations().clone();
+    migrations.sort();
+    let (reference, mut names, mut expected) = (Connection::open_in_memory()?, BTreeSet::new(), None);
+    for migration in migrations {
+        reference.execute_batch(migration.sql().unwrap_or_default())?;
+        let schema = sqlite_schema(&reference)?;
+        names.extend(schema.keys().cloned());
+        if migration.version() == next {
+            expected = Some(schema);
+        }
+    }
+    let mut found = sqlite_schema(connection)?;
+    found.retain(|name, _| names.contains(name));
+    Ok((Some(found) == expected).then_some(next))
+}
+
+/// The definition of each table, index and trigger, by name.
+fn sqlite_schema(connection: &Connection) -> Result<BTreeMap<String, String>, rusqlite::Error> {
+    let mut objects =
+        connection.prepare("SELECT name, sql FROM sqlite_master WHERE name NOT GLOB 'sqlite_*'")?;
+    objects.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?.collect()
 }
 
 fn fenced() -> StoreError {
@@ -116,14 +165,15 @@ pub(super) async fn postgres(client: &mut Client, token: Option<u64>) -> Result<
         .query_one("SELECT pg_advisory_lock($1)", &[&MIGRATION_LOCK_KEY])
         .await
         .map_err(|e| postgres_error(&e))?;
-    postgres_version(client).await?;
+    let is_new = postgres_version(client).await?.is_none();
     if let Some(token) = token {
         let fences = client.query_one("SELECT to_regclass('fences') IS NOT NULL", &[]).await;
         if fences.and_then(|row| row.try_get(0)).map_err(|e| postgres_error(&e))? {
             claim(client, token).await?;
         }
     }
-    let done = embedded_postgres::migrations::runner().run_async(client).await;
+    // An upgrade commits each migration separately, because running processes wait for its table locks.
+    let done = embedded_postgres::migrations::runner().set_grouped(is_new).run_async(client).await;
     done.map_err(|e| migration_error(&e))?;
     match token {
         Some(token) => claim(client, token).await,

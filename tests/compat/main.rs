@@ -6,6 +6,7 @@
 
 mod fixture;
 mod interface;
+mod interrupted;
 mod raft_folder;
 mod slow;
 mod stored_data;

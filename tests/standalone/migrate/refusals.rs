@@ -148,3 +148,19 @@ async fn interruption_leaves_nothing_and_each_run_copies_one_snapshot() {
     assert_lines(&moved.migrate(0, &[]), &["the 6 existing rows of zones are replaced"]);
     assert_eq!((moved.number(ZONES), moved.number("SELECT count(*) FROM tasks")), (5, 0));
 }
+
+mod embedded {
+    refinery::embed_migrations!("migrations/sqlite");
+}
+
+#[tokio::test]
+async fn schema_that_an_earlier_release_began_is_completed() {
+    let moved = Move::new().await;
+    let runner = embedded::migrations::runner().set_target(refinery::Target::Version(13));
+    runner.run(&mut moved.sqlite()).unwrap();
+    moved.sqlite().execute_batch("DELETE FROM refinery_schema_history WHERE version = 13").unwrap();
+    assert_lines(&moved.migrate(0, &["--dry-run"]), &[" 6 zones\n"]);
+    assert_eq!(moved.number("SELECT max(version) FROM refinery_schema_history"), 12);
+    moved.migrate(0, &[]);
+    assert_eq!(moved.number(ZONES), 6);
+}
