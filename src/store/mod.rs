@@ -9,6 +9,7 @@ mod backup;
 pub(crate) mod bulk;
 mod connections;
 pub(crate) mod copy;
+mod disk_full;
 pub mod driver;
 mod error;
 mod migrate;
@@ -30,6 +31,7 @@ use rand::Rng as _;
 
 pub use self::backup::backup_sqlite;
 pub use self::connections::Connections;
+use self::disk_full::DiskFull;
 pub use self::driver::{Dialect, Driver, Mode, Must, Tx};
 pub use self::error::StoreError;
 pub use self::row::Row;
@@ -47,6 +49,7 @@ const MAX_RETRY_DELAY: Duration = Duration::from_millis(100);
 pub struct Store {
     driver: Arc<dyn Driver>,
     vault: Vault,
+    disk_full: Arc<DiskFull>,
 }
 
 impl Store {
@@ -92,7 +95,7 @@ impl Store {
 
     /// Creates a store on the given driver.
     pub fn new(driver: impl Driver) -> Self {
-        Self { driver: Arc::new(driver), vault: Vault::default() }
+        Self { driver: Arc::new(driver), vault: Vault::default(), disk_full: Arc::default() }
     }
 
     /// Sets the keys used to encrypt and decrypt secrets.
@@ -150,9 +153,10 @@ impl Store {
     /// Runs a health check query.
     ///
     /// # Errors
-    /// If the database is unavailable or can no longer make writes durable.
+    /// If the database is unavailable, its disk is full, or it can no longer make writes durable.
     pub async fn check(&self) -> Result<(), StoreError> {
         self.driver.expect_writable()?;
+        self.disk_full.check(&*self.driver).await?;
         self.read(|tx| Box::pin(async move { tx.rows("SELECT 1 AS n", Vec::new()).await.map(drop) })).await
     }
 
@@ -206,6 +210,9 @@ impl Store {
             let mut tx = self.begin(Mode::Write).await?;
             let outcome = work(&mut *tx).await;
             let mut conflicted = tx.doomed().is_some_and(StoreError::is_retry);
+            if let Some(error) = tx.doomed() {
+                self.disk_full.record(error);
+            }
             let error = match outcome {
                 Ok(value) => match tx.commit_soon().await {
                     Ok(wait_durable) => {
@@ -213,6 +220,7 @@ impl Store {
                     }
                     Err(error) => {
                         conflicted = error.is_retry();
+                        self.disk_full.record(&error);
                         E::from(error)
                     }
                 },

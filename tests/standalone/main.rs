@@ -1,5 +1,5 @@
 //! Tests of the `ordain` binary as a single process. `migrate` needs MariaDB, modules named `postgres` need
-//! PostgreSQL, and those in `slow` need OpenStack services.
+//! PostgreSQL, and those in `slow` need OpenStack services or root.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, clippy::panic, reason = "a test fails loudly")]
 
 mod api_tls;
@@ -10,6 +10,7 @@ mod designate_conf;
 mod designate_names;
 mod dev;
 mod floating_ips;
+mod full_disk;
 mod metrics;
 mod migrate;
 mod policy_servers;

@@ -100,7 +100,8 @@ impl Pool {
         // Without this, a cached statement is replanned whenever an argument used in an index lookup changes.
         connection.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
         let synchronous = if self.file.group_commit.is_some() { "NORMAL" } else { "OFF" };
-        // A commit after a page split scans the whole page cache, so the writer's cache is small.
+        // A commit after a page split scans the whole page cache, so the writer's cache is small. The probe
+        // in `store::disk_full` must exceed it.
         let (query_only, cache_kib) = if self.mode == Mode::Read { ("ON", 16_384) } else { ("OFF", 3072) };
         if self.mode == Mode::Write {
             connection.execute_batch(

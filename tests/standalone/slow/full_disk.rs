@@ -1,0 +1,62 @@
+//! `/healthcheck` while the database's file system is full, and after space is freed. Mounting it needs root.
+
+use std::process::Command;
+
+use serde_json::json;
+
+use crate::support::netns::SmallDisk;
+use crate::support::part::ask;
+use crate::support::server::Server;
+
+const SETTINGS: &str = "health.detailed = true\ncentral.quotas = {zones = -1}\n";
+/// In MiB.
+const DISK_SIZE: usize = 64;
+
+/// Fills the disk twice. Each time, health must fail with `cause`, and return without a client's write.
+fn assert_health_follows_disk(server: &Server, disk: &SmallDisk, cause: &str) {
+    let mut zones = (0..10_000).map(|n| json!({"name": format!("z{n}.example."), "email": "a@example.org"}));
+    for _ in 0..2 {
+        disk.fill();
+        let mut statuses = zones.by_ref().map(|zone| server.request("POST", "/v2/zones", Some(&zone)).0);
+        assert_eq!(statuses.find(|status| *status != 202), Some(503), "{}", server.log());
+        server.until("/healthcheck", |status, _| status == 503);
+        let health = ask(server.api(), "GET", "/healthcheck", &[("Accept", "application/json")], "").unwrap();
+        assert!(health.status == 503 && health.body.contains(cause), "{health:?}");
+        server.expect(200, "GET", "/v2/zones", None);
+
+        disk.empty();
+        server.until("/healthcheck", |status, _| status == 200);
+        let zone = server.expect(202, "POST", "/v2/zones", zones.next().as_ref());
+        server.until_status(&format!("/v2/zones/{}", zone["id"].as_str().unwrap()), "ACTIVE");
+    }
+}
+
+#[test]
+fn health_follows_the_disk_of_sqlite() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("data");
+    let disk = SmallDisk::under(&data, DISK_SIZE);
+    let url = format!("sqlite:{}/ordain.db", data.display());
+    let server = Server::on_database_with(folder.path(), &url, SETTINGS);
+    assert_health_follows_disk(&server, &disk, "disk is full");
+}
+
+mod postgres {
+    use super::*;
+    use crate::support::postgres::Postgres;
+
+    /// The WAL is on another file system. If that one is full, the server stops.
+    #[tokio::test]
+    async fn health_follows_the_disk_of_the_tablespace() {
+        let (folder, data) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let disk = SmallDisk::under(data.path(), DISK_SIZE);
+        assert!(Command::new("chown").arg("postgres").arg(data.path()).status().unwrap().success());
+        let postgres = Postgres::start(&[]);
+        let admin = postgres.client("postgres").await;
+        let tablespace = format!("CREATE TABLESPACE small LOCATION '{}'", data.path().display());
+        admin.batch_execute(&tablespace).await.unwrap();
+        admin.batch_execute("CREATE DATABASE small TABLESPACE small").await.unwrap();
+        let server = Server::on_database_with(folder.path(), &postgres.url("small"), SETTINGS);
+        assert_health_follows_disk(&server, &disk, "No space left on device");
+    }
+}
