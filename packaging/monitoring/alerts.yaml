@@ -94,3 +94,14 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "Zone counts are out of date, so the alerts on them cannot fire."}
+      - alert: OrdainNameServerDiffered
+        expr: sum by (job, nameserver) (increase(ordain_audit_checks_total{outcome=~"missing|stale|ahead"}[1h])) > 0
+        labels: {severity: warning}
+        annotations: {summary: "The audit found zones missing or with another serial on {{ $labels.nameserver }}."}
+      - alert: OrdainNameServerNotAudited
+        expr: >-
+          sum by (job, nameserver) (increase(ordain_audit_checks_total{outcome="no_answer"}[1h])) > 0
+          unless sum by (job, nameserver) (increase(ordain_audit_checks_total{outcome="equal"}[1h])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.nameserver }} does not answer the audit, so ACTIVE says nothing about it."}

@@ -197,3 +197,22 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: ordain}
             exp_annotations: {summary: "DNSSEC signatures are not being renewed. Zones fail validation once they expire."}
+  - interval: 1m
+    input_series:
+      - {series: 'ordain_audit_checks_total{job="ordain", nameserver="a", outcome="ahead"}', values: '0x10 1x20'}
+      - {series: 'ordain_audit_checks_total{job="ordain", nameserver="b", outcome="no_answer"}', values: '0+5x30'}
+      - {series: 'ordain_audit_checks_total{job="ordain", nameserver="b", outcome="equal"}', values: '7x30'}
+      - {series: 'ordain_audit_checks_total{job="ordain-healthy", nameserver="a", outcome="ahead"}', values: '1x30'}
+      - {series: 'ordain_audit_checks_total{job="ordain-healthy", nameserver="a", outcome="no_answer"}', values: '0+1x30'}
+      - {series: 'ordain_audit_checks_total{job="ordain-healthy", nameserver="a", outcome="equal"}', values: '0+99x30'}
+    alert_rule_test:
+      - alertname: OrdainNameServerDiffered
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ordain, nameserver: a}
+            exp_annotations: {summary: "The audit found zones missing or with another serial on a."}
+      - alertname: OrdainNameServerNotAudited
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ordain, nameserver: b}
+            exp_annotations: {summary: "b does not answer the audit, so ACTIVE says nothing about it."}

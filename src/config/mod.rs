@@ -5,6 +5,7 @@
 
 mod amqp;
 mod api;
+mod audit;
 mod auth;
 mod central;
 mod console;
@@ -47,6 +48,7 @@ use serde_json::Value;
 pub use self::coordinator::{CoordinatorConfig, CoordinatorKind, RaftConfig, SharedSecret};
 pub use amqp::{AmqpConfig, BrokerUrl};
 pub use api::{AdminExtension, ApiConfig, ApiTls};
+pub use audit::AuditConfig;
 pub use auth::{AuthConfig, AuthStrategy, KeystoneConfig, KeystoneOptions, Password};
 pub use central::{CentralConfig, QuotaDriver, SchedulerFilter, SoaConfig};
 pub use console::ConsoleConfig;
@@ -151,7 +153,7 @@ impl Config {
     fn read(root: &mut Section<'_>) -> Settings {
         let (keystone, mdns_options, mdns_tls, notification_quorum_queue);
         let (api_tls, console, masters);
-        let searches;
+        let (audit, searches);
         let config = Self {
             node: root.section("node", "Process identity and shutdown.", NodeConfig::read),
             api: {
@@ -188,7 +190,15 @@ impl Config {
                     root.section("worker", "Publishing zone changes to name servers.", WorkerConfig::read);
                 worker
             },
-            producer: root.section("producer", "Periodic tasks.", ProducerConfig::read),
+            producer: {
+                let producer;
+                (producer, audit) = root.section("producer", "Periodic tasks.", |s| {
+                    let about = "Compares the serial of every zone with its name servers, and repairs differences. \
+                                 It runs wherever the task recovery does.";
+                    (ProducerConfig::read(s), s.section("audit", about, AuditConfig::read))
+                });
+                producer
+            },
             mdns: {
                 let mdns;
                 (mdns, mdns_options, mdns_tls) =
@@ -240,6 +250,7 @@ impl Config {
         Settings {
             config,
             api_tls,
+            audit,
             console,
             dnssec,
             keystone,

@@ -10,8 +10,8 @@ use serde_json::{Map, Value};
 use super::SearchConfig;
 use super::parse::reader::read_tree;
 use super::{
-    ApiTls, Config, ConsoleConfig, DnssecConfig, KeystoneOptions, MastersConfig, MdnsOptions, MdnsTlsConfig,
-    MetricsConfig, Mistake, SinkConfig, TracesConfig,
+    ApiTls, AuditConfig, Config, ConsoleConfig, DnssecConfig, KeystoneOptions, MastersConfig, MdnsOptions,
+    MdnsTlsConfig, MetricsConfig, Mistake, SinkConfig, TracesConfig,
 };
 
 /// The complete configuration. Dereferences to [`Config`].
@@ -22,6 +22,8 @@ pub struct Settings {
     pub config: Config,
     /// The certificate of the API, if it serves TLS.
     pub api_tls: Option<ApiTls>,
+    /// The comparison of zones with their name servers.
+    pub audit: AuditConfig,
     /// The web console.
     pub console: ConsoleConfig,
     /// Key lifetimes, and the checks of parent zones.

@@ -3,12 +3,15 @@
 //! Invariants:
 //! - A backup is one snapshot in one file, which only its owner can read. Taking it does not block writers.
 //! - It appears under its name only once it is complete and durable, and never replaces a file.
+//! - It is marked as a backup, so that central notices when it is restored.
 
 use std::fs::File;
 use std::io;
 use std::path::Path;
 
 use rusqlite::{Connection, OpenFlags};
+
+use super::repo::identity::MARK_AS_BACKUP;
 
 /// Writes a backup of the SQLite file `database` to `file`. Blocks until it is durable.
 ///
@@ -25,8 +28,20 @@ pub fn backup_sqlite(database: &Path, file: &Path) -> io::Result<()> {
     let name = partial.path().to_str().ok_or_else(|| io::Error::other("the path is not UTF-8"))?;
     Connection::open_with_flags(database, OpenFlags::SQLITE_OPEN_READ_ONLY)
         .and_then(|connection| connection.execute("VACUUM INTO ?1", [name]))
+        .and_then(|_| mark(partial.path()))
         .map_err(|error| io::Error::other(error.to_string()))?;
     partial.as_file().sync_all()?;
     partial.persist_noclobber(&file)?;
     File::open(folder)?.sync_all()
+}
+
+fn mark(backup: &Path) -> rusqlite::Result<()> {
+    let connection = Connection::open(backup)?;
+    // The file is not in use yet, and is synced afterwards.
+    connection.execute_batch("PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF")?;
+    // A database of an earlier release has no place for the mark.
+    if connection.table_exists(None, "database_identity")? {
+        connection.execute(MARK_AS_BACKUP, [])?;
+    }
+    Ok(())
 }

@@ -13,6 +13,7 @@ mod outbox;
 mod policy_matrix;
 mod pools;
 mod propagation_status;
+mod repair;
 mod secondary;
 mod services;
 mod sink;

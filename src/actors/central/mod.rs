@@ -20,6 +20,7 @@ mod ownership;
 mod policy;
 mod recordsets;
 mod refusals;
+pub(crate) mod repair;
 mod searches;
 mod work;
 mod zone_files;

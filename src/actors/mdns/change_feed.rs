@@ -7,6 +7,7 @@
 //! - Each pass rereads the last 5 s, because changes can commit out of order.
 //! - Every 30 s a pass rereads 120 s, to cover the slowest transaction.
 //! - Every 10 min a sweep starts, which also evicts zones whose rows were purged.
+//! - A restore or a recheck starts a sweep that reads every zone in memory again.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -22,6 +23,7 @@ use super::load::Loader;
 use crate::actors::reconcile::Reconcile;
 use crate::domain::ids::ZoneId;
 use crate::store::StoreError;
+use crate::store::repo::serial_checks;
 use crate::store::repo::zones::{self, Published};
 use crate::transport::{Cx, Fault};
 
@@ -51,6 +53,8 @@ struct Cursor {
     /// The start of the last complete sweep that loaded zones.
     swept: Option<Instant>,
     sweep: Option<Sweep>,
+    /// The pools' rounds of checks at the last pass.
+    rounds: Option<Vec<i64>>,
 }
 
 #[derive(Debug)]
@@ -82,6 +86,7 @@ impl Follower {
         let cursor = &mut *self.cursor.lock().await;
         self.is_sweeping.store(false, Ordering::Relaxed);
         self.keys.refresh().await?;
+        self.notice_restore(cursor).await?;
         self.follow(cursor).await?;
         let is_sweeping = |cursor: &Cursor| cursor.sweep.is_some() || is_due(cursor.swept, SWEEP_INTERVAL);
         for _ in 0..pages {
@@ -91,6 +96,18 @@ impl Follower {
             self.sweep_page(cursor).await?;
         }
         self.is_sweeping.store(is_sweeping(cursor), Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Starts over if the database has gone back in time, because the feed does not show the changes that were lost.
+    async fn notice_restore(&self, cursor: &mut Cursor) -> Result<(), StoreError> {
+        let rounds = self.loader.store().read(|tx| Box::pin(serial_checks::rounds(tx))).await?;
+        if cursor.rounds.as_ref().is_some_and(|known| *known != rounds) {
+            tracing::info!("the database was restored or a pool is rechecked; reloading the zones in memory");
+            self.loader.distrust_all();
+            (cursor.sweep, cursor.swept) = (None, None);
+        }
+        cursor.rounds = Some(rounds);
         Ok(())
     }
 
@@ -178,7 +195,10 @@ impl Follower {
             }
             catalog.missing().set(entry.id, entry.pool_id, &entry.name, entry.missing);
             match catalog.cached(entry.id).map(|zone| zone.identity()) {
-                Some(loaded) if !entry.withdrawn && loaded == (entry.id, entry.pool_id, entry.serial) => {}
+                Some(loaded)
+                    if !entry.withdrawn
+                        && loaded == (entry.id, entry.pool_id, entry.serial)
+                        && self.loader.is_trusted(entry.id) => {}
                 Some(_) => outdated.push(entry.id),
                 None if entry.withdrawn => catalog.unlist(entry.id),
                 None => outdated.extend(preloads.then_some(entry.id)),

@@ -3,10 +3,11 @@
 //! Invariants:
 //! - Loads of one zone are serialized and each reads one snapshot, so memory never moves to an older version.
 //! - A zone that cannot be served is not in memory.
+//! - After a restore, an equal serial and generation prove nothing about the zones that were loaded before.
 //! - The cost of an update is proportional to the change, not to the zone.
 //! - Lock order: the zone lock is taken before a permit, never while holding one.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use futures::stream::{StreamExt as _, TryStreamExt as _};
@@ -52,6 +53,8 @@ pub(super) struct Loader {
     ixfr_cache: Arc<IxfrCache>,
     counts: Mutex<LoadCounts>,
     initial_loads: InitialLoads,
+    /// The zones that were loaded before the last restore or recheck.
+    distrusted: Mutex<HashSet<ZoneId>>,
 }
 
 /// Number of zone loads, by method.
@@ -94,6 +97,7 @@ impl Loader {
             ixfr_cache: Arc::default(),
             counts: Mutex::default(),
             initial_loads: InitialLoads::default(),
+            distrusted: Mutex::default(),
         }
     }
 
@@ -107,6 +111,15 @@ impl Loader {
 
     pub(super) const fn ixfr_cache(&self) -> &Arc<IxfrCache> {
         &self.ixfr_cache
+    }
+
+    /// Has each zone in memory read in full at its next check. It is served until then.
+    pub(super) fn distrust_all(&self) {
+        *self.distrusted.lock() = self.catalog.ids().into_iter().collect();
+    }
+
+    pub(super) fn is_trusted(&self, id: ZoneId) -> bool {
+        !self.distrusted.lock().contains(&id)
     }
 
     #[cfg(test)]
@@ -126,7 +139,7 @@ impl Loader {
         published: Option<Generation>,
     ) -> Result<(), StoreError> {
         let has = |published| self.catalog.version(id).is_some_and(|version| version.generation >= published);
-        self.load_unless(id, || published.is_some_and(has)).await
+        self.load_unless(id, || published.is_some_and(has) && self.is_trusted(id)).await
     }
 
     /// Loads a zone, unless any version of it is in memory.
@@ -164,7 +177,8 @@ impl Loader {
             *loads += 1;
         }
         let _permit = self.permits.acquire().await;
-        let known = self.catalog.zone(id);
+        let is_trusted = self.is_trusted(id);
+        let known = self.catalog.zone(id).filter(|_| is_trusted);
         let seen =
             self.store.read(|tx| Box::pin(compare_and_read(tx, id, known.as_deref(), self.whole))).await?;
         match seen {
@@ -195,6 +209,9 @@ impl Loader {
                 self.ixfr_cache.set(id, cached_change);
                 self.catalog.store(StoredZone::compact(*zone));
             }
+        }
+        if !is_trusted {
+            self.distrusted.lock().remove(&id);
         }
         Ok(())
     }
@@ -300,7 +317,7 @@ impl Loader {
 
     /// Returns true if memory has exactly the published version, or nothing if the zone must not be served.
     pub(super) fn is_current(&self, zone: &PublishedZone) -> bool {
-        self.catalog.version(zone.id) == read::version(zone.clone())
+        self.catalog.version(zone.id) == read::version(zone.clone()) && self.is_trusted(zone.id)
     }
 }
 

@@ -4,6 +4,7 @@
 //! stops when its lease may have expired.
 
 pub mod api;
+mod audit;
 mod jobs;
 mod notifier;
 mod ownership;
@@ -30,7 +31,7 @@ use crate::actors::central::api::Central;
 use crate::actors::reconcile::{Cadence, Nudge, Reconcile, Reconciler};
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
-use crate::config::{ProducerConfig, TaskName};
+use crate::config::{AuditConfig, ProducerConfig, TaskName};
 use crate::health::Condition;
 use crate::telemetry::metrics::Samples;
 use crate::transport::{Cx, Fault, Handle, ServiceRef};
@@ -85,6 +86,19 @@ impl ProducerService {
         me: Member,
         peers: &Peers,
         config: &ProducerConfig,
+        stop: &CancellationToken,
+        runtime: &Runtime,
+    ) -> Running {
+        Self::start_with(coordinator, me, peers, config, AuditConfig::default(), stop, runtime)
+    }
+
+    /// Like [`Self::start`], with the settings of the audit.
+    pub(crate) fn start_with(
+        coordinator: Arc<dyn Coordinator>,
+        me: Member,
+        peers: &Peers,
+        config: &ProducerConfig,
+        audit: AuditConfig,
         stop: &CancellationToken,
         runtime: &Runtime,
     ) -> Running {
@@ -152,8 +166,11 @@ impl ProducerService {
             let task = tasks::Liveness { ownership, central, coordinator, seen: Mutex::default() };
             tasks.push(reconciler(task, LIVENESS_INTERVAL, stop, runtime));
         }
-        // It has no name in `enabled_tasks`: a list written before it existed would let signatures expire.
+        // These have no names in `enabled_tasks`: a list written before they existed would switch them off.
         if config.enabled_tasks.contains(&TaskName::Recovery) {
+            let task = audit::Audit::new(ownership.clone(), peers.worker.clone(), peers.clock, audit);
+            let tick = task.tick().max(config.recovery.interval);
+            tasks.push(reconciler(task, tick, stop, runtime));
             let (ownership, worker) = (ownership.clone(), peers.worker.clone());
             let task = jobs::Dnssec { ownership, worker, has_more: AtomicBool::default() };
             tasks.push(reconciler(task, config.recovery.interval, stop, runtime));

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::api::Worker;
+use super::audit::Listings;
 use super::backends::pool_cache::PoolCache;
 use super::propagate::context::PropagationContext;
 use super::publish::queue::PublishQueue;
@@ -30,6 +31,7 @@ pub(super) struct WorkerContext {
     /// One permit per zone being propagated. Per pool, so that slow name servers do not delay other pools.
     pub(super) permits: KeyedSemaphore<PoolId>,
     pub(super) secondaries: Secondaries,
+    pub(super) listings: Listings,
     pub(super) central: ServiceRef<Central>,
     pub(super) mdns: ServiceRef<Mdns>,
     pub(super) workers: ServiceRef<Worker>,

@@ -8,6 +8,7 @@
 //! - Recovery resumes any work that is interrupted.
 
 pub mod api;
+mod audit;
 pub mod backends;
 mod central_client;
 mod context;
@@ -138,6 +139,7 @@ impl WorkerService {
             registry: TaskRegistry::new(limit.saturating_mul(TASKS_PER_PERMIT)),
             permits: KeyedSemaphore::new(limit),
             secondaries,
+            listings: audit::Listings::default(),
             central: parts.central,
             mdns: parts.mdns,
             workers: parts.workers.retrying(RetryPolicy::NEVER),

@@ -76,6 +76,8 @@ pub(super) struct ZoneTask {
     problem_check: Option<(Generation, Instant)>,
     /// The problems that this task reported last.
     problems: Vec<Problem>,
+    /// Central holds changes back, possibly until it has the servers' answers.
+    owes_answers: bool,
     /// The spans of traced changes that are published and wait for a propagation.
     spans: Vec<Span>,
 }
@@ -114,6 +116,7 @@ impl ZoneTask {
             since: None,
             problem_check: None,
             problems: Vec::new(),
+            owes_answers: false,
             spans: Vec::new(),
         }
     }
@@ -326,13 +329,18 @@ impl ZoneTask {
             return self.hand_over_spans(generation);
         }
         let version = (generation, zone.serial);
+        self.owes_answers = zone.progress.is_unpublished();
         let soa = zone.soa.as_ref().and_then(|text| soa_record(&zone.name, text));
         match &mut self.propagation {
-            Some((_, propagation)) if propagation.can_join(&bound_pool) => {
+            Some((_, propagation))
+                if propagation.can_join(&bound_pool) && propagation.is_continued_by(version) =>
+            {
                 propagation.add_version(version, soa);
             }
             _ => {
-                let started = Propagation::for_version(ctx, Arc::clone(&bound_pool), spec, version, soa);
+                let is_new = zone.progress.propagated == Generation::NEVER;
+                let started =
+                    Propagation::for_version(ctx, Arc::clone(&bound_pool), spec, version, soa, is_new);
                 self.replace_propagation(bound_pool, started);
             }
         }
@@ -401,13 +409,16 @@ impl ZoneTask {
     async fn report_problems(&mut self, generation: Generation, lagging: bool) {
         let Some((_, propagation)) = &self.propagation else { return };
         let (zone_id, problems) = (self.guard.zone(), propagation.problems(lagging));
-        if problems == self.problems {
+        if problems == self.problems && !(lagging && self.owes_answers) {
             return;
         }
         let message =
             ReportProblems { zone_id, generation, problems: problems.clone(), answers: self.answers() };
         match self.core.central.call(&Cx::system(PROBLEM_INTERVAL), message).await {
-            Ok(()) => self.problems = problems,
+            Ok(()) => {
+                self.problems = problems;
+                self.owes_answers = false;
+            }
             Err(fault) => {
                 tracing::debug!(%zone_id, %fault, "failed to report propagation problems to central");
             }

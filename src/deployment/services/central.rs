@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::Assembly;
 use crate::actors::central::api::Central;
+use crate::actors::central::repair::restore;
 use crate::actors::central::{self, CentralService, Inquiring, ZoneWork};
 use crate::actors::lifecycle::Tier;
 use crate::clock::Clock;
@@ -18,6 +19,10 @@ use crate::transport::{
 impl Assembly {
     pub(super) async fn central(&self, store: &Store) -> Result<(), StartError> {
         let (at, host) = (Central::endpoint(), &self.config.node.host);
+        // Before the first request, so that zones are not shown as ACTIVE on the word of a backup.
+        if let Err(error) = restore::notice(store, self.edges.clock.now()).await {
+            tracing::warn!(%error, "failed to check whether the database was restored; the first publish will");
+        }
         let work = ZoneWork::new(store.clone(), self.edges.clock).notifying(&self.config.notifications, host);
         let service = CentralService::new(
             store.clone(),
@@ -41,6 +46,7 @@ fn routes() -> Routes<Inquiring> {
         .and(central::api::work::routes())
         .and(central::api::sink::routes())
         .and(central::api::added_routes())
+        .and(central::api::audit::routes())
 }
 
 /// Runs a central on the configured database for one command. It sends no heartbeats and reaches no worker.

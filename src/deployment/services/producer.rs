@@ -38,11 +38,12 @@ impl Assembly {
         };
         // Release the shards as soon as a drain begins, while the other services are still stopping.
         let stop = self.draining.child_token();
-        let running = ProducerService::start(
+        let running = ProducerService::start_with(
             Arc::clone(&coordinator),
             me,
             &peers,
             &self.producer_config(),
+            self.config.audit,
             &stop,
             self.runtime(),
         );

@@ -35,7 +35,9 @@ impl Assembly {
         // Registered before the mount, so that propagation continues until the worker stops receiving messages.
         let stopped = Arc::clone(&service);
         self.on_shutdown(Tier::Worker, "worker propagations", async move { stopped.stop().await });
-        self.mount(Tier::Worker, at, service, worker::api::routes().and(worker::api::dnssec::routes())).await
+        let routes =
+            worker::api::routes().and(worker::api::dnssec::routes()).and(worker::api::audit::routes());
+        self.mount(Tier::Worker, at, service, routes).await
     }
 }
 

@@ -1,6 +1,7 @@
 //! Service instances and the sharding of periodic work.
 
 pub mod activity;
+pub(crate) mod audit_cursor;
 pub mod shard;
 pub mod shard_lease;
 pub mod status;

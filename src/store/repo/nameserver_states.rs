@@ -40,6 +40,17 @@ pub async fn put(tx: &mut dyn Tx, states: &[(ZoneId, NameserverState)]) -> Resul
     Ok(())
 }
 
+/// Like [`put`], for the answers about one zone.
+pub(crate) async fn put_answers(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    answers: &[(NameserverId, Answer)],
+    seen_at: Timestamp,
+) -> Result<(), StoreError> {
+    let state = |&(nameserver_id, answer): &_| (zone, NameserverState { nameserver_id, answer, seen_at });
+    put(tx, &answers.iter().map(state).collect::<Vec<_>>()).await
+}
+
 /// Returns the latest poll results for a zone.
 pub async fn of_zone(tx: &mut dyn Tx, zone: ZoneId) -> Result<Vec<NameserverState>, StoreError> {
     let sql = "SELECT nameserver_id, serial, status, seen_at FROM nameserver_states WHERE zone_id = $1 \

@@ -144,6 +144,15 @@ pub(crate) async fn restart_rollout(tx: &mut dyn Tx, id: PoolId, now: Timestamp)
     }
 }
 
+/// Returns the ids of all pools, in order.
+pub(crate) async fn ids(tx: &mut dyn Tx) -> Result<Vec<PoolId>, StoreError> {
+    tx.rows("SELECT id FROM pools ORDER BY id", args![])
+        .await?
+        .into_iter()
+        .map(|mut row| row.id("id"))
+        .collect()
+}
+
 /// Deletes a pool and its parts, and returns whether it existed. The caller must check that it has no zones.
 pub async fn delete(tx: &mut dyn Tx, id: PoolId) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM pools WHERE id = $1", args![id]).await? > 0)

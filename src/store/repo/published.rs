@@ -96,6 +96,12 @@ pub async fn find_all(tx: &mut dyn Tx, names: &[Name]) -> Result<Vec<Vec<Publish
     Ok(names.iter().map(|name| found.get(&name.key()).cloned().unwrap_or_default()).collect())
 }
 
+/// Returns those of `names` that no zone of any pool has.
+pub(crate) async fn unknown(tx: &mut dyn Tx, names: &[Name]) -> Result<Vec<Name>, StoreError> {
+    let found = find_all(tx, names).await?;
+    Ok(names.iter().zip(found).filter(|(_, zones)| zones.is_empty()).map(|(name, _)| name.clone()).collect())
+}
+
 /// Like [`find_all`], for one name.
 pub async fn find(tx: &mut dyn Tx, name: &Name) -> Result<Vec<PublishedZone>, StoreError> {
     Ok(find_all(tx, std::slice::from_ref(name)).await?.pop().unwrap_or_default())

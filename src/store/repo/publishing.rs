@@ -4,11 +4,12 @@
 
 use std::collections::HashMap;
 
-use super::{recordsets, zones};
+use super::{identity, recordsets, serial_checks, zones};
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::recordset::Recordset;
+use crate::domain::zone::serial_check::SerialCheck;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::row::Row;
@@ -33,9 +34,17 @@ pub(crate) struct Signing {
     pub(crate) parent: bool,
 }
 
+/// The publish contexts of locked zones.
+#[derive(Debug)]
+pub(crate) struct Loaded {
+    pub(crate) zones: Vec<(Sight, Signing, SerialCheck)>,
+    /// The database was restored and that has not been recorded yet, so nothing may be published.
+    pub(crate) is_restored: bool,
+}
+
 /// Locks a zone and loads its publish context. Returns `None` if the zone does not exist.
 pub async fn sight(tx: &mut dyn Tx, zone: ZoneId, now: Timestamp) -> Result<Option<Sight>, StoreError> {
-    Ok(load(tx, &[zone], false, now).await?.pop().map(|(sight, _)| sight))
+    Ok(load(tx, &[zone], false, now).await?.zones.pop().map(|(sight, ..)| sight))
 }
 
 /// Like [`sight`] for several zones. Skips zones that are missing or locked by another transaction.
@@ -44,7 +53,7 @@ pub async fn free_sights(
     zones: &[ZoneId],
     now: Timestamp,
 ) -> Result<Vec<Sight>, StoreError> {
-    Ok(load(tx, zones, true, now).await?.into_iter().map(|(sight, _)| sight).collect())
+    Ok(load(tx, zones, true, now).await?.zones.into_iter().map(|(sight, ..)| sight).collect())
 }
 
 /// Locks zones and loads their publish contexts.
@@ -53,33 +62,41 @@ pub(crate) async fn load(
     ids: &[ZoneId],
     skip_locked: bool,
     now: Timestamp,
-) -> Result<Vec<(Sight, Signing)>, StoreError> {
+) -> Result<Loaded, StoreError> {
     let lock = if skip_locked { tx.dialect().for_update_if_free() } else { tx.dialect().for_update() };
     tx.expect_few();
     let mut related = Query::new(&format!(
         "SELECT z.id AS seen_id, c.worker, p.created_at AS pool_created_at, p.version AS pool_version, \
-         d.zone_id IS NOT NULL AS signed, e.zone_id IS NOT NULL AS parent_signed, {} FROM zones z \
+         d.zone_id IS NOT NULL AS signed, e.zone_id IS NOT NULL AS parent_signed, {}, {} FROM zones z {} \
          LEFT JOIN dnssec_zones d ON d.zone_id = z.id LEFT JOIN dnssec_zones e ON e.zone_id = z.parent_id \
          LEFT JOIN zone_claims c ON c.zone_id = z.id AND c.expires_at > ",
-        recordsets::COLUMNS
+        recordsets::COLUMNS,
+        serial_checks::COLUMNS,
+        serial_checks::JOINS,
     ));
     related.bind(now).push(
         " LEFT JOIN pools p ON p.id = z.pool_id \
          LEFT JOIN recordsets r ON r.zone_id = z.id AND r.name_key = z.name_key AND r.kind = 'SOA' WHERE z.id IN ",
     );
     related.bind_set(ids.iter().copied().map(Value::from).collect());
-    let queries = vec![zones::lock_all_query(lock, ids), (related.sql.into(), related.args)];
+    let queries = vec![
+        zones::lock_all_query(lock, ids),
+        (related.sql.into(), related.args),
+        identity::query(tx.dialect()),
+    ];
     let mut results = tx.query_all(queries).await?.into_iter();
     let (locked, related) = (results.next().unwrap_or_default(), results.next().unwrap_or_default());
+    let is_restored = identity::read(results.next().unwrap_or_default())?.is_restored();
     let related = related.into_iter().map(|mut row| Ok((row.id("seen_id")?, row)));
     let mut related = related.collect::<Result<HashMap<ZoneId, Row>, StoreError>>()?;
     let sight = |row| {
         let zone = zones::read(row)?;
         let mut related = related.remove(&zone.id).ok_or_else(|| StoreError::corrupt("id", "no row"))?;
         let signing = Signing { own: related.bool("signed")?, parent: related.bool("parent_signed")? };
-        Ok((Sight::read(zone, related)?, signing))
+        let check = serial_checks::read(&zone, &mut related)?;
+        Ok((Sight::read(zone, related)?, signing, check))
     };
-    locked.into_iter().map(sight).collect()
+    Ok(Loaded { zones: locked.into_iter().map(sight).collect::<Result<_, StoreError>>()?, is_restored })
 }
 
 impl Sight {

@@ -7,6 +7,7 @@ use std::time::Duration;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Metric, Registry};
 
@@ -53,6 +54,8 @@ pub(crate) struct Instruments {
     lag_seconds: Family<Nameserver, Histogram>,
     missed: Family<Nameserver, Counter>,
     refreshes: Family<Outcome, Counter>,
+    audits: Family<(Nameserver, Outcome), Counter>,
+    unknown_zones: Family<Nameserver, Gauge>,
 }
 
 fn add<M: Metric + Clone>(registry: &mut Registry, name: &str, help: &str, metric: M) -> M {
@@ -109,6 +112,18 @@ impl Instruments {
                 Family::default(),
             ),
             refreshes: add(r, "secondary_refreshes", "Refreshes of secondary zones", Family::default()),
+            audits: add(
+                r,
+                "audit_checks",
+                "Comparisons of a zone's serial with a name server",
+                Family::default(),
+            ),
+            unknown_zones: add(
+                r,
+                "audit_unknown_zones",
+                "Zones that a pool target has and the database lacks",
+                Family::default(),
+            ),
         }
     }
 
@@ -151,6 +166,15 @@ impl Instruments {
     /// Prometheus sees the first miss as an increase.
     pub(crate) fn propagation_ended(&self, nameserver: String, missed: bool) {
         self.missed.get_or_create(&Nameserver { nameserver }).inc_by(u64::from(missed));
+    }
+
+    pub(crate) fn audited(&self, nameserver: String, outcome: &'static str, zones: u64) {
+        self.audits.get_or_create(&(Nameserver { nameserver }, Outcome { outcome })).inc_by(zones);
+    }
+
+    pub(crate) fn unknown_zones(&self, nameserver: String, zones: usize) {
+        let zones = i64::try_from(zones).unwrap_or(i64::MAX);
+        self.unknown_zones.get_or_create(&Nameserver { nameserver }).set(zones);
     }
 
     pub(crate) fn refresh(&self, outcome: &'static str) {

@@ -30,6 +30,7 @@ fn every_table<V: Visit>(visit: &mut V) {
     central::api::describe(visit);
     central::api::sink::describe(visit);
     central::api::work::describe(visit);
+    central::api::audit::describe(visit);
     central::api::dnssec::describe(visit);
     central::api::imports::describe(visit);
     central::api::ixfr::describe(visit);
@@ -41,6 +42,7 @@ fn every_table<V: Visit>(visit: &mut V) {
     producer::api::cluster::describe(visit);
     ordain::actors::sink::api::describe(visit);
     worker::api::describe(visit);
+    worker::api::audit::describe(visit);
     worker::api::dnssec::describe(visit);
 }
 

@@ -4,6 +4,8 @@
 //! - Message values are already syntactically valid.
 //! - A reply reflects the database after the change, and is sent only once the change is durable.
 
+#[doc(hidden)]
+pub mod audit;
 pub mod blacklists;
 pub mod changes;
 pub mod dnssec;

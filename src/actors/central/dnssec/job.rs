@@ -22,7 +22,7 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::store::repo::dnssec::sources::{self, Sources};
 use crate::store::repo::dnssec::{self, Signed, State, owners};
-use crate::store::repo::{pools, zones};
+use crate::store::repo::{pools, serial_checks, zones};
 use crate::store::{StoreError, Tx};
 
 /// Names renewed per version, so that a renewal travels by IXFR.
@@ -104,7 +104,8 @@ impl Snapshot {
 pub(super) async fn sign(mut transaction: Box<dyn Tx>, snapshot: Snapshot) -> Result<Version, Failure> {
     let (Snapshot { zone, state: State { lifecycle, signed: old, .. }, basis, changed, now }, tx) =
         (snapshot, &mut *transaction);
-    let (serial, is_whole) = (zone.serial.next(now.seconds()), changed.is_none());
+    let serial = serial_checks::of_zone(tx, &zone).await?.next_serial(zone.serial, now);
+    let is_whole = changed.is_none();
     let cuts = changed.iter().flatten().filter(|(_, is_cut)| *is_cut).map(|(name, _)| name.clone()).collect();
     let pool = pools::get(tx, zone.pool_id).await?;
     let soa = pool.and_then(|pool| soa_text(&Zone { serial, ..zone.clone() }, &pool));

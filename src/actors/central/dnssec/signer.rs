@@ -131,7 +131,15 @@ impl Registration {
 
 async fn commit(tx: &mut dyn Tx, version: &Version, now: Timestamp) -> Result<(), StoreError> {
     let Version { zone: read, serial, soa, changes, is_whole, signed, .. } = version;
-    let Some(sight) = publishing::sight(tx, read.id, now).await? else { return Ok(()) };
+    let mut loaded = publishing::load(tx, &[read.id], false, now).await?;
+    let Some((sight, _, check)) = loaded.zones.pop() else { return Ok(()) };
+    // The database may have gone back in time since the zone was read, or a name server was found to be ahead.
+    if loaded.is_restored
+        || !check.allows(*serial)
+        || sight.zone.progress.generation < read.progress.generation
+    {
+        return Ok(());
+    }
     if sight.zone.progress.published != read.progress.published || sight.zone.progress.is_deleting() {
         return Ok(());
     }

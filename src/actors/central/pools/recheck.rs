@@ -1,24 +1,65 @@
-//! Schedules a pool's zones for verification on its name servers, for example after one was reinstalled.
+//! Schedules a pool's zones for verification on its name servers, for example after one was reinstalled or after the
+//! database went back in time unnoticed.
 //!
-//! Invariants: records and serials do not change. Zones that are already propagating are skipped.
+//! Invariant: records do not change.
 
-use crate::domain::ids::PoolId;
-use crate::store::repo::zones;
-use crate::store::{Store, StoreError};
+use crate::actors::central::repair::serials::republish;
+use crate::domain::ids::{PoolId, ZoneId};
+use crate::domain::time::Timestamp;
+use crate::domain::zone::ZoneKind;
+use crate::store::repo::{refreshes, serial_checks, zones};
+use crate::store::{Store, StoreError, Tx};
 
 /// Zones per transaction.
 const BATCH_SIZE: u32 = 500;
 
-/// Makes the pool's ACTIVE zones due for recovery, which adds them to name servers that lack them. Returns the count.
+/// Makes all zones of the pool due for recovery, which adds them to name servers that lack them and publishes above
+/// servers that are ahead. No zone gets a new serial before its servers were asked. Returns the count.
 ///
 /// # Errors
 /// If the database fails. Some zones may already be scheduled.
 pub async fn recheck(store: &Store, pool: PoolId) -> Result<u64, StoreError> {
+    schedule(store, pool, None).await
+}
+
+/// Like [`recheck`], but every primary zone also gets a new serial, which the servers transfer whole.
+///
+/// # Errors
+/// See [`recheck`].
+pub async fn retransfer(store: &Store, pool: PoolId, now: Timestamp) -> Result<u64, StoreError> {
+    schedule(store, pool, Some(now)).await
+}
+
+async fn schedule(store: &Store, pool: PoolId, renew_at: Option<Timestamp>) -> Result<u64, StoreError> {
+    store.transact(|tx| Box::pin(serial_checks::begin_round(tx, pool))).await?;
     let (mut after, mut due) = (None, 0);
     loop {
         let batch = store.read(|tx| Box::pin(zones::in_pool(tx, pool, after, BATCH_SIZE))).await?;
         let Some(last) = batch.last().copied() else { return Ok(due) };
-        due += store.transact(|tx| Box::pin(zones::doubt(tx, &batch))).await?;
+        due += store.transact(|tx| Box::pin(repair(tx, &batch, renew_at))).await?;
         after = Some(last);
     }
+}
+
+/// Has these zones propagated again. With `renew_at`, the servers also transfer them whole. Returns the count.
+pub(crate) async fn repair(
+    tx: &mut dyn Tx,
+    ids: &[ZoneId],
+    renew_at: Option<Timestamp>,
+) -> Result<u64, StoreError> {
+    if let Some(now) = renew_at {
+        for id in ids {
+            let Some((mut zone, check)) = serial_checks::lock(tx, *id).await? else { continue };
+            match zone.kind {
+                _ if zone.progress.is_deleting() => {}
+                ZoneKind::Primary => {
+                    let check = check.answered(zone.serial, None);
+                    republish(tx, &mut zone, check, now).await?;
+                }
+                ZoneKind::Secondary => refreshes::ask(tx, zone.id, true, now).await?,
+                ZoneKind::Catalog => {}
+            }
+        }
+    }
+    zones::propagate_again(tx, ids).await
 }

@@ -5,6 +5,8 @@
 //! Invariants:
 //! - A request for unsigned zones is one transaction. Repeating it publishes nothing twice, and returns the claimed zones again.
 //! - A serial never decreases (RFC 1982) and never identifies two versions.
+//! - After a restore, a primary zone is claimed with the version that it has published, until a report has shown what its
+//!   name servers hold.
 //! - A zone is not published for one worker while another has claimed it.
 //! - A zone joins or leaves its pool's catalog in the transaction that claims it for propagation.
 //! - A signed zone is published by the signer, between two transactions of the request. A claimed child zone has its
@@ -22,6 +24,7 @@ use crate::actors::central::api::work::{
 };
 use crate::actors::central::dnssec::delegations;
 use crate::actors::central::dnssec::signer::Start;
+use crate::actors::central::repair::{restore, serials};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::soa;
@@ -29,9 +32,10 @@ use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::pool::{Pool, catalog};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::recordset::Recordset;
+use crate::domain::zone::serial_check::SerialCheck;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::catalogs::{self, Membership};
-use crate::store::repo::publishing::{self, Sight, Signing};
+use crate::store::repo::publishing::{self, Loaded, Sight, Signing};
 use crate::store::repo::{claims, journal, pools, recordsets, versions, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
@@ -60,13 +64,27 @@ struct Remaining {
     to_sign: Vec<ZoneId>,
     /// Claimed zones that may be delegated in a signed zone.
     children: Vec<Name>,
+    /// Nothing was done, because a restore must be recorded first.
+    is_restored: bool,
+}
+
+/// What decides whether a zone's waiting changes are published.
+#[derive(Debug, Clone, Copy)]
+struct Conditions {
+    is_signed: bool,
+    /// The zone is claimed with the version that it has published.
+    keeps_version: bool,
+    check: SerialCheck,
 }
 
 impl Handle<PublishZones> for ZoneWork {
     async fn handle(&self, _cx: &Cx, m: PublishZones) -> Result<Published, Fault> {
         let (m, mut started, mut failed) = (&m, Vec::new(), Vec::new());
         let published = self.store.transact(|tx| Box::pin(self.publish_selection(tx, m, true)));
-        let (mut reply, Remaining { to_sign, mut children }) = published.await.map_err(fault)?;
+        let (mut reply, Remaining { to_sign, mut children, is_restored }) = published.await.map_err(fault)?;
+        if is_restored {
+            restore::notice(&self.store, self.clock.now()).await.map_err(fault)?;
+        }
         let deadline = Instant::now() + SIGNING_WAIT;
         for id in to_sign {
             match self.signer.start(id) {
@@ -118,16 +136,25 @@ impl ZoneWork {
         may_sign: bool,
     ) -> Result<(Published, Remaining), StoreError> {
         let now = self.clock.now();
-        let sights = match &m.selection {
+        let Loaded { zones: sights, is_restored } = match &m.selection {
             Selection::Unlocked(ids) => publishing::load(tx, ids, true, now).await?,
             Selection::One(id) | Selection::TakeOver(id) => publishing::load(tx, &[*id], false, now).await?,
         };
         let (mut zones, mut used) = (Vec::with_capacity(sights.len()), UsedPools::new());
-        let (mut remaining, mut follow_ups) = (Remaining::default(), Vec::new());
-        for (sight, Signing { own, parent }) in sights {
-            let Zone { id, parent_id, progress, .. } = sight.zone;
+        let (mut remaining, mut follow_ups) = (Remaining { is_restored, ..Remaining::default() }, Vec::new());
+        for (mut sight, Signing { own, parent }, mut check) in sights {
+            if is_restored {
+                zones.push((sight.zone.id, ZoneState::TooSoon(Duration::ZERO)));
+                continue;
+            }
+            if check.is_due && sight.zone.kind == ZoneKind::Catalog {
+                check = serials::renew_restored_catalog(tx, &mut sight.zone, check, now).await?;
+            }
+            let Zone { id, parent_id, progress, kind, .. } = sight.zone;
             let keeps_version = own && !may_sign && progress.published > progress.propagated;
-            let Some(state) = self.evaluate(tx, m, sight, (own, keeps_version), &mut used, now).await? else {
+            let asks_first = check.is_due && kind == ZoneKind::Primary;
+            let conditions = Conditions { is_signed: own, keeps_version: keeps_version || asks_first, check };
+            let Some(state) = self.evaluate(tx, m, sight, conditions, &mut used, now).await? else {
                 remaining.to_sign.push(id);
                 continue;
             };
@@ -168,7 +195,7 @@ impl ZoneWork {
         tx: &mut dyn Tx,
         m: &PublishZones,
         sight: Sight,
-        (is_signed, keeps_version): (bool, bool),
+        Conditions { is_signed, keeps_version, check }: Conditions,
         used: &mut UsedPools,
         now: Timestamp,
     ) -> Result<Option<ZoneState>, StoreError> {
@@ -198,7 +225,7 @@ impl ZoneWork {
         let stored_soa = stored_soa.and_then(|set| set.records.first().cloned());
         if publishes {
             if zone.kind != ZoneKind::Secondary {
-                zone.serial = zone.serial.next(now.seconds());
+                zone.serial = check.next_serial(zone.serial, now);
             }
             let text = soa_text(&zone, &cached.pool);
             write_version(tx, &mut zone, soa, text, now).await?;

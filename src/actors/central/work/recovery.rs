@@ -4,6 +4,7 @@
 
 use super::{ZoneWork, fault};
 use crate::actors::central::api::work::{FindLagging, LaggingZones, Reschedule};
+use crate::actors::central::repair::restore;
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::store::repo::{fences, idempotency, zones};
@@ -13,6 +14,8 @@ impl Handle<FindLagging> for ZoneWork {
     async fn handle(&self, _cx: &Cx, m: FindLagging) -> Result<LaggingZones, Fault> {
         let ranges = &m.leases.iter().map(ShardLease::range).collect::<Vec<_>>();
         let now = self.clock.now();
+        // Recovery asks every second, so a fail-over is noticed also while no zone changes.
+        restore::notice(&self.store, now).await.map_err(fault)?;
         let (due_by, latest) = (now.minus(m.overdue_by), now.plus(m.max_ahead));
         let found = self.store.read(|tx| Box::pin(zones::lagging(tx, ranges, due_by, latest, m.limit)));
         let found = found.await.map_err(fault)?.into_iter();

@@ -9,6 +9,7 @@ use crate::actors::central::api::propagation::{
 };
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
+use crate::actors::central::repair::serials;
 use crate::domain::auth::policy::{Rule, Target};
 use crate::domain::pool::{Nameserver, Pool};
 use crate::domain::time::Timestamp;
@@ -17,7 +18,7 @@ use crate::domain::zone::status::Status;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::nameserver_states::{self, NameserverState};
 use crate::store::repo::refreshes::{self, Refresh};
-use crate::store::repo::{dnssec, pools, zone_problems, zones};
+use crate::store::repo::{dnssec, pools, serial_checks, zone_problems};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -26,14 +27,20 @@ impl Handle<ReportProblems> for CentralService {
         expect_worker(cx)?;
         let (m, now) = (&m, self.clock.now());
         let stored = self.store.transact(|tx| Box::pin(store_problems(tx, m, now)));
-        Ok(stored.await.map_err(CentralError::Store)?)
+        if stored.await.map_err(CentralError::Store)? {
+            self.nudge(cx, m.zone_id).await;
+        }
+        Ok(())
     }
 }
 
-async fn store_problems(tx: &mut dyn Tx, m: &ReportProblems, now: Timestamp) -> Result<(), StoreError> {
-    if zones::lock(tx, m.zone_id).await?.is_none_or(|zone| zone.progress.propagated > m.generation) {
-        return Ok(());
-    }
+/// Returns true if a worker must be woken. A server that is down thus does not keep the others from a zone that waits
+/// for its servers' answers.
+async fn store_problems(tx: &mut dyn Tx, m: &ReportProblems, now: Timestamp) -> Result<bool, StoreError> {
+    let locked = serial_checks::lock(tx, m.zone_id).await?;
+    let Some((mut zone, check)) = locked.filter(|(zone, _)| zone.progress.propagated <= m.generation) else {
+        return Ok(false);
+    };
     for (old, _) in zone_problems::of_zone(tx, m.zone_id).await? {
         if old.source != Source::Masters && m.problems.iter().all(|new| new.source != old.source) {
             zone_problems::remove(tx, m.zone_id, &old).await?;
@@ -42,9 +49,8 @@ async fn store_problems(tx: &mut dyn Tx, m: &ReportProblems, now: Timestamp) -> 
     for problem in &m.problems {
         zone_problems::put(tx, m.zone_id, problem, now).await?;
     }
-    let state =
-        |&(nameserver_id, answer): &_| (m.zone_id, NameserverState { nameserver_id, answer, seen_at: now });
-    nameserver_states::put(tx, &m.answers.iter().map(state).collect::<Vec<_>>()).await
+    nameserver_states::put_answers(tx, m.zone_id, &m.answers, now).await?;
+    Ok(serials::examine(tx, &mut zone, check, &m.answers, now).await?.wakes)
 }
 
 impl Handle<GetPropagation> for CentralService {

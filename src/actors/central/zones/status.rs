@@ -1,7 +1,10 @@
 //! Updates zone status from workers' propagation reports, batching concurrent ones.
 //!
-//! Invariants: a report is acknowledged only after it is committed. A locked zone never delays reports on other zones.
+//! Invariants:
+//! - A report is acknowledged only after it is committed. A locked zone never delays reports on other zones.
+//! - A success counts only if the servers' answers fit what this database has published.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use futures::future::BoxFuture;
@@ -11,14 +14,16 @@ use crate::actors::central::CentralService;
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
 use crate::actors::central::error::CentralError;
+use crate::actors::central::repair::serials;
 use crate::domain::auth::policy::{Rule, Target};
 use crate::domain::ids::ZoneId;
 use crate::domain::pool::threshold::Answer;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
+use crate::domain::zone::serial_check::SerialCheck;
 use crate::domain::zone::status::{Outcome, Verdict};
 use crate::store::repo::nameserver_states::{self, NameserverState};
-use crate::store::repo::{claims, zone_problems, zones};
+use crate::store::repo::{claims, serial_checks, zone_problems, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -30,8 +35,8 @@ pub(crate) enum ReportQueue {
     Zone(ZoneId),
 }
 
-/// A queued report and its reply channel.
-type Queued = (ReportZone, oneshot::Sender<Result<(), Fault>>);
+/// A queued report and its reply channel, which carries whether a worker must be woken.
+type Queued = (ReportZone, oneshot::Sender<Result<bool, Fault>>);
 
 impl BatchKey for ReportQueue {
     type Item = Queued;
@@ -57,8 +62,12 @@ impl Handle<ReportZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: ReportZone) -> Result<(), Fault> {
         self.allow(cx, Rule::UpdateZone, &Target::default())?;
         let (reply, outcome) = oneshot::channel();
+        let zone = m.zone_id;
         self.run_batched(ReportQueue::Shared, (m, reply)).await;
-        batching::outcome(outcome).await
+        if batching::outcome(outcome).await? {
+            self.nudge(cx, zone).await;
+        }
+        Ok(())
     }
 }
 
@@ -74,22 +83,21 @@ impl CentralService {
             let (first, ids) = (&first, &ids);
             Box::pin(async move {
                 tx.expect_few();
-                let mut free = zones::lock_free(tx, ids).await?;
-                free.retain(|zone| !zone.progress.is_deleting());
-                let stored: Vec<ZoneId> = free.iter().map(|zone| zone.id).collect();
-                apply_reports(tx, free, first, now).await?;
-                Ok::<_, StoreError>(stored)
+                let mut free = serial_checks::lock_free(tx, ids).await?;
+                free.retain(|(zone, _)| !zone.progress.is_deleting());
+                let stored: Vec<ZoneId> = free.iter().map(|(zone, _)| zone.id).collect();
+                Ok::<_, StoreError>((stored, apply_reports(tx, free, first, now).await?))
             })
         });
-        let mut stored = stored.await.unwrap_or_else(|error| {
+        let (mut stored, to_wake) = stored.await.unwrap_or_else(|error| {
             tracing::debug!(%error, reports = batch.len(), "batch failed; storing zone reports individually");
-            Vec::new()
+            Default::default()
         });
         for (report, reply) in batch {
             if let Some(at) = stored.iter().position(|id| *id == report.zone_id) {
                 stored.swap_remove(at);
                 // The caller may have been cancelled.
-                drop(reply.send(Ok(())));
+                drop(reply.send(Ok(to_wake.contains(&report.zone_id))));
             } else {
                 self.spawn_batched(ReportQueue::Zone(report.zone_id), (report, reply));
             }
@@ -101,7 +109,7 @@ impl CentralService {
         for (report, reply) in batch {
             let (now, id) = (self.clock.now(), report.zone_id);
             let reports = BTreeMap::from([(id, &report)]);
-            let stored: Result<(), StoreError> = self
+            let stored: Result<Vec<ZoneId>, StoreError> = self
                 .store
                 .transact(|tx| {
                     let reports = &reports;
@@ -113,40 +121,49 @@ impl CentralService {
                             zones::hold_for_delete(tx, &deleting.name).await?;
                         }
                         // The report is ignored if the zone no longer exists.
-                        let zone = zones::lock(tx, id).await?;
+                        let zone = serial_checks::lock(tx, id).await?;
                         apply_reports(tx, zone.into_iter().collect(), reports, now).await
                     })
                 })
                 .await;
-            drop(reply.send(stored.map_err(|error| CentralError::Store(error).into())));
+            let wakes = stored.map(|to_wake| !to_wake.is_empty());
+            drop(reply.send(wakes.map_err(|error| CentralError::Store(error).into())));
         }
         drop(guard);
     }
 }
 
-/// Applies the reports to zones that the caller has locked.
+/// Applies the reports to zones that the caller has locked. Returns the zones for which a worker must be woken.
 async fn apply_reports(
     tx: &mut dyn Tx,
-    zones: Vec<Zone>,
+    zones: Vec<(Zone, SerialCheck)>,
     reports: &BTreeMap<ZoneId, &ReportZone>,
     now: Timestamp,
-) -> Result<(), StoreError> {
-    let reported: Vec<_> =
-        zones.into_iter().filter_map(|zone| Some((*reports.get(&zone.id)?, zone))).collect();
-    let states = reported.iter().flat_map(|(report, _)| {
+) -> Result<Vec<ZoneId>, StoreError> {
+    let mut reported = Vec::with_capacity(zones.len());
+    let mut to_wake = Vec::new();
+    for (mut zone, check) in zones {
+        let Some(report) = reports.get(&zone.id).copied().filter(|report| !is_of_lost_version(report, &zone))
+        else {
+            continue;
+        };
+        let examined = serials::examine(tx, &mut zone, check, &report.answers, now).await?;
+        to_wake.extend(examined.wakes.then_some(zone.id));
+        reported.push((report, if examined.is_ahead { Outcome::Failed } else { report.outcome }, zone));
+    }
+    let states = reported.iter().flat_map(|(report, ..)| {
         let state = |&(nameserver_id, answer): &_| NameserverState { nameserver_id, answer, seen_at: now };
         report.answers.iter().map(move |answer| (report.zone_id, state(answer)))
     });
     nameserver_states::put(tx, &states.collect::<Vec<_>>()).await?;
-    let is_on_all_servers = |report: &ReportZone, zone: &Zone| {
-        let is_current = |answer| matches!(answer, Answer::Serial(serial) if serial.is_at_least(zone.serial));
-        report.outcome == Outcome::Propagated && report.answers.iter().all(|(_, answer)| is_current(*answer))
-    };
-    let recovered = reported.iter().filter(|(report, zone)| is_on_all_servers(report, zone));
-    zone_problems::clear(tx, &recovered.map(|(_, zone)| zone.id).collect::<Vec<_>>()).await?;
+    let recovered = reported.iter().filter(|(report, outcome, zone)| {
+        *outcome == Outcome::Propagated
+            && report.answers.iter().all(|(_, answer)| shows_serial(*answer, zone))
+    });
+    zone_problems::clear(tx, &recovered.map(|(.., zone)| zone.id).collect::<Vec<_>>()).await?;
     let (mut updated, mut settled) = (Vec::with_capacity(reported.len()), Vec::new());
-    for (report, mut zone) in reported {
-        match zone.progress.reported(report.generation, report.outcome) {
+    for (report, outcome, mut zone) in reported {
+        match zone.progress.reported(report.generation, outcome) {
             Verdict::Unchanged => {}
             Verdict::Stands(progress) => {
                 zone.progress = progress;
@@ -163,5 +180,26 @@ async fn apply_reports(
         }
     }
     zones::advance_all(tx, &mut updated, now).await?;
-    claims::release(tx, &settled, now).await
+    claims::release(tx, &settled, now).await?;
+    Ok(to_wake)
+}
+
+fn shows_serial(answer: Answer, zone: &Zone) -> bool {
+    matches!(answer, Answer::Serial(serial) if serial.is_at_least(zone.serial))
+}
+
+/// True for the success of a version that the database has lost. A later version can have the same generation.
+fn is_of_lost_version(report: &ReportZone, zone: &Zone) -> bool {
+    let mut answers = report.answers.iter().map(|(_, answer)| *answer);
+    if report.outcome != Outcome::Propagated
+        || !answers.clone().any(|answer| matches!(answer, Answer::Serial(_)))
+    {
+        return false;
+    }
+    match report.generation.cmp(&zone.progress.published) {
+        _ if zone.progress.is_deleting() && report.generation == zone.progress.generation => false,
+        Ordering::Less => false,
+        Ordering::Equal => !answers.any(|answer| shows_serial(answer, zone)),
+        Ordering::Greater => true,
+    }
 }

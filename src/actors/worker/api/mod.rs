@@ -3,6 +3,8 @@
 //! Invariant: any message may be lost, duplicated or delayed. A message only names what to check; the work to do is in
 //! the database.
 
+#[doc(hidden)]
+pub mod audit;
 pub mod dnssec;
 
 use serde::{Deserialize, Serialize};

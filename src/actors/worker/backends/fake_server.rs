@@ -6,6 +6,7 @@ use async_trait::async_trait;
 
 use super::{Backend, BackendError, Backends, Effect, ZoneSpec};
 use crate::dns::fake_server::{FakeNet, FakeServer, Manner};
+use crate::domain::dns::name::Name;
 
 impl Backends {
     /// Registers the `fake` driver for the servers of `net`. A target maps to the server at its NOTIFY address.
@@ -25,6 +26,11 @@ impl Backend for FakeServer {
     async fn ensure_absent(&self, zone: &ZoneSpec, _hard_delete: bool) -> Result<Effect, BackendError> {
         ready(self)?;
         Ok(if self.remove_zone(&zone.name) { Effect::Changed } else { Effect::Unchanged })
+    }
+
+    async fn list_zones(&self) -> Result<Option<Vec<Name>>, BackendError> {
+        ready(self)?;
+        Ok(Some(self.zones().into_keys().collect()))
     }
 }
 

@@ -162,6 +162,14 @@ pub trait Backend: Send + Sync + fmt::Debug {
         Ok(Effect::Unchanged)
     }
 
+    /// Lists the zones that the server has as secondaries of this target. Returns `None` if the driver cannot.
+    ///
+    /// # Errors
+    /// If the server did not return the whole list.
+    async fn list_zones(&self) -> Result<Option<Vec<Name>>, BackendError> {
+        Ok(None)
+    }
+
     /// Returns how many calls a worker may run at a time, if the server has a limit.
     fn max_concurrent_calls(&self) -> Option<usize> {
         None

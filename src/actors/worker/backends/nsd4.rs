@@ -21,12 +21,14 @@ use tokio_rustls::TlsConnector;
 use super::options::{Options, invalid};
 use super::{Backend, BackendError, Effect, ZoneSpec};
 use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 use crate::domain::pool::{NSD_CONTROL_PORT, Target};
 use crate::remote::tls::ClientTls;
 
 /// NSD drops control connections beyond ten, and several workers share them.
 const MAX_CONNECTIONS: usize = 2;
-const MAX_REPLY_BYTES: u64 = 16 * 1024;
+/// The status of a million zones fits.
+const MAX_REPLY_BYTES: u64 = 256 << 20;
 
 #[derive(Debug)]
 pub(super) struct Nsd4 {
@@ -131,6 +133,23 @@ impl Backend for Nsd4 {
             Some(pattern) if pattern == self.pattern => Ok(Effect::Unchanged),
             _ => self.change(&format!("changezone {arguments}")).await,
         }
+    }
+
+    async fn list_zones(&self) -> Result<Option<Vec<Name>>, BackendError> {
+        let reply = self.run("zonestatus").await?;
+        if reply.starts_with("error") {
+            return Err(refused(&reply));
+        }
+        // Each zone has a line with its name, followed by indented fields.
+        let (mut zones, mut name) = (Vec::new(), None);
+        for line in reply.lines() {
+            if let Some(text) = line.strip_prefix("zone:") {
+                name = Name::parse(&format!("{}.", text.trim().trim_end_matches('.'))).ok();
+            } else if line.trim().strip_prefix("pattern: ") == Some(&self.pattern) {
+                zones.extend(name.take());
+            }
+        }
+        Ok(Some(zones))
     }
 
     fn max_concurrent_calls(&self) -> Option<usize> {

@@ -12,6 +12,7 @@ use super::options::{Options, addresses, same_set};
 use super::rest::{MAX_CONCURRENT_CALLS, Response, RestClient};
 use super::{Backend, BackendError, Effect, ZoneSpec};
 use crate::domain::dns::host_port::HostPort;
+use crate::domain::dns::name::Name;
 use crate::domain::pool::Target;
 
 #[derive(Debug)]
@@ -26,11 +27,19 @@ pub(super) struct Pdns4 {
 
 #[derive(Deserialize)]
 struct Zone {
+    #[serde(default)]
+    name: String,
     kind: String,
     #[serde(default)]
     masters: Vec<String>,
     #[serde(default)]
     slave_tsig_key_ids: Vec<String>,
+}
+
+impl Zone {
+    fn is_secondary(&self) -> bool {
+        matches!(self.kind.as_str(), "Slave" | "Secondary")
+    }
 }
 
 impl Pdns4 {
@@ -51,6 +60,12 @@ impl Pdns4 {
         self.client.send(method, &format!("{}{path}", self.zones_url), Some(credential), body).await
     }
 
+    /// The masters as PowerDNS prints them: without port 53.
+    async fn printed_masters(&self) -> Result<Vec<String>, BackendError> {
+        let masters = addresses(&self.masters).await?;
+        Ok(masters.iter().map(|at| HostPort::new(at.ip().to_string(), at.port()).to_string()).collect())
+    }
+
     /// Returns the zone if it exists, or a conflict if it is not a secondary zone.
     async fn secondary(&self, zone: &ZoneSpec) -> Result<Option<Zone>, BackendError> {
         let response = self.send(Method::GET, &format!("{}?rrsets=false", path_of(zone)), None).await?;
@@ -59,9 +74,7 @@ impl Pdns4 {
             return Ok(None);
         }
         match response.json_if_found::<Zone>()? {
-            Some(found) if !matches!(found.kind.as_str(), "Slave" | "Secondary") => {
-                Err(BackendError::not_secondary(zone))
-            }
+            Some(found) if !found.is_secondary() => Err(BackendError::not_secondary(zone)),
             found => Ok(found),
         }
     }
@@ -70,10 +83,7 @@ impl Pdns4 {
 #[async_trait]
 impl Backend for Pdns4 {
     async fn ensure_zone(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
-        let masters = addresses(&self.masters).await?;
-        // PowerDNS prints masters like this: without port 53.
-        let masters: Vec<String> =
-            masters.iter().map(|at| HostPort::new(at.ip().to_string(), at.port()).to_string()).collect();
+        let masters = self.printed_masters().await?;
         let (keys, path) = (self.tsig_key.as_slice(), path_of(zone));
         let wanted = json!({ "name": zone.name.key(), "kind": "Slave", "masters": masters, "slave_tsig_key_ids": keys });
         // Most zones are new, so try that first. Versions before 4.2 answer 422 if the zone exists.
@@ -90,6 +100,17 @@ impl Backend for Pdns4 {
         // Only saves time: the NOTIFY that follows, or the server's next cycle, starts the transfer too.
         drop(self.send(Method::PUT, &format!("{path}/axfr-retrieve"), None).await);
         Ok(Effect::Changed)
+    }
+
+    async fn list_zones(&self) -> Result<Option<Vec<Name>>, BackendError> {
+        let masters = self.printed_masters().await?;
+        let Some(zones) =
+            self.send(Method::GET, "?dnssec=false", None).await?.json_if_found::<Vec<Zone>>()?
+        else {
+            return Ok(None);
+        };
+        let ours = zones.iter().filter(|zone| zone.is_secondary() && same_set(&zone.masters, &masters));
+        Ok(Some(ours.filter_map(|zone| Name::parse(&zone.name).ok()).collect()))
     }
 
     fn max_concurrent_calls(&self) -> Option<usize> {

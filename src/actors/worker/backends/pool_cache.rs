@@ -9,9 +9,11 @@
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
 use super::{Backend, BackendError, Backends, ZoneSpec, follows_catalog};
 use crate::actors::central::api::work::PoolVersion;
@@ -20,6 +22,7 @@ use crate::domain::pool::{Pool, Target};
 
 /// Per target. The set is cleared when it is full.
 const MAX_PUSHED_ZONES: usize = 250_000;
+const CATALOG_RENEWAL_PAUSE: Duration = Duration::from_secs(2);
 
 /// One version of a pool with its drivers.
 #[derive(Debug)]
@@ -27,9 +30,21 @@ pub(crate) struct BoundPool {
     pub(crate) pool: Pool,
     pub(crate) catalog: Option<ZoneSpec>,
     pub(crate) targets: Vec<Arc<BoundTarget>>,
+    /// When a new serial of the catalog was last requested.
+    catalog_renewal: Mutex<Option<Instant>>,
 }
 
 impl BoundPool {
+    /// Returns true unless another zone's propagation has just requested a new serial of the catalog.
+    pub(crate) fn begin_catalog_renewal(&self) -> bool {
+        let mut last = self.catalog_renewal.lock();
+        let is_due = last.is_none_or(|at| at.elapsed() >= CATALOG_RENEWAL_PAUSE);
+        if is_due {
+            *last = Some(Instant::now());
+        }
+        is_due
+    }
+
     pub(crate) const fn version(&self) -> PoolVersion {
         (self.pool.created_at, self.pool.version)
     }
@@ -112,7 +127,7 @@ impl PoolCache {
             )
         };
         let targets = pool.targets.iter().map(bound).collect();
-        let bound_pool = Arc::new(BoundPool { pool, catalog, targets });
+        let bound_pool = Arc::new(BoundPool { pool, catalog, targets, catalog_renewal: Mutex::default() });
         if old.is_none_or(|old| old.version() <= bound_pool.version()) {
             pools.insert(bound_pool.pool.id, Arc::clone(&bound_pool));
         }

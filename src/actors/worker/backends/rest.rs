@@ -20,6 +20,8 @@ use crate::remote::http::{Answer, Ask, HttpClient};
 use crate::remote::tls::ClientTls;
 
 pub(super) const MAX_CONCURRENT_CALLS: usize = 4;
+/// A list of half a million zones fits.
+const MAX_RESPONSE_BYTES: usize = 256 << 20;
 /// Characters of a server's error message that are kept.
 const MAX_MESSAGE_CHARS: usize = 300;
 
@@ -56,7 +58,8 @@ impl RestClient {
         let load = async || {
             let identity = self.identity.as_ref().map(|(cert, key)| (cert.as_path(), key.as_path()));
             let tls = ClientTls { authorities: self.ca_file.as_deref(), pinned: true, identity };
-            HttpClient::with_tls(tls, self.timeout).map_err(BackendError::misconfigured)
+            let client = HttpClient::with_tls(tls, self.timeout).map_err(BackendError::misconfigured)?;
+            Ok(client.with_response_limit(MAX_RESPONSE_BYTES))
         };
         self.client.get_or_try_init(load).await
     }

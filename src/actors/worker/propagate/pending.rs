@@ -11,6 +11,7 @@ use std::collections::VecDeque;
 
 use tokio::time::Instant;
 
+use crate::domain::dns::serial::Serial;
 use crate::domain::pool::threshold::{Answer, Consensus, Wanted, weigh};
 use crate::domain::zone::generation::Generation;
 
@@ -48,6 +49,15 @@ impl PendingVersions {
         }
         self.0.push_back(version);
         true
+    }
+
+    /// Returns true if this version is the newest pending one or follows it.
+    pub(crate) fn is_continued_by(&self, (generation, serial): (Generation, Serial)) -> bool {
+        self.newest().is_none_or(|newest| match newest.wanted {
+            Wanted::Serial(wanted) if generation == newest.generation => serial == wanted,
+            Wanted::Serial(wanted) => generation > newest.generation && serial.is_newer_than(wanted),
+            Wanted::Absence => false,
+        })
     }
 
     pub(crate) fn newest(&self) -> Option<&PendingVersion> {
@@ -100,7 +110,6 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::domain::dns::serial::Serial;
 
     fn version(generation: u64, serial: u32) -> PendingVersion {
         let deadline = Instant::now() + Duration::from_secs(generation);

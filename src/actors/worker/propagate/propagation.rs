@@ -13,24 +13,25 @@
 //! - Each version is reported exactly once, by its deadline. A report for a newer version covers the older ones.
 //! - A version is propagated only if enough targets are done and enough name servers serve it.
 
+mod catalog;
 mod failover;
+mod polling;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::stream::{FuturesUnordered, StreamExt as _};
-use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::Record;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until};
 
+use self::polling::poll_backoff;
 use super::context::PropagationContext;
 use super::notify::NotifySender;
-use super::observer::{Observer, Poll};
+use super::observer::Observer;
 use super::pending::{PendingVersion, PendingVersions};
 use super::problems;
 use super::push::{LastError, PushAction, push};
-use crate::actors::central::api::work::{Found, Lookup};
 use crate::actors::worker::backends::pool_cache::BoundPool;
 use crate::actors::worker::backends::{BackendError, ZoneSpec};
 use crate::dns::client::PollAnswer;
@@ -41,7 +42,6 @@ use crate::domain::zone::problem::Problem;
 use crate::domain::zone::status::Outcome;
 use crate::sync::backoff::Backoff;
 
-const POLL_BACKOFF_FACTOR: f64 = 1.6;
 /// Initial delay before NOTIFY is resent to lagging servers. It doubles each time.
 const RENOTIFY_FIRST_DELAY: Duration = Duration::from_secs(2);
 const RENOTIFY_MAX_DELAY: Duration = Duration::from_secs(60);
@@ -57,6 +57,8 @@ pub(crate) struct Propagation {
     bound_pool: Arc<BoundPool>,
     zone: ZoneSpec,
     action: PushAction,
+    /// No version of the zone has propagated yet.
+    is_new: bool,
     pending: PendingVersions,
     targets: Vec<Progress>,
     servers: Vec<Server>,
@@ -103,16 +105,19 @@ struct Server {
 }
 
 impl Propagation {
-    /// Starts propagating a version of the zone.
+    /// Starts propagating a version of the zone. `is_new` says that no version has propagated yet.
     pub(crate) fn for_version(
         ctx: Arc<PropagationContext>,
         bound_pool: Arc<BoundPool>,
         zone: ZoneSpec,
         version: (Generation, Serial),
         soa: Option<Record>,
+        is_new: bool,
     ) -> Self {
-        let wanted = Wanted::Serial(version.1);
-        let mut this = Self::start(ctx, bound_pool, zone, PushAction::Ensure, version.0, wanted);
+        let mut this =
+            Self::new(ctx, bound_pool, zone, PushAction::Ensure, version.0, Wanted::Serial(version.1));
+        this.is_new = is_new;
+        this.push_all(true);
         this.notifier.set_version(soa);
         this
     }
@@ -126,10 +131,12 @@ impl Propagation {
         hard: bool,
     ) -> Self {
         let action = PushAction::Remove { hard };
-        Self::start(ctx, bound_pool, zone, action, generation, Wanted::Absence)
+        let mut this = Self::new(ctx, bound_pool, zone, action, generation, Wanted::Absence);
+        this.push_all(true);
+        this
     }
 
-    fn start(
+    fn new(
         ctx: Arc<PropagationContext>,
         bound_pool: Arc<BoundPool>,
         zone: ZoneSpec,
@@ -147,7 +154,7 @@ impl Propagation {
             backoff: poll_backoff(&ctx),
             polled_at: Instant::now(),
         };
-        let mut this = Self {
+        Self {
             pending: PendingVersions::new(PendingVersion { generation, wanted, deadline }),
             targets: vec![Progress::Running; bound_pool.targets.len()],
             servers: bound_pool.pool.nameservers.iter().map(server).collect(),
@@ -167,9 +174,8 @@ impl Propagation {
             bound_pool,
             zone,
             action,
-        };
-        this.push_all(true);
-        this
+            is_new: false,
+        }
     }
 
     /// Returns true once every version is reported. Pushes to targets beyond the threshold may still be running.
@@ -205,6 +211,11 @@ impl Propagation {
     /// Returns true if a new version for this pool version can join this propagation.
     pub(crate) fn can_join(&self, bound_pool: &Arc<BoundPool>) -> bool {
         self.action == PushAction::Ensure && Arc::ptr_eq(&self.bound_pool, bound_pool) && !self.is_decided()
+    }
+
+    /// Returns false for a version that does not follow the pending ones, because the database has lost those.
+    pub(crate) fn is_continued_by(&self, version: (Generation, Serial)) -> bool {
+        self.pending.is_continued_by(version)
     }
 
     pub(crate) fn add_version(&mut self, version: (Generation, Serial), soa: Option<Record>) {
@@ -294,14 +305,16 @@ impl Propagation {
     }
 
     fn push_all(&mut self, is_fresh: bool) {
-        self.targets.fill(Progress::Running);
         self.pushed_at = Instant::now();
         self.pushes.clear();
         for (at, (bound, error)) in self.bound_pool.targets.iter().zip(&self.target_errors).enumerate() {
             let (zone, pool, ctx) = (self.zone.clone(), self.bound_pool.pool.id, Arc::clone(&self.ctx));
-            let pushing = push(Arc::clone(bound), zone, pool, self.action, ctx, is_fresh, Arc::clone(error));
+            let is_first = self.is_new && self.targets.get(at) != Some(&Progress::Done);
+            let action = if is_first { PushAction::Create } else { self.action };
+            let pushing = push(Arc::clone(bound), zone, pool, action, ctx, is_fresh, Arc::clone(error));
             self.pushes.push(Box::pin(async move { (at, pushing.await) }));
         }
+        self.targets.fill(Progress::Running);
         // There is no push to wait for.
         if self.targets.is_empty() {
             self.start_polling();
@@ -356,137 +369,13 @@ impl Propagation {
         }
     }
 
-    /// Resends NOTIFY to lagging servers. One that lacks a new zone, or still has a deleted one, may have missed the NOTIFY
-    /// for the catalog.
+    /// Resends NOTIFY to lagging servers.
     fn renotify(&mut self) {
         let servers = self.bound_pool.pool.nameservers.iter().zip(&self.servers);
         let current = servers.filter(|(_, server)| self.pending.satisfied_by(server.answer));
         self.notifier.repeat(&current.map(|(known, _)| known).collect::<Vec<_>>());
-        let is_unaware = |server: &Server| match server.answer {
-            Answer::Serial(_) => self.removes(),
-            Answer::NoZone => !self.removes(),
-            Answer::Unknown => false,
-        };
-        if let Some(catalog) =
-            self.bound_pool.catalog.as_ref().filter(|_| self.servers.iter().any(is_unaware))
-        {
-            NotifySender::new(Arc::clone(&self.ctx), catalog.name.clone())
-                .notify_catalog_followers(&self.bound_pool);
-        }
+        self.repeat_catalog();
     }
-
-    /// Restarts polling of all servers with the initial delay.
-    fn start_polling(&mut self) {
-        self.renotify_at = Some(Instant::now() + self.repeat.next_delay());
-        self.polls.clear();
-        for at in 0..self.servers.len() {
-            if let Some(server) = self.servers.get_mut(at) {
-                (server.backoff, server.awaits_push) = (poll_backoff(&self.ctx), false);
-            }
-            self.schedule_poll(at);
-        }
-    }
-
-    /// Restarts polling of the servers whose push has just ended.
-    fn resume_polls(&mut self) {
-        for at in 0..self.servers.len() {
-            let is_due = !self.is_decided() && self.own_push(at) != Some(Progress::Running);
-            if let Some(server) = self.servers.get_mut(at).filter(|server| server.awaits_push && is_due) {
-                (server.backoff, server.awaits_push) = (poll_backoff(&self.ctx), false);
-                self.schedule_poll(at);
-            }
-        }
-    }
-
-    fn schedule_poll(&mut self, at: usize) {
-        let (Some(server), Some(addr)) = (self.servers.get_mut(at), self.bound_pool.pool.nameservers.get(at))
-        else {
-            return;
-        };
-        if server.has_foreign_zone {
-            return;
-        }
-        let delay = server.backoff.next_delay();
-        server.polled_at = Instant::now() + delay;
-        let (ctx, addr, key) = (Arc::clone(&self.ctx), addr.at.clone(), addr.tsigkey_id);
-        let (zone, has_name_conflict) = (self.zone.clone(), self.has_name_conflict);
-        self.polls.push(Box::pin(async move {
-            sleep(delay).await;
-            match ctx.poll(&addr, key, &zone.name).await {
-                PollAnswer::Serial(serial)
-                    if has_name_conflict && !is_own_serial(&ctx, &zone, serial).await =>
-                {
-                    (at, PollAnswer::NoZone(ResponseCode::NoError))
-                }
-                answer => (at, answer),
-            }
-        }));
-    }
-
-    /// Returns the progress of the push to this server's own target, if it has one.
-    fn own_push(&self, at: usize) -> Option<Progress> {
-        let addr = &self.bound_pool.pool.nameservers.get(at)?.at;
-        let own = self.bound_pool.targets.iter().position(|bound| bound.target.notify_at() == *addr)?;
-        self.targets.get(own).copied()
-    }
-
-    /// Returns true if this server's own target is done or, if it has none, all pushes have finished.
-    fn should_have_zone(&self, at: usize) -> bool {
-        self.own_push(at).map_or(self.pushes.is_empty(), |progress| progress == Progress::Done)
-    }
-
-    /// Must run before the server's answer is updated.
-    fn observe_poll(&self, at: usize, answer: &PollAnswer) {
-        let Some((server, known)) = self.servers.get(at).zip(self.bound_pool.pool.nameservers.get(at)) else {
-            return;
-        };
-        let shown = self.pending.first_shown(server.answer, answer.counts_as());
-        // A version's deadline is one timeout after its start.
-        let lag =
-            shown.map(|version| (Instant::now() + self.ctx.config.propagation_timeout) - version.deadline);
-        let is_current = self.pending.satisfied_by(answer.counts_as());
-        self.observer.polled(&Poll { server: &known.at, started: server.polled_at, answer, is_current, lag });
-    }
-
-    fn on_poll_done(&mut self, at: usize, answer: PollAnswer) {
-        self.observe_poll(at, &answer);
-        let counts = answer.counts_as();
-        self.unreachable |= matches!(answer, PollAnswer::NoAnswer(_));
-        tracing::trace!(zone_id = %self.zone.id, server = at, ?answer, "SOA poll completed");
-        if let Some(server) = self.servers.get_mut(at).filter(|server| !server.has_foreign_zone) {
-            server.answer = counts;
-            server.answers = !matches!(answer, PollAnswer::NoAnswer(_));
-            server.unwanted = (!self.pending.satisfied_by(counts)).then_some(answer);
-        }
-        if self.action == PushAction::Ensure
-            && counts == Answer::NoZone
-            && self.should_have_zone(at)
-            && !self.repushed
-        {
-            // The server lacks a zone that is cached as pushed: trust the server and push again.
-            self.repushed = true;
-            self.bound_pool.targets.iter().for_each(|bound| bound.forget(self.zone.id));
-            self.push_all(false);
-        }
-        if self.pending.satisfied_by(counts) {
-            return;
-        }
-        // A server does not get a new zone before its push ends, so further polls would only add to its load.
-        let awaits_push = counts == Answer::NoZone && self.own_push(at) == Some(Progress::Running);
-        match self.servers.get_mut(at) {
-            Some(server) if awaits_push => server.awaits_push = true,
-            _ => self.schedule_poll(at),
-        }
-    }
-}
-
-/// Returns true if the zone was published with this serial, or if central is unavailable.
-async fn is_own_serial(ctx: &PropagationContext, zone: &ZoneSpec, serial: Serial) -> bool {
-    ctx.central.look_up(Lookup::Serial(zone.id, serial)).await != Ok(Found::Nothing)
-}
-
-fn poll_backoff(ctx: &PropagationContext) -> Backoff {
-    Backoff::new(ctx.config.poll_first_delay, ctx.config.poll_backoff_max).with_factor(POLL_BACKOFF_FACTOR)
 }
 
 #[cfg(test)]

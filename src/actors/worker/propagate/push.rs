@@ -14,6 +14,7 @@ use tokio::time::{sleep, timeout};
 use super::context::PropagationContext;
 use super::orphans::OrphanGuard;
 use super::removal::Removal;
+use crate::actors::central::api::audit::RenewSerial;
 use crate::actors::central::api::work::{Found, Lookup};
 use crate::actors::worker::backends::pool_cache::BoundTarget;
 use crate::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
@@ -25,6 +26,8 @@ use crate::sync::backoff::{Backoff, jitter};
 pub(crate) enum PushAction {
     /// Add the zone, unless it is cached as pushed.
     Ensure,
+    /// Like `Ensure`, for a zone that the target should not have yet.
+    Create,
     Remove {
         /// Also delete the zone files.
         hard: bool,
@@ -49,11 +52,14 @@ pub(crate) async fn push(
         tracing::warn!(zone_id = %zone.id, target_id = %bound.target.id, %error, "pool target is misconfigured");
         error.clone()
     })?;
-    if action == PushAction::Ensure && bound.has_pushed(zone.id) {
+    let adds = !matches!(action, PushAction::Remove { .. });
+    // The other drivers change nothing, so they cannot tell whether the server had the zone.
+    let expects_absence = action == PushAction::Create && bound.takes_notify() && !bound.follows_catalog;
+    if adds && bound.has_pushed(zone.id) {
         return Ok(());
     }
     let mut removal = match action {
-        PushAction::Ensure => None,
+        PushAction::Ensure | PushAction::Create => None,
         PushAction::Remove { hard } => Some(Removal::new(zone.clone(), pool, hard)),
     };
     let config = &ctx.config;
@@ -64,20 +70,17 @@ pub(crate) async fn push(
     let mut orphan_guard = OrphanGuard::new(&bound, &zone, pool, &ctx);
     loop {
         // Another worker may have deleted the zone by now. If central is unavailable, push anyway.
-        if (attempt > 1 || !is_fresh)
-            && action == PushAction::Ensure
-            && should_serve(&ctx, &zone).await == Some(false)
-        {
+        if (attempt > 1 || !is_fresh) && adds && should_serve(&ctx, &zone).await == Some(false) {
             return Ok(());
         }
         let (is_retry, orphan_guard, removal) = (attempt > 1, &mut orphan_guard, &mut removal);
         let call = async {
-            orphan_guard.armed = action == PushAction::Ensure;
+            orphan_guard.armed = adds;
             match removal {
                 None => {
                     let existed = ensure(&ctx.central, backend.as_ref(), &zone).await? == Effect::Unchanged;
                     orphan_guard.armed = !existed || is_retry;
-                    Ok(())
+                    if existed && expects_absence { take_over(&ctx.central, &zone).await } else { Ok(()) }
                 }
                 Some(removal) => removal.attempt(&ctx.central, backend.as_ref()).await,
             }
@@ -91,7 +94,7 @@ pub(crate) async fn push(
         let error = match result {
             Ok(()) => {
                 match action {
-                    PushAction::Ensure => bound.remember(zone.id),
+                    PushAction::Ensure | PushAction::Create => bound.remember(zone.id),
                     PushAction::Remove { .. } => bound.forget(zone.id),
                 }
                 return Ok(());
@@ -110,6 +113,15 @@ pub(crate) async fn push(
         *last_error.lock() = Some(error);
         attempt = attempt.saturating_add(1);
         sleep(jitter(backoff.next_delay())).await;
+    }
+}
+
+/// Asks for a new serial of a new zone that a server had already, possibly with other data under the same serial.
+async fn take_over(central: &CentralClient, zone: &ZoneSpec) -> Result<(), BackendError> {
+    match central.call(RenewSerial { zone: zone.id, answers: Vec::new() }).await {
+        Err(fault) if fault.code.is_silence() => Err(BackendError::Refused { reason: fault.to_string() }),
+        // A central of an earlier release does not know the message.
+        _ => Ok(()),
     }
 }
 

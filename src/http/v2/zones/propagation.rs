@@ -58,6 +58,7 @@ struct ServerView<'a> {
 enum State {
     Current,
     Behind,
+    Ahead,
     NoZone,
     Unknown,
 }
@@ -65,6 +66,10 @@ enum State {
 impl<'a> ServerView<'a> {
     fn of(server: &'a ServerStatus, wanted: Serial) -> Self {
         let (state, serial) = match server.seen {
+            // Central records an error for such a serial, unless the pool's servers count their own.
+            Some((Polled::Serial(serial), _)) if !wanted.is_at_least(serial) && server.error.is_some() => {
+                (State::Ahead, Some(serial))
+            }
             Some((Polled::Serial(serial), _)) if serial.is_at_least(wanted) => (State::Current, Some(serial)),
             Some((Polled::Serial(serial), _)) => (State::Behind, Some(serial)),
             Some((Polled::NoZone, _)) => (State::NoZone, None),

@@ -5,6 +5,7 @@
 //! - A zone's change feed position advances if and only if its published state changes.
 //! - A deleted zone releases its name immediately, but keeps its row until it is purged.
 
+mod audit;
 mod create_context;
 mod feed;
 mod find;
@@ -15,6 +16,7 @@ mod row;
 mod tree;
 pub(crate) mod update_keys;
 
+pub(crate) use self::audit::{audit_page, last_published, propagate_again};
 pub use self::create_context::{Plot, Wish, plots};
 pub(crate) use self::feed::feed_end;
 pub use self::find::find;

@@ -122,7 +122,14 @@ impl Fixture {
     fn begin(&self, generation: u64, serial: u32) -> Propagation {
         self.publish(serial);
         let version = (Generation::new(generation), Serial::new(serial));
-        Propagation::for_version(Arc::clone(&self.ctx), self.bound_pool(), self.zone.clone(), version, None)
+        Propagation::for_version(
+            Arc::clone(&self.ctx),
+            self.bound_pool(),
+            self.zone.clone(),
+            version,
+            None,
+            false,
+        )
     }
 
     fn begin_deletion(&self, generation: u64) -> Propagation {
@@ -418,8 +425,14 @@ async fn thousand_zones_propagate_concurrently() {
         let zone = ZoneSpec { id: stored.id, name: stored.name.clone() };
         fx.primary.0.lock().insert(zone.name.clone(), 1);
         let version = (Generation::FIRST, Serial::new(1));
-        let mut propagation =
-            Propagation::for_version(Arc::clone(&fx.ctx), Arc::clone(&bound_pool), zone, version, None);
+        let mut propagation = Propagation::for_version(
+            Arc::clone(&fx.ctx),
+            Arc::clone(&bound_pool),
+            zone,
+            version,
+            None,
+            false,
+        );
         async move { propagation.next_report().await }
     }))
     .await;

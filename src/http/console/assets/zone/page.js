@@ -43,7 +43,7 @@ async function download({ zone, call, allProjects }) {
  */
 function serverChip(server, status) {
   const waiting = status === 'PENDING' && !server.error;
-  const behind = { BEHIND: `has ${server.serial}`, NO_ZONE: 'lacks the zone' }[server.state];
+  const behind = { BEHIND: `has ${server.serial}`, AHEAD: `has ${server.serial}`, NO_ZONE: 'lacks the zone' }[server.state];
   const [tone, text] = server.state === 'CURRENT' && !server.error
     ? ['good', 'up to date']
     : [waiting ? 'busy' : server.error ? 'bad' : 'warn', behind ?? (server.error ? 'no answer' : 'not confirmed')];

@@ -1,0 +1,84 @@
+//! The workers' comparison of zones with their name servers, and its repairs. Only services may send these messages.
+
+use serde::{Deserialize, Serialize};
+
+use super::Central;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::serial::Serial;
+use crate::domain::ids::{NameserverId, PoolId, ZoneId};
+use crate::domain::pool::Pool;
+use crate::domain::pool::threshold::Answer;
+use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::time::Timestamp;
+use crate::rpcs;
+
+rpcs! { Central;
+    "audit_find_zones"   FindAuditZones   => AuditPage,   repeatable;
+    "audit_repair_zones" RepairZones      => Vec<ZoneId>, repeatable;
+    "audit_find_unknown" FindUnknownZones => Vec<Name>,   repeatable;
+    "renew_serial"       RenewSerial      => (),          repeatable, key = zone;
+}
+
+/// Returns the next ACTIVE zones of these shards, in the order of their ids.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FindAuditZones {
+    /// The shards to read.
+    pub leases: Vec<ShardLease>,
+    /// The end of the previous page.
+    pub after: Option<ZoneId>,
+    /// Maximum number of zones to read.
+    pub limit: u32,
+}
+
+/// The reply to [`FindAuditZones`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct AuditPage {
+    /// Each zone with its name, pool and serial.
+    pub zones: Vec<(ZoneId, Name, PoolId, Serial)>,
+    /// The end of this page, unless it is the last.
+    pub next: Option<ZoneId>,
+    /// All pools, each with the id and name of its catalog zone.
+    pub pools: Vec<(Pool, Option<(ZoneId, Name)>)>,
+    /// When a restore of the database was last noticed.
+    pub restored_at: Option<Timestamp>,
+}
+
+/// Has zones that differ on a name server propagated again. Returns those that had not changed since they were read.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RepairZones {
+    /// Their fencing tokens are checked in the transaction.
+    pub leases: Vec<ShardLease>,
+    /// The zones that differ.
+    pub zones: Vec<AuditedZone>,
+}
+
+/// The answers of a zone's name servers.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct AuditedZone {
+    /// Zone ID.
+    pub id: ZoneId,
+    /// The serial that the answers were compared with.
+    pub serial: Serial,
+    /// The answer of each name server.
+    pub answers: Vec<(NameserverId, Answer)>,
+}
+
+/// Returns those of these names that no zone of any pool has.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FindUnknownZones(pub Vec<Name>);
+
+/// Asks for a new version that servers transfer whole: of a catalog that a server has not followed, or of a new zone
+/// that a server had already. Central may decline.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RenewSerial {
+    /// Zone ID.
+    pub zone: ZoneId,
+    /// What the name servers answered for the zone, if they were asked.
+    pub answers: Vec<Answer>,
+}

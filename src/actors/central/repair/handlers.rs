@@ -1,0 +1,142 @@
+//! Handlers for [`crate::actors::central::api::audit`].
+//!
+//! Invariant: a zone that is equal on its name servers causes no write.
+
+use std::time::Duration;
+
+use super::restore;
+use super::serials::{examine, quiet_time, republish};
+use crate::actors::central::CentralService;
+use crate::actors::central::api::audit::{
+    AuditPage, FindAuditZones, FindUnknownZones, RenewSerial, RepairZones,
+};
+use crate::actors::central::error::CentralError;
+use crate::actors::central::policy::authorize::expect_worker;
+use crate::domain::dns::name::Name;
+use crate::domain::ids::ZoneId;
+use crate::domain::service::shard::Shard;
+use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::ZoneKind;
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::serial_check::furthest_ahead;
+use crate::domain::zone::status::Status;
+use crate::store::repo::nameserver_states;
+use crate::store::repo::{catalogs, fences, pools, published, serial_checks, zones};
+use crate::store::{StoreError, Tx};
+use crate::transport::{Cx, Fault, Handle};
+
+/// The time that servers get for a version of a catalog before it is renewed, and the time added for each member.
+const CATALOG_GRACE: Duration = Duration::from_secs(5);
+const CATALOG_GRACE_PER_MEMBER: Duration = Duration::from_millis(2);
+
+impl Handle<FindAuditZones> for CentralService {
+    async fn handle(&self, cx: &Cx, m: FindAuditZones) -> Result<AuditPage, Fault> {
+        expect_worker(cx)?;
+        let restored_at =
+            restore::notice(&self.store, self.clock.now()).await.map_err(CentralError::Store)?;
+        let page = self.store.read(|tx| Box::pin(read_page(tx, &m, restored_at)));
+        Ok(page.await.map_err(CentralError::Store)?)
+    }
+}
+
+async fn read_page(
+    tx: &mut dyn Tx,
+    m: &FindAuditZones,
+    restored_at: Option<Timestamp>,
+) -> Result<AuditPage, StoreError> {
+    let ranges: Vec<_> = m.leases.iter().map(ShardLease::range).collect();
+    let read = zones::audit_page(tx, &ranges, m.after, m.limit).await?;
+    let next = read.last().map(|zone| zone.id).filter(|_| read.len() as u64 >= u64::from(m.limit));
+    // Workers already poll the zones that are not ACTIVE, and servers refuse queries for catalogs.
+    let zones = read
+        .into_iter()
+        .filter(|zone| zone.progress.status == Status::Active && zone.kind != ZoneKind::Catalog)
+        .map(|zone| (zone.id, zone.name, zone.pool_id, zone.serial))
+        .collect();
+    let mut page = AuditPage { zones, next, pools: Vec::new(), restored_at };
+    for id in pools::ids(tx).await? {
+        match pools::get(tx, id).await {
+            Ok(Some(pool)) => page.pools.push((pool, catalogs::of_pool(tx, id).await?)),
+            Ok(None) => {}
+            Err(error) if error.may_pass() => return Err(error),
+            // For example a secret that cannot be decrypted, which must not stop the audit of other pools.
+            Err(error) => {
+                tracing::warn!(pool_id = %id, %error, "failed to read a pool; its zones are not audited")
+            }
+        }
+    }
+    Ok(page)
+}
+
+impl Handle<RepairZones> for CentralService {
+    async fn handle(&self, cx: &Cx, m: RepairZones) -> Result<Vec<ZoneId>, Fault> {
+        expect_worker(cx)?;
+        let (m, now) = (&m, self.clock.now());
+        Ok(self.store.transact(|tx| Box::pin(repair(tx, m, now))).await.map_err(CentralError::Store)?)
+    }
+}
+
+async fn repair(tx: &mut dyn Tx, m: &RepairZones, now: Timestamp) -> Result<Vec<ZoneId>, StoreError> {
+    fences::claim_shards(tx, &m.leases, m.zones.iter().map(|zone| Shard::of(zone.id)).collect()).await?;
+    let mut repaired = Vec::new();
+    for audited in &m.zones {
+        let Some((mut zone, check)) = serial_checks::lock(tx, audited.id).await? else { continue };
+        if zone.progress.status != Status::Active || zone.serial != audited.serial {
+            continue;
+        }
+        nameserver_states::put_answers(tx, zone.id, &audited.answers, now).await?;
+        examine(tx, &mut zone, check, &audited.answers, now).await?;
+        repaired.push(zone.id);
+    }
+    zones::doubt(tx, &repaired).await?;
+    Ok(repaired)
+}
+
+impl Handle<FindUnknownZones> for CentralService {
+    async fn handle(&self, cx: &Cx, m: FindUnknownZones) -> Result<Vec<Name>, Fault> {
+        expect_worker(cx)?;
+        let unknown = self.store.read(|tx| Box::pin(published::unknown(tx, &m.0)));
+        Ok(unknown.await.map_err(CentralError::Store)?)
+    }
+}
+
+impl Handle<RenewSerial> for CentralService {
+    async fn handle(&self, cx: &Cx, m: RenewSerial) -> Result<(), Fault> {
+        expect_worker(cx)?;
+        let (m, now) = (&m, self.clock.now());
+        if self.store.transact(|tx| Box::pin(renew(tx, m, now))).await.map_err(CentralError::Store)? {
+            self.nudge(cx, m.zone).await;
+        }
+        Ok(())
+    }
+}
+
+/// Returns true if the zone has a new generation.
+async fn renew(tx: &mut dyn Tx, m: &RenewSerial, now: Timestamp) -> Result<bool, StoreError> {
+    let Some((mut zone, check)) = serial_checks::lock(tx, m.zone).await? else { return Ok(false) };
+    let ahead = furthest_ahead(zone.serial, m.answers.iter().copied());
+    let check = match zone.kind {
+        ZoneKind::Catalog => {
+            let members = u32::try_from(zone.recordset_count).unwrap_or(u32::MAX);
+            let grace = CATALOG_GRACE + CATALOG_GRACE_PER_MEMBER.saturating_mul(members);
+            let is_recent = zone.published_at <= Some(now) && quiet_time(&zone, now) < grace;
+            if check.is_due {
+                Some(check.catalog_restored(zone.serial, quiet_time(&zone, now)))
+            } else if ahead.is_some() {
+                check.raised(zone.serial, ahead, now)
+            } else {
+                (!is_recent && !zone.progress.is_unpublished()).then_some(check)
+            }
+        }
+        // Only a restore leaves zones on the servers that the database does not know.
+        ZoneKind::Primary if check.round.is_some() && zone.progress.propagated == Generation::NEVER => {
+            check.raised(zone.serial, ahead, now).filter(|_| !check.is_due && !zone.progress.is_deleting())
+        }
+        _ => None,
+    };
+    let Some(check) = check else { return Ok(false) };
+    tracing::info!(zone = %zone.name, "a name server may have other data for the zone; publishing it again");
+    republish(tx, &mut zone, check, now).await?;
+    Ok(true)
+}

@@ -1,0 +1,44 @@
+//! Notices that the database was restored, or replaced by a standby.
+//!
+//! Invariant: the transaction that records the new identity starts a round of checks in every pool, and nothing is
+//! published before it.
+
+use crate::domain::time::Timestamp;
+use crate::store::repo::identity::{self, Identity};
+use crate::store::repo::{catalogs, pools, serial_checks, zones};
+use crate::store::{Store, StoreError, Tx};
+
+/// The zones that are propagated again at once. More would delay users' changes after each fail-over, so the audit
+/// finds the others.
+const MOST_RECENT_ZONES: u32 = 1000;
+
+/// Compares the database's identity with the stored one. Returns when a restore was last noticed.
+pub(crate) async fn notice(store: &Store, now: Timestamp) -> Result<Option<Timestamp>, StoreError> {
+    let found = &store.read(|tx| Box::pin(identity::get(tx))).await?;
+    if found.is_recorded() {
+        return Ok(found.restored_at);
+    }
+    if store.transact(|tx| Box::pin(record(tx, now))).await? {
+        tracing::warn!(
+            was = found.stored,
+            is = found.actual,
+            "the database was restored or failed over; comparing all zones with their name servers"
+        );
+    }
+    Ok(if found.is_restored() { Some(now) } else { found.restored_at })
+}
+
+/// Returns true if this transaction is the one that notices a restore.
+async fn record(tx: &mut dyn Tx, now: Timestamp) -> Result<bool, StoreError> {
+    let found: Identity = identity::get(tx).await?;
+    if !identity::record(tx, &found, now).await? || !found.is_restored() {
+        return Ok(false);
+    }
+    let mut first = zones::last_published(tx, MOST_RECENT_ZONES).await?;
+    for pool in pools::ids(tx).await? {
+        serial_checks::begin_round(tx, pool).await?;
+        first.extend(catalogs::of_pool(tx, pool).await?.map(|(id, _)| id));
+    }
+    zones::propagate_again(tx, &first).await?;
+    Ok(true)
+}

@@ -1,0 +1,101 @@
+//! The periodic task that has workers compare every zone with its name servers.
+//!
+//! Invariants: those of [`super::tasks`]. A pass handles one page, so that shards can be handed over between pages.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep_until};
+
+use super::ownership::Ownership;
+use crate::actors::reconcile::Reconcile;
+use crate::actors::worker::api::Worker;
+use crate::actors::worker::api::audit::AuditZones;
+use crate::clock::Clock;
+use crate::config::AuditConfig;
+use crate::domain::service::audit_cursor::AuditCursor;
+use crate::domain::time::Timestamp;
+use crate::transport::{Cx, Fault, ServiceRef};
+
+const MAX_PAGE_SIZE: u32 = 200;
+const TICKS_PER_INTERVAL: u32 = 40;
+const TICK_RANGE: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(10));
+/// A producer that starts this soon after a restore assumes that its round has not been completed.
+const RECENT_RESTORE: Duration = Duration::from_secs(3600);
+
+#[derive(Debug)]
+pub(super) struct Audit {
+    ownership: Ownership,
+    worker: ServiceRef<Worker>,
+    clock: Clock,
+    config: AuditConfig,
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct State {
+    cursor: AuditCursor,
+    /// The restore for which this producer has started a round.
+    restored_at: Option<Timestamp>,
+    /// The last pass succeeded and left due shards.
+    has_more: bool,
+}
+
+impl Audit {
+    pub(super) fn new(
+        ownership: Ownership,
+        worker: ServiceRef<Worker>,
+        clock: Clock,
+        config: AuditConfig,
+    ) -> Self {
+        let cursor = AuditCursor::new(config.interval, clock.now());
+        let state = Mutex::new(State { cursor, restored_at: None, has_more: false });
+        Self { ownership, worker, clock, config, state }
+    }
+
+    /// The time between passes when no shard is due.
+    pub(super) fn tick(&self) -> Duration {
+        match self.config.interval {
+            Duration::ZERO => TICK_RANGE.1,
+            interval => (interval / TICKS_PER_INTERVAL).clamp(TICK_RANGE.0, TICK_RANGE.1),
+        }
+    }
+}
+
+impl Reconcile for Audit {
+    const NAME: &'static str = "audit";
+
+    async fn pass(&self, cx: &Cx) -> Result<(), Fault> {
+        let (started, now) = (Instant::now(), self.clock.now());
+        let mut state = {
+            let mut state = self.state.lock();
+            state.cursor.tick(now);
+            state.has_more = false;
+            *state
+        };
+        let work = self.ownership.begin().await;
+        if work.leases().is_empty() {
+            return Ok(());
+        }
+        let (leases, after) = state.cursor.page(work.leases());
+        let limit = self.config.max_rate.clamp(1, MAX_PAGE_SIZE);
+        let message = AuditZones { leases, after, limit, list_interval: self.config.interval };
+        let audited = self.worker.call(cx, message).await?;
+        drop(work);
+        state.cursor.advance(audited.next);
+        if audited.restored_at != state.restored_at {
+            state.restored_at = audited.restored_at;
+            if audited.restored_at.is_some_and(|at| now.since(at) < RECENT_RESTORE) {
+                state.cursor.hurry();
+            }
+        }
+        state.has_more = state.cursor.is_behind();
+        *self.state.lock() = state;
+        sleep_until(started + Duration::from_secs(1) * audited.zones / self.config.max_rate.max(1)).await;
+        Ok(())
+    }
+
+    fn has_more(&self) -> bool {
+        self.state.lock().has_more
+    }
+}

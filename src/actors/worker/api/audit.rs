@@ -1,0 +1,41 @@
+//! The message of the audit. It has a table of its own, because the released `Handlers` cannot gain supertraits.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::Worker;
+use crate::domain::ids::ZoneId;
+use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::time::Timestamp;
+use crate::rpcs;
+
+rpcs! { Worker;
+    "audit_zones" AuditZones => Audited, repeatable;
+}
+
+/// Compares the serials of a page of zones with their name servers, and has those that differ repaired.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct AuditZones {
+    /// The shards to read. Their fencing tokens are checked in the transaction that repairs.
+    pub leases: Vec<ShardLease>,
+    /// The end of the previous page.
+    pub after: Option<ZoneId>,
+    /// Maximum number of zones.
+    pub limit: u32,
+    /// How often targets are asked for zones that the database lacks. Zero means only when their pool has changed.
+    pub list_interval: Duration,
+}
+
+/// The reply to [`AuditZones`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Audited {
+    /// The number of zones that were compared.
+    pub zones: u32,
+    /// The end of this page, unless it is the last.
+    pub next: Option<ZoneId>,
+    /// When a restore of the database was last noticed.
+    pub restored_at: Option<Timestamp>,
+}

@@ -1,0 +1,145 @@
+//! Compares the serials of ACTIVE zones with their name servers, and starts the repair of those that differ.
+//!
+//! Invariants:
+//! - A server that does not answer is counted, but changes no zone.
+//! - A difference is reported only after central has confirmed that the zone did not change meanwhile.
+
+mod unknown_zones;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use futures::stream::{self, StreamExt as _};
+use tokio::time::{Instant, timeout_at};
+
+pub(super) use self::unknown_zones::Listings;
+use super::WorkerService;
+use super::api::audit::{AuditZones, Audited};
+use super::backends::ZoneSpec;
+use super::backends::pool_cache::BoundPool;
+use crate::actors::central::api::audit::{AuditPage, AuditedZone, FindAuditZones, RepairZones};
+use crate::dns::client::PollAnswer;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::serial::Serial;
+use crate::domain::ids::{PoolId, ZoneId};
+use crate::domain::pool::Nameserver;
+use crate::domain::pool::threshold::Answer;
+use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::zone::serial_check::Difference;
+use crate::transport::{Cx, Fault, Handle};
+
+/// Queries in flight per name server. After as many timeouts in a row, the server is left out of the rest of the page.
+const CONCURRENT_POLLS: usize = 16;
+/// The time for a server's part of a page.
+const POLL_TIME: Duration = Duration::from_secs(20);
+
+type Listed = (ZoneId, Name, PoolId, Serial);
+
+impl Handle<AuditZones> for WorkerService {
+    async fn handle(&self, cx: &Cx, message: AuditZones) -> Result<Audited, Fault> {
+        let AuditZones { leases, after, limit, list_interval } = message;
+        let cx = &cx.as_system();
+        let find = FindAuditZones { leases: leases.clone(), after, limit };
+        let AuditPage { zones, next, pools, restored_at } = self.core.central.call(cx, find).await?;
+        let cached = self.core.pool_cache.snapshot();
+        let pools: Vec<Arc<BoundPool>> = pools
+            .into_iter()
+            .map(|(pool, catalog)| match cached.get(&pool.id).filter(|bound| bound.pool == pool) {
+                Some(bound) => Arc::clone(bound),
+                None => self.core.pool_cache.put(pool, catalog.map(|(id, name)| ZoneSpec { id, name })),
+            })
+            .collect();
+        unknown_zones::report(&self.core, &pools, list_interval);
+        let audits = pools.iter().map(|bound| self.audit_pool(cx, &leases, bound, &zones));
+        join_all(audits).await.into_iter().collect::<Result<(), Fault>>()?;
+        Ok(Audited { zones: u32::try_from(zones.len()).unwrap_or(u32::MAX), next, restored_at })
+    }
+}
+
+impl WorkerService {
+    /// Audits those zones of a page that are in this pool.
+    async fn audit_pool(
+        &self,
+        cx: &Cx,
+        leases: &[ShardLease],
+        bound: &BoundPool,
+        page: &[Listed],
+    ) -> Result<(), Fault> {
+        let pool = &bound.pool;
+        let zones: Vec<&Listed> = page.iter().filter(|(_, _, pool_id, _)| *pool_id == pool.id).collect();
+        let by_server = join_all(pool.nameservers.iter().map(|server| self.poll_all(server, &zones))).await;
+        let mut differing = Vec::new();
+        for (at, &(id, ref name, _, serial)) in zones.into_iter().enumerate() {
+            let answer_of = |answers: &Vec<Answer>| answers.get(at).copied().unwrap_or(Answer::Unknown);
+            let answers: Vec<_> = pool.nameservers.iter().zip(by_server.iter().map(answer_of)).collect();
+            let mut differs = false;
+            for (server, answer) in &answers {
+                match Difference::of(pool, serial, *answer) {
+                    Some(_) => differs = true,
+                    None if *answer == Answer::Unknown => self.count(server, "no_answer", 1),
+                    None => self.count(server, "equal", 1),
+                }
+            }
+            if differs {
+                let answers = answers.iter().map(|(server, answer)| (server.id, *answer)).collect();
+                differing.push((name, AuditedZone { id, serial, answers }));
+            }
+        }
+        if differing.is_empty() {
+            return Ok(());
+        }
+        let zones = differing.iter().map(|(_, zone)| zone.clone()).collect();
+        let repaired = self.core.central.call(cx, RepairZones { leases: leases.to_vec(), zones }).await?;
+        for (name, zone) in differing.iter().filter(|(_, zone)| repaired.contains(&zone.id)) {
+            for (server, (_, answer)) in pool.nameservers.iter().zip(&zone.answers) {
+                let Some(difference) = Difference::of(pool, zone.serial, *answer) else { continue };
+                self.count(server, difference.as_str(), 1);
+                tracing::warn!(
+                    zone = %name,
+                    serial = %zone.serial,
+                    server = %server.at,
+                    finding = difference.as_str(),
+                    "audit: a name server differs from the database; repairing"
+                );
+            }
+            bound.targets.iter().for_each(|target| target.forget(zone.id));
+            // If the worker is full, recovery propagates the zone.
+            drop(self.schedule_zone(zone.id));
+        }
+        Ok(())
+    }
+
+    /// Returns a server's answers in the order of `zones`. It leaves out the last ones if the server is silent or slow.
+    async fn poll_all(&self, server: &Nameserver, zones: &[&Listed]) -> Vec<Answer> {
+        // Prometheus sees the first finding as an increase only if the counter was there before.
+        for outcome in Difference::ALL.map(Difference::as_str).into_iter().chain(["equal", "no_answer"]) {
+            self.count(server, outcome, 0);
+        }
+        let poll = |(_, name, ..): &&Listed| {
+            let (ctx, server, name) = (Arc::clone(&self.core.ctx), server.clone(), name.clone());
+            async move { ctx.poll(&server.at, server.tsigkey_id, &name).await }
+        };
+        let mut polls = stream::iter(zones.iter().map(poll).collect::<Vec<_>>()).buffered(CONCURRENT_POLLS);
+        let deadline = Instant::now() + POLL_TIME;
+        let mut answers = Vec::with_capacity(zones.len());
+        let mut timeouts = 0;
+        while timeouts < CONCURRENT_POLLS
+            && let Ok(Some(answer)) = timeout_at(deadline, polls.next()).await
+        {
+            timeouts = if matches!(answer, PollAnswer::NoAnswer(_)) { timeouts + 1 } else { 0 };
+            answers.push(match answer {
+                // A server answers SERVFAIL for a zone that has expired or lost its data.
+                PollAnswer::Broken(_) => Answer::NoZone,
+                answer => answer.counts_as(),
+            });
+        }
+        answers
+    }
+
+    fn count(&self, server: &Nameserver, outcome: &'static str, zones: u64) {
+        if let Some(instruments) = self.core.telemetry.metrics.instruments() {
+            instruments.audited(server.at.to_string(), outcome, zones);
+        }
+    }
+}

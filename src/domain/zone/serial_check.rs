@@ -1,0 +1,197 @@
+//! Decides which serial a zone may publish when name servers can hold versions that the database does not know.
+//!
+//! That happens when the database goes back in time. A server's serial is the only evidence, and a server that is down
+//! gives none, so the next serial also leaves a gap for versions that were not seen.
+//!
+//! Invariants:
+//! - A zone is not published between a restore and the first answers of its name servers.
+//! - The next serial is newer than the current one, whatever the servers answer.
+
+use std::time::Duration;
+
+use crate::domain::dns::serial::Serial;
+use crate::domain::pool::Pool;
+use crate::domain::pool::threshold::Answer;
+use crate::domain::time::Timestamp;
+
+/// The pool attribute that declares servers which count their own serials, as an inline signer does.
+const OWN_SERIALS_ATTRIBUTE: &str = "own_serials";
+/// Serials that are skipped for lost versions that no answering server has.
+const GAP: u32 = 1000;
+/// Keeps a floor comparable with the current serial. A server that is further ahead is reached in two steps.
+const MAX_STEP: u32 = 1 << 30;
+/// Above the rate at which a catalog is published.
+const CATALOG_SERIALS_PER_SECOND: u64 = 20;
+/// A server that is ahead of each new serial gets no more than this many per window.
+const MAX_RAISES: u32 = 10;
+const RAISE_WINDOW: Duration = Duration::from_secs(600);
+
+/// What restores and rechecks require of a zone's next serial.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct SerialCheck {
+    /// The latest restore or recheck of the zone's pool.
+    pub(crate) round: Option<i64>,
+    /// The name servers have not been asked in that round.
+    pub(crate) is_due: bool,
+    /// The next serial must be newer than this one.
+    pub(crate) floor: Option<Serial>,
+    /// How often the serial was raised above a server's, and since when.
+    pub(crate) raises: (u32, Timestamp),
+}
+
+impl SerialCheck {
+    /// The serial that follows `current`.
+    pub(crate) fn next_serial(&self, current: Serial, now: Timestamp) -> Serial {
+        let base = self.floor.unwrap_or(current);
+        let next = base.next(now.seconds());
+        if next.is_newer_than(current) { next } else { Serial::new(base.number().wrapping_add(1)) }
+    }
+
+    /// True if a version that was prepared earlier may be published under `serial`.
+    pub(crate) fn allows(&self, serial: Serial) -> bool {
+        !self.is_due && self.floor.is_none_or(|floor| serial.is_newer_than(floor))
+    }
+
+    /// The state after the servers were asked. `ahead` is the newest serial that they have beyond `current`.
+    pub(crate) fn answered(self, current: Serial, ahead: Option<Serial>) -> Self {
+        let seen = ahead.map_or(0, |ahead| distance(current, ahead));
+        self.skipping(current, seen.saturating_add(GAP))
+    }
+
+    /// The state of a catalog after a restore. Servers refuse queries for it, so all serials are skipped that can have
+    /// been published in the time since `current` was.
+    pub(crate) fn catalog_restored(self, current: Serial, elapsed: Duration) -> Self {
+        let serials = elapsed.as_secs().saturating_add(1).saturating_mul(CATALOG_SERIALS_PER_SECOND);
+        self.skipping(current, u32::try_from(serials).unwrap_or(MAX_STEP))
+    }
+
+    fn skipping(self, current: Serial, serials: u32) -> Self {
+        let step = serials.max(self.floor.map_or(0, |floor| distance(current, floor))).min(MAX_STEP);
+        let raises = if self.is_due { Default::default() } else { self.raises };
+        Self { is_due: false, floor: Some(Serial::new(current.number().wrapping_add(step))), raises, ..self }
+    }
+
+    /// Like [`Self::answered`], for a version that is published only because of the answers. `None` if that has
+    /// happened too often.
+    pub(crate) fn raised(self, current: Serial, ahead: Option<Serial>, now: Timestamp) -> Option<Self> {
+        let answered = self.answered(current, ahead);
+        let raises = match answered.raises {
+            (_, since) if since > now || now.since(since) >= RAISE_WINDOW => (1, now),
+            (count, since) => (count.saturating_add(1), since),
+        };
+        (raises.0 <= MAX_RAISES).then_some(Self { raises, ..answered })
+    }
+}
+
+fn distance(from: Serial, to: Serial) -> u32 {
+    to.number().wrapping_sub(from.number())
+}
+
+/// True if the pool's servers count their own serials, so that a newer one is no fault.
+pub(crate) fn has_own_serials(pool: &Pool) -> bool {
+    pool.attributes.get(OWN_SERIALS_ATTRIBUTE).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+}
+
+/// The answer's serial, if a server that has it would ignore `current`, the newest that was published.
+pub(crate) fn ahead_of(current: Serial, answer: Answer) -> Option<Serial> {
+    match answer {
+        Answer::Serial(serial) if !current.is_at_least(serial) => Some(serial),
+        _ => None,
+    }
+}
+
+/// The serial among `answers` that is furthest ahead of `current`.
+pub(crate) fn furthest_ahead(current: Serial, answers: impl IntoIterator<Item = Answer>) -> Option<Serial> {
+    let ahead = answers.into_iter().filter_map(|answer| ahead_of(current, answer));
+    ahead.max_by_key(|serial| distance(current, *serial))
+}
+
+/// How a name server differs from a zone that has fully propagated.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Difference {
+    /// It does not serve the zone.
+    Missing,
+    /// It has an older serial.
+    Stale,
+    /// It has a serial that was never published.
+    Ahead,
+}
+
+impl Difference {
+    pub(crate) const ALL: [Self; 3] = [Self::Missing, Self::Stale, Self::Ahead];
+
+    /// `None` if the server is current or its answer is unknown.
+    pub(crate) fn of(pool: &Pool, current: Serial, answer: Answer) -> Option<Self> {
+        match answer {
+            Answer::NoZone => Some(Self::Missing),
+            Answer::Serial(serial) if current.is_newer_than(serial) => Some(Self::Stale),
+            _ => ahead_of(current, answer).filter(|_| !has_own_serials(pool)).map(|_| Self::Ahead),
+        }
+    }
+
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Missing => "missing",
+            Self::Stale => "stale",
+            Self::Ahead => "ahead",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const NOW: Timestamp = Timestamp::from_micros(1_800_000_000_000_000);
+    const DATE: Serial = Serial::new(2_026_122_601);
+
+    #[test]
+    fn next_serial_leaves_a_gap_above_the_newest_answer() {
+        let due = SerialCheck { round: Some(1), is_due: true, ..SerialCheck::default() };
+        let next = |ahead| due.answered(DATE, ahead).next_serial(DATE, NOW).number();
+        assert_eq!(next(None), 2_026_123_602);
+        assert_eq!(next(Some(Serial::new(2_026_122_606))), 2_026_123_607);
+        assert_eq!(SerialCheck::default().next_serial(DATE, NOW).number(), 2_026_122_602);
+        assert!(!due.allows(Serial::new(2_026_200_000)));
+        assert!(!due.answered(DATE, None).allows(Serial::new(2_026_122_602)));
+    }
+
+    #[test]
+    fn quiet_zone_keeps_following_the_clock() {
+        let old = Serial::new(1_700_000_000);
+        assert_eq!(SerialCheck::default().answered(old, None).next_serial(old, NOW).number(), 1_800_000_000);
+    }
+
+    #[test]
+    fn raises_are_limited_until_the_window_ends_or_a_round_begins() {
+        let raise = |check: SerialCheck, now| check.raised(DATE, None, now);
+        let spent = (0..MAX_RAISES).fold(SerialCheck::default(), |check, _| raise(check, NOW).unwrap());
+        assert_eq!(raise(spent, NOW), None);
+        assert!(raise(spent, NOW.plus(RAISE_WINDOW)).is_some());
+        assert!(raise(SerialCheck { is_due: true, ..spent }, NOW).is_some());
+    }
+
+    #[test]
+    fn furthest_serial_wraps() {
+        let answers = [3, u32::MAX, u32::MAX - 9].map(|serial| Answer::Serial(Serial::new(serial)));
+        assert_eq!(furthest_ahead(Serial::new(u32::MAX - 1), answers), Some(Serial::new(3)));
+        assert_eq!(furthest_ahead(Serial::new(3), answers), None);
+    }
+
+    proptest! {
+        #[test]
+        fn any_server_is_passed_in_three_steps(start in any::<u32>(), server in any::<u32>()) {
+            let (mut current, answer) = (Serial::new(start), Answer::Serial(Serial::new(server)));
+            for _ in 0..3 {
+                let Some(ahead) = ahead_of(current, answer) else { break };
+                let check = SerialCheck::default().answered(current, Some(ahead));
+                let next = check.next_serial(current, NOW);
+                prop_assert!(next.is_newer_than(current) && check.allows(next));
+                current = next;
+            }
+            prop_assert_eq!(ahead_of(current, answer), None);
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! The identity of the database, by which a restore is noticed.
+//!
+//! PostgreSQL computes its identity (`current_database_identity` in V0018). SQLite's is a constant, which a backup
+//! replaces in its copy.
+
+use super::BoundQuery;
+use crate::domain::time::Timestamp;
+use crate::store::driver::{Dialect, Tx};
+use crate::store::error::StoreError;
+use crate::store::row::Row;
+use crate::store::value::args;
+
+const SQLITE: &str = "sqlite";
+/// The statement that marks a SQLite backup.
+pub(in crate::store) const MARK_AS_BACKUP: &str = "INSERT INTO database_identity (id, identity) \
+    VALUES (1, 'backup') ON CONFLICT (id) DO UPDATE SET identity = excluded.identity";
+
+/// The stored identity and the actual one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Identity {
+    pub(crate) stored: Option<String>,
+    pub(crate) actual: String,
+    /// When a restore was last noticed.
+    pub(crate) restored_at: Option<Timestamp>,
+}
+
+impl Identity {
+    pub(crate) fn is_recorded(&self) -> bool {
+        self.stored.as_ref() == Some(&self.actual)
+    }
+
+    /// True if the rows come from another database. A copy of a stopped SQLite deployment has lost nothing.
+    pub(crate) fn is_restored(&self) -> bool {
+        self.stored.as_ref().is_some_and(|stored| *stored != self.actual && stored != SQLITE)
+    }
+}
+
+pub(crate) async fn get(tx: &mut dyn Tx) -> Result<Identity, StoreError> {
+    let (sql, args) = query(tx.dialect());
+    read(tx.rows(sql, args).await?)
+}
+
+/// Builds the query for [`get`].
+pub(super) fn query(dialect: Dialect) -> BoundQuery {
+    let actual = match dialect {
+        Dialect::Sqlite => format!("'{SQLITE}'"),
+        Dialect::Postgres => String::from("current_database_identity()"),
+    };
+    let sql = format!(
+        "SELECT {actual} AS actual, (SELECT identity FROM database_identity WHERE id = 1) AS stored, \
+         (SELECT restored_at FROM database_identity WHERE id = 1) AS restored_at"
+    );
+    (sql.into(), args![])
+}
+
+pub(super) fn read(rows: Vec<Row>) -> Result<Identity, StoreError> {
+    let mut row = rows.into_iter().next().ok_or_else(|| StoreError::corrupt("actual", "no row"))?;
+    Ok(Identity {
+        stored: row.text_opt("stored")?,
+        actual: row.text("actual")?,
+        restored_at: row.time_opt("restored_at")?,
+    })
+}
+
+/// Stores the actual identity. Returns false if another transaction has done so.
+pub(crate) async fn record(tx: &mut dyn Tx, identity: &Identity, now: Timestamp) -> Result<bool, StoreError> {
+    let sql = "INSERT INTO database_identity (id, identity, restored_at) VALUES (1, $1, $2) ON CONFLICT (id) \
+               DO UPDATE SET identity = excluded.identity, restored_at = excluded.restored_at \
+               WHERE database_identity.identity <> excluded.identity";
+    let restored_at = if identity.is_restored() { Some(now) } else { identity.restored_at };
+    Ok(tx.run(sql, args![identity.actual.as_str(), restored_at]).await? > 0)
+}

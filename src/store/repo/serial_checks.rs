@@ -1,0 +1,119 @@
+//! Stores what restores and rechecks require of each zone's next serial.
+//!
+//! A round is one row per pool, so it takes effect at once for any number of zones. A zone gets its own row only when
+//! it is published again.
+//!
+//! Invariant: a zone's row changes only under the zone's lock.
+
+use std::collections::HashMap;
+
+use super::{BoundQuery, zones};
+use crate::domain::dns::serial::Serial;
+use crate::domain::ids::{PoolId, ZoneId};
+use crate::domain::rng;
+use crate::domain::zone::Zone;
+use crate::domain::zone::serial_check::SerialCheck;
+use crate::store::driver::Tx;
+use crate::store::error::StoreError;
+use crate::store::row::Row;
+use crate::store::sql::Query;
+use crate::store::value::{Value, args};
+
+/// Pool versions that a round skips. Running processes may have cached lost ones.
+const POOL_VERSION_GAP: i64 = 1000;
+
+/// The columns that [`read`] decodes, and the joins that they need on the zones `z`.
+pub(super) const COLUMNS: &str = "pc.round AS pool_round, pc.newest_zone, zc.round AS zone_round, zc.base_serial, \
+     zc.floor_serial, zc.raises, zc.raises_since";
+pub(super) const JOINS: &str =
+    "LEFT JOIN pool_checks pc ON pc.pool_id = z.pool_id LEFT JOIN zone_checks zc ON zc.zone_id = z.id";
+
+pub(super) fn read(zone: &Zone, row: &mut Row) -> Result<SerialCheck, StoreError> {
+    let round = row.int_opt("pool_round")?;
+    let is_covered = row.time_opt("newest_zone")?.is_some_and(|newest| zone.created_at <= newest);
+    let is_due = is_covered && row.int_opt("zone_round")? != round;
+    let mut check = SerialCheck { round, is_due, ..SerialCheck::default() };
+    if let Some(base) = row.int_opt("base_serial")? {
+        let floor = Serial::new(row.number("floor_serial")?);
+        check.floor = (base == i64::from(zone.serial.number())).then_some(floor);
+        check.raises = (row.number("raises")?, row.time("raises_since")?);
+    }
+    Ok(check)
+}
+
+fn query(ids: &[ZoneId]) -> BoundQuery {
+    let mut query = Query::new(&format!("SELECT z.id, {COLUMNS} FROM zones z {JOINS} WHERE z.id IN "));
+    query.bind_set(ids.iter().copied().map(Value::from).collect());
+    (query.sql.into(), query.args)
+}
+
+/// Returns the state of a zone that was read in this transaction.
+pub(crate) async fn of_zone(tx: &mut dyn Tx, zone: &Zone) -> Result<SerialCheck, StoreError> {
+    let (sql, args) = query(&[zone.id]);
+    tx.row(sql, args).await?.map_or(Ok(SerialCheck::default()), |mut row| read(zone, &mut row))
+}
+
+/// Like [`zones::lock`], with the zone's state.
+pub(crate) async fn lock(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<(Zone, SerialCheck)>, StoreError> {
+    let lock = tx.dialect().for_update();
+    Ok(lock_all(tx, lock, &[id]).await?.pop())
+}
+
+/// Like [`zones::lock_free`], with each zone's state.
+pub(crate) async fn lock_free(
+    tx: &mut dyn Tx,
+    ids: &[ZoneId],
+) -> Result<Vec<(Zone, SerialCheck)>, StoreError> {
+    let lock = tx.dialect().for_update_if_free();
+    lock_all(tx, lock, ids).await
+}
+
+async fn lock_all(
+    tx: &mut dyn Tx,
+    lock: &str,
+    ids: &[ZoneId],
+) -> Result<Vec<(Zone, SerialCheck)>, StoreError> {
+    let mut results = tx.query_all(vec![zones::lock_all_query(lock, ids), query(ids)]).await?.into_iter();
+    let locked = results.next().unwrap_or_default();
+    let checks = results.flatten().map(|mut row| Ok((row.id("id")?, row)));
+    let mut checks = checks.collect::<Result<HashMap<ZoneId, Row>, StoreError>>()?;
+    let with_check = |row| {
+        let zone = zones::read(row)?;
+        let row = checks.get_mut(&zone.id).ok_or_else(|| StoreError::corrupt("id", "no row"))?;
+        let check = read(&zone, row)?;
+        Ok((zone, check))
+    };
+    locked.into_iter().map(with_check).collect()
+}
+
+/// Saves the state of a locked zone whose servers were asked.
+pub(crate) async fn put(tx: &mut dyn Tx, zone: &Zone, check: SerialCheck) -> Result<(), StoreError> {
+    let sql = "INSERT INTO zone_checks (zone_id, round, base_serial, floor_serial, raises, raises_since) \
+               VALUES ($1, $2, $3, $4, $5, $6) ON CONFLICT (zone_id) DO UPDATE SET round = excluded.round, \
+               base_serial = excluded.base_serial, floor_serial = excluded.floor_serial, raises = excluded.raises, \
+               raises_since = excluded.raises_since";
+    let floor = check.floor.unwrap_or(zone.serial);
+    let (raises, since) = check.raises;
+    tx.defer(sql, args![zone.id, check.round, zone.serial, floor, raises, since]).await
+}
+
+/// Starts a round for a pool. Returns false if there is no such pool.
+pub(crate) async fn begin_round(tx: &mut dyn Tx, pool: PoolId) -> Result<bool, StoreError> {
+    let skip = args![POOL_VERSION_GAP, pool];
+    if tx.run("UPDATE pools SET version = version + $1 WHERE id = $2", skip.clone()).await? == 0 {
+        return Ok(false);
+    }
+    tx.run("UPDATE pool_work SET version = version + $1 WHERE pool_id = $2", skip).await?;
+    let sql = "INSERT INTO pool_checks (pool_id, round, newest_zone) \
+               VALUES ($1, $2, (SELECT COALESCE(MAX(created_at), 0) FROM zones WHERE deleted = '0')) \
+               ON CONFLICT (pool_id) DO UPDATE SET round = excluded.round, newest_zone = excluded.newest_zone";
+    // A counter would repeat itself after the next restore.
+    tx.run(sql, args![pool, rng::random::<i64>()]).await?;
+    Ok(true)
+}
+
+/// Returns the latest round of each pool that has had one, in order.
+pub(crate) async fn rounds(tx: &mut dyn Tx) -> Result<Vec<i64>, StoreError> {
+    let rows = tx.rows("SELECT round FROM pool_checks ORDER BY round", args![]).await?;
+    rows.into_iter().map(|mut row| row.int("round")).collect()
+}

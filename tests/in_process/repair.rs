@@ -1,0 +1,225 @@
+//! The audit, and name servers that are ahead of the database.
+
+use std::time::Duration;
+
+use actix_web::http::Method;
+use hickory_proto::rr::RecordType;
+use ordain::actors::central::pools::recheck::{recheck, retransfer};
+use ordain::config::TaskName;
+use ordain::dns::fake_server::Manner;
+use ordain::domain::dns::name::Name;
+use ordain::domain::ids::PoolId;
+use ordain::testing::{Failure, Spec, World, run};
+use serde_json::{Value, json};
+
+const ZONE: &str = "example.org.";
+const HOUR: Duration = Duration::from_secs(3600);
+const SECOND: Duration = Duration::from_secs(1);
+
+async fn sql(world: &World, statement: &'static str) -> Result<u64, Failure> {
+    Ok(world.store().transact(|tx| tx.execute(statement.into(), Vec::new())).await?)
+}
+
+async fn get(world: &World, path: &str) -> Result<Value, Failure> {
+    Ok(world.api().json(Method::GET, path, None).await?.1)
+}
+
+/// A world with two name servers and an ACTIVE zone with a date serial. Returns the zone's id.
+async fn start(spec: Spec) -> Result<(World, String), Failure> {
+    // Fewer ticks make the hours pass faster.
+    let spec = spec.nameservers(2).configured(|config| {
+        config.producer.enabled_tasks = vec![TaskName::Recovery];
+        config.producer.recovery.interval = 20 * SECOND;
+        config.mdns.follow_interval = 20 * SECOND;
+        config.heartbeat_interval = HOUR;
+    });
+    let world = World::start(spec).await?;
+    let id = import(&world, "first").await?;
+    world.zone_becomes(&id, "ACTIVE").await?;
+    Ok((world, id))
+}
+
+async fn import(world: &World, host: &str) -> Result<String, Failure> {
+    let file = format!(
+        "$ORIGIN {ZONE}\n$TTL 300\n@ SOA ns1.world.test. admin 2026122601 3600 600 86400 300\n\
+         @ NS ns1.world.test.\n{host} A 192.0.2.1\n"
+    );
+    world.api().raw(Method::POST, "/v2/zones/tasks/imports", &[("content-type", "text/dns")], file).await?;
+    world.advance(SECOND).await;
+    Ok(get(world, "/v2/zones").await?["zones"][0]["id"].as_str().ok_or("no zone")?.to_owned())
+}
+
+async fn add(world: &World, zone: &str, host: &str) -> Result<(), Failure> {
+    let set = json!({"name": format!("{host}.{ZONE}"), "type": "A", "records": ["192.0.2.1"]});
+    let (status, body) =
+        world.api().json(Method::POST, &format!("/v2/zones/{zone}/recordsets"), Some(&set)).await?;
+    assert_eq!(status, 202, "{body}");
+    Ok(())
+}
+
+/// The first labels of a server's A records.
+fn hosts(world: &World, server: usize) -> Vec<String> {
+    let records = world.nameserver(server).zones().remove(&Name::parse(ZONE).unwrap()).unwrap_or_default();
+    let addresses = records.iter().filter(|record| record.record_type() == RecordType::A);
+    let mut hosts: Vec<_> =
+        addresses.map(|record| record.name.to_ascii().replace(&format!(".{ZONE}"), "")).collect();
+    hosts.sort();
+    hosts
+}
+
+/// Publishes a change, and then takes the database back to the first version.
+async fn lose_a_change(world: &World, id: &str) -> Result<(), Failure> {
+    add(world, id, "lost").await?;
+    world.advance(20 * SECOND).await;
+    for statement in [
+        "DELETE FROM recordsets WHERE name LIKE 'lost.%'",
+        "DELETE FROM zone_journal WHERE generation > 1",
+        "DELETE FROM zone_versions WHERE generation > 1",
+        "UPDATE zones SET serial = serial - 1, generation = 1, published_generation = 1, propagated_generation = 1, \
+         failed_generation = 0, status = 'ACTIVE', action = 'NONE'",
+    ] {
+        sql(world, statement).await?;
+    }
+    Ok(())
+}
+
+async fn mark_as_restored(world: &World) -> Result<(), Failure> {
+    assert_eq!(sql(world, "UPDATE database_identity SET identity = 'backup'").await?, 1);
+    Ok(())
+}
+
+#[test]
+fn audit_leaves_equal_zones_alone_and_brings_back_a_lost_one() {
+    run(async {
+        let (world, id) = start(Spec::all_in_one()).await?;
+        let paths = [format!("/v2/zones/{id}"), format!("/v2/zones/{id}/nameservers/status")];
+        let before = (get(&world, &paths[0]).await?, get(&world, &paths[1]).await?);
+        let queries = world.nameserver(1).queries();
+        world.advance(HOUR).await;
+        assert!((1..=2).contains(&(world.nameserver(1).queries() - queries)));
+        assert_eq!((get(&world, &paths[0]).await?, get(&world, &paths[1]).await?), before);
+
+        world.nameserver(1).behave(Manner::Silent);
+        world.nameserver(2).remove_zone(&Name::parse(ZONE)?);
+        world.advance(HOUR).await;
+        assert_eq!(hosts(&world, 2), ["first"], "a silent server does not stop the audit");
+        Ok(())
+    });
+}
+
+#[test]
+fn audit_repairs_a_server_that_missed_a_change_below_the_threshold() {
+    run(async {
+        let (world, id) =
+            start(Spec::all_in_one().configured(|c| c.worker.threshold_percentage = 50)).await?;
+        // It starts no transfer within the test.
+        world.nameserver(2).lag(100 * HOUR);
+        add(&world, &id, "second").await?;
+        world.zone_becomes(&id, "ACTIVE").await?;
+        world.advance(60 * SECOND).await;
+        world.nameserver(2).lag(Duration::ZERO);
+        assert_eq!(hosts(&world, 2), ["first"]);
+        world.advance(HOUR).await;
+        assert_eq!(hosts(&world, 2), ["first", "second"]);
+        Ok(())
+    });
+}
+
+#[test]
+fn audit_publishes_above_servers_after_an_unnoticed_restore() {
+    run(async {
+        let (world, id) = start(Spec::all_in_one()).await?;
+        lose_a_change(&world, &id).await?;
+        world.advance(HOUR).await;
+        assert_eq!([hosts(&world, 1), hosts(&world, 2)], [["first"], ["first"]]);
+        assert_eq!(world.api().zone(&id).await?.status, "ACTIVE");
+        Ok(())
+    });
+}
+
+#[test]
+fn server_that_is_down_during_a_restore_blocks_no_other_and_heals_later() {
+    run(async {
+        let (world, id) = start(Spec::all_in_one()).await?;
+        // Only the server that goes down has the lost version.
+        world.nameserver(1).lag(100 * HOUR);
+        lose_a_change(&world, &id).await?;
+        world.nameserver(2).behave(Manner::Silent);
+        world.nameserver(1).lag(Duration::ZERO);
+        mark_as_restored(&world).await?;
+        add(&world, &id, "kept").await?;
+        world.advance(10 * SECOND).await;
+        assert_eq!([hosts(&world, 1), hosts(&world, 2)], [["first", "kept"], ["first", "lost"]]);
+        assert_ne!(world.api().zone(&id).await?.status, "ACTIVE");
+        world.nameserver(2).behave(Manner::Normal);
+        world.zone_becomes(&id, "ACTIVE").await?;
+        assert_eq!(hosts(&world, 2), ["first", "kept"]);
+        Ok(())
+    });
+}
+
+#[test]
+fn retransfer_cures_equal_serials_with_other_data() {
+    run(async {
+        let (world, id) = start(Spec::all_in_one()).await?;
+        lose_a_change(&world, &id).await?;
+        add(&world, &id, "kept").await?;
+        world.zone_becomes(&id, "ACTIVE").await?;
+        assert_eq!(hosts(&world, 1), ["first", "lost"], "no serial shows this");
+        retransfer(world.store(), PoolId::DEFAULT, world.clock().now()).await?;
+        world.zone_becomes(&id, "ACTIVE").await?;
+        assert_eq!([hosts(&world, 1), hosts(&world, 2)], [["first", "kept"], ["first", "kept"]]);
+        assert_eq!(world.resolve(&format!("lost.{ZONE}"), RecordType::A).await?, [""; 0]);
+        Ok(())
+    });
+}
+
+#[test]
+fn new_zone_replaces_one_of_the_same_serial_that_the_backup_lacks() {
+    run(async {
+        let (world, _) = start(Spec::all_in_one()).await?;
+        sql(&world, "DELETE FROM zones").await?;
+        mark_as_restored(&world).await?;
+        world.advance(HOUR).await;
+        assert_eq!(hosts(&world, 1), ["first"], "nothing is deleted without a command");
+        let id = import(&world, "other").await?;
+        world.zone_becomes(&id, "ACTIVE").await?;
+        assert_eq!([hosts(&world, 1), hosts(&world, 2)], [["other"], ["other"]]);
+        Ok(())
+    });
+}
+
+#[test]
+fn server_that_stays_ahead_is_shown_unless_the_pool_counts_its_own_serials() {
+    run(async {
+        let (world, id) = start(Spec::all_in_one()).await?;
+        lose_a_change(&world, &id).await?;
+        sql(&world, r#"UPDATE pools SET attributes = '{"own_serials": "true"}'"#).await?;
+        recheck(world.store(), PoolId::DEFAULT).await?;
+        world.zone_becomes(&id, "ACTIVE").await?;
+        let path = format!("/v2/zones/{id}/nameservers/status");
+        let found = get(&world, &path).await?;
+        assert_eq!(
+            (&found["serial"], &found["nameservers"][0]["state"]),
+            (&json!(2_026_122_601), &json!("CURRENT"))
+        );
+
+        // As if the limit of new serials were reached.
+        sql(&world, "UPDATE pools SET attributes = '{}'").await?;
+        recheck(world.store(), PoolId::DEFAULT).await?;
+        let spend = "INSERT INTO zone_checks SELECT z.id, c.round, 0, 0, 10, z.updated_at FROM zones z, pool_checks c";
+        sql(&world, spend).await?;
+        world.zone_becomes(&id, "ERROR").await?;
+        let found = get(&world, &path).await?;
+        assert_eq!(found["nameservers"][0]["state"], "AHEAD");
+        assert!(
+            found["reason"].as_str().unwrap().contains("has serial 2026122602, which is newer"),
+            "{found}"
+        );
+
+        assert_eq!(recheck(world.store(), PoolId::DEFAULT).await?, 1, "a zone in ERROR is included");
+        world.zone_becomes(&id, "ACTIVE").await?;
+        assert_eq!(hosts(&world, 1), ["first"]);
+        Ok(())
+    });
+}
