@@ -13,7 +13,8 @@ use ordain::clock::Clock;
 use ordain::config::Config;
 use ordain::config::files::pool_file::{CatalogSpec, PoolSpec};
 use ordain::config::files::pool_text;
-use ordain::deployment::{StartError, open_store, read_pools, singleton};
+use ordain::deployment::verify::Verifier;
+use ordain::deployment::{Edges, StartError, open_store, read_pools, singleton};
 use ordain::domain::ids::PoolId;
 use ordain::domain::pool::Pool;
 use ordain::store::Store;
@@ -29,8 +30,10 @@ pub(super) enum PoolCommand {
     Show(Show),
     /// Export all pools as a usable pool file, including secrets.
     Generate(Generate),
-    /// Check every zone of a pool on its name servers, and add it to those that lack it.
-    Recheck(OnePool),
+    /// Check every zone of a pool on its name servers, and repair those that lack it or have another serial.
+    Recheck(Recheck),
+    /// Compare the records of every zone with its name servers, and print the differences.
+    Verify(Verify),
     /// Remove the catalog zone of a pool, so that its targets are driven by their types again.
     RemoveCatalog(OnePool),
 }
@@ -80,6 +83,27 @@ pub(super) struct OnePool {
     pool_id: Option<PoolId>,
 }
 
+#[derive(Debug, Args)]
+pub(super) struct Recheck {
+    #[command(flatten)]
+    pool: OnePool,
+    /// Also give every zone a new serial, and have the name servers transfer it whole.
+    #[arg(long)]
+    retransfer: bool,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Verify {
+    #[command(flatten)]
+    pool: OnePool,
+    /// Have the zones that differ transferred again.
+    #[arg(long)]
+    repair: bool,
+    /// Remove the zones that the database lacks from the name servers.
+    #[arg(long)]
+    remove_unknown: bool,
+}
+
 impl PoolCommand {
     pub(super) fn run(self) -> anyhow::Result<()> {
         match self {
@@ -105,12 +129,21 @@ impl PoolCommand {
                 })
             }
             Self::Recheck(recheck) => {
-                let config = recheck.from.load()?;
+                let config = recheck.pool.from.load()?;
                 super::run_in_system(async move {
-                    let pool = recheck.pool_id.unwrap_or(config.central.default_pool_id);
-                    let zones = recheck::recheck(&open(&config).await?, pool).await?;
+                    let pool = recheck.pool.pool_id.unwrap_or(config.central.default_pool_id);
+                    let store = open(&config).await?;
+                    let zones = if recheck.retransfer {
+                        recheck::retransfer(&store, pool, Clock::system().now()).await?
+                    } else {
+                        recheck::recheck(&store, pool).await?
+                    };
                     super::print_stdout(format!("{zones} zones scheduled for a recheck\n"))
                 })
+            }
+            Self::Verify(verify) => {
+                let config = verify.pool.from.load()?;
+                super::run_in_system(async move { verify.run(&config).await })
             }
             Self::RemoveCatalog(remove) => {
                 let config = remove.from.load()?;
@@ -122,6 +155,20 @@ impl PoolCommand {
                 })
             }
         }
+    }
+}
+
+impl Verify {
+    async fn run(&self, config: &Config) -> anyhow::Result<()> {
+        let pool = self.pool.pool_id.unwrap_or(config.central.default_pool_id);
+        let verifier = Verifier::new(open(config).await?, config, Edges::real(), pool).await?;
+        let verifier = verifier.with_context(|| format!("there is no pool {pool}"))?;
+        let print = |line: &str| drop(super::print_stdout(format_args!("{line}\n")));
+        let zones = verifier.compare_zones(self.repair, &print).await?;
+        let unknown = verifier.find_unknown_zones(self.remove_unknown, &print).await?;
+        let left = zones + unknown;
+        anyhow::ensure!(left == 0, "problems that remain: {left}; see --repair and --remove-unknown");
+        Ok(())
     }
 }
 

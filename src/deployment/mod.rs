@@ -24,6 +24,8 @@ mod stale_sessions;
 mod startup_retry;
 mod telemetry;
 mod token_floor;
+#[doc(hidden)]
+pub mod verify;
 
 use std::net::SocketAddr;
 use std::str::FromStr;

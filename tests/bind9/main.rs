@@ -10,6 +10,7 @@ mod mdns;
 mod nameservers;
 mod presigned;
 mod records;
+mod restore;
 mod secondary;
 mod serve;
 mod slow;

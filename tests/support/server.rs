@@ -49,8 +49,22 @@ impl Server {
     /// Starts `ordain serve` with its data in `folder` and extra `settings`. `pools` builds the pool file from the mdns
     /// port.
     pub(crate) fn serve(folder: &Path, settings: &str, pools: impl FnOnce(u16) -> String) -> Self {
+        Self::serve_on(folder, None, settings, pools)
+    }
+
+    /// Like `serve`, on the database at `url` if one is given.
+    pub(crate) fn serve_on(
+        folder: &Path,
+        url: Option<&str>,
+        settings: &str,
+        pools: impl FnOnce(u16) -> String,
+    ) -> Self {
         let (api, dns) = (free_port(), free_port());
-        let config = configure(folder, api, dns, settings).to_string_lossy().into_owned();
+        let config = match url {
+            Some(url) => configure_on(folder, api, dns, url, settings),
+            None => configure(folder, api, dns, settings),
+        };
+        let config = config.to_string_lossy().into_owned();
         let file = folder.join("pools.yaml");
         std::fs::write(&file, pools(dns.port())).unwrap();
         run(&["db", "migrate", "--config", &config]).unwrap();

@@ -1,11 +1,13 @@
 //! `ordain serve` with a pool of real name servers, and a comparison of their zones with the API.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
 
 use crate::support::nameserver::{NameServer, pool_of};
+use crate::support::part::program;
 use crate::support::server::Server;
 
 /// Records as (name, type, data).
@@ -14,18 +16,47 @@ type Records = BTreeSet<(String, String, String)>;
 pub(crate) struct Deployment {
     pub(crate) ordain: Server,
     pub(crate) servers: Vec<NameServer>,
-    _folder: tempfile::TempDir,
+    folder: tempfile::TempDir,
 }
 
 impl Deployment {
     /// `start` gets the port of mdns.
     pub(crate) fn start(start: impl FnOnce(u16) -> Vec<NameServer>) -> Self {
+        Self::start_with(None, "", start)
+    }
+
+    /// Like `start`, with further sections of settings, and on the database at `url` if one is given.
+    pub(crate) fn start_with(
+        url: Option<&str>,
+        settings: &str,
+        start: impl FnOnce(u16) -> Vec<NameServer>,
+    ) -> Self {
+        let settings = format!("[central.quotas]\nzones = -1\n{settings}");
         let (folder, mut servers) = (tempfile::tempdir().unwrap(), Vec::new());
-        let ordain = Server::serve(folder.path(), "[central.quotas]\nzones = -1\n", |mdns| {
+        let ordain = Server::serve_on(folder.path(), url, &settings, |mdns| {
             servers = start(mdns);
             pool_of(&servers)
         });
-        Self { ordain, servers, _folder: folder }
+        Self { ordain, servers, folder }
+    }
+
+    pub(crate) fn folder(&self) -> &Path {
+        self.folder.path()
+    }
+
+    /// Runs an `ordain` command with the deployment's configuration. Returns whether it passed, and all that it printed.
+    pub(crate) fn output(&self, arguments: &[&str]) -> (bool, String) {
+        let mut command = Command::new(program());
+        let output =
+            command.args(arguments).arg("--config").arg(self.folder().join("ordain.toml")).output().unwrap();
+        (output.status.success(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    }
+
+    /// Like `output`, for a command that must pass.
+    pub(crate) fn command(&self, arguments: &[&str]) -> String {
+        let (passed, text) = self.output(arguments);
+        assert!(passed, "{arguments:?}: {text}");
+        text
     }
 
     /// Waits until the zone is ACTIVE or, with `gone`, deleted. A failure shows its state on the name servers.

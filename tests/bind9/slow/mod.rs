@@ -4,3 +4,4 @@ mod certbot;
 mod dnssec;
 mod four_servers;
 mod large_catalog;
+mod restore;

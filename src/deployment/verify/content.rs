@@ -1,0 +1,73 @@
+//! A zone's records in a form in which the database and a name server can be compared.
+
+use std::collections::BTreeSet;
+
+use crate::dns::client::Arrived;
+use crate::dns::zone::RrSet;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::rdata::RData;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::serial::Serial;
+use crate::domain::dnssec::canonical::lower_names;
+use crate::domain::ids::ZoneId;
+use crate::store::repo::published::{self, PublishedSet};
+use crate::store::{StoreError, Tx};
+
+const PAGE_SIZE: u32 = 1000;
+const RRSIG: u16 = 46;
+
+/// One version of a zone.
+#[derive(Debug)]
+pub(super) struct Content {
+    pub(super) serial: Serial,
+    /// Lines of a zone file, with names in lower case, because servers may change their case.
+    records: BTreeSet<String>,
+}
+
+impl Content {
+    /// Reads the published version as mdns would transfer it. Returns `None` if the zone is not served.
+    pub(super) async fn published(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Self>, StoreError> {
+        let transfer = published::open(tx, id).await?;
+        let Some(mut transfer) = transfer.filter(|transfer| !transfer.zone.withheld) else { return Ok(None) };
+        let mut content = Self { serial: transfer.zone.serial, records: BTreeSet::new() };
+        let mut page = Vec::from_iter(transfer.soa.take());
+        loop {
+            for PublishedSet { name, kind, ttl, records } in page {
+                let set = RrSet::parse(kind, ttl, &records, |_, _| {});
+                for data in set.iter().flat_map(RrSet::records) {
+                    content.add(&name, kind, ttl.seconds(), data.to_vec());
+                }
+            }
+            page = published::next_page(tx, &mut transfer, PAGE_SIZE).await?;
+            if page.is_empty() {
+                return Ok(Some(content));
+            }
+        }
+    }
+
+    pub(super) fn transferred(zone: &Name, arrived: Arrived) -> Self {
+        let mut content = Self { serial: arrived.soa.serial, records: BTreeSet::new() };
+        content.add(zone, RecordType::Soa, arrived.soa_ttl.seconds(), RData::Soa(arrived.soa).to_wire());
+        for set in arrived.sets {
+            for data in &set.records {
+                content.add(&set.name, set.kind, set.ttl.seconds(), data.to_wire());
+            }
+        }
+        content
+    }
+
+    fn add(&mut self, name: &Name, kind: RecordType, ttl: u32, mut wire: Vec<u8>) {
+        lower_names(kind.number(), &mut wire);
+        let data =
+            RData::from_wire(kind, &wire).map_or_else(|_| format!("{wire:02x?}"), |data| data.to_string());
+        // The signatures of a name have several TTLs, each of which is also part of its data.
+        let ttl = if kind.number() == RRSIG { String::new() } else { format!(" {ttl}") };
+        self.records.insert(format!("{}{ttl} {kind} {data}", name.key()));
+    }
+
+    /// Describes each record that only this version has, or only the `served` one.
+    pub(super) fn differences<'a>(&'a self, served: &'a Self) -> impl Iterator<Item = String> + 'a {
+        let missing = self.records.difference(&served.records).map(|record| format!("missing: {record}"));
+        missing.chain(served.records.difference(&self.records).map(|record| format!("extra:   {record}")))
+    }
+}

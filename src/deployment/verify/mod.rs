@@ -1,0 +1,334 @@
+//! `ordain pool verify`: compares the records of a pool's zones with its name servers, from the operator's machine.
+//!
+//! Invariants:
+//! - Only a version that was ACTIVE before and after the transfers is reported as different.
+//! - Whatever could not be compared is reported as such.
+
+mod content;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures::future::join_all;
+use futures::stream::{self, StreamExt as _};
+use parking_lot::Mutex;
+
+use self::content::Content;
+use super::Edges;
+use crate::actors::central::pools::recheck;
+use crate::actors::central::repair::serials::examine;
+use crate::actors::worker::backends::{Backend, BackendError, ZoneSpec};
+use crate::config::{Config, WorkerConfig};
+use crate::dns::client::{PollAnswer, Signed, TransferLimits, poll_serial};
+use crate::dns::tsig::{Key, SignedBy};
+use crate::domain::dns::name::Name;
+use crate::domain::ids::{NameserverId, PoolId, ZoneId};
+use crate::domain::pool::threshold::Answer;
+use crate::domain::pool::{Nameserver, Pool};
+use crate::domain::zone::serial_check::{Difference, has_own_serials};
+use crate::domain::zone::status::Status;
+use crate::domain::zone::{Zone, ZoneKind};
+use crate::store::repo::admin::tsig_keys;
+use crate::store::repo::{catalogs, pools, published, serial_checks, zones};
+use crate::store::{Store, StoreError, Tx};
+
+const BATCH_SIZE: u32 = 500;
+const CONCURRENT_ZONES: usize = 4;
+const MAX_PRINTED_RECORDS: usize = 50;
+/// Queries in a row without an answer, after which a server is left out.
+const MAX_TIMEOUTS: u32 = 8;
+
+/// Compares one pool with its name servers.
+#[derive(Debug)]
+pub struct Verifier {
+    store: Store,
+    edges: Edges,
+    config: WorkerConfig,
+    pool: Pool,
+    has_catalog: bool,
+    servers: Vec<Server>,
+}
+
+#[derive(Debug)]
+struct Server {
+    known: Nameserver,
+    signer: Option<SignedBy>,
+    tally: Mutex<Tally>,
+}
+
+/// The zones that were not fully compared on one server.
+#[derive(Debug, Default)]
+struct Tally {
+    timeouts_in_a_row: u32,
+    unanswered: u64,
+    only_serial: u64,
+    /// Why the last transfer failed.
+    transfer_error: String,
+}
+
+/// What the comparison of one zone found.
+enum Finding {
+    Equal,
+    /// The zone is not ACTIVE, or changed meanwhile.
+    Skipped,
+    Differs {
+        lines: Vec<String>,
+        answers: Vec<(NameserverId, Answer)>,
+    },
+}
+
+impl Verifier {
+    /// Returns `None` if there is no such pool.
+    ///
+    /// # Errors
+    /// If the database fails, or a name server's TSIG key is missing or invalid.
+    pub async fn new(
+        store: Store,
+        config: &Config,
+        edges: Edges,
+        id: PoolId,
+    ) -> Result<Option<Self>, StoreError> {
+        let Some(pool) = store.read(|tx| Box::pin(pools::get(tx, id))).await? else { return Ok(None) };
+        let has_catalog = store.read(|tx| Box::pin(catalogs::of_pool(tx, id))).await?.is_some();
+        let mut servers = Vec::new();
+        for known in &pool.nameservers {
+            let mut signer = None;
+            if let Some(id) = known.tsigkey_id {
+                let row = store.read(|tx| Box::pin(tsig_keys::get(tx, id))).await?;
+                let key = row.and_then(|row| Key::read(&row).ok());
+                let reason = format!("the TSIG key {id} of name server {} is missing or invalid", known.at);
+                signer = Some(SignedBy::new(
+                    Arc::new(key.ok_or(StoreError::Unavailable { reason })?),
+                    edges.clock,
+                ));
+            }
+            servers.push(Server { known: known.clone(), signer, tally: Mutex::default() });
+        }
+        Ok(Some(Self { store, edges, config: config.worker.clone(), pool, has_catalog, servers }))
+    }
+
+    /// Prints the differences and a summary. With `repair`, the zones that differ are transferred again. Returns the
+    /// number of problems that remain.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn compare_zones(&self, repair: bool, print: &dyn Fn(&str)) -> Result<u64, StoreError> {
+        let (mut equal, mut skipped, mut differing) = (0_u64, 0_u64, 0_u64);
+        let mut after = None;
+        loop {
+            let ids =
+                self.store.read(|tx| Box::pin(zones::in_pool(tx, self.pool.id, after, BATCH_SIZE))).await?;
+            let Some(last) = ids.last() else { break };
+            after = Some(*last);
+            let mut batch = self.store.read(|tx| Box::pin(zones::get_all(tx, &ids))).await?;
+            batch.retain(|zone| zone.kind != ZoneKind::Catalog);
+            let findings = batch.iter().map(async |zone| (zone, self.compare(zone).await));
+            let mut findings = stream::iter(findings).buffered(CONCURRENT_ZONES);
+            while let Some((zone, finding)) = findings.next().await {
+                match finding? {
+                    Finding::Equal => equal += 1,
+                    Finding::Skipped => {
+                        skipped += 1;
+                        print(&format!(
+                            "{}: not compared, because it is not ACTIVE or has just changed",
+                            zone.name
+                        ));
+                    }
+                    Finding::Differs { lines, answers } => {
+                        differing += 1;
+                        lines.iter().for_each(|line| print(line));
+                        if repair {
+                            self.store.transact(|tx| Box::pin(self.repair(tx, zone.id, &answers))).await?;
+                        }
+                    }
+                }
+            }
+        }
+        let mut silent = 0;
+        for Server { known, tally, .. } in &self.servers {
+            let Tally { unanswered, only_serial, transfer_error, .. } = &*tally.lock();
+            if *unanswered > 0 {
+                silent += 1;
+                print(&format!("{}: no answer for {unanswered} zones", known.at));
+            }
+            if *only_serial > 0 {
+                print(&format!(
+                    "{}: only the serial of {only_serial} zones was compared: {transfer_error}",
+                    known.at
+                ));
+            }
+        }
+        let repaired = if repair && differing > 0 { " and are being repaired" } else { "" };
+        print(&format!(
+            "{equal} zones show no difference, {differing} differ{repaired}, {skipped} not compared"
+        ));
+        Ok(silent + if repair { 0 } else { differing })
+    }
+
+    async fn compare(&self, zone: &Zone) -> Result<Finding, StoreError> {
+        if zone.progress.status != Status::Active {
+            return Ok(Finding::Skipped);
+        }
+        let content = self.store.read(|tx| Box::pin(Content::published(tx, zone.id))).await?;
+        let Some(content) = content else { return Ok(Finding::Skipped) };
+        let compared =
+            join_all(self.servers.iter().map(|server| self.compare_on(server, &zone.name, &content))).await;
+        let answers =
+            self.servers.iter().zip(&compared).map(|(server, (answer, _))| (server.known.id, *answer));
+        let answers = answers.collect();
+        let lines: Vec<String> = compared.into_iter().flat_map(|(_, lines)| lines).collect();
+        if lines.is_empty() {
+            return Ok(Finding::Equal);
+        }
+        let now = self.store.read(|tx| Box::pin(zones::get_any(tx, zone.id))).await?;
+        let is_same = now.is_some_and(|now| now.progress == zone.progress);
+        Ok(if is_same { Finding::Differs { lines, answers } } else { Finding::Skipped })
+    }
+
+    /// Returns a server's answer to the SOA query, and the lines that describe how it differs.
+    async fn compare_on(&self, server: &Server, zone: &Name, content: &Content) -> (Answer, Vec<String>) {
+        let (at, answer) = (&server.known.at, self.poll(server, zone).await);
+        let mut lines = Vec::new();
+        let Answer::Serial(serial) = answer else {
+            lines.extend((answer == Answer::NoZone).then(|| format!("{zone} on {at}: the zone is missing")));
+            return (answer, lines);
+        };
+        if let Some(difference) = Difference::of(&self.pool, content.serial, answer) {
+            let difference = difference.as_str();
+            lines.push(format!(
+                "{zone} on {at}: serial {serial} is {difference}; the database has {}",
+                content.serial
+            ));
+        }
+        let xfr = &self.config.xfr;
+        let limits = TransferLimits {
+            wait: xfr.timeout,
+            total: xfr.total_timeout,
+            octets: usize::MAX,
+            records: usize::MAX,
+        };
+        let served = if has_own_serials(&self.pool) {
+            Err(String::from("the pool's servers change the zones"))
+        } else {
+            let arrived = self.edges.transfers.transfer(at, zone, &limits, server.signer.as_ref()).await;
+            arrived
+                .map(|arrived| Content::transferred(zone, arrived))
+                .map_err(|error| format!("AXFR failed: {error}"))
+        };
+        match served {
+            Ok(served) => {
+                let count = content.differences(&served).count();
+                lines.extend((count > 0).then(|| format!("{zone} on {at}: {count} records differ")));
+                lines.extend(
+                    content.differences(&served).take(MAX_PRINTED_RECORDS).map(|line| format!("  {line}")),
+                );
+            }
+            Err(error) => {
+                let mut tally = server.tally.lock();
+                tally.only_serial += 1;
+                tally.transfer_error = error;
+            }
+        }
+        (answer, lines)
+    }
+
+    async fn poll(&self, server: &Server, zone: &Name) -> Answer {
+        let is_left_out = server.tally.lock().timeouts_in_a_row >= MAX_TIMEOUTS;
+        // TCP, because there is no second attempt for a lost datagram.
+        let (at, through, timeout) =
+            (&server.known.at, self.edges.exchange.as_ref(), self.config.poll_timeout);
+        let answer = match server.signer.clone() {
+            _ if is_left_out => None,
+            Some(by) => Some(poll_serial(&Signed { through, by }, at, zone, true, timeout).await),
+            None => Some(poll_serial(through, at, zone, true, timeout).await),
+        };
+        let mut tally = server.tally.lock();
+        match answer {
+            None | Some(PollAnswer::NoAnswer(_)) => {
+                tally.timeouts_in_a_row = tally.timeouts_in_a_row.saturating_add(1);
+                tally.unanswered += 1;
+                Answer::Unknown
+            }
+            Some(answer) => {
+                tally.timeouts_in_a_row = 0;
+                if let PollAnswer::Serial(serial) = answer { Answer::Serial(serial) } else { Answer::NoZone }
+            }
+        }
+    }
+
+    async fn repair(
+        &self,
+        tx: &mut dyn Tx,
+        id: ZoneId,
+        answers: &[(NameserverId, Answer)],
+    ) -> Result<(), StoreError> {
+        let now = self.edges.clock.now();
+        let Some((mut zone, check)) = serial_checks::lock(tx, id).await? else { return Ok(()) };
+        examine(tx, &mut zone, check, answers, now).await?;
+        recheck::repair(tx, &[id], Some(now)).await.map(drop)
+    }
+
+    /// Prints the zones that targets have and the database lacks. With `remove`, they are removed from the targets.
+    /// Returns the number of problems that remain.
+    ///
+    /// # Errors
+    /// If the database fails.
+    pub async fn find_unknown_zones(&self, remove: bool, print: &dyn Fn(&str)) -> Result<u64, StoreError> {
+        let mut problems = 0;
+        for target in self.pool.targets.iter().filter(|target| target.driver != "native") {
+            let subject = format!("{} target {}", target.driver, target.notify_at());
+            let listed = async {
+                let backend = self.edges.backends.build_in_pool(target, self.has_catalog)?;
+                Ok::<_, BackendError>((backend.list_zones().await?, backend))
+            };
+            match listed.await {
+                Ok((Some(names), backend)) => {
+                    let remover = remove.then_some(backend.as_ref());
+                    problems += self.report_unknown(&subject, &names, remover, print).await?;
+                }
+                Ok((None, _)) => {
+                    print(&format!("{subject}: its driver cannot list zones that the database lacks"))
+                }
+                Err(error) => {
+                    problems += 1;
+                    print(&format!("{subject}: failed to list its zones: {error}"));
+                }
+            }
+        }
+        Ok(problems)
+    }
+
+    async fn report_unknown(
+        &self,
+        subject: &str,
+        names: &[Name],
+        remover: Option<&dyn Backend>,
+        print: &dyn Fn(&str),
+    ) -> Result<u64, StoreError> {
+        let mut unknown = BTreeSet::new();
+        for names in names.chunks(BATCH_SIZE as usize) {
+            unknown.extend(self.store.read(|tx| Box::pin(published::unknown(tx, names))).await?);
+        }
+        let mut problems = 0;
+        for name in unknown {
+            let mut outcome = Err(String::new());
+            if let Some(backend) = remover {
+                // A project may have created the zone since the list was read.
+                let again = self.store.read(|tx| Box::pin(published::find(tx, &name))).await?;
+                if !again.is_empty() {
+                    continue;
+                }
+                let removed = backend
+                    .ensure_absent(&ZoneSpec { id: ZoneId::random(), name: name.clone() }, false)
+                    .await;
+                outcome = removed
+                    .map(|_| String::from("; removed"))
+                    .map_err(|error| format!("; not removed: {error}"));
+            }
+            problems += u64::from(outcome.is_err());
+            let (Ok(outcome) | Err(outcome)) = outcome;
+            print(&format!("{subject} has {name}, which the database lacks{outcome}"));
+        }
+        Ok(problems)
+    }
+}
