@@ -6,7 +6,8 @@
 //! ```
 //!
 //! `--threads` defaults to the CPU count. `--seed N` prints the trace. `--mutant NAME` injects a defect and stops at
-//! the first seed that detects it. `--twice` checks that each seed is deterministic.
+//! the first seed that detects it. `--without restore`, `audit` or `catalog` does the same for a missing repair.
+//! `--twice` checks that each seed is deterministic.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a tool may fail by panicking")]
 #![expect(clippy::disallowed_methods, reason = "measures real run time")]
 
@@ -17,7 +18,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use ordain::testing::chaos::{Mutant, Report, play};
+use ordain::testing::chaos::{Mutant, Repair, Report, play, play_without};
 
 /// How many failed runs are printed in full.
 const PRINTED: usize = 5;
@@ -27,6 +28,7 @@ struct Options {
     seeds: Range<u64>,
     threads: usize,
     mutant: Option<Mutant>,
+    without: Option<Repair>,
     trace: bool,
     twice: bool,
 }
@@ -34,7 +36,8 @@ struct Options {
 impl Options {
     fn read() -> Self {
         let threads = thread::available_parallelism().map_or(1, usize::from);
-        let mut options = Self { seeds: 0..100, threads, mutant: None, trace: false, twice: false };
+        let mut options =
+            Self { seeds: 0..100, threads, mutant: None, without: None, trace: false, twice: false };
         let mut words = std::env::args().skip(1);
         while let Some(word) = words.next() {
             let mut value = || words.next().unwrap_or_else(|| panic!("{word} needs a value"));
@@ -50,11 +53,19 @@ impl Options {
                 }
                 "--threads" => options.threads = value().parse().unwrap(),
                 "--mutant" => options.mutant = Some(value().parse().unwrap()),
+                "--without" => {
+                    let name = value();
+                    options.without = Some(Repair::ALL.iter().find(|(known, _)| *known == name).unwrap().1);
+                }
                 "--twice" => options.twice = true,
                 other => panic!("unknown option {other}"),
             }
         }
         options
+    }
+
+    fn play(&self, seed: u64) -> Report {
+        self.without.map_or_else(|| play(seed, self.mutant), |repair| play_without(seed, repair))
     }
 }
 
@@ -136,15 +147,15 @@ fn work(options: &Options, next: &AtomicU64, stop: &AtomicBool, totals: &Mutex<T
         if seed >= options.seeds.end {
             return;
         }
-        let mut report = play(seed, options.mutant);
+        let mut report = options.play(seed);
         if options.twice {
-            let again = play(seed, options.mutant);
+            let again = options.play(seed);
             if again.hash != report.hash {
                 let parts = report.trace.iter().zip(&again.trace).find(|(one, other)| one != other);
                 report.violations.push(format!("replay: {parts:?}"));
             }
         }
-        if options.mutant.is_some() && !report.violations.is_empty() {
+        if (options.mutant.is_some() || options.without.is_some()) && !report.violations.is_empty() {
             stop.store(true, SeqCst);
         }
         if options.trace && report.violations.is_empty() {

@@ -169,6 +169,11 @@ impl CommitOracle {
         ));
     }
 
+    /// Forgets all earlier commits, because the database has gone back in time.
+    pub(super) fn forget(&self) {
+        *self.known.lock() = State::default();
+    }
+
     /// Returns the latest committed generation of a zone.
     pub(super) fn newest(&self, zone: ZoneId) -> Option<Generation> {
         self.known.lock().zones.get(&zone).map(|seen| Generation::new(seen.generation))

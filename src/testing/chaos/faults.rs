@@ -124,10 +124,16 @@ impl FaultInjector {
         }
     }
 
-    /// Makes a name server time out, refuse, fail, lag or lose a zone.
+    /// Makes a name server time out, refuse, fail, lag, lose a zone or miss changes of the catalog.
     async fn server_fault(&mut self, duration: Duration) {
         let number = 1 + self.rng.below(SERVERS);
         let server = self.region.server(number);
+        if let Some(ignores) = self.region.ignores_catalog.get(number - 1).filter(|_| self.rng.percent(40)) {
+            self.fault(format_args!("name server {number} ignores changes of the catalog for {duration:?}"));
+            ignores.set(true);
+            sleep(duration).await;
+            return ignores.set(false);
+        }
         let manner = match self.rng.below(5) {
             0 => Manner::Silent,
             1 => Manner::Refusing,

@@ -1,23 +1,29 @@
 //! Convergence and consistency checks that run after all faults are healed.
 //!
-//! Only reads are sent until the zones first settle, so the deployment has to recover on its own.
+//! Only reads are sent, so the deployment has to recover on its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
 use actix_web::http::Method;
-use hickory_proto::rr::Record;
-use serde_json::{Value, json};
+use hickory_proto::rr::{Record, RecordType};
+use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
+use super::catalog_consumer::CATALOG;
 use super::model::{Request, Verdict, Zone, ZoneState};
-use super::region::{Region, SERVERS};
+use super::region::{AUDIT_INTERVAL, Region, SERVERS};
+use super::rollback::LABELS;
 use super::servers::serial;
+use crate::dns::authority::Carrier;
 use crate::domain::dns::name::Name;
+use crate::testing::net::{MdnsHandle, question};
 use crate::testing::{ApiClient, Failure};
 
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The time that the producers may need to share out the shards again.
+const AUDIT_SLACK: Duration = Duration::from_secs(4);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Record data by name and type.
@@ -27,20 +33,19 @@ pub(super) struct FinalChecks<'a> {
     pub(super) region: &'a Rc<Region>,
     /// Each client's expected zones and request log.
     pub(super) known: &'a [(Vec<Zone>, Vec<Request>)],
-    /// Zones that a fault removed from a name server. They are restored by their next change.
-    pub(super) lost_zones: &'a [String],
+    /// Zones that a restore may have left on the name servers.
+    pub(super) left_behind: &'a BTreeSet<String>,
 }
 
 impl FinalChecks<'_> {
     pub(super) async fn check_all(&self) -> Result<(), Failure> {
+        self.region.trace.note("all faults healed");
+        self.region.heal();
+        self.region.wait_all_serving().await;
         let Some((api, _)) = self.region.api(0) else { return Err("no API is running".into()) };
         self.settled(&api).await?;
-        for zone in list(&api, "/v2/zones?limit=1000", "zones").await? {
-            if self.lost_zones.iter().any(|name| zone["name"] == name.as_str()) {
-                let target = format!("/v2/zones/{}", text(&zone, "id"));
-                api.json(Method::PATCH, &target, Some(&json!({ "ttl": 4000 }))).await?;
-            }
-        }
+        // Only the audit finds a zone that a server lost while it was ACTIVE.
+        sleep(AUDIT_INTERVAL + AUDIT_SLACK).await;
         let zones = self.settled(&api).await?;
         self.servers(&api, &zones).await?;
         self.clients(&api, &zones).await?;
@@ -86,6 +91,9 @@ impl FinalChecks<'_> {
             }
             shown.insert(Name::parse(&text(zone, "name"))?, (zone["serial"].as_u64(), content));
         }
+        for (name, (_, content)) in &shown {
+            self.caches(name, content).await?;
+        }
         for server in 1..=SERVERS {
             let mut served = self.region.server(server).zones();
             for (name, (number, content)) in &shown {
@@ -98,11 +106,34 @@ impl FinalChecks<'_> {
                     );
                 }
             }
+            served.retain(|name, _| name.as_str() != CATALOG && !self.left_behind.contains(name.as_str()));
             if zones.iter().all(|zone| zone["status"] == "ACTIVE") && !served.is_empty() {
                 trace.violation(
                     "E2",
                     format_args!("server {server} still has {:?}", served.keys().collect::<Vec<_>>()),
                 );
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks what each mdns answers from memory. A transfer or an SOA query would make it read the database.
+    async fn caches(&self, zone: &Name, content: &Content) -> Result<(), Failure> {
+        for responder in self.region.responders() {
+            let mdns = MdnsHandle::default();
+            mdns.put(Some(responder));
+            for label in LABELS {
+                let name = Name::parse(&format!("{label}.{zone}"))?;
+                let query = question(&name, RecordType::A).ok_or("invalid name")?;
+                let answers = mdns.ask(&query, Carrier::Udp).await;
+                let served = answers.iter().flat_map(|message| &message.answers);
+                let served: BTreeSet<String> = served.map(|record| record.data.to_string()).collect();
+                let wanted = content.get(&(name.to_string(), "A".to_owned())).cloned().unwrap_or_default();
+                if served != wanted {
+                    self.region
+                        .trace
+                        .violation("E6", format_args!("mdns has {served:?} for {name}, not {wanted:?}"));
+                }
             }
         }
         Ok(())

@@ -19,8 +19,9 @@ use tokio::time::sleep;
 
 use super::commit_oracle::{CommitOracle, Writer};
 use super::liveness::Liveness;
-use super::mutants::Mutant;
+use super::mutants::{Mutant, Repair};
 use super::trace::{Event, Trace};
+use crate::actors::central::api::audit::RenewSerial;
 use crate::actors::central::api::status::ReportZone;
 use crate::domain::ids::InstanceId;
 use crate::transport::{
@@ -37,12 +38,13 @@ pub(super) struct Network {
     unreachable_ids: Mutex<Vec<InstanceId>>,
     trace: Arc<Trace>,
     oracle: Arc<CommitOracle>,
+    without: Option<Repair>,
 }
 
 impl Network {
-    pub(super) fn new(trace: &Arc<Trace>, oracle: &Arc<CommitOracle>) -> Self {
+    pub(super) fn new(trace: &Arc<Trace>, oracle: &Arc<CommitOracle>, without: Option<Repair>) -> Self {
         let (trace, oracle) = (Arc::clone(trace), Arc::clone(oracle));
-        Self { inner: InProcess::through_codec(), unreachable_ids: Mutex::default(), trace, oracle }
+        Self { inner: InProcess::through_codec(), unreachable_ids: Mutex::default(), trace, oracle, without }
     }
 
     /// Replaces the set of unreachable instances.
@@ -77,6 +79,8 @@ impl TransportLink {
         let copy = parcel.duplicate().and_then(|copy| copy.body.into_message::<ReportZone>().ok());
         let Some((mut report, _)) = copy else { return parcel };
         report.generation = self.network.oracle.newest(report.zone_id).unwrap_or(report.generation);
+        // Central would see from the serials that the report is about another version.
+        report.answers.clear();
         Parcel::new(parcel.cx, parcel.want, report)
     }
 }
@@ -91,6 +95,9 @@ impl Transport for TransportLink {
                 && self.network.unreachable_ids.lock().contains(&instance)
             {
                 return Err(Fault::unreachable(service));
+            }
+            if self.network.without == Some(Repair::Catalog) && parcel.method.as_str() == RenewSerial::NAME {
+                return Err(Fault::unknown_method(to.service(), RenewSerial::NAME));
             }
             let parcel = self.mutated(parcel);
             self.life.while_alive(self.network.inner.send(to, parcel)).await

@@ -2,8 +2,9 @@
 //!
 //! Several processes share a database, a transport and a coordinator, on one thread with a paused clock. While clients
 //! change zones, processes are killed or stopped; messages are dropped, delayed, duplicated or interrupted; the
-//! database is slow or loses COMMIT responses; and name servers fail. Then all faults are healed and the system must
-//! converge. These properties are checked on every commit, transfer and response ([`Report::violations`]):
+//! database is slow or loses COMMIT responses; and name servers fail, lose zones or miss changes of the catalog. Then
+//! all faults are healed and the system must converge. It must do so again after a second part, in which the database
+//! goes back in time. These properties are checked on every commit, transfer and response ([`Report::violations`]):
 //!
 //! | Code | Property |
 //! |---|---|
@@ -19,6 +20,7 @@
     reason = "node indices are generated here, and JSON indexing does not panic"
 )]
 
+mod catalog_consumer;
 mod clients;
 mod commit_oracle;
 mod database;
@@ -29,11 +31,13 @@ mod liveness;
 mod model;
 mod mutants;
 mod region;
+mod rollback;
 mod schedule_rng;
 mod servers;
 mod trace;
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -46,7 +50,7 @@ use self::clients::Client;
 use self::faults::FaultInjector;
 use self::final_checks::FinalChecks;
 use self::model::Zone;
-pub use self::mutants::Mutant;
+pub use self::mutants::{Mutant, Repair};
 use self::region::Region;
 use self::schedule_rng::ScheduleRng;
 use self::trace::Trace;
@@ -87,17 +91,27 @@ pub struct Report {
 /// Runs one seed, optionally with an injected bug. Must be called outside any async runtime.
 #[must_use]
 pub fn play(seed: u64, mutant: Option<Mutant>) -> Report {
+    play_with(seed, mutant, None)
+}
+
+/// Like [`play`], with one repair switched off.
+#[must_use]
+pub fn play_without(seed: u64, repair: Repair) -> Report {
+    play_with(seed, None, Some(repair))
+}
+
+fn play_with(seed: u64, mutant: Option<Mutant>, without: Option<Repair>) -> Report {
     rng::seeded::seed(Some(seed));
     coordinator::testing::seed(Some(seed));
-    let report = run_paused(run(seed, mutant));
+    let report = run_paused(run(seed, mutant, without));
     rng::seeded::seed(None);
     coordinator::testing::seed(None);
     report
 }
 
-async fn run(seed: u64, mutant: Option<Mutant>) -> Report {
+async fn run(seed: u64, mutant: Option<Mutant>, without: Option<Repair>) -> Report {
     let trace = Arc::new(Trace::begin());
-    if let Err(failure) = simulate(seed, mutant, &trace).await {
+    if let Err(failure) = simulate(seed, mutant, without, &trace).await {
         trace.violation("A0", failure);
     }
     let elapsed = trace.elapsed();
@@ -115,9 +129,14 @@ async fn run(seed: u64, mutant: Option<Mutant>) -> Report {
     }
 }
 
-async fn simulate(seed: u64, mutant: Option<Mutant>, trace: &Arc<Trace>) -> Result<(), Failure> {
+async fn simulate(
+    seed: u64,
+    mutant: Option<Mutant>,
+    without: Option<Repair>,
+    trace: &Arc<Trace>,
+) -> Result<(), Failure> {
     let mut rng = ScheduleRng::new(seed);
-    let region = Region::build(trace, mutant, &mut rng).await?;
+    let region = Region::build(trace, mutant, without, &mut rng).await?;
     region.heal();
     region.wait_all_serving().await;
     let (api, _) = region.api(0).ok_or("no API is running")?;
@@ -146,11 +165,16 @@ async fn simulate(seed: u64, mutant: Option<Mutant>, trace: &Arc<Trace>) -> Resu
         known.push((client.zones, client.requests));
     }
 
-    trace.note("all faults healed");
-    region.heal();
-    region.wait_all_serving().await;
-    let lost_zones = lost_zones.borrow().clone();
-    let checked = FinalChecks { region: &region, known: &known, lost_zones: &lost_zones }.check_all().await;
+    let checked = async {
+        FinalChecks { region: &region, known: &known, left_behind: &BTreeSet::new() }.check_all().await?;
+        // The mutants are defects of the first part.
+        if mutant.is_none() {
+            let left_behind = &rollback::run(&region, &mut rng).await?;
+            FinalChecks { region: &region, known: &[], left_behind }.check_all().await?;
+        }
+        Ok(())
+    };
+    let checked = checked.await;
     region.end();
     checked
 }

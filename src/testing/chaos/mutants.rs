@@ -61,3 +61,21 @@ impl FromStr for Mutant {
         })
     }
 }
+
+/// A repair that a run can do without, to show that the checks need it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Repair {
+    /// A restore is noticed, or followed by a recheck.
+    Restore,
+    /// The audit compares zones with their name servers.
+    Audit,
+    /// A server that has missed a change of the catalog gets a new serial.
+    Catalog,
+}
+
+impl Repair {
+    /// All repairs, with their names.
+    pub const ALL: &[(&str, Self)] =
+        &[("restore", Self::Restore), ("audit", Self::Audit), ("catalog", Self::Catalog)];
+}

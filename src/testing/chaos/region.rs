@@ -13,20 +13,24 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
+use super::catalog_consumer::{self, CATALOG};
 use super::commit_oracle::{CommitOracle, Writer};
 use super::database::{Database, DbFaults, run_sync};
 use super::links::{CoordinatorLink, Network, TransportLink};
 use super::liveness::Liveness;
-use super::mutants::Mutant;
+use super::mutants::{Mutant, Repair};
 use super::schedule_rng::ScheduleRng;
 use super::servers::{CheckedSource, ProcessBackend, ProcessExchange};
 use super::trace::Trace;
 use crate::actors::central::pools::apply::{self, Options};
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
-use crate::config::{Config, TaskName};
-use crate::deployment::{Deployment, Edges, ServiceKind};
+use crate::config::files::pool_file::CatalogSpec;
+use crate::config::{Config, Settings, TaskName};
+use crate::deployment::{Deployment, Edges, ServiceKind, Services};
 use crate::dns::fake_server::{FakeNet, FakeServer};
+use crate::dns::server::Responder;
+use crate::domain::dns::name::Name;
 use crate::domain::time::Timestamp;
 use crate::http::LocalApi;
 use crate::store::driver::SqliteDriver;
@@ -40,6 +44,7 @@ use crate::transport::{Chaos, ChaosPlan};
 
 /// Number of name servers in the pool. A change must reach all of them.
 pub(super) const SERVERS: usize = 2;
+pub(super) const AUDIT_INTERVAL: Duration = Duration::from_secs(20);
 /// Maximum clock skew of a process, in milliseconds.
 const MAX_SKEW_MS: u64 = 1500;
 /// Time allowed for a process to start when no fault is active.
@@ -50,11 +55,14 @@ pub(super) struct Region {
     pub(super) oracle: Arc<CommitOracle>,
     pub(super) nodes: Vec<Node>,
     pub(super) network: Arc<Network>,
+    pub(super) without: Option<Repair>,
+    /// Whether each name server ignores changes of the catalog. Empty if the pool has none.
+    pub(super) ignores_catalog: Vec<Rc<Cell<bool>>>,
     net: WorldNet,
     driver: Arc<SqliteDriver>,
     log: Arc<dyn Replica>,
     _solo: Solo,
-    config: Config,
+    config: Settings,
     rng: RefCell<ScheduleRng>,
 }
 
@@ -85,12 +93,15 @@ impl Region {
     pub(super) async fn build(
         trace: &Arc<Trace>,
         mutant: Option<Mutant>,
+        without: Option<Repair>,
         rng: &mut ScheduleRng,
     ) -> Result<Rc<Self>, Failure> {
         let oracle = Arc::new(CommitOracle::new(trace, mutant));
         let driver = Arc::new(SqliteDriver::in_memory(Connections::default()).await?);
         let spec = Spec::all_in_one().nameservers(SERVERS);
-        let mut config = spec.config.clone();
+        let mut config = Settings::from(spec.config.clone());
+        config.audit.interval = if without == Some(Repair::Audit) { Duration::ZERO } else { AUDIT_INTERVAL };
+        let consumers = if rng.percent(30) { SERVERS } else { 0 };
         shorten_timeouts(&mut config);
         if mutant == Some(Mutant::NoRecovery) {
             config.producer.enabled_tasks.retain(|task| *task != TaskName::Recovery);
@@ -100,7 +111,9 @@ impl Region {
         let solo = Solo::ephemeral();
         let region = Self {
             trace: Arc::clone(trace),
-            network: Arc::new(Network::new(trace, &oracle)),
+            network: Arc::new(Network::new(trace, &oracle, without)),
+            without,
+            ignores_catalog: (0..consumers).map(|_| Rc::default()).collect(),
             oracle,
             nodes: nodes(rng),
             net: WorldNet { own, fakes, masters: Masters::default() },
@@ -110,14 +123,30 @@ impl Region {
             config,
             rng: RefCell::new(rng.fork()),
         };
-        let store = Store::new(region.database(
-            &Liveness::default(),
-            &region.writer("operator", Duration::ZERO),
-            &Arc::default(),
-        ));
+        let mut pool = pool(&spec)?;
+        for (at, ignores) in region.ignores_catalog.iter().enumerate() {
+            let fqdn = Name::parse(CATALOG)?;
+            actix_rt::spawn(catalog_consumer::follow(
+                region.server(at + 1),
+                fqdn.clone(),
+                Rc::clone(ignores),
+            ));
+            pool.catalog_zone =
+                Some(CatalogSpec { fqdn, refresh: None, tsig_key: None, tsig_algorithm: None });
+        }
+        let store = region.operator_store();
         store.migrate().await?;
-        apply::apply(&store, region.clock(Duration::ZERO), &[pool(&spec)?], Options::default()).await?;
+        apply::apply(&store, region.clock(Duration::ZERO), &[pool], Options::default()).await?;
         Ok(Rc::new(region))
+    }
+
+    /// A connection to the database without faults.
+    pub(super) fn operator_store(&self) -> Store {
+        Store::new(self.database(
+            &Liveness::default(),
+            &self.writer("operator", Duration::ZERO),
+            &Arc::default(),
+        ))
     }
 
     fn clock(&self, skew: Duration) -> Clock {
@@ -155,8 +184,9 @@ impl Region {
         let region = Rc::clone(self);
         actix_rt::spawn(async move {
             let started = async {
-                let deployment =
-                    Deployment::start(region.config.clone(), &region.nodes[at].services, edges).await?;
+                let services = Services::new(&region.nodes[at].services);
+                let mut deployment = Deployment::launch_with(region.config.clone(), &services, edges).await?;
+                deployment.ready().await?;
                 let api = match deployment.api() {
                     Some(api) => Some(ApiClient::new(LocalApi::start(api).await)),
                     None => None,
@@ -211,11 +241,13 @@ impl Region {
 
     /// Points the name servers' transfers at any running mdns instance.
     fn put_responder(&self) {
-        let responders = self.nodes.iter().filter_map(|node| {
-            let running = node.running.borrow();
-            running.as_ref()?.deployment.as_ref()?.responder()
-        });
-        self.net.own.put(responders.last());
+        self.net.own.put(self.responders().pop());
+    }
+
+    /// Returns the running mdns instances.
+    pub(super) fn responders(&self) -> Vec<Arc<Responder>> {
+        let responder = |node: &Node| node.running.borrow().as_ref()?.deployment.as_ref()?.responder();
+        self.nodes.iter().filter_map(responder).collect()
     }
 
     /// Kills the node's process, like `kill -9`.

@@ -22,8 +22,9 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::testing::net::{MdnsHandle, WorldNet};
 
-/// Zone contents by name and serial.
-type Versions = BTreeMap<(Name, u32), Vec<String>>;
+/// Zone contents by name, contact and serial. The contact tells apart a zone that a restore has lost from a later one of
+/// the same name.
+type Versions = BTreeMap<(Name, String, u32), Vec<String>>;
 
 /// The name servers' transfer source. Checks every transfer against earlier ones.
 #[derive(Debug)]
@@ -58,10 +59,11 @@ impl CheckedSource {
 impl TransferSource for CheckedSource {
     async fn transfer(&self, zone: &Name) -> Option<Vec<Record>> {
         let records = self.own.transfer(zone).await?;
-        let serial = serial(&records)?;
+        let RData::SOA(soa) = &records.first()?.data else { return None };
+        let (contact, serial) = (soa.rname.to_ascii(), soa.serial);
         let text = content(&records);
         let mut versions = self.versions.lock();
-        let known = versions.entry((zone.clone(), serial)).or_insert_with(|| text.clone());
+        let known = versions.entry((zone.clone(), contact, serial)).or_insert_with(|| text.clone());
         if *known != text {
             self.trace.violation(
                 "S4",

@@ -1,0 +1,160 @@
+//! The second part of a run, in which the database goes back in time while zones change and faults continue.
+//!
+//! Acknowledged changes are lost by design, so the writers keep no model. They read what exists and change it, and the
+//! database is the only truth afterwards.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
+
+use actix_web::http::Method;
+use futures::future::join_all;
+use rusqlite::{Connection, MAIN_DB};
+use serde_json::{Value, json};
+use tokio::time::{sleep, timeout};
+
+use super::Repair;
+use super::faults::FaultInjector;
+use super::region::Region;
+use super::schedule_rng::ScheduleRng;
+use crate::actors::central::recheck::recheck;
+use crate::domain::ids::PoolId;
+use crate::store::backup_sqlite;
+use crate::testing::Failure;
+
+/// A zone whose serial is ahead of the clock, so that it only ever grows by one.
+const DATED_ZONE: &str = "$ORIGIN dated.test.\n$TTL 300\n\
+    @ SOA ns1.world.test. admin.example.org. 2026122601 3600 600 86400 300\n@ NS ns1.world.test.\n";
+const WRITERS: usize = 2;
+const STEPS: usize = 14;
+/// The names that writers use in every zone.
+pub(super) const LABELS: [&str; 3] = ["r0", "r1", "r2"];
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(70);
+
+/// Runs the phase, and returns the names of the zones that it tried to create.
+pub(super) async fn run(region: &Rc<Region>, rng: &mut ScheduleRng) -> Result<BTreeSet<String>, Failure> {
+    let (api, _) = region.api(0).ok_or("no API is running")?;
+    let content_type = [("content-type", "text/dns")];
+    api.raw(Method::POST, "/v2/zones/tasks/imports", &content_type, DATED_ZONE).await?;
+    let created = Rc::new(RefCell::new(BTreeSet::new()));
+    let mut tasks = Vec::new();
+    for _ in 0..WRITERS {
+        let writer = Writer { region: Rc::clone(region), rng: rng.fork(), created: Rc::clone(&created) };
+        tasks.push(actix_rt::spawn(writer.run()));
+    }
+    for _ in 0..rng.below(3) {
+        let at = rng.millis(0..=8000);
+        let injector =
+            FaultInjector { region: Rc::clone(region), rng: rng.fork(), lost_zones: Rc::default() };
+        tasks.push(actix_rt::spawn(async move {
+            sleep(at).await;
+            injector.inject().await;
+        }));
+    }
+    go_back(region, rng).await?;
+    join_all(tasks).await;
+    Ok(created.take())
+}
+
+/// Takes a backup, and restores it a little later.
+async fn go_back(region: &Rc<Region>, rng: &mut ScheduleRng) -> Result<(), Failure> {
+    let store = region.operator_store();
+    let sql = "SELECT file FROM pragma_database_list WHERE name = 'main'";
+    let row = store.read(|tx| Box::pin(tx.row(sql, Vec::new()))).await?;
+    let database = std::path::PathBuf::from(row.ok_or("no database")?.text("file")?);
+    let folder = tempfile::tempdir()?;
+    let backup = folder.path().join("backup");
+    sleep(rng.millis(500..=3000)).await;
+    region.trace.note("the database is backed up");
+    backup_sqlite(&database, &backup)?;
+    sleep(rng.millis(100..=4000)).await;
+
+    // A machine snapshot cannot be noticed, so the operator asks for a recheck before the start.
+    let is_snapshot = rng.percent(25);
+    let is_off = region.without == Some(Repair::Restore);
+    if is_snapshot || is_off {
+        Connection::open(&backup)?.execute("UPDATE database_identity SET identity = 'sqlite'", [])?;
+    }
+    // Processes keep running through a fail-over, with all that they have cached.
+    let stops = is_snapshot || rng.percent(40);
+    region.trace.fault(format_args!("the database goes back (snapshot: {is_snapshot}, stopped: {stops})"));
+    if stops {
+        region.end();
+    }
+    Connection::open(&database)?.restore(MAIN_DB, &backup, None::<fn(_)>)?;
+    region.oracle.forget();
+    if is_snapshot && !is_off {
+        recheck(&store, PoolId::DEFAULT).await?;
+    }
+    if stops {
+        (0..region.nodes.len()).for_each(|at| region.start(at));
+    }
+    Ok(())
+}
+
+struct Writer {
+    region: Rc<Region>,
+    rng: ScheduleRng,
+    created: Rc<RefCell<BTreeSet<String>>>,
+}
+
+impl Writer {
+    async fn run(mut self) {
+        for _ in 0..STEPS {
+            let longest = if self.rng.percent(50) { 150 } else { 2000 };
+            sleep(self.rng.millis(0..=longest)).await;
+            self.step().await;
+        }
+    }
+
+    async fn step(&mut self) -> Option<Value> {
+        let kind = self.rng.below(100);
+        let number = self.rng.below(1 << 16);
+        if kind < 15 {
+            let name = format!("late{}.test.", self.rng.below(2));
+            self.created.borrow_mut().insert(name.clone());
+            // The address tells the zones of one name apart.
+            let zone = json!({ "name": name, "email": format!("owner{number}@example.org") });
+            return self.call(Method::POST, "/v2/zones", Some(&zone)).await;
+        }
+        let filter = if kind >= 50 { "?name=dated.test." } else { "" };
+        let zones = self.call(Method::GET, &format!("/v2/zones{filter}"), None).await?;
+        let zones = zones["zones"].as_array()?;
+        let zone = zones.get(self.rng.below(zones.len()))?;
+        let target = format!("/v2/zones/{}", zone["id"].as_str()?);
+        if kind < 23 && zone["name"] != "dated.test." {
+            return self.call(Method::DELETE, &target, None).await;
+        }
+        let name = format!("{}.{}", LABELS[self.rng.below(LABELS.len())], zone["name"].as_str()?);
+        let records = json!([format!("10.9.{}.{}", number / 256, number % 256)]);
+        let found = self.call(Method::GET, &format!("{target}/recordsets?name={name}"), None).await?;
+        match found["recordsets"][0]["id"].as_str() {
+            Some(id) if kind % 4 == 0 => {
+                self.call(Method::DELETE, &format!("{target}/recordsets/{id}"), None).await
+            }
+            Some(id) => {
+                let change = json!({ "records": records });
+                self.call(Method::PUT, &format!("{target}/recordsets/{id}"), Some(&change)).await
+            }
+            None => {
+                let set = json!({ "name": name, "type": "A", "records": records });
+                self.call(Method::POST, &format!("{target}/recordsets"), Some(&set)).await
+            }
+        }
+    }
+
+    async fn call(&mut self, method: Method, target: &str, body: Option<&Value>) -> Option<Value> {
+        let (api, life) = self.region.api(self.rng.below(16))?;
+        let (status, reply) = tokio::select! {
+            biased;
+            () = life.ended() => return None,
+            reply = timeout(REQUEST_TIMEOUT, api.json(method.clone(), target, body)) => reply.ok()?.ok()?,
+        };
+        if method != Method::GET {
+            let shown = body.map_or_else(String::new, Value::to_string);
+            self.region.trace.change(format_args!("writer: {method} {target} {shown} -> {status}"));
+        }
+        Some(reply)
+    }
+}
