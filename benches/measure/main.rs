@@ -2,7 +2,7 @@
 //!
 //! `cargo bench --profile ci --bench measure` runs everything. To select parts, name them after `--`: `changes`,
 //! `bind`, `nameservers`, `writes`, `dns`, `dnssec`, `large`, `files`, `start`, `import`, `metrics`, `migrate`, `peers`,
-//! `size`, `updates`, `lists`.
+//! `size`, `updates`, `lists`, `audit`.
 //! `bind`, `dns`, `large` and `updates` need BIND 9, and `migrate` needs MariaDB (`scripts/lib/install.sh`).
 //! The part `sizing` needs Knot and 10 GB of disk.
 //!
@@ -19,6 +19,7 @@
 )]
 
 mod api;
+mod audit;
 mod changes;
 mod dns;
 mod dnssec;
@@ -100,6 +101,9 @@ async fn main() {
     }
     if wanted("updates") {
         updates::measure(&mut table).await;
+    }
+    if wanted("audit") {
+        audit::measure(&mut table).await;
     }
     table.print();
 }

@@ -60,7 +60,8 @@ pub(crate) async fn measure(table: &mut Table) {
     let mut filled = 0;
     for size in sizes.split(',').map(|size| size.trim().parse::<usize>().unwrap()) {
         server.kill();
-        fill(folder.path(), filled..size).await;
+        // Ascending ids keep index updates local.
+        fill(folder.path(), filled..size, ADDRESSES, || Uuid::now_v7().into()).await;
         filled = size;
         let (first_answer, mut begun, mut quiet) = (&mut Vec::new(), Instant::now(), 0);
         for _ in 0..STARTS {
@@ -112,23 +113,22 @@ fn address(zone: usize, host: usize) -> String {
     format!("10.{high}.{middle}.{low}")
 }
 
-/// Writes zones as if one had been created every second, years ago. Ascending ids keep index updates local.
-async fn fill(folder: &Path, numbers: Range<usize>) {
+/// Writes zones as if one had been created every second, years ago.
+pub(crate) async fn fill(folder: &Path, numbers: Range<usize>, addresses: usize, new_id: fn() -> ZoneId) {
     let (store, begun) = (seed::database(folder).await, Instant::now());
     let long_ago = Clock::system().now().minus(Duration::from_secs(100_000_000));
     for numbers in Vec::from_iter(numbers).chunks(2000) {
         let (mut new, mut sets) = (Vec::new(), Vec::new());
         for &number in numbers {
-            let (id, created_at) =
-                (ZoneId::from(Uuid::now_v7()), long_ago.plus(Duration::from_secs(number as u64)));
-            let zone = Zone { id, created_at, ..seed::new_zone(&origin(number), ADDRESSES, true) };
+            let created_at = long_ago.plus(Duration::from_secs(number as u64));
+            let zone = Zone { id: new_id(), created_at, ..seed::new_zone(&origin(number), addresses, true) };
             let mut add = |name: &str, kind, data: &str| {
                 let set = seed::set(&zone, name, kind, data, kind != RecordType::A);
                 sets.push(Recordset { id: RecordsetId::from(Uuid::now_v7()), ..set });
             };
             add(&origin(number), RecordType::Soa, SOA);
             add(&origin(number), RecordType::Ns, "ns1.example.org.");
-            (0..ADDRESSES).for_each(|n| add(&host(number, n), RecordType::A, &address(number, n)));
+            (0..addresses).for_each(|n| add(&host(number, n), RecordType::A, &address(number, n)));
             new.push(zone);
         }
         let (new, sets) = (&Vec::from_iter(&new), &sets);
