@@ -1,4 +1,4 @@
-//! The keys of `[mdns]` that [`super::MdnsConfig`] has no field for: the cache, cookies and rate limiting.
+//! The keys of `[mdns]` that [`super::MdnsConfig`] has no field for: the visible pools, the cache, cookies and rate limiting.
 //!
 //! Invariant: cookie secrets are never printed.
 
@@ -14,6 +14,9 @@ use super::parse::setting::{Setting, expected};
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct MdnsOptions {
+    /// The names or ids of the pools that unsigned requests see, or `*` for all. If `None`, they see the default pool
+    /// and the pools with a `native` target.
+    pub pools: Option<Vec<String>>,
     /// Memory budget in bytes for the zone directory and the cached zones.
     pub max_memory: usize,
     /// Answer DNS cookies (RFC 7873).
@@ -34,6 +37,12 @@ impl MdnsOptions {
         );
         s.check("max_memory", max_memory >= 1 << 16, || String::from("must be at least 64KiB"));
         Self {
+            pools: s.optional(
+                "pools",
+                &vec![String::from("default")],
+                "Names or ids of the pools whose zones requests without TSIG see, or \"*\" for all. If unset, \
+                 the pool of [central] default_pool_id and the pools with a native target.",
+            ),
             max_memory,
             cookies: s.get("cookies", true, "Answer DNS cookies (RFC 7873)."),
             cookie_secrets: s.get(

@@ -16,6 +16,7 @@ mod migrate;
 mod policy_servers;
 mod readiness;
 mod slow;
+mod split_horizon;
 #[path = "../support/mod.rs"]
 mod support;
 mod tokens;

@@ -87,6 +87,7 @@ impl Follower {
         self.is_sweeping.store(false, Ordering::Relaxed);
         self.keys.refresh().await?;
         self.notice_restore(cursor).await?;
+        self.loader.refresh_pools().await?;
         self.follow(cursor).await?;
         let is_sweeping = |cursor: &Cursor| cursor.sweep.is_some() || is_due(cursor.swept, SWEEP_INTERVAL);
         for _ in 0..pages {
@@ -186,18 +187,19 @@ impl Follower {
     async fn apply_page(&self, after: &mut (i64, ZoneId)) -> Result<Vec<Published>, StoreError> {
         let (catalog, (position, zone)) = (self.loader.catalog(), *after);
         let store = self.loader.store();
-        let page = store.read(|tx| Box::pin(zones::published_after(tx, position, zone, PAGE_SIZE))).await?;
+        let (page, generations) =
+            store.read(|tx| Box::pin(zones::feed_page(tx, position, zone, PAGE_SIZE))).await?;
         let (mut outdated, preloads) = (Vec::new(), catalog.is_listed() && catalog.has_room());
-        for entry in &page {
+        for (entry, generation) in page.iter().zip(generations) {
             // A zone is always listed or marked as missing, so that its parent does not return NXDOMAIN for its names.
             if !entry.withdrawn {
-                catalog.list(entry.id, &entry.name);
+                catalog.list(entry.id, entry.pool_id, &entry.name);
             }
             catalog.missing().set(entry.id, entry.pool_id, &entry.name, entry.missing);
-            match catalog.cached(entry.id).map(|zone| zone.identity()) {
+            match catalog.version(entry.id).map(|zone| (zone.pool_id, zone.serial, zone.generation)) {
                 Some(loaded)
                     if !entry.withdrawn
-                        && loaded == (entry.id, entry.pool_id, entry.serial)
+                        && loaded == (entry.pool_id, entry.serial, generation)
                         && self.loader.is_trusted(entry.id) => {}
                 Some(_) => outdated.push(entry.id),
                 None if entry.withdrawn => catalog.unlist(entry.id),

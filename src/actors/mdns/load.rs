@@ -16,6 +16,7 @@ use tokio::sync::{Mutex as AsyncMutex, Semaphore};
 
 use super::initial_load::InitialLoads;
 use super::ixfr_cache::{IxfrCache, is_small};
+use super::pools::PoolWatcher;
 use super::read;
 use crate::dns::authority::zone_table::Catalog;
 use crate::dns::wire::QName;
@@ -55,6 +56,7 @@ pub(super) struct Loader {
     initial_loads: InitialLoads,
     /// The zones that were loaded before the last restore or recheck.
     distrusted: Mutex<HashSet<ZoneId>>,
+    pools: PoolWatcher,
 }
 
 /// Number of zone loads, by method.
@@ -98,6 +100,7 @@ impl Loader {
             counts: Mutex::default(),
             initial_loads: InitialLoads::default(),
             distrusted: Mutex::default(),
+            pools: PoolWatcher::default(),
         }
     }
 
@@ -120,6 +123,11 @@ impl Loader {
 
     pub(super) fn is_trusted(&self, id: ZoneId) -> bool {
         !self.distrusted.lock().contains(&id)
+    }
+
+    /// Updates which pools unsigned requests see.
+    pub(super) async fn refresh_pools(&self) -> Result<(), StoreError> {
+        self.pools.refresh(&self.store, &self.catalog).await
     }
 
     #[cfg(test)]
@@ -272,7 +280,9 @@ impl Loader {
 
     /// Returns, for each name, the stale zones that affect its answer.
     pub(super) async fn stale(&self, names: &[QName]) -> Result<Vec<Vec<Stale>>, StoreError> {
-        self.store
+        let visibility = &self.catalog.filter().visibility();
+        let (stale, has_new_pool) = self
+            .store
             .read(|tx| {
                 Box::pin(async move {
                     let read: Vec<Option<Name>> = names
@@ -281,7 +291,10 @@ impl Loader {
                         .collect();
                     let valid: Vec<Name> = read.iter().flatten().cloned().collect();
                     tx.expect_one();
-                    let mut found = published::find_all(tx, &valid).await?.into_iter();
+                    let found = published::find_all(tx, &valid).await?;
+                    let has_new_pool =
+                        found.iter().flatten().any(|zone| visibility.is_undecided(zone.pool_id));
+                    let mut found = found.into_iter();
                     let mut stale = Vec::with_capacity(names.len());
                     for (qname, name) in names.iter().zip(read) {
                         stale.push(match name.and_then(|_| found.next()) {
@@ -289,13 +302,18 @@ impl Loader {
                             None => Vec::new(),
                         });
                     }
-                    Ok(stale)
+                    Ok::<_, StoreError>((stale, has_new_pool))
                 })
             })
-            .await
+            .await?;
+        // A worker may poll for the first zone of a pool before the follower has seen the pool.
+        if has_new_pool {
+            self.refresh_pools().await?;
+        }
+        Ok(stale)
     }
 
-    /// Returns the stale zones among those published at `qname` and the enclosing zone in memory.
+    /// Returns the stale zones among those published at `qname` and the enclosing zones in memory.
     async fn stale_of(
         &self,
         tx: &mut dyn Tx,
@@ -303,12 +321,11 @@ impl Loader {
         published: Vec<PublishedZone>,
     ) -> Result<Vec<Stale>, StoreError> {
         // A negative answer carries the enclosing zone's serial, and that zone may have been deleted.
-        let enclosing = self.catalog.deepest(qname, qname.labels(), None);
-        let enclosing_id = enclosing.ok().flatten().map(|memory| memory.identity().0);
-        let enclosing_id = enclosing_id.filter(|id| !published.iter().any(|zone| zone.id == *id));
+        let mut enclosing = self.catalog.enclosing_per_pool(qname);
+        enclosing.retain(|id| !published.iter().any(|zone| zone.id == *id));
         let mut seen: Vec<Stale> =
             published.into_iter().map(|zone| Stale { id: zone.id, published: Some(zone) }).collect();
-        if let Some(id) = enclosing_id {
+        for id in enclosing {
             seen.push(Stale { id, published: published::published_zone(tx, id).await? });
         }
         seen.retain(|stale| !stale.published.as_ref().is_some_and(|zone| self.is_current(zone)));

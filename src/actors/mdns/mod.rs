@@ -17,6 +17,7 @@ mod keys;
 mod load;
 mod notify_in;
 mod on_demand;
+mod pools;
 mod read;
 mod updates;
 
@@ -29,6 +30,8 @@ use crate::config::{MdnsConfig, MdnsOptions, Settings};
 use crate::dns::authority::zone_table::Catalog;
 use crate::dns::authority::{Authority, Peer};
 use crate::dns::server::{BindError, Limits, Responder, Server};
+use crate::domain::ids::PoolId;
+use crate::domain::pool::visibility::{ALL_POOLS, Visibility};
 use crate::store::{Store, StoreError};
 use crate::transport::{Cx, Fault, Handle, ServiceRef};
 
@@ -58,29 +61,42 @@ pub struct MdnsService {
 impl MdnsService {
     /// Creates a name server, which is empty until [`Self::load`]. NOTIFY messages for secondary zones are forwarded to
     /// `worker`, if given. `clock` supplies the time for TSIG.
+    ///
+    /// `config` does not name the default pool, so unsigned requests see every pool. The name server of a
+    /// deployment follows `[mdns] pools` instead.
     #[must_use]
     pub fn new(store: Store, clock: Clock, config: MdnsConfig, worker: Option<ServiceRef<Worker>>) -> Self {
-        Self::with_central(store, clock, config, &Settings::default().mdns_options, worker, None)
+        let options =
+            MdnsOptions { pools: Some(vec![ALL_POOLS.to_owned()]), ..Settings::default().mdns_options };
+        Self::with_central(store, clock, config, &options, PoolId::DEFAULT, worker, None)
     }
 
-    /// Like [`Self::new`], but dynamic updates are forwarded to `central`, if given.
+    /// Like [`Self::new`], but `options` select the visible pools, and dynamic updates go to `central`, if given.
     pub(crate) fn with_central(
         store: Store,
         clock: Clock,
         config: MdnsConfig,
         options: &MdnsOptions,
+        default_pool: PoolId,
         worker: Option<ServiceRef<Worker>>,
         central: Option<ServiceRef<Central>>,
     ) -> Self {
         let updates = central.map(|central| Arc::new(UpdateForwarder::new(store.clone(), central)) as _);
-        let catalog = Arc::new(Catalog::bounded(options.max_memory));
+        let visibility = Visibility::new(default_pool, options.pools.clone(), Vec::new());
+        let catalog = Arc::new(Catalog::bounded(options.max_memory, visibility));
         let loader = Arc::new(Loader::new(store, Arc::clone(&catalog), config.answer_queries));
         let allowed = config.allow_transfer.clone();
         let may_transfer = move |peer: &Peer| allowed.iter().any(|net| net.contains(peer.address.ip()));
         let authority =
             Authority::new(catalog, may_transfer, config.max_udp_size).only_signed(config.query_enforce_tsig);
-        let notify_handler =
-            worker.map(|worker| NotifyHandler::new(loader.store().clone(), worker, config.notify_window));
+        let notify_handler = worker.map(|worker| {
+            NotifyHandler::new(
+                loader.store().clone(),
+                Arc::clone(loader.catalog()),
+                worker,
+                config.notify_window,
+            )
+        });
         let keys = Arc::new(Keys::new(loader.store().clone()));
         let changes = IxfrReader::new(loader.store().clone(), Arc::clone(loader.ixfr_cache()), &config);
         let backing =

@@ -1,7 +1,8 @@
 //! Handles NOTIFY from the masters of secondary zones (RFC 1996).
 //!
 //! Invariants:
-//! - Only a zone's own masters are accepted, identified by source address.
+//! - Only a zone's own masters are accepted, identified by source address, whatever its pool.
+//! - Other senders do not learn that a hidden pool has the zone.
 //! - A zone's refresh is requested at most once per `notify_window`, and again at its end if more NOTIFYs arrived.
 //! - Database reads and debounce state are bounded.
 //! - The response does not wait for the worker.
@@ -18,6 +19,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
 use crate::actors::worker::api::{RefreshZone, Worker};
+use crate::dns::authority::zone_table::Catalog;
 use crate::dns::wire::{QName, Rcode};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -41,6 +43,7 @@ type DebounceMap = Arc<Mutex<HashMap<ZoneId, Option<HostPort>>>>;
 #[derive(Debug)]
 pub(super) struct NotifyHandler {
     store: Store,
+    catalog: Arc<Catalog>,
     worker: ServiceRef<Worker>,
     window: Duration,
     debounced: DebounceMap,
@@ -48,9 +51,15 @@ pub(super) struct NotifyHandler {
 }
 
 impl NotifyHandler {
-    pub(super) fn new(store: Store, worker: ServiceRef<Worker>, window: Duration) -> Self {
+    pub(super) fn new(
+        store: Store,
+        catalog: Arc<Catalog>,
+        worker: ServiceRef<Worker>,
+        window: Duration,
+    ) -> Self {
         Self {
             store,
+            catalog,
             worker,
             window,
             debounced: DebounceMap::default(),
@@ -75,9 +84,10 @@ impl NotifyHandler {
             Err(_) => return Rcode::ServFail,
         };
         let is_ours = |zone: &Zone| zone.kind == ZoneKind::Secondary && !zone.progress.is_deleting();
-        let (mut any, mut from_master) = (false, false);
+        let (mut any, mut is_visible, mut from_master) = (false, false, false);
         for zone in found.into_iter().filter(is_ours) {
             any = true;
+            is_visible |= self.catalog.filter().rank(None, zone.id, zone.pool_id).is_some();
             let Some(master) = master_at(&zone.masters, from.to_canonical()).await else { continue };
             from_master = true;
             let is_known = zone.transferred_at.is_some()
@@ -90,7 +100,7 @@ impl NotifyHandler {
             (false, _) => Rcode::NotAuth,
             (true, false) => {
                 tracing::info!(zone = %name, %from, "NOTIFY refused: sender is not a master of the zone");
-                Rcode::Refused
+                if is_visible { Rcode::Refused } else { Rcode::NotAuth }
             }
             (true, true) => Rcode::NoError,
         }

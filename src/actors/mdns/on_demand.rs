@@ -103,7 +103,7 @@ async fn list_enclosing(loader: &Loader, names: Vec<Name>) -> Result<(), StoreEr
             if zone.missing {
                 loader.catalog().missing().set(zone.id, zone.pool_id, &zone.name, true);
             } else if !zone.withheld {
-                loader.catalog().list(zone.id, &zone.name);
+                loader.catalog().list(zone.id, zone.pool_id, &zone.name);
             }
         }
     }

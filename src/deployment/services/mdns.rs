@@ -27,6 +27,7 @@ impl Assembly {
             self.edges.clock,
             self.config.mdns.clone(),
             &self.config.mdns_options,
+            self.config.central.default_pool_id,
             Some(self.transport.service_ref()),
             Some(self.transport.service_ref()),
         ));

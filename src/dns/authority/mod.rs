@@ -3,9 +3,11 @@
 //! Invariants:
 //! - Every parseable request gets exactly one response, and no input panics.
 //! - Names outside the served zones are REFUSED, which reveals nothing about them.
+//! - A request is answered as if the zones that it may not see did not exist.
 //! - A UDP response never exceeds the client's payload size. The question is echoed byte for byte.
 
 pub mod lookup;
+mod pool_filter;
 mod proof;
 mod reply;
 mod search;
@@ -118,6 +120,10 @@ impl Authority {
     pub const fn only_signed(mut self, only_signed: bool) -> Self {
         self.only_signed = only_signed;
         self
+    }
+
+    pub(crate) const fn requires_signature(&self) -> bool {
+        self.only_signed
     }
 
     /// The served zones.

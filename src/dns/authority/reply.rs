@@ -165,7 +165,8 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
 
     /// True if the name belongs to a closer zone that is unavailable.
     fn is_missing(&self, search: Search<'_>, name: &QName) -> bool {
-        search.catalog.missing().is_between(self.zone.origin_labels(), name, search.scope)
+        let is_seen = |zone, pool| search.catalog.filter().rank(search.scope, zone, pool).is_some();
+        search.catalog.missing().any_between(self.zone.origin_labels(), name, is_seen)
     }
 
     /// Adds the DNAME and its synthesized CNAME, and returns the target. `None` if the target name is too long.

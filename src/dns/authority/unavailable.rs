@@ -61,13 +61,25 @@ impl Missing {
     /// True if an unavailable zone in `scope` encloses `name` and has more than `labels` labels.
     #[must_use]
     pub fn is_between(&self, labels: usize, name: &QName, scope: Option<Scope>) -> bool {
+        self.any_between(labels, name, |zone, pool| scope.is_none_or(|scope| scope.covers(zone, pool)))
+    }
+
+    /// Like [`Self::is_between`], for the zones that `counts` accepts.
+    pub(super) fn any_between(
+        &self,
+        labels: usize,
+        name: &QName,
+        counts: impl Fn(ZoneId, PoolId) -> bool,
+    ) -> bool {
+        self.any.load(Ordering::Acquire)
+            && (labels + 1..=name.labels()).any(|labels| self.any_named(name.last(labels), &counts))
+    }
+
+    /// True if an unavailable zone that `counts` accepts has exactly this name, given as a key.
+    pub(super) fn any_named(&self, key: &[u8], counts: impl Fn(ZoneId, PoolId) -> bool) -> bool {
         self.any.load(Ordering::Acquire) && {
             let names = self.names.read();
-            let covers =
-                |(zone, pool): &(ZoneId, PoolId)| scope.is_none_or(|scope| scope.covers(*zone, *pool));
-            let at =
-                |labels| names.by_name.get(name.last(labels)).is_some_and(|zones| zones.iter().any(covers));
-            (labels + 1..=name.labels()).any(at)
+            names.by_name.get(key).is_some_and(|zones| zones.iter().any(|(zone, pool)| counts(*zone, *pool)))
         }
     }
 }

@@ -7,7 +7,8 @@
 //! - A reader sees a zone before or after a change, never in between. An evicted zone stays in the directory, so its
 //!   parent never answers for it.
 //! - The last version put is served, so callers must order their updates.
-//! - Among zones with one name, the default pool's is served, or else the one with the lowest id.
+//! - Among the zones of one name that a request sees, the best ranked pool's is served, or else the one with the
+//!   lowest id.
 //! - Only pinned zones and the one stored last can take the cache over its limit.
 //! - Lock order: the index, then one shard. Queries take only a shard.
 
@@ -21,12 +22,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use uuid::Uuid;
 
+use super::pool_filter::PoolFilter;
 use super::unavailable::Missing;
 use crate::dns::tsig::Scope;
 use crate::dns::wire::QName;
 use crate::dns::zone::{StoredZone, ZoneData, ZoneVersion};
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{PoolId, ZoneId};
+use crate::domain::pool::visibility::Visibility;
 
 /// Names are spread over this many locks, so that writers rarely block readers.
 const SHARDS: usize = 256;
@@ -35,7 +38,8 @@ const LISTED_MEMORY: usize = 96;
 const LOADED_MEMORY: usize = 128;
 
 /// Zones by the hash of their name and their id; `None` if not loaded.
-type Shard = RwLock<BTreeMap<(u64, ZoneId), Option<Arc<Cached>>>>;
+type Zones = BTreeMap<(u64, ZoneId), Option<Arc<Cached>>>;
+type Shard = RwLock<Zones>;
 
 /// The served zones.
 #[derive(Debug)]
@@ -47,6 +51,7 @@ pub struct Catalog {
     is_listed: AtomicBool,
     max_memory: usize,
     missing: Missing,
+    filter: PoolFilter,
     hasher: RandomState,
 }
 
@@ -88,13 +93,13 @@ pub(crate) struct Pinned<'c> {
 /// A table without a memory limit, whose zones are all [put](Catalog::put) into it.
 impl Default for Catalog {
     fn default() -> Self {
-        Self { is_listed: AtomicBool::new(true), ..Self::bounded(usize::MAX) }
+        Self { is_listed: AtomicBool::new(true), ..Self::bounded(usize::MAX, Visibility::all()) }
     }
 }
 
 impl Catalog {
     /// A table of at most `max_memory` bytes, whose directory is incomplete until [`Self::finish_listing`].
-    pub(crate) fn bounded(max_memory: usize) -> Self {
+    pub(crate) fn bounded(max_memory: usize, visibility: Visibility) -> Self {
         Self {
             by_name: (0..SHARDS).map(|_| RwLock::default()).collect(),
             index: Mutex::default(),
@@ -102,6 +107,7 @@ impl Catalog {
             is_listed: AtomicBool::new(false),
             max_memory,
             missing: Missing::default(),
+            filter: PoolFilter::new(visibility),
             hasher: RandomState::new(),
         }
     }
@@ -110,6 +116,10 @@ impl Catalog {
     #[must_use]
     pub const fn missing(&self) -> &Missing {
         &self.missing
+    }
+
+    pub(crate) const fn filter(&self) -> &PoolFilter {
+        &self.filter
     }
 
     /// The closest zone that encloses `name`, if it is in memory.
@@ -138,12 +148,19 @@ impl Catalog {
         labels: usize,
         scope: Option<Scope>,
     ) -> Result<Option<Arc<Cached>>, ZoneId> {
-        let depths = self.depths.load(Ordering::Acquire);
-        let candidates = (0..=labels).rev().filter(|labels| depths & depth_bit(*labels) != 0);
-        candidates
-            .map(|labels| self.exactly(name.last(labels), scope))
+        self.suffixes(name, labels)
+            .map(|key| self.exactly(key, scope))
             .find_map(Result::transpose)
             .transpose()
+    }
+
+    /// The keys of the last `labels` labels of `name` and of their ancestors that can be zones, longest first.
+    fn suffixes<'n>(&self, name: &'n QName, labels: usize) -> impl Iterator<Item = &'n [u8]> + use<'n> {
+        let depths = self.depths.load(Ordering::Acquire);
+        (0..=labels)
+            .rev()
+            .filter(move |labels| depths & depth_bit(*labels) != 0)
+            .map(|labels| name.last(labels))
     }
 
     /// The zone of exactly this name, given as a key.
@@ -151,19 +168,65 @@ impl Catalog {
         let hash = self.hash(key);
         let Some(shard) = self.shard(hash).map(RwLock::read) else { return Ok(None) };
         let mut best = None;
-        for ((_, id), zone) in shard.range((hash, Uuid::nil().into())..).take_while(|(at, _)| at.0 == hash) {
-            let zone = zone.as_ref().ok_or(*id)?;
+        for (id, pool, zone) in self.namesakes(&shard, hash) {
+            let Some(rank) = self.filter.rank(scope, id, pool) else { continue };
+            let zone = zone.ok_or(id)?;
             // An unused namesake would be evicted, only to be loaded again by the next query.
             if !zone.is_used.load(Ordering::Relaxed) {
                 zone.is_used.store(true, Ordering::Relaxed);
             }
-            let (_, pool, _) = zone.identity();
-            let fits = zone.view().origin_key() == key && scope.is_none_or(|scope| scope.covers(*id, pool));
-            if fits && best.is_none_or(|(_, other)| other != PoolId::DEFAULT && pool == PoolId::DEFAULT) {
-                best = Some((zone, pool));
+            if zone.view().origin_key() == key && best.is_none_or(|(_, other)| rank < other) {
+                best = Some((zone, rank));
             }
         }
-        Ok(best.map(|(zone, _)| Arc::clone(zone)))
+        // Another pool's copy must not stand in for an expired zone, or name servers would transfer it.
+        let is_outranked = |rank| {
+            let is_better = |id, pool| self.filter.rank(scope, id, pool).is_some_and(|other| other < rank);
+            rank > 0 && self.missing.any_named(key, is_better)
+        };
+        Ok(best.filter(|(_, rank)| !is_outranked(*rank)).map(|(zone, _)| Arc::clone(zone)))
+    }
+
+    /// The zones whose name has this hash, with their pools, and their content if it is loaded.
+    fn namesakes<'z>(
+        &'z self,
+        zones: &'z Zones,
+        hash: u64,
+    ) -> impl Iterator<Item = (ZoneId, PoolId, Option<&'z Arc<Cached>>)> {
+        let found = zones.range((hash, Uuid::nil().into())..).take_while(move |(at, _)| at.0 == hash);
+        found.map(|((_, id), zone)| match zone {
+            Some(zone) => (*id, zone.identity().1, Some(zone)),
+            None => (*id, self.filter.pool_of(*id), None),
+        })
+    }
+
+    /// For each pool, the closest zone in memory that encloses `name`.
+    pub(crate) fn enclosing_per_pool(&self, name: &QName) -> Vec<ZoneId> {
+        let mut found: Vec<(ZoneId, PoolId, bool)> = Vec::new();
+        for key in self.suffixes(name, name.labels()) {
+            let hash = self.hash(key);
+            let Some(shard) = self.shard(hash).map(RwLock::read) else { continue };
+            for (id, pool, zone) in self.namesakes(&shard, hash) {
+                if !found.iter().any(|(_, other, _)| *other == pool) {
+                    found.push((id, pool, zone.is_some()));
+                }
+            }
+        }
+        found.into_iter().filter(|(.., is_loaded)| *is_loaded).map(|(id, ..)| id).collect()
+    }
+
+    /// The pool of a zone called `name`, if unsigned requests see no zone of that name.
+    pub(crate) fn hidden_pool(&self, name: &QName) -> Option<PoolId> {
+        let hash = self.hash(name.key());
+        let shard = self.shard(hash)?.read();
+        let mut hidden = None;
+        for (id, pool, _) in self.namesakes(&shard, hash) {
+            if self.filter.rank(None, id, pool).is_some() {
+                return None;
+            }
+            hidden = Some(pool);
+        }
+        hidden
     }
 
     /// The version of a zone that is in memory.
@@ -211,7 +274,7 @@ impl Catalog {
     /// An estimate of the bytes that the directory and the loaded zones take.
     pub(crate) fn memory(&self) -> usize {
         let index = self.index.lock();
-        index.memory + index.hashes.len() * LISTED_MEMORY
+        index.memory + self.directory_memory(&index)
     }
 
     /// True while zones should be loaded ahead of their first query. The last 5 % are left for zones to grow.
@@ -229,11 +292,12 @@ impl Catalog {
         self.is_listed.store(true, Ordering::Release);
     }
 
-    /// Adds a zone to the directory, unless it is there.
-    pub(crate) fn list(&self, id: ZoneId, name: &Name) {
+    /// Adds a zone to the directory, unless it is there, and notes its pool.
+    pub(crate) fn list(&self, id: ZoneId, pool: PoolId, name: &Name) {
         let hash = self.hash(&name.to_wire().to_ascii_lowercase());
         self.depths.fetch_or(depth_bit(name.label_count()), Ordering::AcqRel);
         let mut index = self.index.lock();
+        self.filter.assign(id, pool);
         if !index.hashes.contains_key(&id) {
             self.replace(&mut index, id, hash, None);
         }
@@ -246,13 +310,14 @@ impl Catalog {
 
     /// Like [`Self::put`], for a zone in either form. Evicts other zones if the cache is full.
     pub(crate) fn store(&self, zone: StoredZone) {
-        let ((id, ..), hash) = (zone.identity(), self.hash(zone.view().origin_key()));
+        let ((id, pool, _), hash) = (zone.identity(), self.hash(zone.view().origin_key()));
         self.depths.fetch_or(depth_bit(zone.view().origin_labels()), Ordering::AcqRel);
         let mut index = self.index.lock();
         if zone.memory() > self.budget(&index) && !index.loaded.contains(&id) {
             tracing::warn!(zone_id = %id, bytes = zone.memory(), "zone is larger than the cache; raise [mdns] max_memory");
         }
         let zone = Arc::new(Cached { zone, is_used: AtomicBool::new(index.loaded.contains(&id)) });
+        self.filter.assign(id, pool);
         let _dropped_without_the_lock = self.replace(&mut index, id, hash, Some(zone));
         index.newest = Some(id);
         self.evict(index);
@@ -274,6 +339,7 @@ impl Catalog {
     fn remove_from(&self, mut index: MutexGuard<'_, Index>, id: ZoneId) -> bool {
         let Some(hash) = index.hashes.remove(&id) else { return false };
         let old = self.shard(hash).and_then(|shard| shard.write().remove(&(hash, id))).flatten();
+        self.filter.forget(id);
         index.loaded.remove(&id);
         index.memory = index.memory.saturating_sub(memory_of(old.as_ref()));
         drop(index);
@@ -312,7 +378,11 @@ impl Catalog {
 
     /// The bytes for loaded zones: what the directory leaves, but at least a quarter of the limit.
     fn budget(&self, index: &Index) -> usize {
-        self.max_memory.saturating_sub(index.hashes.len() * LISTED_MEMORY).max(self.max_memory / 4)
+        self.max_memory.saturating_sub(self.directory_memory(index)).max(self.max_memory / 4)
+    }
+
+    fn directory_memory(&self, index: &Index) -> usize {
+        index.hashes.len() * LISTED_MEMORY + self.filter.memory()
     }
 
     /// Evicts zones until the rest fit, by the clock algorithm: a zone that was queried is spared for one round.

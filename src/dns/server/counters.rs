@@ -24,6 +24,7 @@ pub(super) struct Transfers {
     complete: AtomicU64,
     failed: AtomicU64,
     disconnected: AtomicU64,
+    refused: AtomicU64,
     octets: AtomicU64,
 }
 
@@ -48,13 +49,16 @@ impl Counters {
                 queries.with(&[("transport", transport), ("rcode", rcode)], read(count));
             }
         }
-        for (kind, Transfers { complete, failed, disconnected, octets }) in
+        for (kind, Transfers { complete, failed, disconnected, refused, octets }) in
             [("axfr", &self.axfr), ("ixfr", &self.ixfr)]
         {
             let transfers = samples.counter("ordain_dns_transfers", "Outbound zone transfers.");
-            for (outcome, count) in
-                [("complete", complete), ("failed", failed), ("disconnected", disconnected)]
-            {
+            for (outcome, count) in [
+                ("complete", complete),
+                ("failed", failed),
+                ("disconnected", disconnected),
+                ("refused", refused),
+            ] {
                 transfers.with(&[("kind", kind), ("outcome", outcome)], read(count));
             }
             let bytes = samples.counter("ordain_dns_transfer_bytes", "Size of the complete zone transfers.");
@@ -71,6 +75,10 @@ impl Transfers {
 
     pub(super) fn failed(&self) {
         self.failed.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(super) fn refused(&self) {
+        self.refused.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(super) fn disconnected(&self) {

@@ -83,13 +83,16 @@ struct Handler(Arc<Responder>);
 impl Handler {
     async fn answer(&self, request: &Request) -> Result<Answer, ResponseCode> {
         let is_transfer = |kind| matches!(kind, RecordType::AXFR | RecordType::IXFR);
+        let peer = Peer { address: request.src(), carrier: Carrier::Tcp };
         if request.metadata.op_code != OpCode::Query
             || request.signature.is_some()
             || request.queries.queries().iter().any(|query| is_transfer(query.query_type()))
         {
+            if let Ok(refused) = crate::dns::wire::Request::read(request.as_slice()) {
+                self.0.transfer_refused(&refused, &peer, "HTTPS and QUIC carry only queries");
+            }
             return Err(ResponseCode::Refused);
         }
-        let peer = Peer { address: request.src(), carrier: Carrier::Tcp };
         match self.0.respond(request.as_slice(), &peer, 0).await {
             Reply::Message(message) => Answer::read(&message).ok_or(ResponseCode::ServFail),
             Reply::Silent | Reply::Transfer(_) => Err(ResponseCode::Refused),

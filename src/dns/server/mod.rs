@@ -14,6 +14,7 @@ mod in_memory;
 mod on_demand;
 mod pending;
 mod rate_limit;
+mod refusals;
 mod responder;
 mod signed;
 mod spoofing;

@@ -45,16 +45,19 @@ impl Responder {
         {
             self.backing.refresh(name).await;
         }
+        let start = out.len();
         let attempt = |listed: &[QName]| {
             if by_update_key && authority.name_enclosing_zone(request, peer, listed, out) {
                 return Ok((Outcome::Answered, Subject::default()));
             }
             authority.try_answer(request, peer, listed, out)
         };
-        fetched.retry(attempt).await.unwrap_or_else(|| {
+        let outcome = fetched.retry(attempt).await.unwrap_or_else(|| {
             authority.fail(request, Rcode::ServFail, out);
             answered
-        })
+        });
+        self.report_refusal(request, peer, out.get(start..).unwrap_or_default());
+        outcome
     }
 
     /// Whether a request that [shows a serial](shows_serial) is checked against the database. For a name outside the

@@ -14,6 +14,7 @@ use super::cookie::Cookies;
 use super::counters::Counters;
 use super::on_demand::{ZoneSource, shows_serial};
 use super::rate_limit::RateLimiter;
+use super::refusals::RefusalLog;
 use super::signed::Updates;
 use crate::clock::Clock;
 use crate::dns::authority::{Authority, Carrier, Outcome, Peer};
@@ -115,6 +116,7 @@ pub struct Responder {
     pub(super) clock: Clock,
     packed: PackedZones,
     pub(crate) counters: Counters,
+    pub(super) refusals: RefusalLog,
 }
 
 impl std::fmt::Debug for Responder {
@@ -139,6 +141,7 @@ impl Responder {
             clock: Clock::system(),
             packed: PackedZones::default(),
             counters: Counters::default(),
+            refusals: RefusalLog::default(),
         }
     }
 
@@ -214,6 +217,7 @@ impl Responder {
             return Some(Outcome::Answered);
         };
         let (outcome, subject) = self.authority.try_answer(request, peer, &[], out).ok()?;
+        self.report_refusal(request, peer, out.get(start..).unwrap_or_default());
         let is_dropped = matches!(outcome, Outcome::Answered)
             && !self.release(request, (peer, &client), subject, out, start);
         Some(if is_dropped { Outcome::Silent } else { outcome })

@@ -62,6 +62,7 @@ impl Responder {
             }
         };
         tracing::info!(from = %peer.address, error = rejection.error(), "TSIG verification failed");
+        self.transfer_refused(request, peer, "its TSIG is invalid");
         let rcode = match &rejection {
             Rejection::Malformed => Rcode::FormErr,
             _ => Rcode::NotAuth,

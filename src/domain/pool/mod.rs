@@ -6,6 +6,7 @@
 pub(crate) mod catalog;
 pub mod scheduler;
 pub mod threshold;
+pub(crate) mod visibility;
 
 use std::collections::BTreeMap;
 

@@ -13,6 +13,7 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::soa;
 use crate::domain::ids::{PoolId, ProjectId, TargetId};
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
+use crate::domain::pool::visibility::PoolSummary;
 use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool, Target};
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
@@ -74,6 +75,20 @@ pub async fn find(
 pub async fn versions(tx: &mut dyn Tx) -> Result<Vec<(PoolId, u64)>, StoreError> {
     let rows = tx.rows("SELECT id, version FROM pools ORDER BY id", args![]).await?;
     rows.into_iter().map(|mut row| Ok((row.id("id")?, row.number("version")?))).collect()
+}
+
+/// Returns what the built-in name server needs to know of every pool, by name.
+pub(crate) async fn summaries(tx: &mut dyn Tx) -> Result<Vec<PoolSummary>, StoreError> {
+    let sql = "SELECT p.id, p.name, EXISTS (SELECT 1 FROM pool_targets t WHERE t.pool_id = p.id \
+               AND t.driver = 'native') AS has_native FROM pools p ORDER BY p.name";
+    let read = |mut row: Row| {
+        Ok(PoolSummary {
+            id: row.id("id")?,
+            name: row.text("name")?,
+            has_native_target: row.bool("has_native")?,
+        })
+    };
+    tx.rows(sql, args![]).await?.into_iter().map(read).collect()
 }
 
 /// Returns a pool's creation time and version, for cache validation. The version alone is not enough, because it

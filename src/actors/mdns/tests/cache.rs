@@ -12,12 +12,13 @@ impl Fixture {
             self.clock,
             Config::default().mdns,
             &options,
+            PoolId::DEFAULT,
             None,
             None,
         )
     }
 
-    async fn run(&self, sql: &'static str) {
+    pub(super) async fn run(&self, sql: &'static str) {
         let done: Result<u64, StoreError> = self.store.transact(|tx| Box::pin(tx.run(sql, vec![]))).await;
         done.unwrap();
     }

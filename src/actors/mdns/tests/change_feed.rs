@@ -103,3 +103,15 @@ async fn parent_never_returns_nxdomain_for_unloaded_secondary() {
     nudge(&mdns, kid).await;
     assert_eq!(addresses(&mdns, "w0.kid.example.org.").await, "ServFail");
 }
+
+#[tokio::test(start_paused = true)]
+async fn new_content_under_the_same_serial_is_loaded() {
+    let fx = Fixture::new().await;
+    let id = fx.create("example.org.", 1).await;
+    let mdns = fx.mdns(true);
+    mdns.load().await.unwrap();
+    fx.change(id, "w0.example.org.", Some("192.0.2.9")).await;
+    fx.run("UPDATE zones SET published_generation = generation, feed_at = feed_at + 1").await;
+    mdns.load().await.unwrap();
+    assert_eq!(addresses(&mdns, "w0.example.org.").await, "192.0.2.9");
+}

@@ -27,6 +27,7 @@ use crate::store::repo::{journal, recordsets, versions, zones};
 
 mod cache;
 mod change_feed;
+mod pools;
 mod spoofing;
 mod transfers;
 
@@ -49,10 +50,14 @@ impl Fixture {
     }
 
     async fn create(&self, origin: &str, names: usize) -> ZoneId {
+        self.create_in(PoolId::DEFAULT, origin, names).await
+    }
+
+    async fn create_in(&self, pool_id: PoolId, origin: &str, names: usize) -> ZoneId {
         let name = Name::parse(origin).unwrap();
         let zone = Zone {
             id: ZoneId::random(),
-            pool_id: PoolId::DEFAULT,
+            pool_id,
             project_id: None,
             name: name.clone(),
             kind: ZoneKind::Primary,

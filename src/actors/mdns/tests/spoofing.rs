@@ -11,7 +11,8 @@ async fn mdns(fx: &Fixture, keys: Value) -> MdnsService {
     tree["mdns"] = keys;
     let settings = Settings::from_tree(tree).unwrap();
     let (config, options) = (settings.mdns.clone(), &settings.mdns_options);
-    let mdns = MdnsService::with_central(fx.store.clone(), fx.clock, config, options, None, None);
+    let mdns =
+        MdnsService::with_central(fx.store.clone(), fx.clock, config, options, PoolId::DEFAULT, None, None);
     mdns.load().await.unwrap();
     mdns
 }

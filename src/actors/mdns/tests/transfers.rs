@@ -176,7 +176,12 @@ async fn ixfr_handles_serial_wraparound() {
 }
 
 impl Fixture {
-    async fn key(&self, name: &str, scope: TsigScope, resource: uuid::Uuid) -> (TsigKey, SignedBy) {
+    pub(super) async fn key(
+        &self,
+        name: &str,
+        scope: TsigScope,
+        resource: uuid::Uuid,
+    ) -> (TsigKey, SignedBy) {
         let key = TsigKey {
             id: TsigKeyId::random(),
             name: name.to_owned(),
@@ -198,7 +203,7 @@ impl Fixture {
 }
 
 /// Sends a signed query and verifies every response message.
-async fn signed_query(
+pub(super) async fn signed_query(
     mdns: &MdnsService,
     by: &SignedBy,
     qtype: HickoryType,

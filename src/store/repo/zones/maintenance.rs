@@ -16,6 +16,7 @@ use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::service::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
+use crate::domain::zone::generation::Generation;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::published::WITHHELD;
@@ -98,14 +99,25 @@ pub async fn published_after(
     zone: ZoneId,
     limit: u32,
 ) -> Result<Vec<Published>, StoreError> {
+    Ok(feed_page(tx, position, zone, limit).await?.0)
+}
+
+/// Like [`published_after`], with each entry's published generation. That of a secondary zone can change under the same
+/// serial.
+pub(crate) async fn feed_page(
+    tx: &mut dyn Tx,
+    position: i64,
+    zone: ZoneId,
+    limit: u32,
+) -> Result<(Vec<Published>, Vec<Generation>), StoreError> {
     let sql = format!(
-        "SELECT id, name, pool_id, serial, (deleted <> '0' OR {WITHHELD}) AS withdrawn, \
+        "SELECT id, name, pool_id, serial, published_generation, (deleted <> '0' OR {WITHHELD}) AS withdrawn, \
          (deleted = '0' AND action <> 'DELETE' AND {WITHHELD}) AS missing, feed_at \
          FROM zones WHERE feed_at >= $1 AND (feed_at > $1 OR id > $2) AND (deleted = '0' OR deleted_at IS NOT NULL) \
          ORDER BY feed_at, id LIMIT $3"
     );
     let published = |mut row: crate::store::Row| {
-        Ok(Published {
+        let entry = Published {
             id: row.id("id")?,
             name: row.name("name")?,
             pool_id: row.id("pool_id")?,
@@ -113,7 +125,8 @@ pub async fn published_after(
             withdrawn: row.bool("withdrawn")?,
             missing: row.bool("missing")?,
             position: row.int("feed_at")?,
-        })
+        };
+        Ok((entry, row.generation("published_generation")?))
     };
     tx.rows(sql, args![position, zone, limit]).await?.into_iter().map(published).collect()
 }

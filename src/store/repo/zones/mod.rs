@@ -22,6 +22,7 @@ pub(crate) use self::feed::feed_end;
 pub use self::find::find;
 pub use self::hidden::{discard, hide, reveal};
 pub use self::locks::{hold_for_create, hold_for_delete, hold_key_names, hold_pools};
+pub(crate) use self::maintenance::feed_page;
 pub use self::maintenance::{
     Lagging, Published, doubt, empty, in_pool, in_shards, lagging, published_after, purge, purgeable,
     schedule, tell_feed,
