@@ -153,6 +153,21 @@ fn differences_from_another_history_lead_to_axfr() {
     primary.expect_transfers(1, 2);
 }
 
+#[test]
+fn xfr_task_takes_a_lower_serial_in_full() {
+    let primary = Primary::start("www A 192.0.2.1");
+    let folder = tempfile::tempdir().unwrap();
+    let server = Server::serve_natively(folder.path(), "");
+    let zone = create_signed(&server, &primary, &primary.address());
+    primary.publish(9, "www A 192.0.2.9");
+    primary.expect_followed(&server, &zone, 9);
+    primary.0.control(&["delzone", "example.org"]).unwrap();
+    std::fs::remove_file(primary.0.folder().join("theirs.zone.jnl")).unwrap();
+    primary.add_zone("www A 192.0.2.2");
+    primary.expect_followed(&server, &zone, 1);
+    primary.expect_transfers(1, 2);
+}
+
 fn trusting(authority: &Path, port: SocketAddr) -> String {
     format!("[worker.xfr]\ntls_ports = [{}]\ntls_ca_file = \"{}/ca.pem\"\n", port.port(), authority.display())
 }

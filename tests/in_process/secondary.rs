@@ -17,6 +17,8 @@ use ordain::store::repo::{outbox, zones};
 use ordain::testing::{Failure, Manner, Spec, World, run};
 use serde_json::{Value, json};
 
+mod lower_serial;
+
 const MASTER: &str = "192.0.2.10";
 const OTHER: &str = "192.0.2.20:5300";
 const ORIGIN: &str = "example.org.";
@@ -188,11 +190,11 @@ fn refresh_writes_only_changed_recordsets() {
         assert!(world.resolve("goes.example.org.", RecordType::A).await?.is_empty());
 
         // An equal or older serial (RFC 1982) triggers no transfer.
-        let before = show(&world, &id).await?;
+        let before = show(&world, &id).await?["version"].take();
         for serial in [6, 5, 3_000_000_000] {
             master.serve(ORIGIN, &zone(serial, ""))?;
             world.advance(Duration::from_secs(70)).await;
-            assert_eq!(show(&world, &id).await?, before);
+            assert_eq!(show(&world, &id).await?["version"], before);
         }
         assert_eq!((master.transfers(), master.asked() >= 4), (2, true));
 
@@ -258,7 +260,7 @@ fn notify_from_master_triggers_immediate_refresh() {
 #[test]
 fn xfr_task_and_master_change_trigger_transfer() {
     run(async {
-        let world = World::start(spec()).await?;
+        let world = World::start(Spec::all_in_one()).await?;
         let (master, other) = (world.master(MASTER)?, world.master(OTHER)?);
         master.serve(ORIGIN, &zone(5, "www A 192.0.2.1\n"))?;
         other.serve(ORIGIN, &zone(4, "www A 192.0.2.9\n"))?;
@@ -379,11 +381,14 @@ fn failed_transfer_is_retried_before_next_refresh() {
         let hosts: String = (0..20).map(|n| format!("h{n} A 192.0.2.1\n")).collect();
         master.serve(ORIGIN, &zone(6, &hosts))?;
         world.advance(Duration::from_secs(70)).await;
-        assert_eq!(show(&world, &id).await?["serial"], json!(5));
+        let shown = show(&world, &id).await?;
+        let reason = shown["status_reason"].as_str().unwrap();
+        assert!(shown["serial"] == 5 && reason.contains("a zone with more than 10 records"), "{shown}");
         // The retry comes before the next regular refresh.
         master.serve(ORIGIN, &zone(7, ""))?;
         world.advance(Duration::from_secs(30)).await;
         assert_eq!(show(&world, &id).await?["serial"], json!(7));
+        assert_eq!(show(&world, &id).await?.get("status_reason"), None);
         Ok(())
     });
 }

@@ -8,6 +8,7 @@
 use std::ops::RangeInclusive;
 
 use super::shards;
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
 use crate::domain::service::shard::Shard;
 use crate::domain::time::Timestamp;
@@ -23,7 +24,7 @@ pub struct Refresh {
     pub due_at: Timestamp,
     /// Transfer the zone regardless of the masters' serial.
     pub forced: bool,
-    /// Failed attempts since a master last responded.
+    /// Failed attempts since the last successful one.
     pub attempts: u32,
     /// The time of the last successful SOA query or transfer.
     pub checked_at: Option<Timestamp>,
@@ -92,6 +93,17 @@ pub async fn hold_on(
 ) -> Result<bool, StoreError> {
     let sql = "UPDATE zone_refreshes SET due_at = $3 WHERE zone_id = $1 AND due_at = $2";
     Ok(tx.run(sql, args![zone, held, until]).await? > 0)
+}
+
+/// Deletes the versions whose serials are ahead of `serial` (RFC 1982), after the masters went back to it.
+pub(crate) async fn forget_versions_above(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    serial: Serial,
+) -> Result<(), StoreError> {
+    let sql = "DELETE FROM zone_versions WHERE zone_id = $1 \
+               AND (serial - $2 + 4294967296) % 4294967296 BETWEEN 1 AND 2147483648";
+    tx.defer(sql, args![zone, serial]).await
 }
 
 /// Saves a zone's refresh state.

@@ -34,6 +34,7 @@ fn every_table<V: Visit>(visit: &mut V) {
     central::api::dnssec::describe(visit);
     central::api::imports::describe(visit);
     central::api::ixfr::describe(visit);
+    central::api::refresh::describe(visit);
     central::api::lookups::describe(visit);
     central::api::propagation::describe(visit);
     central::api::updates::describe(visit);

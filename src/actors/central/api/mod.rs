@@ -20,6 +20,7 @@ pub mod pools;
 pub mod propagation;
 pub mod quotas;
 pub mod recordsets;
+pub mod refresh;
 pub mod reports;
 pub mod services;
 pub mod shares;
@@ -97,6 +98,7 @@ where
     H: dnssec::Handlers
         + imports::Handlers
         + ixfr::Handlers
+        + refresh::Handlers
         + lookups::Handlers
         + propagation::Handlers
         + updates::Handlers,
@@ -104,6 +106,7 @@ where
     dnssec::routes()
         .and(imports::routes())
         .and(ixfr::routes())
+        .and(refresh::routes())
         .and(lookups::routes())
         .and(propagation::routes())
         .and(updates::routes())

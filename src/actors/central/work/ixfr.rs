@@ -46,7 +46,8 @@ impl Handle<FinishIxfr> for CentralService {
                     .rows;
                 let (content, replacement) =
                     apply(&zone, size, rows, m).map_err(|why| Fault::conflict("ixfr_mismatch", why))?;
-                Ok::<_, CentralError>(finish.write(tx, zone, stored, &content, replacement, false).await?)
+                // A newer version also completes a forced refresh.
+                Ok::<_, CentralError>(finish.write(tx, zone, stored, &content, replacement, true).await?)
             })
         });
         Ok(written.await?)

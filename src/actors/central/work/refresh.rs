@@ -9,15 +9,19 @@ use std::time::Duration;
 use super::content::Content;
 use super::refresh_write::{Finish, lock_secondary};
 use super::{ZoneWork, fault};
+use crate::actors::central::CentralService;
 use crate::actors::central::api::Central;
+use crate::actors::central::api::refresh::{FailRefresh, NO_USABLE_ANSWER};
 use crate::actors::central::api::work::{
     AddZonePart, BeginRefresh, ClaimRefreshes, ExtendRefresh, FinishRefresh, RefreshJob, RefreshOutcome,
     RefreshResult, Transferred, TransferredSet,
 };
+use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
+use crate::domain::zone::problem::{Problem, Source};
 use crate::store::repo::{fences, idempotency, refreshes};
 use crate::sync::uploads::UploadError;
 use crate::transport::{Cx, Fault, Handle, Service as _};
@@ -104,12 +108,32 @@ impl Handle<FinishRefresh> for ZoneWork {
                 let content = content.map_err(|error| Fault::internal("unknown", error.to_string()))?;
                 finish.content(&content, forced).await
             }
-            RefreshResult::UpToDate => finish.unchanged(false).await,
-            RefreshResult::Behind => finish.unchanged(true).await,
-            RefreshResult::Failed(errors) => finish.failure(errors).await,
+            RefreshResult::UpToDate => finish.unchanged(None).await,
+            RefreshResult::Behind => finish.unchanged(Some(&problem(NO_USABLE_ANSWER.into(), None))).await,
+            RefreshResult::Failed(errors) => {
+                finish.failure(&problem(NO_USABLE_ANSWER.into(), Some(errors)), false).await
+            }
         };
         outcome.map_err(fault)
     }
+}
+
+impl Handle<FailRefresh> for CentralService {
+    async fn handle(&self, cx: &Cx, m: FailRefresh) -> Result<RefreshOutcome, Fault> {
+        expect_worker(cx)?;
+        let finish = Finish { work: &self.work, id: m.zone, held: m.held, min_interval: m.min_interval };
+        let problem = problem(m.summary, Some(m.detail));
+        let outcome = if m.is_confirmed {
+            finish.unchanged(Some(&problem)).await
+        } else {
+            finish.failure(&problem, m.has_lower_serial).await
+        };
+        outcome.map_err(fault)
+    }
+}
+
+const fn problem(summary: String, detail: Option<String>) -> Problem {
+    Problem { source: Source::Masters, summary, detail }
 }
 
 fn upload_fault(error: UploadError) -> Fault {

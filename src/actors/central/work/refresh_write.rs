@@ -4,6 +4,8 @@
 //! - One transaction replaces the zone and writes its journal entries, notification and next due time.
 //! - The zone keeps the master's serial. A version that is not newer is ignored unless the refresh was forced.
 //! - A due time set by another request during the refresh is preserved.
+//! - After the serial went back, no version with a higher serial remains, so that a name server which still has one
+//!   gets no IXFR and does not count as current.
 
 use std::time::Duration;
 
@@ -12,14 +14,17 @@ use super::{ZoneWork, due};
 use crate::actors::central::api::work::RefreshOutcome;
 use crate::actors::central::notifications::Event;
 use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
+use crate::domain::pool::threshold::Answer;
 use crate::domain::time::Timestamp;
+use crate::domain::zone::generation::Generation;
 use crate::domain::zone::problem::{Problem, Source};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::recordsets::Place;
 use crate::store::repo::refreshes::{self, Refresh};
-use crate::store::repo::{journal, recordsets, versions, zone_problems, zones};
+use crate::store::repo::{journal, nameserver_states, recordsets, versions, zone_problems, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::Cx;
 
@@ -54,7 +59,7 @@ impl Finish<'_> {
                 };
                 if zone.transferred_at.is_some() && !forced && !content.soa.serial.is_newer_than(zone.serial)
                 {
-                    return self.record_contact(tx, zone, stored, false).await;
+                    return self.record_contact(tx, zone, stored, None).await;
                 }
                 let rows = all_rows(tx, &zone).await?;
                 let all = Replacement { rows, recordsets: content.recordsets(), records: content.records() };
@@ -81,9 +86,10 @@ impl Finish<'_> {
             zone.progress = zone.progress.heard_of_again();
         }
         zones::update(tx, &mut zone, now).await?;
-        if before.transferred_at.is_none() || stored.expired {
+        if before.transferred_at.is_none() || stored.expired || (changed && zone.serial == before.serial) {
             zones::tell_feed(tx, id, now).await?;
         }
+        clear_problem(tx, id).await?;
         let next = checked_state(now, due::refresh(zone.timers, min_interval));
         refreshes::put(tx, id, &merge_state(next, stored, held, forced)).await?;
         if changed && let Some(emitter) = &work.emitter {
@@ -97,8 +103,9 @@ impl Finish<'_> {
         })
     }
 
-    /// Records that a master has nothing newer. If `behind`, another master does, so the retry interval applies.
-    pub(super) async fn unchanged(self, behind: bool) -> Result<RefreshOutcome, StoreError> {
+    /// Records that a master has nothing newer. `behind` is why the newer version of another master did not
+    /// arrive; the retry interval then applies.
+    pub(super) async fn unchanged(self, behind: Option<&Problem>) -> Result<RefreshOutcome, StoreError> {
         let written = self.work.store.transact(|tx| {
             Box::pin(async move {
                 match lock_secondary(tx, self.id).await? {
@@ -110,10 +117,13 @@ impl Finish<'_> {
         written.await
     }
 
-    /// Records a failed refresh, and expires the zone if no master has responded within its expire time.
-    pub(super) async fn failure(self, errors: String) -> Result<RefreshOutcome, StoreError> {
-        let summary = "gave no usable answer".to_owned();
-        let problem = &Problem { source: Source::Masters, summary, detail: Some(errors) };
+    /// Records a failed refresh, and expires the zone if no master has confirmed it within its expire time. As in
+    /// BIND, an expired zone is then transferred from a master with a lower serial.
+    pub(super) async fn failure(
+        self,
+        problem: &Problem,
+        has_lower_serial: bool,
+    ) -> Result<RefreshOutcome, StoreError> {
         let Self { work, id, held, min_interval } = self;
         let written = work.store.transact(|tx| {
             Box::pin(async move {
@@ -133,13 +143,19 @@ impl Finish<'_> {
                 let end = last_contact.plus(due::expire(zone.timers, min_interval));
                 let expired = end <= now;
                 let retry = now.plus(due::retry(zone.timers, min_interval));
-                let due_at = if expired { retry } else { retry.min(end) };
+                let forces = expired && has_lower_serial && !stored.forced;
+                let due_at = match (forces, expired) {
+                    (true, _) => now,
+                    (false, true) => retry,
+                    (false, false) => retry.min(end),
+                };
+                let stored = Refresh { forced: stored.forced || forces, ..stored };
                 let next = Refresh { due_at, attempts, expired, ..stored };
                 refreshes::put(tx, id, &merge_state(next, stored, held, false)).await?;
                 if !expired || stored.expired {
                     return Ok(RefreshOutcome::Unchanged);
                 }
-                tracing::error!(zone = %zone.name, "secondary zone expired: no master responded within the SOA expire time");
+                tracing::error!(zone = %zone.name, "secondary zone expired: no master confirmed its serial within the SOA expire time");
                 zone.progress = zone.progress.expired();
                 zones::advance(tx, &mut zone, now).await?;
                 zones::tell_feed(tx, id, now).await?;
@@ -155,11 +171,18 @@ impl Finish<'_> {
         tx: &mut dyn Tx,
         mut zone: Zone,
         stored: Refresh,
-        behind: bool,
+        behind: Option<&Problem>,
     ) -> Result<RefreshOutcome, StoreError> {
         let now = self.work.clock.now();
-        let interval = if behind { due::retry } else { due::refresh };
-        let next = checked_state(now, interval(zone.timers, self.min_interval));
+        let interval = if behind.is_some() { due::retry } else { due::refresh };
+        let mut next = checked_state(now, interval(zone.timers, self.min_interval));
+        match behind {
+            Some(problem) => {
+                next.attempts = stored.attempts.saturating_add(1);
+                zone_problems::put(tx, zone.id, problem, now).await?;
+            }
+            None => clear_problem(tx, zone.id).await?,
+        }
         refreshes::put(tx, zone.id, &merge_state(next, stored, self.held, false)).await?;
         if !stored.expired {
             return Ok(RefreshOutcome::Unchanged);
@@ -181,6 +204,11 @@ pub(super) async fn lock_secondary(
         return Ok(None);
     }
     Ok(refreshes::get(tx, id).await?.map(|stored| (zone, stored)))
+}
+
+async fn clear_problem(tx: &mut dyn Tx, zone: ZoneId) -> Result<(), StoreError> {
+    let problem = Problem { source: Source::Masters, summary: String::new(), detail: None };
+    zone_problems::remove(tx, zone, &problem).await
 }
 
 fn checked_state(now: Timestamp, interval: Duration) -> Refresh {
@@ -235,6 +263,7 @@ async fn replace(
     } else {
         let entries: Vec<_> = difference.entries.into_iter().chain(soa.map(|soa| soa.line)).collect();
         journal::append(tx, zone.id, &entries, now).await?;
+        retire_versions(tx, zone, content.soa.serial, now).await?;
     }
     zone.serial = content.soa.serial;
     zone.progress = progress.published();
@@ -242,6 +271,29 @@ async fn replace(
     (zone.recordset_count, zone.record_count) = (recordsets, records);
     versions::record(tx, zone.id, zone.serial, generation, now).await?;
     Ok(true)
+}
+
+/// Keeps IXFR from starting at a version that a name server may not have, before `serial` replaces the zone's.
+async fn retire_versions(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    serial: Serial,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    if !serial.is_newer_than(zone.serial) {
+        tracing::warn!(
+            zone = %zone.name, old = %zone.serial, new = %serial,
+            "secondary zone replaced without a newer serial; the pool's name servers need a forced transfer"
+        );
+        return refreshes::forget_versions_above(tx, zone.id, serial).await;
+    }
+    // A server that already shows the serial has it from before the master went back, with other records. Recording
+    // the serial for a second generation marks it as ambiguous.
+    let states = nameserver_states::of_zone(tx, zone.id).await?;
+    if states.iter().any(|state| state.answer == Answer::Serial(serial)) {
+        versions::record(tx, zone.id, serial, Generation::NEVER, now).await?;
+    }
+    Ok(())
 }
 
 async fn all_rows(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<Recordset>, StoreError> {

@@ -130,14 +130,16 @@ impl Observations<'_> {
         let status = self.zone.progress.status;
         let Some(pool) = &self.pool else { return Some("the zone's pool does not exist".into()) };
         if status == Status::Active {
-            return None;
+            // A secondary zone stays ACTIVE until it expires, however its refreshes end.
+            let (problem, _) = self.problems.iter().find(|(one, _)| one.source == Source::Masters)?;
+            return self.sentence(problem);
         }
         let mut reasons: Vec<String> =
             self.problems.iter().filter_map(|(one, _)| self.sentence(one)).collect();
         if self.refresh.is_some_and(|refresh| refresh.expired) {
             reasons.insert(
                 0,
-                "the zone has expired, because no master answered within its SOA expire time".into(),
+                "the zone has expired, because no master confirmed it within its SOA expire time".into(),
             );
         }
         reasons.extend(self.signing_error.iter().map(|error| format!("signing failed: {error}")));

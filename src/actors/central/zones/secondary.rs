@@ -35,7 +35,7 @@ impl Handle<XfrZone> for CentralService {
                 if zone.progress.is_deleting() {
                     return Err(refusals::zone_is_deleting().into());
                 }
-                refreshes::ask(tx, zone.id, false, self.clock.now()).await?;
+                refreshes::ask(tx, zone.id, true, self.clock.now()).await?;
                 Ok::<_, CentralError>(())
             })
         })

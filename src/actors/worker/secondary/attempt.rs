@@ -1,54 +1,31 @@
-//! One refresh of a secondary zone: queries its masters in turn until one transfers a newer version.
+//! One refresh of a secondary zone: holds the zone while its masters are queried, and has central store the result.
 //!
 //! Invariants: the zone has a next due time whatever the outcome. Changes that central cannot apply lead to an AXFR.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use rand::seq::SliceRandom as _;
 use tokio::time::sleep;
 
+use super::receive::{Failure, Received, receive};
 use super::upload::{self, Pending};
 use crate::actors::central::api::ixfr::FinishIxfr;
+use crate::actors::central::api::refresh::FailRefresh;
 use crate::actors::central::api::work::{
-    BeginRefresh, ExtendRefresh, FinishRefresh, RefreshJob, RefreshOutcome, RefreshResult,
+    BeginRefresh, ExtendRefresh, FinishRefresh, RefreshOutcome, RefreshResult,
 };
 use crate::actors::mdns::api::ZonePublished;
 use crate::actors::worker::context::WorkerContext;
 use crate::actors::worker::schedule_zone;
-use crate::dns::client::{Delta, Fetch, Fetched, PollAnswer, TransferLimits};
-use crate::dns::tsig::SignedBy;
+use crate::dns::client::Delta;
 use crate::domain::dns::host_port::HostPort;
-use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
-use crate::domain::rng;
 use crate::domain::time::Timestamp;
 use crate::transport::{Cx, Fault};
 
 /// Interval at which central is asked to keep other workers off the zone.
 const HOLD_RENEW_INTERVAL: Duration = Duration::from_secs(5);
 const RPC_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// What central has yet to store.
-enum Received {
-    /// The changes since a serial.
-    Delta(Serial, Delta),
-    Result(Pending),
-}
-
-impl Received {
-    /// The label in the metrics.
-    const fn outcome(&self) -> &'static str {
-        match self {
-            Self::Delta(..) => "ixfr",
-            Self::Result(pending) => match pending.result {
-                RefreshResult::Transferred(_) => "axfr",
-                RefreshResult::UpToDate => "up_to_date",
-                RefreshResult::Behind | RefreshResult::Failed(_) => "failed",
-            },
-        }
-    }
-}
 
 /// Refreshes a zone, trying the master `hint` first, has central store the result, and propagates it.
 pub(super) async fn attempt(
@@ -67,6 +44,18 @@ pub(super) async fn attempt(
         }
         let (since, Delta { soa, soa_ttl, changes }) = match received {
             Received::Delta(since, delta) => (since, delta),
+            Received::Failed(Failure { is_confirmed, has_lower_serial, summary, detail }) => {
+                let failure = FailRefresh {
+                    zone: id,
+                    held,
+                    min_interval,
+                    is_confirmed,
+                    has_lower_serial,
+                    summary,
+                    detail,
+                };
+                break store_failure(core, failure).await?;
+            }
             Received::Result(Pending { result, central, timeout }) => {
                 let finish = FinishRefresh { zone: id, held, min_interval, result };
                 break central.call(&Cx::system(timeout), finish).await?;
@@ -121,102 +110,15 @@ async fn holding<T>(
     }
 }
 
-/// Queries the masters. Of a whole zone, it sends all parts but the last to central.
-async fn receive(
-    core: &WorkerContext,
-    id: ZoneId,
-    zone: &RefreshJob,
-    hint: Option<&HostPort>,
-    incremental: bool,
-) -> Result<Received, Fault> {
-    let central = &core.ctx.central.service;
-    let without_zone = |result| Ok(Received::Result(Pending::without_parts(central, result)));
-    let mut masters = zone.masters.clone();
-    masters.shuffle(&mut rng::here());
-    masters.sort_by_key(|master| Some(master) != hint);
-    let (config, access) = (core.ctx.config.xfr, &core.secondaries.access);
-    let limits = &TransferLimits {
-        wait: config.timeout,
-        total: config.total_timeout,
-        octets: config.max_size,
-        records: config.max_records,
-    };
-    let by = match core.ctx.signers.of_zone(id).await {
-        Ok(by) => by,
-        Err(error) => {
-            tracing::warn!(zone = %zone.name, %error, "failed to load the TSIG key for the zone's masters");
-            return without_zone(RefreshResult::Failed(error.to_string()));
-        }
-    };
-    let (known, signed_by) = (zone.serial.filter(|_| !zone.forced), by.as_ref());
-    let (mut answered, mut behind, mut errors) = (false, false, Vec::new());
-    for named in &masters {
-        let endpoints = access.endpoints(named, config.timeout).await.unwrap_or_else(|error| {
-            tracing::warn!(zone = %zone.name, master = %named, %error, "master skipped");
-            errors.push(format!("{named}: {error}"));
-            Vec::new()
-        });
-        let tls = access.tls(named);
-        for master in &endpoints {
-            // Over TLS, the first record of the transfer replaces the SOA query.
-            if let Some(stored) = known.filter(|_| tls.is_none()) {
-                match serial_at(core, master, zone, signed_by).await {
-                    Some(serial) if serial.is_newer_than(stored) => behind = true,
-                    Some(_) => {
-                        answered = true;
-                        continue;
-                    }
-                    None => {
-                        errors.push(format!("{master}: the SOA query failed"));
-                        continue;
-                    }
-                }
-            }
-            let fetch = Fetch { master, zone: &zone.name, limits, signed_by, known, incremental, tls };
-            match (core.secondaries.transfers.fetch(fetch).await, known) {
-                (Ok(Fetched::Zone(arrived)), _) => {
-                    tracing::info!(zone = %zone.name, %master, serial = %arrived.soa.serial, "zone transferred");
-                    return upload::send_parts(central, arrived, zone.forced).await.map(Received::Result);
-                }
-                (Ok(Fetched::Delta(delta)), Some(since)) => {
-                    let (serial, changes) = (delta.soa.serial, delta.changes.len());
-                    tracing::info!(zone = %zone.name, %master, %serial, changes, "zone transferred by IXFR");
-                    return Ok(Received::Delta(since, delta));
-                }
-                (Ok(_), _) => answered = true,
-                (Err(error), _) => {
-                    tracing::warn!(zone = %zone.name, %master, %error, "zone transfer failed");
-                    errors.push(format!("{master}: {error}"));
-                }
-            }
-        }
+/// Has central store a failure with its reason.
+async fn store_failure(core: &WorkerContext, failure: FailRefresh) -> Result<RefreshOutcome, Fault> {
+    let (central, cx) = (&core.ctx.central.service, || Cx::system(upload::CALL_TIMEOUT));
+    match central.call(&cx(), failure.clone()).await {
+        Ok(outcome) => return Ok(outcome),
+        Err(fault) => tracing::debug!(%fault, "failed to store the reason of a failed refresh"),
     }
-    without_zone(match (answered, behind) {
-        (false, _) => RefreshResult::Failed(errors.join(", ")),
-        (true, false) => RefreshResult::UpToDate,
-        (true, true) => RefreshResult::Behind,
-    })
-}
-
-/// Queries a master's serial, retrying over TCP if there is no response.
-async fn serial_at(
-    core: &WorkerContext,
-    master: &HostPort,
-    zone: &RefreshJob,
-    by: Option<&SignedBy>,
-) -> Option<Serial> {
-    let (ctx, timeout) = (&core.ctx, core.ctx.config.xfr.soa_timeout);
-    for tcp in [ctx.config.all_tcp, true] {
-        match ctx.poll_signed(master, by.cloned(), &zone.name, tcp, timeout).await {
-            PollAnswer::Serial(serial) => return Some(serial),
-            PollAnswer::NoAnswer(error) => {
-                tracing::info!(zone = %zone.name, %master, %error, "SOA query failed");
-            }
-            answer => {
-                tracing::info!(zone = %zone.name, %master, ?answer, "SOA query failed");
-                return None;
-            }
-        }
-    }
-    None
+    // An older central knows only this message.
+    let FailRefresh { zone, held, min_interval, is_confirmed, detail, .. } = failure;
+    let result = if is_confirmed { RefreshResult::Behind } else { RefreshResult::Failed(detail) };
+    central.call(&cx(), FinishRefresh { zone, held, min_interval, result }).await
 }

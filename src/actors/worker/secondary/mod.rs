@@ -14,6 +14,7 @@
 
 mod attempt;
 mod masters;
+mod receive;
 mod upload;
 
 use std::collections::HashMap;

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - The first and last records are the same SOA, with no other SOA between them (RFC 5936, section 2.2).
-//! - Duplicate records count once.
+//! - Duplicate records count once. Records outside the zone are skipped, but count towards the limits.
 //! - An RRset gets the lowest TTL of its records (RFC 2181, section 5.2); RRSIG gets the highest.
 
 use std::collections::{HashMap, HashSet};
@@ -47,6 +47,8 @@ pub struct Assembly {
     index_of: HashMap<(String, RecordType), usize>,
     records: usize,
     complete: bool,
+    /// The first owner name outside the zone, and the number of such records.
+    skipped: Option<(Name, usize)>,
 }
 
 impl Assembly {
@@ -55,7 +57,18 @@ impl Assembly {
     #[must_use]
     pub fn new(zone: Name, max_records: usize, max_text: usize) -> Self {
         let (sets, index_of) = (Vec::new(), HashMap::new());
-        Self { zone, max_records, max_text, text: 0, soa: None, sets, index_of, records: 0, complete: false }
+        Self {
+            zone,
+            max_records,
+            max_text,
+            text: 0,
+            soa: None,
+            sets,
+            index_of,
+            records: 0,
+            complete: false,
+            skipped: None,
+        }
     }
 
     #[must_use]
@@ -74,15 +87,14 @@ impl Assembly {
         if self.complete {
             return not_a_zone("records follow the closing SOA");
         }
-        if !name.is_within(&self.zone) {
-            return Err(TransferError::OutOfZone { name });
-        }
         self.text = self.text.saturating_add(2 * name.as_str().len() + text_of(&data));
         if self.text > self.max_text {
             return Err(TransferError::TooLarge { what: "octets of text", limit: self.max_text });
         }
         let at_apex = name == self.zone;
         match (&self.soa, data) {
+            (None, _) if !name.is_within(&self.zone) => return Err(TransferError::OutOfZone { name }),
+            _ if !name.is_within(&self.zone) => self.skip(name),
             (_, RData::Soa(_)) if !at_apex => return not_a_zone("a SOA record is below the zone's name"),
             (None, RData::Soa(soa)) => self.soa = Some((soa, ttl)),
             (None, _) => return not_a_zone("the first record is not a SOA"),
@@ -102,6 +114,18 @@ impl Assembly {
         Ok(())
     }
 
+    /// Notes a record outside the zone.
+    pub(super) fn skip(&mut self, name: Name) {
+        self.skipped.get_or_insert((name, 0)).1 += 1;
+    }
+
+    /// Logs one warning for all skipped records.
+    pub(super) fn log_skipped(&self) {
+        if let Some((first, records)) = &self.skipped {
+            tracing::warn!(zone = %self.zone, records, %first, "skipped transferred records outside the zone");
+        }
+    }
+
     fn put(&mut self, name: Name, ttl: Ttl, data: RData) {
         let kind = data.record_type();
         let index = *self.index_of.entry((name.key(), kind)).or_insert(self.sets.len());
@@ -118,6 +142,7 @@ impl Assembly {
 
     /// Returns the zone. Fails if the closing SOA or the apex NS set is missing.
     pub fn finish(self) -> Result<Arrived, TransferError> {
+        self.log_skipped();
         let Some((soa, soa_ttl)) = self.soa.filter(|_| self.complete) else {
             return Err(TransferError::CutShort { records: self.records });
         };

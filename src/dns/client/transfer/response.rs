@@ -19,12 +19,14 @@ const RECORD_OVERHEAD: usize = 16;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Fetched {
-    /// Its serial is not newer than the known one.
+    /// Its serial is the known one.
     UpToDate,
     /// The changes since the known serial.
     Delta(Delta),
     /// The whole zone.
     Zone(Arrived),
+    /// It has this serial, which is neither the known one nor newer.
+    Older(Serial),
 }
 
 impl Fetched {
@@ -106,7 +108,8 @@ impl Response {
         };
         self.state = match (std::mem::replace(&mut self.state, State::Whole), soa) {
             (State::Start, Some(soa)) if self.known.is_some_and(|known| !soa.serial.is_newer_than(known)) => {
-                State::Done(Fetched::UpToDate)
+                let is_known = self.known == Some(soa.serial);
+                State::Done(if is_known { Fetched::UpToDate } else { Fetched::Older(soa.serial) })
             }
             (State::Start, Some(soa)) if self.since.is_some() => {
                 let delta = Delta { soa: soa.clone(), soa_ttl: ttl, changes: Vec::new() };
@@ -127,7 +130,7 @@ impl Response {
             (State::Deleting(delta), None) => State::Deleting(self.change(delta, name, None, data)?),
             (State::Adding(delta, to), None) => State::Adding(self.change(delta, name, Some(ttl), data)?, to),
             // The rest of the message is the start of a version that is not needed.
-            (done @ State::Done(Fetched::UpToDate), _) => done,
+            (done @ State::Done(Fetched::UpToDate | Fetched::Older(_)), _) => done,
             (State::Done(_), _) => return invalid("records follow the closing SOA"),
         };
         Ok(())
@@ -141,7 +144,8 @@ impl Response {
         data: RData,
     ) -> Result<Delta, TransferError> {
         if !name.is_within(&self.zone) {
-            return Err(TransferError::OutOfZone { name });
+            self.assembly.skip(name);
+            return Ok(delta);
         }
         if matches!(data, RData::Soa(_)) {
             return Err(TransferError::NotAZone { reason: "a SOA record is below the zone's name" });
@@ -156,7 +160,10 @@ impl Response {
 
     pub(super) fn finish(self) -> Result<Fetched, TransferError> {
         match self.state {
-            State::Done(fetched) => Ok(fetched),
+            State::Done(fetched) => {
+                self.assembly.log_skipped();
+                Ok(fetched)
+            }
             _ => self.assembly.finish().map(Fetched::Zone),
         }
     }
@@ -195,9 +202,12 @@ mod tests {
 
     #[test]
     fn differences_keep_their_order() {
-        for (words, expected) in
-            [("3 1 a 2 b c 2 b 3 a 3", "-a +b +c -b +a"), ("3 1 a 3 c 3", "-a +c"), ("2 1 2 2", "")]
-        {
+        for (words, expected) in [
+            ("3 1 a 2 b c 2 b 3 a 3", "-a +b +c -b +a"),
+            ("3 1 a 3 c 3", "-a +c"),
+            ("2 1 2 2", ""),
+            ("2 1 out 2 out a 2", "+a"),
+        ] {
             let Ok(Fetched::Delta(delta)) = read(words) else { panic!("{words}") };
             let print = |(name, ttl, _): &(Name, Option<Ttl>, RData)| {
                 format!("{}{}", if ttl.is_some() { '+' } else { '-' }, name.labels().next().unwrap())
@@ -209,7 +219,9 @@ mod tests {
     #[test]
     fn master_may_send_the_zone_or_only_its_soa() {
         assert!(matches!(read("2 ns a 2"), Ok(Fetched::Zone(zone)) if zone.sets.len() == 2));
-        for words in ["1", "0", "1 ns a"] {
+        assert!(matches!(read("2 out ns 2"), Ok(Fetched::Zone(zone)) if zone.sets.len() == 1));
+        assert_eq!(read("0 ns a"), Ok(Fetched::Older(Serial::new(0))));
+        for words in ["1", "1 ns a"] {
             assert_eq!(read(words), Ok(Fetched::UpToDate), "{words}");
         }
     }
@@ -221,7 +233,7 @@ mod tests {
             ("3 2 a 3 3", "closing SOA differs"),
             ("4 1 a 2 b 3 c 4 4", "does not start where"),
             ("3 1 a 2 b 3", "does not start where"),
-            ("2 1 out 2 2", "not in the zone"),
+            ("out 2 ns 2", "not in the zone"),
             ("2 1 a 2 b", "before its last record"),
             ("2 1 2 2 a", "follow the closing SOA"),
         ] {

@@ -173,6 +173,14 @@ async fn unknown_types_arrive_with_names_decompressed() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn records_outside_the_zone_are_skipped() {
+    let (glue, parent) = ("notexample.org. 60 A 192.0.2.1", "org. 300 SOA ns admin 5 3600 600 86400 60");
+    let arrived = arrives(&[of(&[SOA, glue, NS, parent, "www 60 A 192.0.2.2", SOA])]).await.unwrap();
+    assert_eq!(lines(&arrived), ["example.org. 300 NS ns.example.org.", "www.example.org. 60 A 192.0.2.2"]);
+    assert_eq!(error(&[of(&[SOA, NS]), of(&[glue; 100])]).await, "more than 100 records");
+}
+
+#[tokio::test(start_paused = true)]
 async fn invalid_zones_are_refused() {
     for (messages, reason) in [
         (vec![of(&[NS, SOA])], "not a zone: the first record is not a SOA"),
@@ -186,8 +194,7 @@ async fn invalid_zones_are_refused() {
             vec![of(&[SOA, NS, "sub 300 SOA ns admin 5 3600 600 86400 60", SOA])],
             "not a zone: a SOA record is below the zone's name",
         ),
-        (vec![of(&[SOA, NS, "www.example.net. 60 A 192.0.2.1", SOA])], "www.example.net. is not in the zone"),
-        (vec![of(&[SOA, NS, "notexample.org. 60 A 192.0.2.1", SOA])], "notexample.org. is not in the zone"),
+        (vec![of(&["www.example.net. 60 A 192.0.2.1", SOA, NS, SOA])], "www.example.net. is not in the zone"),
         (vec![of(&[SOA, NS])], "ended before its last record, after 2 records"),
         (vec![], "ended before its last record, after 0 records"),
         (vec![of(&[SOA]), of(&[]), of(&[NS, SOA])], "malformed message: it holds no records"),

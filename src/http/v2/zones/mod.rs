@@ -24,8 +24,8 @@ use super::{Answer, method_not_allowed, no_subresource, no_such_path};
 use crate::actors::central::api::propagation::GetPropagation;
 use crate::actors::central::api::zones::{DeleteZone, FindZones, GetZone, GetZoneNameservers, UpdateZone};
 use crate::domain::page::{ZoneFilter, ZoneSortKey};
-use crate::domain::zone::Zone;
 use crate::domain::zone::status::Status;
+use crate::domain::zone::{Zone, ZoneKind};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
@@ -130,7 +130,7 @@ async fn find(ctx: Ctx) -> Answer {
 async fn show(ctx: Ctx, path: ZonePath) -> Answer {
     let zone = ctx.central(GetZone { id: path.zone_id }).await?;
     let mut view = ZoneView::of(&zone, &ctx.base);
-    if zone.progress.status == Status::Error {
+    if zone.progress.status == Status::Error || zone.kind == ZoneKind::Secondary {
         // The zone is worth returning even without the reason.
         view.status_reason = ctx.central(GetPropagation(zone.id)).await.ok().and_then(|found| found.reason);
     }

@@ -23,7 +23,8 @@ pub(crate) fn routes(routes: &mut Routes) {
             .with(Parameter::DeleteShares)
     });
     routes.at("/zones/{zone_id}/tasks/xfr", method_not_allowed).post(xfr, || {
-        Operation::new("transferZone", "Refreshes a secondary zone from its masters").answers::<String>(202)
+        Operation::new("transferZone", "Transfers a secondary zone from its masters, whatever their serial")
+            .answers::<String>(202)
     });
     routes.at("/zones/{zone_id}/tasks/pool_move", method_not_allowed).post(pool_move, || {
         Operation::new("moveZone", "Moves a zone to another pool")

@@ -36,7 +36,8 @@ pub(crate) struct ZoneView<'a> {
     shared: bool,
     #[schemars(with = "StatusSchema")]
     status: &'static str,
-    /// Why the zone is in ERROR. Present only then, and only when a single zone is shown.
+    /// Why the zone is in ERROR, or why a secondary zone is PENDING or its last refresh failed. Present only then,
+    /// and only when a single zone is shown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) status_reason: Option<String>,
     /// The pending action.
