@@ -6,9 +6,11 @@ use std::process::Command;
 
 use serde_json::json;
 
+use crate::nameservers::deployment::Deployment;
 use crate::secondary::{create, until_serial};
 use crate::support::asking::until;
 use crate::support::bind::Bind;
+use crate::support::nameserver::{NameServer, Product};
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::certificates;
 use crate::support::server::{Server, run};
@@ -279,4 +281,26 @@ fn masters_outside_allow_masters_are_refused_and_not_contacted() {
     until("the master to be skipped", || server.log().contains("none of its addresses is in"));
     assert_eq!(server.expect(200, "GET", &zone, None)["serial"], 1);
     assert_eq!(primary.0.log().matches("XFR started").count(), 1);
+}
+
+#[test]
+fn pool_follows_a_forced_transfer_with_a_lower_or_equal_serial() {
+    let products = [Product::Bind, Product::PowerDns, Product::Nsd];
+    let cloud = Deployment::start(|mdns| products.map(|product| NameServer::start(product, mdns)).into());
+    let mut primary = Primary(Bind::start());
+    primary.write(2_026_122_601, "www A 192.0.2.1");
+    primary.0.control(&["addzone", "example.org", "{ type primary; file \"theirs.zone\"; };"]).unwrap();
+    let zone = create(&cloud.ordain, &[primary.address()]);
+    until_serial(&cloud.ordain, &zone, 2_026_122_601);
+    for address in ["192.0.2.2", "192.0.2.3"] {
+        primary.0.stop();
+        primary.write(2_026_010_101, &format!("www A {address}"));
+        primary.0.start_again();
+        cloud.ordain.expect(202, "POST", &format!("{zone}/tasks/xfr"), None);
+        for server in &cloud.servers {
+            let records = || crate::support::dnssec::transfer(server.dns().port, "example.org.").join("\n");
+            until(&format!("{:?} to have {address}", server.product), || records().contains(address));
+        }
+        until_serial(&cloud.ordain, &zone, 2_026_010_101);
+    }
 }

@@ -47,6 +47,7 @@ fn routes() -> Routes<Inquiring> {
         .and(central::api::sink::routes())
         .and(central::api::added_routes())
         .and(central::api::audit::routes())
+        .and(central::api::refresh::routes())
 }
 
 /// Runs a central on the configured database for one command. It sends no heartbeats and reaches no worker.

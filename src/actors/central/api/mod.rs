@@ -20,6 +20,7 @@ pub mod pools;
 pub mod propagation;
 pub mod quotas;
 pub mod recordsets;
+#[doc(hidden)]
 pub mod refresh;
 pub mod reports;
 pub mod services;
@@ -98,7 +99,6 @@ where
     H: dnssec::Handlers
         + imports::Handlers
         + ixfr::Handlers
-        + refresh::Handlers
         + lookups::Handlers
         + propagation::Handlers
         + updates::Handlers,
@@ -106,7 +106,6 @@ where
     dnssec::routes()
         .and(imports::routes())
         .and(ixfr::routes())
-        .and(refresh::routes())
         .and(lookups::routes())
         .and(propagation::routes())
         .and(updates::routes())

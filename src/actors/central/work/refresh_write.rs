@@ -283,7 +283,7 @@ async fn retire_versions(
     if !serial.is_newer_than(zone.serial) {
         tracing::warn!(
             zone = %zone.name, old = %zone.serial, new = %serial,
-            "secondary zone replaced without a newer serial; the pool's name servers need a forced transfer"
+            "secondary zone replaced without a newer serial"
         );
         return refreshes::forget_versions_above(tx, zone.id, serial).await;
     }

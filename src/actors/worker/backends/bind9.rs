@@ -147,6 +147,14 @@ impl Backend for Bind9 {
         }
     }
 
+    async fn retransfer(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        let reply = self.run(&format!("retransfer {}", self.zone_arg(zone)?)).await?;
+        match ReplyKind::of(&reply) {
+            ReplyKind::Done => Ok(Effect::Changed),
+            outcome => Err(outcome.error(&reply)),
+        }
+    }
+
     fn max_concurrent_calls(&self) -> Option<usize> {
         // BIND runs one command at a time, so more would only wait into their timeouts.
         Some(32)

@@ -162,6 +162,14 @@ pub trait Backend: Send + Sync + fmt::Debug {
         Ok(Effect::Unchanged)
     }
 
+    /// Makes the server transfer the zone whatever its serial. Returns [`Effect::Unchanged`] if the driver cannot.
+    ///
+    /// # Errors
+    /// If the server did not accept the command.
+    async fn retransfer(&self, _zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        Ok(Effect::Unchanged)
+    }
+
     /// Lists the zones that the server has as secondaries of this target. Returns `None` if the driver cannot.
     ///
     /// # Errors

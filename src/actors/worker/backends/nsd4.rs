@@ -135,6 +135,10 @@ impl Backend for Nsd4 {
         }
     }
 
+    async fn retransfer(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        self.change(&format!("force_transfer {}", argument(zone)?)).await
+    }
+
     async fn list_zones(&self) -> Result<Option<Vec<Name>>, BackendError> {
         let reply = self.run("zonestatus").await?;
         if reply.starts_with("error") {

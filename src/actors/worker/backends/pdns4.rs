@@ -102,6 +102,11 @@ impl Backend for Pdns4 {
         Ok(Effect::Changed)
     }
 
+    async fn retransfer(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        self.send(Method::PUT, &format!("{}/axfr-retrieve", path_of(zone)), None).await?.success()?;
+        Ok(Effect::Changed)
+    }
+
     async fn list_zones(&self) -> Result<Option<Vec<Name>>, BackendError> {
         let masters = self.printed_masters().await?;
         let Some(zones) =

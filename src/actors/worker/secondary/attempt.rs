@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use super::receive::{Failure, Received, receive};
+use super::retransfer::retransfer;
 use super::upload::{self, Pending};
 use crate::actors::central::api::ixfr::FinishIxfr;
 use crate::actors::central::api::refresh::FailRefresh;
@@ -36,6 +37,7 @@ pub(super) async fn attempt(
     let Some(job) = core.ctx.central.call(BeginRefresh(id)).await? else { return Ok(()) };
     let (mut held, mut incremental, config) = (job.held, true, core.ctx.config.xfr);
     let min_interval = config.min_interval;
+    let mut is_newer = true;
     let outcome = loop {
         let receiving = receive(core, id, &job, hint.as_ref(), incremental);
         let received = holding(core, id, &mut held, receiving).await?;
@@ -57,6 +59,9 @@ pub(super) async fn attempt(
                 break store_failure(core, failure).await?;
             }
             Received::Result(Pending { result, central, timeout }) => {
+                if let RefreshResult::Transferred(zone) = &result {
+                    is_newer = job.serial.is_none_or(|stored| zone.soa.serial.is_newer_than(stored));
+                }
                 let finish = FinishRefresh { zone: id, held, min_interval, result };
                 break central.call(&Cx::system(timeout), finish).await?;
             }
@@ -73,6 +78,9 @@ pub(super) async fn attempt(
     };
     match outcome {
         RefreshOutcome::Changed => {
+            if !is_newer {
+                retransfer(core, id).await;
+            }
             if schedule_zone(core, id).is_err() {
                 tracing::info!("worker overloaded; leaving propagation of the zone to recovery");
             }

@@ -15,6 +15,7 @@
 mod attempt;
 mod masters;
 mod receive;
+mod retransfer;
 mod upload;
 
 use std::collections::HashMap;
