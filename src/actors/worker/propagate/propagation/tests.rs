@@ -10,6 +10,8 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use tokio::time::sleep;
+
 use super::*;
 use crate::actors::worker::backends::pool_cache::PoolCache;
 use crate::actors::worker::backends::{Backend, Backends, Effect, FakeBackend, Script};
