@@ -12,6 +12,8 @@ on_every_wire!(
     failed_precondition_rejects_changeset,
     dry_run_changes_nothing,
     managed_recordsets_are_protected,
+    protected_updates_fail_as_single_calls_do,
+    deleting_an_empty_recordset_is_not_pending,
     quotas_apply_to_net_result,
     share_target_changes_only_own_recordsets,
     changeset_emits_notifications,
@@ -264,6 +266,50 @@ fn managed_recordsets_are_protected(wire: &Wire) {
         .await;
         assert_eq!(errors(&below)[0].1, "invalid_recordset_location");
         member.delete(&format!("/v2/zones/{zone}")).await.refused(400, "zone_has_sub_zone");
+    });
+}
+
+fn protected_updates_fail_as_single_calls_do(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let zone = rig.member().zone("example.org.").await;
+        let path = format!("/v2/zones/{zone}/recordsets");
+        let privileged = rig.admin().with("X-Designate-Edit-Managed-Records", "true");
+        for (caller, kind, message) in [
+            (&rig.member(), "NS", "Managed records may not be updated"),
+            (&privileged, "NS", "The NS recordset at the apex may not be updated"),
+            (&privileged, "SOA", "SOA recordsets are managed by the service"),
+        ] {
+            let found = caller.get(&format!("{path}?type={kind}")).await;
+            let set = &found.body["recordsets"][0];
+            let url = format!("{path}/{}", set["id"].as_str().unwrap());
+            let single = caller.put(&url, json!({"records": set["records"]})).await;
+            single.refused(400, "bad_request");
+            assert_eq!(single.body["message"], message);
+            let change = json!({"op": "replace", "id": set["id"], "records": set["records"]});
+            let got = apply(caller, &zone, json!({"changes": [change]})).await;
+            got.refused(400, "invalid_changeset");
+            assert_eq!(got.body["errors"]["errors"][0]["message"], message);
+        }
+    });
+}
+
+fn deleting_an_empty_recordset_is_not_pending(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let member = rig.member();
+        let zone = member.zone("example.org.").await;
+        let create = json!({"op": "create", "name": "a.example.org.", "type": "A", "records": []});
+        let created = apply(&member, &zone, json!({"changes": [create]})).await;
+        let delete = json!({"op": "delete", "name": "a.example.org.", "type": "A"});
+        let got = apply(&member, &zone, json!({"changes": [delete]})).await;
+        assert_eq!(got.status, 200, "{}", got.text);
+        assert_eq!(got.body["generation"], created.body["generation"]);
+        let change = &got.body["changes"][0];
+        assert_eq!(change["result"], "deleted");
+        assert_eq!(change["recordset"]["action"], "NONE");
+        assert_eq!(change["recordset"]["status"], "ACTIVE");
+        assert!(sets(&member, &zone).await.is_empty());
     });
 }
 

@@ -1,12 +1,27 @@
 //! `/v2/zones/{zone_id}/update_keys`: keys for dynamic updates.
 
+use std::time::Duration;
+
+use ordain::actors::central::api::Central;
+use ordain::actors::central::api::updates::ApplyUpdate;
+use ordain::domain::dns::name::Name;
+use ordain::domain::dns::rdata::RData;
+use ordain::domain::dns::record_type::RecordType;
+use ordain::domain::dns::ttl::Ttl;
+use ordain::domain::zone::update::{Operation, Update};
 use ordain::store::Mode;
 use ordain::testing::Wire;
+use ordain::transport::Cx;
 use serde_json::json;
 
 use crate::support::{Rig, on_every_wire};
 
-on_every_wire!(secret_is_shown_once, invalid_keys_are_rejected, keys_end_with_the_ownership_or_the_zone);
+on_every_wire!(
+    secret_is_shown_once,
+    invalid_keys_are_rejected,
+    keys_end_with_the_ownership_or_the_zone,
+    concurrent_updates_of_a_recordset_build_on_each_other
+);
 
 fn secret_is_shown_once(wire: &Wire) {
     wire.run(async {
@@ -98,5 +113,34 @@ fn keys_end_with_the_ownership_or_the_zone(wire: &Wire) {
         assert_eq!(two.delete(&zone).await.status, 202);
         assert_eq!(stored().await, 0);
         two.post(&keys, key).await.refused(400, "bad_request");
+    });
+}
+
+fn concurrent_updates_of_a_recordset_build_on_each_other(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let member = rig.member();
+        let zone = member.zone("example.org.").await;
+        let key = member.post(&format!("/v2/zones/{zone}/update_keys"), json!({"name": "k"})).await.id();
+        let central = rig.world.service::<Central>();
+        let cx = Cx::system(Duration::from_secs(30));
+        let addresses = ["192.0.2.1", "192.0.2.2", "192.0.2.3", "192.0.2.4"];
+        // They share a transaction, so the later ones change a recordset whose insert is still buffered.
+        let calls = addresses.map(|address| {
+            let add = Operation::Add(Ttl::from_wire(3600), RData::parse(RecordType::A, address).unwrap());
+            let operations = vec![(Name::parse("www.example.org.").unwrap(), add)];
+            let update = Update { prerequisites: Vec::new(), operations };
+            central
+                .call(&cx, ApplyUpdate { zone_id: zone.parse().unwrap(), key: key.parse().unwrap(), update })
+        });
+        for outcome in futures::future::join_all(calls).await {
+            assert_eq!(outcome.unwrap(), None);
+        }
+        let found = member.get(&format!("/v2/zones/{zone}/recordsets?type=A")).await;
+        let set = &found.body["recordsets"][0];
+        assert_eq!(set["records"].as_array().unwrap().len(), addresses.len(), "{set}");
+        assert_eq!(set["version"], addresses.len());
+        let history = member.get(&format!("/v2/zones/{zone}/changes")).await;
+        assert_eq!(history.body["changes"].as_array().unwrap().len(), addresses.len());
     });
 }

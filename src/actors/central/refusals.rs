@@ -9,6 +9,7 @@ use crate::domain::dns::tsig_key::TsigScope;
 use crate::domain::ids::PoolId;
 use crate::domain::tenancy::quota::Resource;
 use crate::domain::zone::Zone;
+use crate::domain::zone::edit::Protected;
 use crate::domain::zone::task::TaskKind;
 use crate::transport::{Fault, FaultCode};
 
@@ -254,8 +255,10 @@ pub(super) fn zone_has_sub_zone() -> Fault {
     Fault::invalid("zone_has_sub_zone", "Please delete any subzones before deleting this zone")
 }
 
-pub(super) fn managed_record() -> Fault {
-    Fault::invalid("bad_request", "Managed records may not be changed")
+impl From<Protected> for Fault {
+    fn from(why: Protected) -> Self {
+        bad_request(&why.to_string())
+    }
 }
 
 /// A failed precondition (HTTP 412).

@@ -5,6 +5,7 @@
 
 pub mod changeset;
 pub mod delta;
+pub(crate) mod edit;
 pub mod floating_ip;
 pub mod generation;
 pub mod history;

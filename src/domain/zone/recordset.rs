@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::Zone;
 use super::generation::Generation;
 use super::status::{Action, Status};
 use crate::domain::dns::name::Name;
@@ -40,6 +41,36 @@ pub struct Recordset {
     pub version: u64,
     pub created_at: Timestamp,
     pub updated_at: Option<Timestamp>,
+}
+
+impl Recordset {
+    /// A new recordset without records, which belongs to the zone's project.
+    pub(crate) fn empty(id: RecordsetId, zone: &Zone, name: Name, kind: RecordType, now: Timestamp) -> Self {
+        Self {
+            id,
+            zone_id: zone.id,
+            zone_name: zone.name.clone(),
+            project_id: zone.project_id.clone(),
+            name,
+            kind,
+            ttl: None,
+            description: None,
+            records: Vec::new(),
+            managed: false,
+            generation: zone.progress.generation,
+            change: Action::Create,
+            action: Action::None,
+            status: Status::Active,
+            version: 1,
+            created_at: now,
+            updated_at: None,
+        }
+    }
+
+    /// Like [`Self::empty`], for a recordset that the service manages.
+    pub(crate) fn managed(zone: &Zone, name: Name, kind: RecordType, now: Timestamp) -> Self {
+        Self { managed: true, ..Self::empty(RecordsetId::made_at(now), zone, name, kind, now) }
+    }
 }
 
 /// A partial update. `None` leaves a field unchanged.

@@ -7,16 +7,15 @@
 //! - Recordsets that a tenant wrote are never changed.
 //! - The DS records are those that the child offers, which its rollover has made safe.
 
+use crate::actors::central::recordsets::writer::ZoneWriter;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
-use crate::domain::zone::delta::{JournalEntry, RrSet};
 use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::status::Action;
 use crate::store::repo::dnssec::{self, sources};
-use crate::store::repo::{journal, recordsets, zones};
+use crate::store::repo::{recordsets, zones};
 use crate::store::{StoreError, Tx};
 
 /// A managed recordset to write. Without records, it is deleted.
@@ -124,14 +123,14 @@ async fn edits(tx: &mut dyn Tx, parent: &Zone, name: &Name) -> Result<Vec<Edit>,
     let digests =
         state.iter().flat_map(|state| state.lifecycle.offered()).map(|key| key.ds_text(name)).collect();
     let managed = hosted.is_some();
-    let edit = |(kind, old, records): (RecordType, Option<Recordset>, Vec<String>)| {
+    let edit = |kind, old: Option<Recordset>, records: Vec<String>| {
         let is_needed = match &old {
             Some(old) => old.managed && (old.records != records || !managed),
             None => !records.is_empty(),
         };
         is_needed.then(|| Edit { name: child.name.clone(), kind, old, records, managed })
     };
-    Ok([(RecordType::Ns, ns, servers), (RecordType::DS, ds, digests)].into_iter().filter_map(edit).collect())
+    Ok(edit(RecordType::Ns, ns, servers).into_iter().chain(edit(RecordType::DS, ds, digests)).collect())
 }
 
 /// Writes the edits as one change of the locked parent.
@@ -141,33 +140,12 @@ async fn write(
     edits: Vec<Edit>,
     now: Timestamp,
 ) -> Result<(), StoreError> {
-    if edits.is_empty() {
-        return Ok(());
-    }
-    parent.progress = parent.progress.changed();
-    let (generation, mut entries) = (parent.progress.generation, Vec::new());
+    let mut writer = ZoneWriter::new(parent.clone());
+    let mut change = writer.change(now);
     for Edit { name, kind, old, records, managed } in edits {
-        let before = old.as_ref().map(|set| RrSet { ttl: set.ttl, records: set.records.clone() });
-        let after = (!records.is_empty()).then(|| RrSet { ttl: None, records: records.clone() });
-        parent.record_count += if managed { 0 } else { records.len() as u64 };
-        match old {
-            Some(set) if records.is_empty() => {
-                recordsets::take_away(tx, &set).await?;
-                parent.recordset_count = parent.recordset_count.saturating_sub(1);
-            }
-            Some(set) => {
-                let mut set =
-                    Recordset { records, ttl: None, managed, generation, change: Action::Update, ..set };
-                recordsets::update(tx, &mut set, now).await?;
-            }
-            None => {
-                let set = recordsets::generated(parent, kind, records, generation, now);
-                recordsets::add(tx, &[&Recordset { name: name.clone(), managed, ..set }]).await?;
-                parent.recordset_count += 1;
-            }
-        }
-        entries.push(JournalEntry { generation, name, kind, before, after });
+        let base = old.clone().unwrap_or_else(|| Recordset::managed(parent, name, kind, now));
+        change.put_or_delete(tx, old, Recordset { ttl: None, records, managed, ..base }).await?;
     }
-    journal::append(tx, parent.id, &entries, now).await?;
-    zones::advance(tx, parent, now).await
+    *parent = writer.save(tx, now).await?;
+    Ok(())
 }

@@ -5,7 +5,8 @@ use crate::actors::central::api::dnssec::{
     Awaited, ChangeDnssec, Command, DnssecStatus, FindDnssecEvents, GetDnssec, KeyStatus,
 };
 use crate::actors::central::error::CentralError;
-use crate::actors::central::recordsets::writes::{author, writable};
+use crate::actors::central::recordsets::writer::author;
+use crate::actors::central::recordsets::writes::writable;
 use crate::actors::central::zones::handlers::lock_visible;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::{AddedRule, Rule};

@@ -14,15 +14,14 @@ use thiserror::Error;
 pub use crate::actors::central::notifications::Notices;
 
 use super::catalog;
+use crate::actors::central::recordsets::writer::ZoneWriter;
 use crate::clock::Clock;
 use crate::config::files::pool_file::{CatalogSpec, PoolSpec};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::soa;
 use crate::domain::ids::{AlsoNotifyId, NameserverId, NsRecordId, PoolId, ZoneId};
 use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::ZoneKind;
-use crate::store::repo::{catalogs, fences, journal, pool_work, pools, recordsets, zones};
+use crate::store::repo::{catalogs, fences, pool_work, pools, zones};
 use crate::store::{Store, StoreError, Tx};
 
 /// Zones per transaction.
@@ -389,21 +388,13 @@ async fn sync_batch(
     }
     let mut changed = Vec::new();
     for id in batch {
-        let Some(mut zone) = zones::lock(tx, *id).await? else { continue };
+        let Some(zone) = zones::lock(tx, *id).await? else { continue };
         if zone.kind != ZoneKind::Primary || zone.progress.is_deleting() {
             continue;
         }
-        let next = zone.progress.changed();
-        let records = soa::ns_records(pool);
-        let made =
-            recordsets::set_generated(tx, &zone, RecordType::Ns, records, next.generation, now).await?;
-        if let Some(made) = made {
-            // A privileged user may have deleted the NS recordset.
-            zone.recordset_count += u64::from(made.is_new);
-            zone.record_count = zone.record_count.saturating_sub(made.released);
-            journal::append(tx, zone.id, &[made.line], now).await?;
-            zone.progress = next;
-            zones::update(tx, &mut zone, now).await?;
+        let mut writer = ZoneWriter::new(zone);
+        if writer.change(now).put_pool_ns(tx, pool).await? {
+            let zone = writer.save(tx, now).await?;
             // There is no worker to wake from here, so make the zone due for recovery immediately.
             zones::schedule(tx, zone.id, 0, Timestamp::default()).await?;
             changed.push(zone.id);

@@ -16,7 +16,7 @@ use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 use tracing::{Instrument as _, Span};
 
-use super::write_set::WriteSet;
+use super::writer::ZoneWriter;
 use crate::actors::central::api::recordsets::{CreateRecordset, DeleteRecordset, UpdateRecordset};
 use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
 use crate::actors::central::error::CentralError;
@@ -25,11 +25,9 @@ use crate::actors::central::zones::handlers::visible;
 use crate::actors::central::zones::wakeup::Lag;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::ids::{RecordsetId, ZoneId};
-use crate::domain::zone::Zone;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::status::Status;
 use crate::store::repo::recordsets::{self, Ground, Subject};
-use crate::store::repo::zones;
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Message as _};
 
@@ -166,10 +164,9 @@ impl CentralService {
         self.once_as(&job.cx, job.change.name(), |tx| {
             Box::pin(async {
                 let context = self.load_context(tx, job).await?.ok_or_else(refusals::zone_not_found)?;
-                let mut write_set = WriteSet::default();
-                let (changed, mut zone) = self.make_change(tx, job, context, &mut write_set).await?;
-                write_set.write(tx).await?;
-                zones::advance(tx, &mut zone, self.clock.now()).await?;
+                let mut writer = ZoneWriter::new(context.zone.clone());
+                let changed = self.make_change(tx, job, context, &mut writer).await?;
+                writer.save(tx, self.clock.now()).await?;
                 Ok(changed)
             })
         })
@@ -199,36 +196,35 @@ impl CentralService {
         tx.expect_few();
         let changes: Vec<_> = jobs.iter().map(|job| (job.change.zone(), job.change.subject())).collect();
         let rules = self.config.quota_rules();
-        let grounds = match wait_for_locks {
+        let contexts = match wait_for_locks {
             true => recordsets::grounds(tx, &changes, rules).await?,
             false => recordsets::free_grounds(tx, &changes, rules).await?,
         };
-        let (mut done, mut outcomes) = (Vec::with_capacity(jobs.len()), Outcomes::default());
-        // Zone state after the changes so far, and the owner names they touched.
-        let (mut zones, mut names, mut write_set) = (BTreeMap::new(), HashSet::new(), WriteSet::default());
-        for (job, context) in jobs.iter().zip(grounds) {
+        let mut done = Vec::with_capacity(jobs.len());
+        let mut outcomes = Outcomes::default();
+        let mut writers: BTreeMap<ZoneId, ZoneWriter> = BTreeMap::new();
+        // The owner names that were changed so far, whose contexts are out of date.
+        let mut names = HashSet::new();
+        for (job, context) in jobs.iter().zip(contexts) {
             let Some(mut context) = context.filter(|_| !job.cx.is_expired()) else {
                 done.push(None);
                 continue;
             };
-            let (zone, name) = (context.zone.id, job.change.name_key(&context));
-            if names.contains(&(zone, name.clone())) {
-                write_set.write(tx).await?;
-                let Some(now) = self.load_context(tx, job).await? else { return Err(tx.stale("zone")) };
-                context = now;
+            let zone = context.zone.id;
+            let name = (zone, job.change.name_key(&context));
+            if let Some(writer) = writers.get_mut(&zone) {
+                if names.contains(&name) {
+                    writer.flush(tx).await?;
+                    let Some(now) = self.load_context(tx, job).await? else { return Err(tx.stale("zone")) };
+                    context = now;
+                }
+                context.zone = writer.zone().clone();
             }
-            if let Some(zone) = zones.get(&zone) {
-                context.zone = Zone::clone(zone);
-            }
-            let changed = async {
-                let (changed, zone) = self.make_change(tx, job, context, &mut write_set).await?;
-                outcomes.add(&job.cx, job.change.name(), &changed)?;
-                Ok((changed, zone))
-            };
-            match changed.instrument(job.span.clone()).await {
-                Ok((changed, after)) => {
-                    zones.insert(zone, after);
-                    names.insert((zone, name));
+            let writer = writers.entry(zone).or_insert_with(|| ZoneWriter::new(context.zone.clone()));
+            match self.make_change(tx, job, context, writer).instrument(job.span.clone()).await {
+                Ok(changed) => {
+                    outcomes.add(&job.cx, job.change.name(), &changed)?;
+                    names.insert(name);
                     done.push(Some(changed));
                 }
                 Err(CentralError::Refused(_)) => done.push(None),
@@ -236,34 +232,32 @@ impl CentralService {
             }
         }
         let now = self.clock.now();
-        write_set.write(tx).await?;
-        zones::advance_all(tx, &mut zones.into_values().collect::<Vec<_>>(), now).await?;
+        ZoneWriter::save_all(tx, writers.into_values().collect(), now).await?;
         outcomes.save(tx, now).await?;
         Ok(done)
     }
 
     /// Locks the zone and loads the state that a change is validated against. `None` if the zone is missing.
     async fn load_context(&self, tx: &mut dyn Tx, job: &Job) -> Result<Option<Ground>, StoreError> {
-        let (zone, subject) = (job.change.zone(), job.change.subject());
-        recordsets::ground(tx, zone, subject, self.config.quota_rules()).await
+        recordsets::ground(tx, job.change.zone(), job.change.subject(), self.config.quota_rules()).await
     }
 
-    /// Applies a change. The caller must write the returned zone and `write_set`.
+    /// Applies a change. The caller must save `writer`.
     async fn make_change(
         &self,
         tx: &mut dyn Tx,
         job: &Job,
         context: Ground,
-        write_set: &mut WriteSet,
-    ) -> Result<(Recordset, Zone), CentralError> {
+        writer: &mut ZoneWriter,
+    ) -> Result<Recordset, CentralError> {
         let Job { cx, change, lag, .. } = job;
         let context = Ground { zone: visible(tx, cx, context.zone).await?, ..context };
-        let (changed, zone) = match change {
-            Change::Create(id, m) => self.create_recordset_in(tx, cx, context, *id, m, write_set).await,
-            Change::Update(m) => self.update_recordset_in(tx, cx, context, m, write_set).await,
-            Change::Delete(_) => self.delete_recordset_in(tx, cx, context, write_set).await,
+        let changed = match change {
+            Change::Create(id, m) => self.create_recordset_in(tx, cx, context, *id, m, writer).await,
+            Change::Update(m) => self.update_recordset_in(tx, cx, context, m, writer).await,
+            Change::Delete(_) => self.delete_recordset_in(tx, cx, context, writer).await,
         }?;
-        lag.note(zone.progress);
-        Ok((changed, zone))
+        lag.note(writer.zone().progress);
+        Ok(changed)
     }
 }

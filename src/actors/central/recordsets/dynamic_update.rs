@@ -11,22 +11,19 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 
-use super::changeset::{ErrorPath, Staged};
-use super::writes::author;
+use super::changeset::{Changeset, Source};
+use super::writer::ZoneWriter;
 use crate::actors::central::api::updates::ApplyUpdate;
 use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::zones::wakeup::Lag;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::identity::Identity;
-use crate::domain::dns::name::Name;
 use crate::domain::ids::ZoneId;
 use crate::domain::violation::PathElement;
-use crate::domain::zone::Zone;
-use crate::domain::zone::changeset::{Applied, Effect, Effected, Item, Step, Subject};
+use crate::domain::zone::changeset::{Effect, Effected, Item, Subject};
 use crate::domain::zone::update::key::UpdateKey;
 use crate::domain::zone::update::{Rules, UpdateError};
-use crate::store::repo::journal::{self, Line};
 use crate::store::repo::recordsets::{self, Place, Spread};
 use crate::store::repo::zones::{self, update_keys};
 use crate::store::{StoreError, Tx};
@@ -70,7 +67,8 @@ impl Handle<ApplyUpdate> for CentralService {
         if !cx.caller.system {
             return Err(Fault::forbidden("forbidden", "Only mdns may send this message"));
         }
-        let (zone, (reply, outcome)) = (message.zone_id, oneshot::channel());
+        let zone = message.zone_id;
+        let (reply, outcome) = oneshot::channel();
         let job = Arc::new(Job { cx: cx.clone(), message, lag: Lag::default() });
         self.run_batched(UpdateQueue(zone), (Arc::clone(&job), reply)).await;
         let outcome = batching::outcome(outcome).await?;
@@ -121,7 +119,7 @@ impl CentralService {
         let names: Vec<_> = jobs.iter().flat_map(|job| job.message.update.names()).collect();
         let existing =
             recordsets::spread(tx, &zone, names.into_iter(), &[], self.config.quota_rules()).await?;
-        let mut batch = Batch { central: self, zone, existing, staged: Staged::default(), lines: Vec::new() };
+        let mut batch = Batch { central: self, writer: ZoneWriter::new(zone), existing };
         let mut done = Vec::with_capacity(jobs.len());
         for job in jobs {
             done.push(match keys.iter().find(|key| key.id == job.message.key) {
@@ -130,11 +128,7 @@ impl CentralService {
                 None => Some(Err(UpdateError::UnknownKey)),
             });
         }
-        if done.contains(&Some(Ok(true))) {
-            batch.insert_staged(tx).await?;
-            journal::add(tx, &batch.lines).await?;
-            zones::advance(tx, &mut batch.zone, self.clock.now()).await?;
-        }
+        batch.writer.save(tx, self.clock.now()).await?;
         Ok(done)
     }
 }
@@ -142,18 +136,16 @@ impl CentralService {
 /// A locked zone, with the updates of this transaction so far.
 struct Batch<'a> {
     central: &'a CentralService,
-    zone: Zone,
+    writer: ZoneWriter,
     existing: Spread,
-    staged: Staged,
-    lines: Vec<Line>,
 }
 
 impl Batch<'_> {
     async fn apply(&mut self, tx: &mut dyn Tx, job: &Job, key: &UpdateKey) -> Result<Outcome, StoreError> {
-        let (central, config) = (self.central, &self.central.config);
+        let config = &self.central.config;
         let rules = Rules {
-            zone: &self.zone.name,
-            default_ttl: self.zone.ttl,
+            zone: &self.writer.zone().name,
+            default_ttl: self.writer.zone().ttl,
             grant: &key.grant,
             min_ttl: config.min_ttl,
             supported: &config.supported_record_type,
@@ -166,43 +158,25 @@ impl Batch<'_> {
             Ok(items) => items,
             Err(error) => return Ok(Err(error)),
         };
-        let is_staged = |subject: &Subject| {
-            let is_it =
-                |name: &Name, kind| self.staged.new.iter().any(|set| set.name == *name && set.kind == kind);
-            matches!(subject, Subject::Named(name, kind) if is_it(name, *kind))
-        };
-        if items.iter().any(|item| item.step != Step::Create && is_staged(&item.subject)) {
-            self.insert_staged(tx).await?;
-        }
         // The key's grant replaces the policy rules. Managed records stay closed, since no flag is set.
-        let (user, project) = (Some(format!("update-key:{}", key.name)), Some(key.project_id.clone()));
+        let user = Some(format!("update-key:{}", key.name));
+        let project = Some(key.project_id.clone());
         let cx = Cx { caller: Arc::new(Identity { user, project, ..Identity::system() }), ..job.cx.clone() };
-        // Only this path validates the items as a client's.
-        let (zone, path) = (self.zone.clone(), ErrorPath::ByIndex);
-        // Read first, as in `change_in`.
-        let (at, author) = (central.clock.now(), author(&cx));
-        let staged = central.stage_in(tx, &cx, zone, &self.existing, &items, path, false, &mut self.staged);
-        let Applied { zone, effects, .. } = match staged.await {
-            Ok(applied) => applied,
+        let changeset =
+            Changeset { cx: &cx, source: Source::Client, items: &items, existing: &self.existing };
+        let effects = match self.central.write_changeset(tx, &mut self.writer, &changeset).await {
+            Ok(effects) => effects,
             Err(CentralError::Refused(fault)) => return Ok(Err(refused(fault, &items))),
             Err(CentralError::Store(error)) => return Err(error),
         };
-        let line = |entry| Line { zone: zone.id, entry, at, author: author.clone() };
-        self.lines.extend(self.staged.entries.drain(..).map(line));
         for Effected { effect, recordset, .. } in effects {
             match effect {
                 Effect::Deleted => self.existing.rows.remove(&Place::from(&recordset)),
                 _ => self.existing.rows.insert(Place::from(&recordset), recordset),
             };
         }
-        job.lag.note(zone.progress);
-        self.zone = zone;
+        job.lag.note(self.writer.zone().progress);
         Ok(Ok(true))
-    }
-
-    async fn insert_staged(&mut self, tx: &mut dyn Tx) -> Result<(), StoreError> {
-        let new = std::mem::take(&mut self.staged.new);
-        recordsets::add(tx, &new.iter().collect::<Vec<_>>()).await
     }
 }
 

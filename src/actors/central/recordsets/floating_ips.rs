@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::placement;
-use super::writes::{with_status, writable};
+use super::writer::ZoneWriter;
+use super::writes::writable;
 use crate::actors::central::api::floating_ips::{FindPtrs, Gone, SetPtr, UnsetPtr};
 use crate::actors::central::api::zones::CreateZone;
 use crate::actors::central::error::CentralError;
@@ -22,12 +22,11 @@ use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::{Rule, Target};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
+use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::tenancy::quota::QuotaRules;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::floating_ip::{FloatingIp, Ptr};
 use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::status::{Action, Status};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
 use crate::store::repo::recordsets::managed::{self, ManagedPtr};
@@ -150,61 +149,34 @@ impl CentralService {
         let mut touched = Vec::new();
         let zone_id = self.reverse_zone(tx, cx, &m.ip, &mut touched).await?;
         let context = recordsets::ground(tx, zone_id, Subject::New(&name), self.config.quota_rules()).await?;
-        let Ground { zone, kinds, has_children, .. } = context.ok_or_else(refusals::zone_not_found)?;
-        writable(&zone)?;
+        let mut context = context.ok_or_else(refusals::zone_not_found)?;
+        let zone = &context.zone;
+        writable(zone)?;
         if zone.kind != ZoneKind::Primary {
             return Err(refusals::bad_request("The reverse zone is not a primary zone").into());
         }
-        let old = recordsets::by_name_type(tx, zone.id, &name, RecordType::Ptr).await?;
+        context.set = recordsets::by_name_type(tx, zone.id, &name, RecordType::Ptr).await?;
         let record = managed::at(tx, std::slice::from_ref(&name)).await?;
-        if let Some(old) = &old {
+        if let Some(old) = &context.set {
             let record = record.iter().find(|record| record.set.id == old.id);
-            self.check_overwrite(&zone, project, m, old, record)?;
+            self.check_overwrite(zone, project, m, old, record)?;
         }
-        let (max_name_len, is_new) = (self.config.max_recordset_name_len, old.is_none());
-        let place = (&name, RecordType::Ptr, 1);
-        placement::check(tx, &zone, place, is_new, max_name_len, kinds, has_children).await?;
         let now = self.clock.now();
-        let progress = zone.progress.changed();
-        let counted = old.as_ref().map_or(0, |old| if old.managed { 0 } else { old.records.len() as u64 });
-        let mut set = Recordset {
-            id: old.as_ref().map_or_else(|| RecordsetId::made_at(now), |old| old.id),
-            zone_id: zone.id,
-            zone_name: zone.name.clone(),
+        let base =
+            context.set.clone().unwrap_or_else(|| Recordset::managed(zone, name, RecordType::Ptr, now));
+        let set = Recordset {
             project_id: zone.project_id.clone(),
-            name,
-            kind: RecordType::Ptr,
             ttl: m.ttl,
             description: m.description.clone(),
             records: vec![m.ptrdname.as_str().to_owned()],
             managed: true,
-            generation: progress.generation,
-            change: if is_new { Action::Create } else { Action::Update },
-            action: Action::None,
-            status: Status::Active,
-            version: old.as_ref().map_or(1, |old| old.version),
-            created_at: old.as_ref().map_or(now, |old| old.created_at),
-            updated_at: old.as_ref().and_then(|old| old.updated_at),
+            ..base
         };
-        match is_new {
-            true => recordsets::insert(tx, &set).await?,
-            false => recordsets::update(tx, &mut set, now).await?,
-        }
+        self.check_placement(tx, &context, &set).await?;
+        let mut writer = ZoneWriter::new(context.zone);
+        let set = writer.change_by(self, cx, now).put(tx, context.set.as_ref(), set).await?;
+        let zone_ttl = writer.save(tx, now).await?.ttl;
         managed::assign(tx, &set, project, &m.ip, now).await?;
-        let zone_ttl = zone.ttl;
-        let zone = Zone {
-            progress,
-            recordset_count: zone.recordset_count + u64::from(is_new),
-            record_count: zone.record_count.saturating_sub(counted),
-            ..zone
-        };
-        self.finish(tx, cx, zone, old.as_ref(), Some(&set), now).await?;
-        let set = with_status(progress, set);
-        let event = match &old {
-            None => Event::RecordsetCreated(&set),
-            Some(old) => Event::RecordsetUpdated(old, &set),
-        };
-        self.emit(tx, cx, event, now).await?;
         touched.push(zone_id);
         let record = ManagedPtr {
             zone_ttl,
@@ -294,7 +266,8 @@ impl CentralService {
             let removed = self.store.transact(|tx| Box::pin(self.remove_in(tx, cx, record))).await;
             match removed {
                 Ok(true) => {
-                    let (zone, name) = (record.set.zone_id, record.set.name.as_str());
+                    let zone = record.set.zone_id;
+                    let name = record.set.name.as_str();
                     tracing::info!(%zone, name, region = record.region, "removed PTR record of a released floating IP");
                     touched.insert(zone);
                 }
@@ -323,17 +296,10 @@ impl CentralService {
         if !record.iter().any(is_same) || zone.progress.is_deleting() {
             return Ok(false);
         }
-        recordsets::take_away(tx, &set).await?;
         let now = self.clock.now();
-        let zone = Zone {
-            progress: zone.progress.changed(),
-            recordset_count: zone.recordset_count.saturating_sub(1),
-            ..zone
-        };
-        self.finish(tx, cx, zone, Some(&set), None, now).await?;
-        let (action, status, version) = (Action::Delete, Status::Pending, set.version + 1);
-        let deleted = Recordset { action, status, version, updated_at: Some(now), ..set };
-        self.emit(tx, cx, Event::RecordsetDeleted(&deleted), now).await?;
+        let mut writer = ZoneWriter::new(zone);
+        writer.change_by(self, cx, now).delete(tx, set).await?;
+        writer.save(tx, now).await?;
         Ok(true)
     }
 }

@@ -17,21 +17,21 @@ impl Handle<ApplyChangeset> for CentralService {
         if m.items.len() > self.config.max_changeset_items {
             return Err(refusals::changeset_size(self.config.max_changeset_items));
         }
-        let (id, lag) = (m.zone_id, Lag::default());
+        let lag = Lag::default();
         let applied = match m.dry_run {
             true => self.store.transact(|tx| Box::pin(self.apply_in(tx, cx, &m, &lag))).await?,
             false => {
                 self.once::<ApplyChangeset, _, _>(cx, |tx| Box::pin(self.apply_in(tx, cx, &m, &lag))).await?
             }
         };
-        self.nudge_if_changed(cx, id, &applied, &lag).await;
+        self.nudge_if_changed(cx, m.zone_id, &applied, &lag).await;
         Ok(applied)
     }
 }
 
 impl Handle<RollbackZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: RollbackZone) -> Result<Applied, Fault> {
-        let (id, lag) = (m.zone_id, Lag::default());
+        let lag = Lag::default();
         let applied = match m.dry_run {
             true => self.store.transact(|tx| Box::pin(self.roll_back_in(tx, cx, &m, &lag))).await?,
             false => {
@@ -39,7 +39,7 @@ impl Handle<RollbackZone> for CentralService {
                     .await?
             }
         };
-        self.nudge_if_changed(cx, id, &applied, &lag).await;
+        self.nudge_if_changed(cx, m.zone_id, &applied, &lag).await;
         Ok(applied)
     }
 }

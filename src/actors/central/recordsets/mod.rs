@@ -9,5 +9,5 @@ pub(crate) mod history;
 pub(crate) mod placement;
 pub(crate) mod rollback;
 mod sink;
-pub(crate) mod write_set;
+pub(crate) mod writer;
 pub(crate) mod writes;

@@ -5,45 +5,61 @@
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::Zone;
+use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules::{Placement, PlacementError, is_glue};
 use crate::store::Tx;
-use crate::store::repo::{recordsets, zones};
+use crate::store::repo::recordsets::{self, Ground};
+use crate::store::repo::zones;
 use crate::transport::Fault;
 
+use crate::actors::central::CentralService;
 use crate::actors::central::error::CentralError;
 
-/// Checks that a recordset may exist at `name`. `neighbours` are the record types already there.
-pub(crate) async fn check(
-    tx: &mut dyn Tx,
-    zone: &Zone,
-    (name, kind, record_count): (&Name, RecordType, usize),
-    is_new: bool,
-    max_name_len: usize,
-    mut neighbours: Vec<RecordType>,
-    has_children: bool,
-) -> Result<(), CentralError> {
-    // A set does not conflict with itself. Duplicates, except of CNAME, get a separate error.
-    neighbours.retain(|other| *other != kind || (is_new && kind == RecordType::Cname));
-    let mut child_zones = if has_children { enclosing_children(tx, zone, name).await? } else { Vec::new() };
-    if let [child] = child_zones.as_slice()
-        && let Some(delegation) = recordsets::by_name_type(tx, zone.id, child, RecordType::Ns).await?
-        && is_glue(name, kind, &delegation.records)
-    {
-        child_zones.clear();
+impl CentralService {
+    /// Checks that `set` may exist at its name. It replaces the context's recordset, if there is one.
+    pub(super) async fn check_placement(
+        &self,
+        tx: &mut dyn Tx,
+        context: &Ground,
+        set: &Recordset,
+    ) -> Result<(), CentralError> {
+        let Ground { zone, kinds, has_children, .. } = context;
+        let is_new = context.set.is_none();
+        // A set does not conflict with itself. Duplicates, except of CNAME, get a separate error.
+        let conflicts = |other: &RecordType| *other != set.kind || (is_new && set.kind == RecordType::Cname);
+        let neighbours: Vec<RecordType> = kinds.iter().copied().filter(conflicts).collect();
+        let mut child_zones =
+            if *has_children { enclosing_children(tx, zone, &set.name).await? } else { Vec::new() };
+        if let [child] = child_zones.as_slice()
+            && let Some(delegation) = recordsets::by_name_type(tx, zone.id, child, RecordType::Ns).await?
+            && is_glue(&set.name, set.kind, &delegation.records)
+        {
+            child_zones.clear();
+        }
+        if is_new {
+            check_apex(zone, &set.name, set.kind)?;
+        }
+        Ok(self.check_among(set, &neighbours, &child_zones)?)
     }
-    if is_new {
-        check_apex(zone, name, kind)?;
+
+    /// Checks `set` against the other record types at its name and against the child zones that it may not be in.
+    pub(super) fn check_among(
+        &self,
+        set: &Recordset,
+        neighbours: &[RecordType],
+        child_zones: &[Name],
+    ) -> Result<(), Fault> {
+        let placement = Placement {
+            zone: &set.zone_name,
+            name: &set.name,
+            rtype: set.kind,
+            record_count: set.records.len(),
+            neighbours,
+            child_zones,
+            max_name_len: self.config.max_recordset_name_len,
+        };
+        placement.check().map_err(|error| refused(&error))
     }
-    let placement = Placement {
-        zone: &zone.name,
-        name,
-        rtype: kind,
-        record_count,
-        neighbours: &neighbours,
-        child_zones: &child_zones,
-        max_name_len,
-    };
-    placement.check().map_err(|error| refused(&error).into())
 }
 
 /// Rejects a DS recordset at the apex, for which name servers refuse the zone.

@@ -4,7 +4,7 @@
 
 use std::collections::HashSet;
 
-use super::changeset::ErrorPath;
+use super::changeset::{Changeset, Source};
 use super::writes::writable;
 use crate::actors::central::api::changes::RollbackZone;
 use crate::actors::central::error::CentralError;
@@ -76,7 +76,8 @@ impl CentralService {
         let gone = conflicting.into_iter().map(|subject| item(Step::Delete, subject));
         let items = (0_u32..).zip(wanted.into_iter().map(restore).chain(gone));
         let items: Vec<Item> = items.map(|(at, item)| Item { at, ..item }).collect();
-        self.change_in(tx, cx, zone, existing, &items, ErrorPath::ByRecordset, m.dry_run, lag).await
+        let changeset = Changeset { cx, source: Source::Rollback, items: &items, existing: &existing };
+        self.change_in(tx, zone, &changeset, m.dry_run, lag).await
     }
 }
 

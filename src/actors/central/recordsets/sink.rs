@@ -7,23 +7,19 @@
 
 use std::time::Duration;
 
-use super::placement;
-use super::write_set::WriteSet;
-use super::writes::{with_status, writable};
+use super::writer::ZoneWriter;
+use super::writes::writable;
 use crate::actors::central::api::sink::{Applied, ApplyResources, Outcome};
 use crate::actors::central::error::CentralError;
-use crate::actors::central::notifications::Event;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::{Rule, Target};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::RecordsetId;
-use crate::domain::sink::{self, Claim, MAX_RECORDSET_RECORDS, Merged, Record, Resource, ResourceState};
+use crate::domain::sink::{self, Claim, MAX_RECORDSET_RECORDS, Record, Resource, ResourceState};
 use crate::domain::time::Timestamp;
+use crate::domain::zone::ZoneKind;
 use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::status::{Action, Status};
-use crate::domain::zone::{Zone, ZoneKind};
-use crate::store::repo::recordsets::{self, managed, sink as resources};
+use crate::store::repo::recordsets::{self, Ground, managed, sink as resources};
 use crate::store::repo::zones;
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
@@ -78,19 +74,15 @@ impl CentralService {
         if zone.kind != ZoneKind::Primary {
             return Err(refusals::bad_request("The zone is not a primary zone").into());
         }
-        let (now, generation) = (self.clock.now(), zone.progress.generation);
+        let now = self.clock.now();
         let has_children = zones::children_count(tx, zone.id).await? > 0;
-        let mut edit = ZoneEdit { central: self, cx, zone, has_children, now, journal: WriteSet::default() };
+        let mut edit = ZoneEdit { central: self, cx, writer: ZoneWriter::new(zone), has_children, now };
         let expiry = now.plus(Duration::from_secs(m.tombstone_ttl));
         let mut outcomes = Vec::with_capacity(m.states.len());
         for state in &m.states {
             outcomes.push(edit.apply(tx, state, expiry).await?);
         }
-        if edit.zone.progress.generation != generation {
-            edit.journal.write(tx).await?;
-            zones::advance(tx, &mut edit.zone, now).await?;
-        }
-        Ok(Applied { zone_name: edit.zone.name, outcomes })
+        Ok(Applied { zone_name: edit.writer.save(tx, now).await?.name, outcomes })
     }
 }
 
@@ -98,10 +90,9 @@ impl CentralService {
 struct ZoneEdit<'a> {
     central: &'a CentralService,
     cx: &'a Cx,
-    zone: Zone,
+    writer: ZoneWriter,
     has_children: bool,
     now: Timestamp,
-    journal: WriteSet,
 }
 
 impl ZoneEdit<'_> {
@@ -111,7 +102,8 @@ impl ZoneEdit<'_> {
         state: &ResourceState,
         expiry: Timestamp,
     ) -> Result<Outcome, CentralError> {
-        let (zone, resource) = (self.zone.id, &state.resource);
+        let zone = self.writer.zone().id;
+        let resource = &state.resource;
         if !state.supersedes(resources::last_event(tx, zone, resource).await?) {
             return Ok(Outcome { superseded: true, ..Outcome::default() });
         }
@@ -128,7 +120,7 @@ impl ZoneEdit<'_> {
         for (name, kind) in sets {
             let wanted = records.iter().filter(|record| record.name == name && record.kind == kind);
             let wanted: Vec<&str> = wanted.map(|record| record.data.as_str()).collect();
-            self.replace(tx, resource, (&name, kind), &wanted, &mut outcome).await?;
+            self.replace(tx, resource, &name, kind, &wanted, &mut outcome).await?;
         }
         resources::remember(tx, zone, state, records.is_empty().then_some(expiry)).await?;
         Ok(outcome)
@@ -139,38 +131,46 @@ impl ZoneEdit<'_> {
         &mut self,
         tx: &mut dyn Tx,
         resource: &Resource,
-        (name, kind): (&Name, RecordType),
+        name: &Name,
+        kind: RecordType,
         wanted: &[&str],
         outcome: &mut Outcome,
     ) -> Result<(), CentralError> {
-        let old = recordsets::by_name_type(tx, self.zone.id, name, kind).await?;
+        let zone = self.writer.zone();
+        let old = recordsets::by_name_type(tx, zone.id, name, kind).await?;
         let (before, claims): (&[String], _) = match &old {
             Some(old) => (&old.records, resources::claims(tx, old.id).await?),
             None => (&[], Vec::new()),
         };
         let mut merged = sink::merge(kind, before, &claims, resource, wanted);
-        if merged.records.iter().any(|data| !before.contains(data))
-            && let Some(why) = self.conflict(tx, (name, kind), old.as_ref(), &claims, &merged).await?
+        let base = old.clone().unwrap_or_else(|| Recordset::managed(zone, name.clone(), kind, self.now));
+        let mut new = Recordset { records: merged.records, ..base };
+        if new.records.iter().any(|data| !before.contains(data))
+            && let Some(why) = self.conflict(tx, old.as_ref(), &new, &claims).await?
         {
             outcome.conflicts.push(format!("{} {kind}: {why}", name.as_str()));
-            merged.records.retain(|data| before.contains(data));
+            new.records.retain(|data| before.contains(data));
             merged.claimed.retain(|data| before.contains(data));
         }
         let missing = |these: &[String], from: &[String]| -> Vec<Record> {
             let missing = these.iter().filter(|data| !from.contains(data));
             missing.map(|data| Record { name: name.clone(), kind, data: data.clone() }).collect()
         };
-        outcome.added.extend(missing(&merged.records, before));
-        outcome.removed.extend(missing(before, &merged.records));
-        let set = match merged.records == before {
-            true => old.map(|old| old.id),
-            false => self.write(tx, (name, kind), old, merged.records).await?,
+        outcome.added.extend(missing(&new.records, before));
+        outcome.removed.extend(missing(before, &new.records));
+        let set = match new.records == before {
+            true => old,
+            false => {
+                self.writer.change_by(self.central, self.cx, self.now).put_or_delete(tx, old, new).await?
+            }
         };
+        // Claims refer to the row, and later states read it.
+        self.writer.flush(tx).await?;
         let own = claims.iter().filter(|claim| claim.resource == *resource);
         let is_unchanged = own.clone().count() == merged.claimed.len()
             && own.clone().all(|claim| merged.claimed.contains(&claim.data));
         if let Some(set) = set.filter(|_| !is_unchanged) {
-            resources::set_claims(tx, set, resource, &merged.claimed, self.now).await?;
+            resources::set_claims(tx, set.id, resource, &merged.claimed, self.now).await?;
         }
         Ok(())
     }
@@ -179,10 +179,9 @@ impl ZoneEdit<'_> {
     async fn conflict(
         &self,
         tx: &mut dyn Tx,
-        (name, kind): (&Name, RecordType),
         old: Option<&Recordset>,
+        new: &Recordset,
         claims: &[Claim],
-        merged: &Merged,
     ) -> Result<Option<String>, CentralError> {
         if old.is_some_and(|old| !old.managed) {
             return Ok(Some(String::from("a user's recordset has this name and type")));
@@ -190,72 +189,17 @@ impl ZoneEdit<'_> {
         if claims.iter().any(|claim| claim.resource.kind == managed::FLOATING_IP) {
             return Ok(Some(String::from("the recordset belongs to a floating IP")));
         }
-        if merged.records.len() > MAX_RECORDSET_RECORDS {
+        if new.records.len() > MAX_RECORDSET_RECORDS {
             return Ok(Some(format!("the recordset would have more than {MAX_RECORDSET_RECORDS} records")));
         }
-        let kinds = recordsets::kinds_at(tx, self.zone.id, name).await?;
-        let (place, max_len) =
-            ((name, kind, merged.records.len()), self.central.config.max_recordset_name_len);
-        match placement::check(tx, &self.zone, place, old.is_none(), max_len, kinds, self.has_children).await
-        {
+        let zone = self.writer.zone().clone();
+        let kinds = recordsets::kinds_at(tx, zone.id, &new.name).await?;
+        let context =
+            Ground { zone, set: old.cloned(), kinds, has_children: self.has_children, quotas: None };
+        match self.central.check_placement(tx, &context, new).await {
             Ok(()) => Ok(None),
             Err(CentralError::Refused(fault)) => Ok(Some(fault.message.unwrap_or_else(|| fault.kind.into()))),
             Err(error) => Err(error),
         }
-    }
-
-    /// Creates, updates or deletes the recordset in a new generation. Returns its id unless it was deleted.
-    async fn write(
-        &mut self,
-        tx: &mut dyn Tx,
-        (name, kind): (&Name, RecordType),
-        old: Option<Recordset>,
-        records: Vec<String>,
-    ) -> Result<Option<RecordsetId>, CentralError> {
-        let (cx, now) = (self.cx, self.now);
-        self.zone.progress = self.zone.progress.changed();
-        let (progress, generation) = (self.zone.progress, self.zone.progress.generation);
-        let Some(old) = old else {
-            let set = Recordset {
-                id: RecordsetId::made_at(now),
-                zone_id: self.zone.id,
-                zone_name: self.zone.name.clone(),
-                project_id: self.zone.project_id.clone(),
-                name: name.clone(),
-                kind,
-                ttl: None,
-                description: None,
-                records,
-                managed: true,
-                generation,
-                change: Action::Create,
-                action: Action::None,
-                status: Status::Active,
-                version: 1,
-                created_at: now,
-                updated_at: None,
-            };
-            recordsets::insert(tx, &set).await?;
-            self.zone.recordset_count += 1;
-            self.journal.note(cx, &self.zone, None, Some(&set), now);
-            let set = with_status(progress, set);
-            self.central.emit(tx, cx, Event::RecordsetCreated(&set), now).await?;
-            return Ok(Some(set.id));
-        };
-        if records.is_empty() {
-            recordsets::take_away(tx, &old).await?;
-            self.zone.recordset_count = self.zone.recordset_count.saturating_sub(1);
-            self.journal.note(cx, &self.zone, Some(&old), None, now);
-            let (action, status, version) = (Action::Delete, Status::Pending, old.version + 1);
-            let deleted = Recordset { action, status, version, updated_at: Some(now), ..old };
-            self.central.emit(tx, cx, Event::RecordsetDeleted(&deleted), now).await?;
-            return Ok(None);
-        }
-        let mut set = Recordset { records, generation, change: Action::Update, ..old.clone() };
-        recordsets::update(tx, &mut set, now).await?;
-        self.journal.note(cx, &self.zone, Some(&old), Some(&set), now);
-        let set = with_status(progress, set);
-        self.central.emit(tx, cx, Event::RecordsetUpdated(&old, &set), now).await?;
-        Ok(Some(set.id))
     }
 }

@@ -12,7 +12,7 @@ use crate::actors::central::api::zones::{
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::policy::authorize::scope;
-use crate::actors::central::recordsets::writes::author;
+use crate::actors::central::recordsets::writer::author;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::{Rule, Target};
 use crate::domain::ids::ZoneId;

@@ -10,10 +10,10 @@ use crate::actors::central::api::zones::{AbandonZone, MoveZone};
 use crate::actors::central::dnssec::delegations;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
+use crate::actors::central::recordsets::writer::ZoneWriter;
+use crate::actors::central::recordsets::writes::writable;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::{Rule, Target};
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::soa;
 use crate::domain::ids::PoolId;
 use crate::domain::pool::Pool;
 use crate::domain::pool::scheduler;
@@ -22,7 +22,7 @@ use crate::domain::zone::status::{Outcome, Verdict};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
 use crate::store::repo::admin::tsig_keys;
-use crate::store::repo::{catalogs, journal, pools, recordsets, zones};
+use crate::store::repo::{catalogs, pools, zones};
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<AbandonZone> for CentralService {
@@ -67,12 +67,7 @@ impl Handle<MoveZone> for CentralService {
                 let zone = lock_visible(tx, cx, m.id).await?;
                 self.allow_zone(cx, Rule::GetZone, &zone)?;
                 self.allow_zone(cx, Rule::PoolMoveZone, &zone)?;
-                if zone.kind == ZoneKind::Catalog {
-                    return Err(refusals::catalog_is_read_only().into());
-                }
-                if zone.progress.is_deleting() {
-                    return Err(refusals::zone_is_deleting().into());
-                }
+                writable(&zone)?;
                 let pool = self.destination(tx, &zone, m.pool_id).await?;
                 self.move_to(tx, cx, zone, &pool, now).await
             })
@@ -133,16 +128,13 @@ impl CentralService {
         zones::reparent(tx, &orphans, zone.parent_id, now).await?;
         let above = zones::ancestors(tx, &zone.name).await?;
         let parent_id = above.into_iter().find(|z| in_pool(z, pool.id)).map(|z| z.id);
-        let mut zone = Zone { pool_id: pool.id, parent_id, progress: zone.progress.changed(), ..zone };
-        if zone.kind == ZoneKind::Primary {
-            let (records, generation) = (soa::ns_records(pool), zone.progress.generation);
-            let made = recordsets::set_generated(tx, &zone, RecordType::Ns, records, generation, now).await?;
-            if let Some(made) = made {
-                zone.recordset_count += u64::from(made.is_new);
-                zone.record_count = zone.record_count.saturating_sub(made.released);
-                journal::append(tx, zone.id, &[made.line], now).await?;
-            }
+        let mut writer = ZoneWriter::new(Zone { pool_id: pool.id, parent_id, ..zone });
+        let mut change = writer.change(now);
+        change.start_generation();
+        if before.kind == ZoneKind::Primary {
+            change.put_pool_ns(tx, pool).await?;
         }
+        let mut zone = writer.save_recordsets(tx).await?;
         // Reparent before the change feed advances, in the same order as zone creation.
         let adopted = below.iter().filter(|z| in_pool(z, pool.id) && z.parent_id == parent_id);
         let adopted: Vec<_> = adopted.map(|z| z.id).collect();

@@ -22,11 +22,10 @@ use crate::actors::central::api::recordsets::{
     DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset,
 };
 use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::page::{RecordsetFilter, RecordsetSortKey};
+use crate::domain::zone::edit;
 use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::recordset_rules::PlacementError;
 use crate::http::context::{AnyCtx, Ctx};
 use crate::http::error::{ApiError, json};
 use crate::http::extract::accept::{TEXT, accepts};
@@ -129,26 +128,13 @@ async fn update(ctx: Ctx, path: RecordsetPath, object: Result<Object, ApiError>)
     };
     let message = GetRecordset { zone_id: Some(path.zone_id), id: path.recordset_id };
     let recordset = ctx.central(message).await?;
-    check_updatable(&recordset, ctx.cx.caller.flags.edit_managed_records)?;
+    edit::check_update(&recordset, ctx.cx.caller.flags.edit_managed_records)
+        .map_err(|why| ApiError::bad_request(why.to_string()))?;
     let changes = body::changes(&object?, &recordset)?;
     let message = UpdateRecordset { zone_id: path.zone_id, id: path.recordset_id, changes };
     let recordset = ctx.central(message).await?;
     let mut response = HttpResponse::build(accepted_if_any(&recordset, StatusCode::OK));
     Ok(json(&mut response, &RecordsetView::of(&recordset, &ctx.base)))
-}
-
-/// Rejects updates to managed and apex NS recordsets. This takes precedence over errors in the body.
-fn check_updatable(recordset: &Recordset, edit_managed: bool) -> Result<(), ApiError> {
-    if recordset.managed && !edit_managed {
-        return Err(ApiError::bad_request("Managed records may not be updated"));
-    }
-    if recordset.kind == RecordType::Ns && recordset.name == recordset.zone_name {
-        return Err(ApiError::bad_request("The NS recordset at the apex may not be updated"));
-    }
-    match recordset.kind {
-        RecordType::Soa => Err(body::placement_error(&PlacementError::SoaReserved)),
-        _ => Ok(()),
-    }
 }
 
 async fn delete(ctx: Ctx, path: RecordsetPath) -> Answer {

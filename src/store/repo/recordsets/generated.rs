@@ -4,7 +4,6 @@
 
 use super::{add, by_name_type, update, update_records};
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::RecordsetId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::delta::{JournalEntry, RrSet};
@@ -34,25 +33,8 @@ pub fn generated(
     generation: Generation,
     now: Timestamp,
 ) -> Recordset {
-    Recordset {
-        id: RecordsetId::made_at(now),
-        zone_id: zone.id,
-        zone_name: zone.name.clone(),
-        project_id: zone.project_id.clone(),
-        name: zone.name.clone(),
-        kind,
-        ttl: None,
-        description: None,
-        records,
-        managed: true,
-        generation,
-        change: Action::Create,
-        action: Action::Create,
-        status: Status::Pending,
-        version: 1,
-        created_at: now,
-        updated_at: None,
-    }
+    let set = Recordset::managed(zone, zone.name.clone(), kind, now);
+    Recordset { records, generation, action: Action::Create, status: Status::Pending, ..set }
 }
 
 /// Sets the apex SOA or NS recordset to `records` in the given generation, replacing any user-written one. Returns

@@ -1,0 +1,259 @@
+//! Writes the recordsets of a locked zone, together with its counters, generation, journal and notifications.
+//!
+//! The writer applies no rule that can refuse a write: callers validate first.
+//!
+//! Invariants:
+//! - The writes of one [`ChangeWriter`] share a generation, which the first one that must be published starts.
+//! - Queries do not see new recordsets before [`ZoneWriter::flush`], nor the journal and the zone row before saving.
+
+use crate::actors::central::CentralService;
+use crate::actors::central::notifications::Event;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::soa;
+use crate::domain::pool::Pool;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::Zone;
+use crate::domain::zone::edit::{self, Counts};
+use crate::domain::zone::history::Author;
+use crate::domain::zone::recordset::Recordset;
+use crate::store::repo::journal::{self, Line};
+use crate::store::repo::{recordsets, zones};
+use crate::store::{StoreError, Tx};
+use crate::transport::Cx;
+
+/// More new recordsets than this are inserted in bulk, which is faster per row but costs a round trip.
+const MAX_DEFERRED_INSERTS: usize = 100;
+
+/// A locked zone, with the changes of this transaction so far.
+#[derive(Debug)]
+pub(crate) struct ZoneWriter {
+    zone: Zone,
+    dry_run: bool,
+    /// The zone row must be saved.
+    is_dirty: bool,
+    new_sets: Vec<Recordset>,
+    journal: Vec<Line>,
+}
+
+impl ZoneWriter {
+    pub(crate) const fn new(zone: Zone) -> Self {
+        Self { zone, dry_run: false, is_dirty: false, new_sets: Vec::new(), journal: Vec::new() }
+    }
+
+    /// In a dry run, the writer returns the same results and writes nothing.
+    pub(crate) fn with_dry_run(self, dry_run: bool) -> Self {
+        Self { dry_run, ..self }
+    }
+
+    pub(crate) const fn zone(&self) -> &Zone {
+        &self.zone
+    }
+
+    /// Begins a change that follows from another resource's. It has no author and no notifications.
+    pub(crate) fn change(&mut self, now: Timestamp) -> ChangeWriter<'_> {
+        ChangeWriter {
+            earlier_sets: self.new_sets.len(),
+            writer: self,
+            request: None,
+            now,
+            has_generation: false,
+        }
+    }
+
+    /// Begins a change that the caller of `cx` requested.
+    pub(crate) fn change_by<'a>(
+        &'a mut self,
+        central: &'a CentralService,
+        cx: &'a Cx,
+        now: Timestamp,
+    ) -> ChangeWriter<'a> {
+        ChangeWriter { request: Some(Request { central, cx }), ..self.change(now) }
+    }
+
+    /// Inserts the new recordsets, so that later statements see them.
+    pub(crate) async fn flush(&mut self, tx: &mut dyn Tx) -> Result<(), StoreError> {
+        insert(tx, &std::mem::take(&mut self.new_sets)).await
+    }
+
+    /// Writes all that is buffered and, if anything changed, the zone's progress and counters.
+    pub(crate) async fn save(self, tx: &mut dyn Tx, now: Timestamp) -> Result<Zone, StoreError> {
+        let is_dirty = self.is_dirty;
+        let mut zone = self.save_recordsets(tx).await?;
+        if is_dirty {
+            zones::advance(tx, &mut zone, now).await?;
+        }
+        Ok(zone)
+    }
+
+    /// Like [`Self::save`], for a caller that writes the whole zone row itself.
+    pub(crate) async fn save_recordsets(mut self, tx: &mut dyn Tx) -> Result<Zone, StoreError> {
+        self.flush(tx).await?;
+        if !self.journal.is_empty() {
+            journal::add(tx, &self.journal).await?;
+        }
+        Ok(self.zone)
+    }
+
+    /// Like [`Self::save`] for several zones, which share their statements.
+    pub(crate) async fn save_all(
+        tx: &mut dyn Tx,
+        writers: Vec<Self>,
+        now: Timestamp,
+    ) -> Result<(), StoreError> {
+        let mut new_sets = Vec::new();
+        let mut entries = Vec::new();
+        let mut changed = Vec::new();
+        for writer in writers.into_iter().filter(|writer| writer.is_dirty) {
+            new_sets.extend(writer.new_sets);
+            entries.extend(writer.journal);
+            changed.push(writer.zone);
+        }
+        insert(tx, &new_sets).await?;
+        journal::add(tx, &entries).await?;
+        zones::advance_all(tx, &mut changed, now).await
+    }
+}
+
+async fn insert(tx: &mut dyn Tx, sets: &[Recordset]) -> Result<(), StoreError> {
+    match sets.len() > MAX_DEFERRED_INSERTS {
+        true => recordsets::insert_many(tx, sets).await,
+        false => recordsets::add(tx, &sets.iter().collect::<Vec<_>>()).await,
+    }
+}
+
+/// The request behind a change, which its journal entries and notifications name.
+struct Request<'a> {
+    central: &'a CentralService,
+    cx: &'a Cx,
+}
+
+/// Writes that are published together. Each recordset may be written once.
+pub(crate) struct ChangeWriter<'a> {
+    writer: &'a mut ZoneWriter,
+    request: Option<Request<'a>>,
+    now: Timestamp,
+    has_generation: bool,
+    /// The number of new recordsets that earlier changes left in the buffer.
+    earlier_sets: usize,
+}
+
+impl ChangeWriter<'_> {
+    /// Creates a recordset or replaces `old`. Returns it with its new version and status.
+    pub(crate) async fn put(
+        &mut self,
+        tx: &mut dyn Tx,
+        old: Option<&Recordset>,
+        new: Recordset,
+    ) -> Result<Recordset, StoreError> {
+        self.record(old, Some(&new));
+        let mut set = edit::written(&self.writer.zone, old, new);
+        match old {
+            None if self.writer.dry_run => {}
+            None => {
+                self.writer.new_sets.push(set.clone());
+                self.emit(tx, Event::RecordsetCreated(&set)).await?;
+            }
+            Some(_) if self.writer.dry_run => {
+                set.version += 1;
+                set.updated_at = Some(self.now);
+            }
+            Some(old) => {
+                self.flush_if_buffered(tx, old).await?;
+                recordsets::update(tx, &mut set, self.now).await?;
+                self.emit(tx, Event::RecordsetUpdated(old, &set)).await?;
+            }
+        }
+        Ok(set)
+    }
+
+    /// Deletes a recordset and returns its last state.
+    pub(crate) async fn delete(&mut self, tx: &mut dyn Tx, old: Recordset) -> Result<Recordset, StoreError> {
+        self.record(Some(&old), None);
+        if self.writer.dry_run {
+            return Ok(edit::deleted(old, self.now));
+        }
+        self.flush_if_buffered(tx, &old).await?;
+        recordsets::take_away(tx, &old).await?;
+        let set = edit::deleted(old, self.now);
+        self.emit(tx, Event::RecordsetDeleted(&set)).await?;
+        Ok(set)
+    }
+
+    /// Writes a managed recordset, which exists only while it has records. Returns it unless it has none.
+    pub(crate) async fn put_or_delete(
+        &mut self,
+        tx: &mut dyn Tx,
+        old: Option<Recordset>,
+        new: Recordset,
+    ) -> Result<Option<Recordset>, StoreError> {
+        match old {
+            _ if !new.records.is_empty() => self.put(tx, old.as_ref(), new).await.map(Some),
+            Some(old) => self.delete(tx, old).await.map(|_| None),
+            None => Ok(None),
+        }
+    }
+
+    /// Makes the apex NS recordset the pool's, even if a user replaced or deleted it. Returns false if it already was.
+    pub(crate) async fn put_pool_ns(&mut self, tx: &mut dyn Tx, pool: &Pool) -> Result<bool, StoreError> {
+        let zone = &self.writer.zone;
+        let old = recordsets::by_name_type(tx, zone.id, &zone.name, RecordType::Ns).await?;
+        let base = old
+            .clone()
+            .unwrap_or_else(|| Recordset::managed(zone, zone.name.clone(), RecordType::Ns, self.now));
+        let new = Recordset { ttl: None, records: soa::ns_records(pool), managed: true, ..base };
+        if old.as_ref() == Some(&new) {
+            return Ok(false);
+        }
+        self.put(tx, old.as_ref(), new).await.map(|_| true)
+    }
+
+    /// Starts this change's generation, unless a write has done so.
+    pub(crate) fn start_generation(&mut self) {
+        if !std::mem::replace(&mut self.has_generation, true) {
+            self.writer.zone.progress = self.writer.zone.progress.changed();
+            self.writer.is_dirty = !self.writer.dry_run;
+        }
+    }
+
+    /// Enters a write in the zone's generation, counters and journal.
+    fn record(&mut self, before: Option<&Recordset>, after: Option<&Recordset>) {
+        if edit::needs_generation(before, after) {
+            self.start_generation();
+        }
+        let ZoneWriter { zone, dry_run, is_dirty, journal, .. } = &mut *self.writer;
+        let counts = Counts::of(zone).with(before, after);
+        zone.recordset_count = counts.recordsets;
+        zone.record_count = counts.records;
+        if *dry_run {
+            return;
+        }
+        *is_dirty = true;
+        if let Some(entry) = edit::journal_entry(zone.progress.generation, before, after) {
+            let author = self.request.as_ref().map(|request| author(request.cx)).unwrap_or_default();
+            journal.push(Line { zone: zone.id, entry, at: self.now, author });
+        }
+    }
+
+    async fn flush_if_buffered(&mut self, tx: &mut dyn Tx, set: &Recordset) -> Result<(), StoreError> {
+        if self.writer.new_sets.iter().take(self.earlier_sets).any(|new| new.id == set.id) {
+            self.writer.flush(tx).await?;
+        }
+        Ok(())
+    }
+
+    async fn emit(&self, tx: &mut dyn Tx, event: Event<'_>) -> Result<(), StoreError> {
+        match &self.request {
+            Some(Request { central, cx }) => central.emit(tx, cx, event, self.now).await,
+            None => Ok(()),
+        }
+    }
+}
+
+/// The caller, as recorded in the journal.
+pub(crate) fn author(cx: &Cx) -> Author {
+    Author {
+        request: Some(cx.request.to_string()),
+        user: cx.caller.user.clone(),
+        project: cx.caller.project.clone(),
+    }
+}

@@ -1,0 +1,140 @@
+//! The rules for writing one recordset: which ones are protected, and what a write does to the zone.
+//!
+//! A write is given as the recordset `before` and `after` it, where `None` means that it does not exist.
+//!
+//! Invariants: a recordset without records is not served, so it has no journal entry, and creating or deleting it needs
+//! no generation. Managed records do not count against quotas.
+
+use thiserror::Error;
+
+use super::delta::{JournalEntry, RrSet};
+use super::generation::Generation;
+use super::recordset::Recordset;
+use super::recordset_rules::PlacementError;
+use super::status::{Action, Status};
+use super::{Zone, ZoneKind};
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::time::Timestamp;
+
+#[cfg(test)]
+mod tests;
+
+/// Why a client may not write a recordset.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+pub(crate) enum Protected {
+    #[error("Managed records may not be updated")]
+    UpdateManaged,
+    #[error("The NS recordset at the apex may not be updated")]
+    UpdateApexNs,
+    #[error("{}", PlacementError::SoaReserved)]
+    UpdateSoa,
+    #[error("Managed records may not be changed")]
+    DeleteManaged,
+    #[error("Deleting a SOA recordset is not allowed")]
+    DeleteSoa,
+}
+
+/// Checks that a client may update `set`. `edits_managed` opens managed recordsets, except for SOA and apex NS.
+pub(crate) fn check_update(set: &Recordset, edits_managed: bool) -> Result<(), Protected> {
+    match set.kind {
+        _ if set.managed && !edits_managed => Err(Protected::UpdateManaged),
+        RecordType::Ns if set.name == set.zone_name => Err(Protected::UpdateApexNs),
+        RecordType::Soa => Err(Protected::UpdateSoa),
+        _ => Ok(()),
+    }
+}
+
+/// Checks that a client may delete `set`. `authorize` is the policy check, whose error ranks between the two rules.
+pub(crate) fn check_delete<E: From<Protected>>(
+    set: &Recordset,
+    edits_managed: bool,
+    authorize: impl FnOnce() -> Result<(), E>,
+) -> Result<(), E> {
+    if set.kind == RecordType::Soa {
+        return Err(Protected::DeleteSoa.into());
+    }
+    authorize()?;
+    if set.managed && !edits_managed { Err(Protected::DeleteManaged.into()) } else { Ok(()) }
+}
+
+/// Whether this is a primary zone's apex NS set, which the pool manages even after a privileged user deleted it.
+pub(crate) fn is_pool_ns(zone: &Zone, set: &Recordset) -> bool {
+    zone.kind == ZoneKind::Primary && set.kind == RecordType::Ns && set.name == zone.name
+}
+
+/// The counters of a zone that quotas limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Counts {
+    pub(crate) recordsets: u64,
+    /// Unmanaged records only.
+    pub(crate) records: u64,
+}
+
+impl Counts {
+    pub(crate) const fn of(zone: &Zone) -> Self {
+        Self { recordsets: zone.recordset_count, records: zone.record_count }
+    }
+
+    /// The counters after a write.
+    pub(crate) fn with(self, before: Option<&Recordset>, after: Option<&Recordset>) -> Self {
+        let sets = |set: Option<&Recordset>| u64::from(set.is_some());
+        let records = |set: Option<&Recordset>| {
+            set.filter(|set| !set.managed).map_or(0, |set| set.records.len() as u64)
+        };
+        Self {
+            recordsets: (self.recordsets + sets(after)).saturating_sub(sets(before)),
+            records: (self.records + records(after)).saturating_sub(records(before)),
+        }
+    }
+}
+
+/// Whether a write must be published. Every update is, even with the same data.
+pub(crate) fn needs_generation(before: Option<&Recordset>, after: Option<&Recordset>) -> bool {
+    match (before, after) {
+        (Some(_), Some(_)) => true,
+        _ => before.or(after).is_some_and(|set| !set.records.is_empty()),
+    }
+}
+
+/// The journal entry for a write; `None` if the served data is unchanged.
+pub(crate) fn journal_entry(
+    generation: Generation,
+    before: Option<&Recordset>,
+    after: Option<&Recordset>,
+) -> Option<JournalEntry> {
+    let served = |set: &Recordset| {
+        (!set.records.is_empty()).then(|| RrSet { ttl: set.ttl, records: set.records.clone() })
+    };
+    let subject = after.or(before)?;
+    let before = before.and_then(served);
+    let after = after.and_then(served);
+    (before != after).then(|| JournalEntry {
+        generation,
+        name: subject.name.clone(),
+        kind: subject.kind,
+        before,
+        after,
+    })
+}
+
+/// Returns `after` as it is written in the zone's newest generation, with its action and status.
+pub(crate) fn written(zone: &Zone, before: Option<&Recordset>, after: Recordset) -> Recordset {
+    let change = match before {
+        None => Action::Create,
+        // It is still being created, together with the zone.
+        Some(set) if is_pool_ns(zone, set) && zone.progress.propagated == Generation::NEVER => set.change,
+        Some(_) => Action::Update,
+    };
+    let generation = zone.progress.generation;
+    let (action, status) = zone.progress.of_recordset(generation, change, !after.records.is_empty());
+    Recordset { generation, change, action, status, ..after }
+}
+
+/// Returns the last state of a deleted recordset, as responses and notifications show it.
+pub(crate) fn deleted(set: Recordset, now: Timestamp) -> Recordset {
+    let (action, status) = match set.records.is_empty() {
+        true => (Action::None, Status::Active),
+        false => (Action::Delete, Status::Pending),
+    };
+    Recordset { action, status, version: set.version + 1, updated_at: Some(now), ..set }
+}
