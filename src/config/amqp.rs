@@ -4,6 +4,7 @@
 //! client certificate requires its key.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -11,9 +12,11 @@ use lapin::uri::{AMQPScheme, AMQPUri};
 use serde_json::Value;
 
 use super::parse::broker_url;
-use super::parse::reader::Section;
+use super::parse::section::section;
 use super::parse::setting::Setting;
 use crate::domain::url::encode;
+
+const DURATIONS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);
 
 /// A broker's address and credentials.
 #[derive(Clone, PartialEq, Eq)]
@@ -130,118 +133,48 @@ impl BrokerUrl {
     }
 }
 
-/// `[transport.amqp]`
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AmqpConfig {
-    /// URLs of the brokers of one RabbitMQ cluster, tried in order.
-    pub urls: Vec<BrokerUrl>,
-    /// Prefix of all exchange and queue names.
-    pub exchange_prefix: String,
-    /// Declare service queues as quorum queues, which are replicated across brokers.
-    pub quorum_queues: bool,
-    /// Maximum messages waiting in one queue.
-    pub queue_length: u32,
-    /// How long the broker retains a service's queue and its messages after the last instance disconnects without a
-    /// graceful shutdown.
-    pub queue_grace: Duration,
-    /// AMQP heartbeat interval.
-    pub heartbeat: Duration,
-    /// Timeout for one connection attempt.
-    pub connect_timeout: Duration,
-    /// Maximum published messages awaiting confirmation by the broker.
-    pub confirm_window: usize,
-    /// PEM file of CA certificates trusted for the broker, in addition to the system's.
-    pub ca_file: Option<PathBuf>,
-    /// PEM client certificate presented to the broker.
-    pub cert_file: Option<PathBuf>,
-    /// PEM private key for `cert_file`.
-    pub key_file: Option<PathBuf>,
+section! {
+    /// `[transport.amqp]`
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub struct AmqpConfig {
+        /// URLs of the brokers of one RabbitMQ cluster, tried in order. Use amqps:// for TLS. A URL may list
+        /// several hosts, and OpenStack's rabbit:// form is accepted. Passwords must be percent-encoded and
+        /// are redacted in output.
+        pub urls: Vec<BrokerUrl> = get(vec![BrokerUrl::local()]);
+        /// Prefix of all exchange and queue names. 1 to 64 letters, digits, dots, dashes and underscores.
+        pub exchange_prefix: String = get("ordain".into());
+        /// Declare service queues as quorum queues, which are replicated across brokers.
+        pub quorum_queues: bool = get(false);
+        /// Maximum messages waiting in one queue. Further messages are rejected as overloaded.
+        pub queue_length: u32 = within(10_000, 1..=10_000_000);
+        /// How long the broker retains a service's queue and its messages after the last instance disconnects
+        /// without a graceful shutdown. 1s to 1h.
+        pub queue_grace: Duration = get(Duration::from_secs(15));
+        /// AMQP heartbeat interval. A connection is considered lost after two missed heartbeats. 1s to 1h.
+        pub heartbeat: Duration = get(Duration::from_secs(5));
+        /// Timeout for one connection attempt. 1s to 1h.
+        pub connect_timeout: Duration = get(Duration::from_secs(5));
+        /// Maximum published messages awaiting confirmation by the broker.
+        pub confirm_window: usize = within(1024, 1..=65_535);
+        /// PEM file of CA certificates trusted for the broker, in addition to the system's.
+        pub ca_file: Option<PathBuf> = optional("/etc/ordain/broker-ca.pem");
+        /// PEM client certificate presented to the broker. Requires key_file.
+        pub cert_file: Option<PathBuf> = optional("/etc/ordain/client.pem");
+        /// PEM private key for cert_file.
+        pub key_file: Option<PathBuf> = optional("/etc/ordain/client-key.pem");
+        check("urls", !urls.is_empty(), "must list at least one broker");
+        check("exchange_prefix", is_prefix(&exchange_prefix),
+            "must be 1 to 64 letters, digits, dots, dashes and underscores");
+        check("queue_grace", DURATIONS.contains(&queue_grace), "must be from 1s to 1h");
+        check("heartbeat", DURATIONS.contains(&heartbeat), "must be from 1s to 1h");
+        check("connect_timeout", DURATIONS.contains(&connect_timeout), "must be from 1s to 1h");
+        check("key_file", cert_file.is_some() == key_file.is_some(),
+            "cert_file and key_file must be set together");
+    }
 }
 
-impl AmqpConfig {
-    pub(super) fn read(s: &mut Section<'_>) -> Self {
-        let config = Self {
-            urls: s.get(
-                "urls",
-                vec![BrokerUrl::local()],
-                "URLs of the brokers of one RabbitMQ cluster, tried in order. Use amqps:// for TLS. A URL \
-                 may list several hosts, and OpenStack's rabbit:// form is accepted. Passwords must be percent-encoded and are redacted in output.",
-            ),
-            exchange_prefix: s.get(
-                "exchange_prefix",
-                String::from("ordain"),
-                "Prefix of all exchange and queue names. 1 to 64 letters, digits, dots, dashes and \
-                 underscores.",
-            ),
-            quorum_queues: s.get(
-                "quorum_queues",
-                false,
-                "Declare service queues as quorum queues, which are replicated across brokers.",
-            ),
-            queue_length: s.within(
-                "queue_length",
-                10_000u32,
-                1..=10_000_000,
-                "Maximum messages waiting in one queue. Further messages are rejected as overloaded.",
-            ),
-            queue_grace: s.get(
-                "queue_grace",
-                Duration::from_secs(15),
-                "How long the broker retains a service's queue and its messages after the last instance \
-                 disconnects without a graceful shutdown. 1s to 1h.",
-            ),
-            heartbeat: s.get(
-                "heartbeat",
-                Duration::from_secs(5),
-                "AMQP heartbeat interval. A connection is considered lost after two missed heartbeats. 1s \
-                 to 1h.",
-            ),
-            connect_timeout: s.get(
-                "connect_timeout",
-                Duration::from_secs(5),
-                "Timeout for one connection attempt. 1s to 1h.",
-            ),
-            confirm_window: s.within(
-                "confirm_window",
-                1024usize,
-                1..=65_535,
-                "Maximum published messages awaiting confirmation by the broker.",
-            ),
-            ca_file: s.optional(
-                "ca_file",
-                &PathBuf::from("/etc/ordain/broker-ca.pem"),
-                "PEM file of CA certificates trusted for the broker, in addition to the system's.",
-            ),
-            cert_file: s.optional(
-                "cert_file",
-                &PathBuf::from("/etc/ordain/client.pem"),
-                "PEM client certificate presented to the broker. Requires key_file.",
-            ),
-            key_file: s.optional(
-                "key_file",
-                &PathBuf::from("/etc/ordain/client-key.pem"),
-                "PEM private key for cert_file.",
-            ),
-        };
-        s.check("urls", !config.urls.is_empty(), || String::from("must list at least one broker"));
-        let plain = config.exchange_prefix.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
-        let length = config.exchange_prefix.len();
-        s.check("exchange_prefix", plain && (1..=64).contains(&length), || {
-            String::from("must be 1 to 64 letters, digits, dots, dashes and underscores")
-        });
-        let bounds = Duration::from_secs(1)..=Duration::from_secs(3600);
-        s.check("queue_grace", bounds.contains(&config.queue_grace), || {
-            String::from("must be from 1s to 1h")
-        });
-        s.check("heartbeat", bounds.contains(&config.heartbeat), || String::from("must be from 1s to 1h"));
-        s.check("connect_timeout", bounds.contains(&config.connect_timeout), || {
-            String::from("must be from 1s to 1h")
-        });
-        s.check("key_file", config.cert_file.is_some() == config.key_file.is_some(), || {
-            String::from("cert_file and key_file must be set together")
-        });
-        config
-    }
+fn is_prefix(text: &str) -> bool {
+    (1..=64).contains(&text.len()) && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c))
 }
 
 #[cfg(test)]

@@ -2,40 +2,18 @@
 
 use std::time::Duration;
 
-use super::parse::reader::Section;
+use super::parse::section::section;
 
-/// `[producer.audit]`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct AuditConfig {
-    /// The time within which every zone is compared once. Zero means only after a restore.
-    pub interval: Duration,
-    /// Zones per second that one producer has compared at most.
-    pub max_rate: u32,
-}
-
-impl Default for AuditConfig {
-    fn default() -> Self {
-        Self { interval: Duration::from_secs(3600), max_rate: 500 }
+section! {
+    /// `[producer.audit]`.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub struct AuditConfig {
+        /// Time within which every zone is compared once; 0s compares them only after a restore of the
+        /// database.
+        pub interval: Duration = get(Duration::from_secs(3600));
+        /// Maximum zones compared per second and producer. It takes precedence over the interval.
+        pub max_rate: u32 = within(500, 1..=100_000);
     }
-}
-
-impl AuditConfig {
-    pub(super) fn read(s: &mut Section<'_>) -> Self {
-        let default = Self::default();
-        Self {
-            interval: s.get(
-                "interval",
-                default.interval,
-                "Time within which every zone is compared once; 0s compares them only after a restore of the \
-                 database.",
-            ),
-            max_rate: s.within(
-                "max_rate",
-                default.max_rate,
-                1..=100_000,
-                "Maximum zones compared per second and producer. It takes precedence over the interval.",
-            ),
-        }
-    }
+    impl Default;
 }

@@ -3,12 +3,15 @@
 //! Invariants: the SOA refresh range is not empty; a negative quota means unlimited.
 
 use super::parse::reader::Section;
+use super::parse::section::section;
 use super::parse::setting::choices;
 use crate::domain::dns::hostname::check_email;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{PoolId, ProjectId};
 use crate::domain::pool::scheduler::Filter;
 use crate::domain::tenancy::quota::{QuotaRules, Quotas};
+
+const MAX_SECONDS: u32 = i32::MAX as u32;
 
 choices! {
     /// A scheduler filter: one step in selecting the pool of a new zone.
@@ -25,7 +28,7 @@ choices! {
         Random = "random",
         /// Selects the default pool if it is one of several candidates.
         InDoubtDefaultPool = "in_doubt_default_pool",
-    } later {}
+    }
 }
 
 choices! {
@@ -35,7 +38,7 @@ choices! {
         Storage = "storage",
         /// The configured defaults only.
         Noop = "noop",
-    } later {}
+    }
 }
 
 impl SchedulerFilter {
@@ -53,161 +56,72 @@ impl SchedulerFilter {
     }
 }
 
-/// `[central]`
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CentralConfig {
-    /// Contact address of zones created without one, including reverse zones for floating IPs.
-    pub managed_resource_email: String,
-    /// Project that owns the reverse zones created for floating IP PTR records.
-    pub managed_resource_tenant_id: ProjectId,
-    /// Minimum TTL in seconds for callers without the `use_low_ttl` permission; 0 means no minimum.
-    pub min_ttl: u32,
-    /// TTL in seconds of zones created without one.
-    pub default_ttl: u32,
-    /// SOA timers of new zones, in seconds.
-    pub soa: SoaConfig,
-    /// Maximum length of a zone name in characters, including the trailing dot.
-    pub max_zone_name_len: usize,
-    /// Maximum length of a recordset name in characters, including the trailing dot.
-    pub max_recordset_name_len: usize,
-    /// Maximum items in a change set.
-    pub max_changeset_items: usize,
-    /// Maximum recordsets that one zone rollback may change.
-    pub max_rollback_recordsets: usize,
-    /// Record types that can be created.
-    pub supported_record_type: Vec<RecordType>,
-    /// ID of the default pool for new zones.
-    pub default_pool_id: PoolId,
-    /// Filters that select the pool of a new zone, applied in the order listed.
-    pub scheduler_filters: Vec<SchedulerFilter>,
-    /// Maximum journal entries across all zones.
-    pub journal_max_lines: u32,
-    /// Source of project quotas. storage: per-project overrides of `[central.quotas]` are honored; noop:
-    /// `[central.quotas]` applies to all projects.
-    pub quota_driver: QuotaDriver,
-    /// Default quotas for projects without overrides; -1 means unlimited.
-    pub quotas: Quotas,
-}
-
-/// `[central.soa]`, all in seconds.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SoaConfig {
-    /// Lower bound of the SOA REFRESH field in seconds.
-    pub refresh_min: u32,
-    /// Upper bound of the SOA REFRESH field in seconds.
-    pub refresh_max: u32,
-    /// SOA RETRY field: seconds a secondary waits before retrying a failed refresh.
-    pub retry: u32,
-    /// SOA EXPIRE field: seconds a secondary serves the zone without a successful refresh.
-    pub expire: u32,
-    /// SOA MINIMUM field: seconds a negative answer may be cached.
-    pub minimum: u32,
-}
-
-impl CentralConfig {
-    pub(super) fn read(s: &mut Section<'_>) -> Self {
-        let managed_resource_email = s.get(
-            "managed_resource_email",
-            String::from("hostmaster@example.com"),
-            "Contact address of zones created without one, including reverse zones for floating IPs.",
-        );
-        if let Err(problem) = check_email(&managed_resource_email) {
-            s.check("managed_resource_email", false, || problem.to_string());
-        }
-        let managed_resource_tenant_id = s.get(
-            "managed_resource_tenant_id",
-            String::from("00000000-0000-0000-0000-000000000000"),
-            "Project that owns the reverse zones created for floating IP PTR records.",
-        );
-        s.check("managed_resource_tenant_id", !managed_resource_tenant_id.is_empty(), || {
-            String::from("must not be empty")
-        });
-        let scheduler_filters = s.get(
-            "scheduler_filters",
-            vec![SchedulerFilter::DefaultPool],
-            "Filters that select the pool of a new zone, applied in the order listed. Available: \
-             attribute, pool_id_attribute, default_pool, fallback, random, in_doubt_default_pool.",
-        );
-        s.check("scheduler_filters", !scheduler_filters.is_empty(), || {
-            String::from("needs at least one filter")
-        });
-        Self {
-            managed_resource_email,
-            managed_resource_tenant_id: ProjectId::new(managed_resource_tenant_id),
-            scheduler_filters,
-            journal_max_lines: s.within(
-                "journal_max_lines",
-                2_000_000u32,
-                1..=u32::MAX,
-                "Maximum journal entries across all zones. The oldest entries beyond it are removed, even \
-                 if they are younger than producer.journal_trim.time_threshold.",
-            ),
-            quota_driver: s.get(
-                "quota_driver",
-                QuotaDriver::Storage,
-                "Source of project quotas. storage: per-project overrides of [central.quotas] are honored; \
-                 noop: [central.quotas] applies to all projects.",
-            ),
-            min_ttl: s.within(
-                "min_ttl",
-                0u32,
-                0..=MAX_SECONDS,
-                "Minimum TTL in seconds for callers without the use_low_ttl permission; 0 means no \
-                 minimum.",
-            ),
-            default_ttl: s.within(
-                "default_ttl",
-                3600u32,
-                1..=MAX_SECONDS,
-                "TTL in seconds of zones created without one.",
-            ),
-            max_zone_name_len: s.within(
-                "max_zone_name_len",
-                255usize,
-                1..=255,
-                "Maximum length of a zone name in characters, including the trailing dot.",
-            ),
-            max_recordset_name_len: s.within(
-                "max_recordset_name_len",
-                255usize,
-                1..=255,
-                "Maximum length of a recordset name in characters, including the trailing dot.",
-            ),
-            max_changeset_items: s.within(
-                "max_changeset_items",
-                1000usize,
-                1..=10_000,
-                "Maximum items in a change set. Its body limit is 1 KiB times this value, or \
-                 api.max_request_body_size if that is larger.",
-            ),
-            max_rollback_recordsets: s.within(
-                "max_rollback_recordsets",
-                20_000usize,
-                1..=50_000,
-                "Maximum recordsets that one zone rollback may change.",
-            ),
-            supported_record_type: s.get(
-                "supported_record_type",
-                RecordType::common().chain([RecordType::UNCOMMON]).collect(),
-                "Record types that can be created or imported. OTHER stands for all types that the default \
-                 list does not name, such as AFSDB or TYPE65280; these can also be listed one by one.",
-            ),
-            default_pool_id: s.get(
-                "default_pool_id",
-                PoolId::DEFAULT,
-                "ID of the default pool for new zones.",
-            ),
-            soa: s.section("soa", "SOA timers of new zones, in seconds.", SoaConfig::read),
-            quotas: s.section(
-                "quotas",
-                "Default quotas for projects without overrides; -1 means unlimited.",
-                quotas,
-            ),
-        }
+section! {
+    /// `[central]`
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub struct CentralConfig {
+        /// Contact address of zones created without one, including reverse zones for floating IPs.
+        pub managed_resource_email: String = custom(read_email);
+        /// Project that owns the reverse zones created for floating IP PTR records.
+        pub managed_resource_tenant_id: ProjectId =
+            get(ProjectId::new("00000000-0000-0000-0000-000000000000"));
+        check("managed_resource_tenant_id", !managed_resource_tenant_id.as_str().is_empty(),
+            "must not be empty");
+        /// Filters that select the pool of a new zone, applied in the order listed. Available: attribute,
+        /// pool_id_attribute, default_pool, fallback, random, in_doubt_default_pool.
+        pub scheduler_filters: Vec<SchedulerFilter> = get(vec![SchedulerFilter::DefaultPool]);
+        check("scheduler_filters", !scheduler_filters.is_empty(), "needs at least one filter");
+        /// Maximum journal entries across all zones. The oldest entries beyond it are removed, even if they
+        /// are younger than producer.journal_trim.time_threshold.
+        pub journal_max_lines: u32 = within(2_000_000, 1..=u32::MAX);
+        /// Source of project quotas. storage: per-project overrides of [central.quotas] are honored; noop:
+        /// [central.quotas] applies to all projects.
+        pub quota_driver: QuotaDriver = get(QuotaDriver::Storage);
+        /// Minimum TTL in seconds for callers without the use_low_ttl permission; 0 means no minimum.
+        pub min_ttl: u32 = within(0, 0..=MAX_SECONDS);
+        /// TTL in seconds of zones created without one.
+        pub default_ttl: u32 = within(3600, 1..=MAX_SECONDS);
+        /// Maximum length of a zone name in characters, including the trailing dot.
+        pub max_zone_name_len: usize = within(255, 1..=255);
+        /// Maximum length of a recordset name in characters, including the trailing dot.
+        pub max_recordset_name_len: usize = within(255, 1..=255);
+        /// Maximum items in a change set. Its body limit is 1 KiB times this value, or
+        /// api.max_request_body_size if that is larger.
+        pub max_changeset_items: usize = within(1000, 1..=10_000);
+        /// Maximum recordsets that one zone rollback may change.
+        pub max_rollback_recordsets: usize = within(20_000, 1..=50_000);
+        /// Record types that can be created or imported. OTHER stands for all types that the default list
+        /// does not name, such as AFSDB or TYPE65280; these can also be listed one by one.
+        pub supported_record_type: Vec<RecordType> =
+            get(RecordType::common().chain([RecordType::UNCOMMON]).collect());
+        /// ID of the default pool for new zones.
+        pub default_pool_id: PoolId = get(PoolId::DEFAULT);
+        /// SOA timers of new zones, in seconds.
+        pub soa: SoaConfig = subsection(SoaConfig::read);
+        /// Default quotas for projects without overrides; -1 means unlimited.
+        pub quotas: Quotas = subsection(read_quotas);
     }
 }
 
-const MAX_SECONDS: u32 = i32::MAX as u32;
+section! {
+    /// `[central.soa]`, all in seconds.
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub struct SoaConfig {
+        /// Lower bound of the SOA REFRESH field in seconds. Each zone gets a random value between refresh_min
+        /// and refresh_max.
+        pub refresh_min: u32 = within(3500, 1..=MAX_SECONDS);
+        /// Upper bound of the SOA REFRESH field in seconds.
+        pub refresh_max: u32 = within(3600, 1..=MAX_SECONDS);
+        /// SOA RETRY field: seconds a secondary waits before retrying a failed refresh.
+        pub retry: u32 = within(600, 1..=MAX_SECONDS);
+        /// SOA EXPIRE field: seconds a secondary serves the zone without a successful refresh.
+        pub expire: u32 = within(86_400, 1..=MAX_SECONDS);
+        /// SOA MINIMUM field: seconds a negative answer may be cached.
+        pub minimum: u32 = within(3600, 1..=MAX_SECONDS);
+        check("refresh_min", refresh_min <= refresh_max,
+            format!("must not exceed refresh_max ({refresh_max}), found {refresh_min}"));
+    }
+}
 
 impl CentralConfig {
     /// The source of project quotas.
@@ -217,81 +131,37 @@ impl CentralConfig {
     }
 }
 
-impl SoaConfig {
-    fn read(s: &mut Section<'_>) -> Self {
-        let range = 1..=MAX_SECONDS;
-        let soa = Self {
-            refresh_min: s.within(
-                "refresh_min",
-                3500u32,
-                range.clone(),
-                "Lower bound of the SOA REFRESH field in seconds. Each zone gets a random value between \
-                 refresh_min and refresh_max.",
-            ),
-            refresh_max: s.within(
-                "refresh_max",
-                3600u32,
-                range.clone(),
-                "Upper bound of the SOA REFRESH field in seconds.",
-            ),
-            retry: s.within(
-                "retry",
-                600u32,
-                range.clone(),
-                "SOA RETRY field: seconds a secondary waits before retrying a failed refresh.",
-            ),
-            expire: s.within(
-                "expire",
-                86_400u32,
-                range.clone(),
-                "SOA EXPIRE field: seconds a secondary serves the zone without a successful refresh.",
-            ),
-            minimum: s.within(
-                "minimum",
-                3600u32,
-                range,
-                "SOA MINIMUM field: seconds a negative answer may be cached.",
-            ),
-        };
-        s.check("refresh_min", soa.refresh_min <= soa.refresh_max, || {
-            format!("must not exceed refresh_max ({}), found {}", soa.refresh_max, soa.refresh_min)
-        });
-        soa
+fn read_email(s: &mut Section<'_>, key: &'static str, about: &'static str) -> String {
+    let email = s.get(key, String::from("hostmaster@example.com"), about);
+    if let Err(problem) = check_email(&email) {
+        s.check(key, false, || problem.to_string());
     }
+    email
 }
 
-fn quotas(s: &mut Section<'_>) -> Quotas {
+fn read_quotas(s: &mut Section<'_>) -> Quotas {
     let default = Quotas::default();
-    let range = -1..=i64::from(i32::MAX);
+    let mut quota = |key, default, about| s.within(key, default, -1..=i64::from(i32::MAX), about);
     Quotas {
-        zones: s.within(
-            "zones",
-            default.zones,
-            range.clone(),
-            "Maximum zones per project; -1 means unlimited.",
-        ),
-        zone_recordsets: s.within(
+        zones: quota("zones", default.zones, "Maximum zones per project; -1 means unlimited."),
+        zone_recordsets: quota(
             "zone_recordsets",
             default.zone_recordsets,
-            range.clone(),
             "Maximum recordsets per zone; -1 means unlimited.",
         ),
-        zone_records: s.within(
+        zone_records: quota(
             "zone_records",
             default.zone_records,
-            range.clone(),
             "Maximum records per zone; -1 means unlimited.",
         ),
-        recordset_records: s.within(
+        recordset_records: quota(
             "recordset_records",
             default.recordset_records,
-            range.clone(),
             "Maximum records per recordset; -1 means unlimited.",
         ),
-        api_export_size: s.within(
+        api_export_size: quota(
             "api_export_size",
             default.api_export_size,
-            range,
             "Maximum recordsets in a zone export; -1 means unlimited.",
         ),
     }

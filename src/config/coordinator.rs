@@ -11,6 +11,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::parse::reader::Section;
+use super::parse::section::section;
 use super::parse::setting::{Setting, choices};
 use crate::domain::dns::host_port::HostPort;
 
@@ -24,55 +25,26 @@ choices! {
         Solo = "solo",
         /// A Raft cluster.
         Raft = "raft",
-    } later {}
+    }
 }
 
-/// `[coordinator]`
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CoordinatorConfig {
-    /// Backend for leases and group membership. solo: this process only; raft: a Raft cluster.
-    pub kind: CoordinatorKind,
-    /// Directory for the fencing token state (solo) or this node's Raft log (raft).
-    pub state_path: Option<PathBuf>,
-    /// How long a lease stays valid without renewal.
-    pub lease_ttl: Duration,
-    /// Raft cluster settings, used when the coordinator kind is raft.
-    pub raft: RaftConfig,
-}
-
-impl CoordinatorConfig {
-    pub(super) fn read(s: &mut Section<'_>) -> Self {
-        let kind = s.get(
-            "kind",
-            CoordinatorKind::Solo,
-            "Backend for leases and group membership. solo: this process only; raft: a Raft cluster.",
-        );
-        let config = Self {
-            kind,
-            state_path: s.optional(
-                "state_path",
-                &PathBuf::from("/var/lib/ordain/coordinator"),
-                "Directory for the fencing token state (solo) or this node's Raft log (raft). Required \
-                 with raft.listen. Without it, fencing tokens do not survive a restart.",
-            ),
-            lease_ttl: s.get(
-                "lease_ttl",
-                Duration::from_secs(9),
-                "How long a lease stays valid without renewal. The work of a crashed process fails over \
-                 after this time. At least 1s.",
-            ),
-            raft: s.section("raft", "Raft cluster settings, used when the coordinator kind is raft.", |s| {
-                RaftConfig::read(s, kind)
-            }),
-        };
-        s.check("lease_ttl", config.lease_ttl >= Duration::from_secs(1), || {
-            String::from("must be at least 1s")
-        });
-        let stores_log = kind == CoordinatorKind::Raft && config.raft.listen.is_some();
-        s.check("state_path", !stores_log || config.state_path.is_some(), || {
-            String::from("must be set when raft.listen is set")
-        });
-        config
+section! {
+    /// `[coordinator]`
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub struct CoordinatorConfig {
+        /// Backend for leases and group membership. solo: this process only; raft: a Raft cluster.
+        pub kind: CoordinatorKind = get(CoordinatorKind::Solo);
+        /// Directory for the fencing token state (solo) or this node's Raft log (raft). Required with
+        /// raft.listen. Without it, fencing tokens do not survive a restart.
+        pub state_path: Option<PathBuf> = optional("/var/lib/ordain/coordinator");
+        /// How long a lease stays valid without renewal. The work of a crashed process fails over after this
+        /// time. At least 1s.
+        pub lease_ttl: Duration = get(Duration::from_secs(9));
+        /// Raft cluster settings, used when the coordinator kind is raft.
+        pub raft: RaftConfig = subsection(|s| RaftConfig::read(s).checked(s, kind));
+        check("lease_ttl", lease_ttl >= Duration::from_secs(1), "must be at least 1s");
+        check("state_path", kind != CoordinatorKind::Raft || raft.listen.is_none() || state_path.is_some(),
+            "must be set when raft.listen is set");
     }
 }
 
@@ -111,128 +83,72 @@ impl Setting for SharedSecret {
     }
 }
 
-/// `[coordinator.raft]`
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RaftConfig {
-    /// Cluster name.
-    pub cluster: String,
-    /// Name of this process in the cluster; defaults to node.host.
-    pub name: Option<String>,
-    /// Address on which this node accepts cluster connections.
-    pub listen: Option<SocketAddr>,
-    /// Address (host:port) at which peers reach this node; defaults to listen.
-    pub advertise: Option<String>,
-    /// Addresses (host:port) of the cluster's 1, 3 or 5 nodes, including this one if it listens.
-    pub peers: Vec<String>,
-    /// Shared secret that authenticates cluster connections, at least 16 random bytes.
-    pub secret: Option<SharedSecret>,
-    /// PEM CA certificate that enables mutual TLS, instead of or in addition to secret.
-    pub ca_file: Option<PathBuf>,
-    /// PEM certificate of this process, valid for the name that peers connect to.
-    pub cert_file: Option<PathBuf>,
-    /// PEM private key for `cert_file`.
-    pub key_file: Option<PathBuf>,
-    /// Interval between leader heartbeats.
-    pub heartbeat: Duration,
-    /// Minimum time without a leader heartbeat before an election starts; the actual time is up to twice this.
-    pub election_timeout: Duration,
+section! {
+    /// `[coordinator.raft]`
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub struct RaftConfig {
+        /// Cluster name. Connections from processes with a different cluster name are rejected.
+        pub cluster: String = get("ordain".into());
+        /// Name of this process in the cluster; defaults to node.host.
+        pub name: Option<String> = optional("producer1");
+        /// Address on which this node accepts cluster connections. Without it the process is only a client of
+        /// the cluster and stores no log.
+        pub listen: Option<SocketAddr> = optional(SocketAddr::from(([127, 0, 0, 1], 9005)));
+        /// Address (host:port) at which peers reach this node; defaults to listen. Required if listen is a
+        /// wildcard address.
+        pub advertise: Option<String> = optional("producer1.example.org:9005");
+        /// Addresses (host:port) of the cluster's 1, 3 or 5 nodes, including this one if it listens. Use the
+        /// same list on every process.
+        pub peers: Vec<String> = get(Vec::new());
+        /// Shared secret that authenticates cluster connections, at least 16 random bytes. It is never
+        /// transmitted. Required unless TLS is configured.
+        pub secret: Option<SharedSecret> = optional(SharedSecret(String::new()));
+        /// PEM CA certificate that enables mutual TLS, instead of or in addition to secret. Requires
+        /// cert_file and key_file.
+        pub ca_file: Option<PathBuf> = optional("/etc/ordain/cluster-ca.pem");
+        /// PEM certificate of this process, valid for the name that peers connect to.
+        pub cert_file: Option<PathBuf> = optional("/etc/ordain/cluster.pem");
+        /// PEM private key for cert_file.
+        pub key_file: Option<PathBuf> = optional("/etc/ordain/cluster-key.pem");
+        /// Interval between leader heartbeats. 20ms to 1m.
+        pub heartbeat: Duration = get(Duration::from_millis(150));
+        /// Minimum time without a leader heartbeat before an election starts; the actual time is up to twice
+        /// this. A closed connection is detected immediately. Must be at least twice heartbeat.
+        pub election_timeout: Duration = get(Duration::from_millis(500));
+    }
 }
 
 impl RaftConfig {
-    fn read(s: &mut Section<'_>, kind: CoordinatorKind) -> Self {
-        let config = Self {
-            cluster: s.get(
-                "cluster",
-                String::from("ordain"),
-                "Cluster name. Connections from processes with a different cluster name are rejected.",
-            ),
-            name: s.optional(
-                "name",
-                &String::from("producer1"),
-                "Name of this process in the cluster; defaults to node.host.",
-            ),
-            listen: s.optional(
-                "listen",
-                &SocketAddr::from(([127, 0, 0, 1], 9005)),
-                "Address on which this node accepts cluster connections. Without it the process is only a \
-                 client of the cluster and stores no log.",
-            ),
-            advertise: s.optional(
-                "advertise",
-                &String::from("producer1.example.org:9005"),
-                "Address (host:port) at which peers reach this node; defaults to listen. Required if \
-                 listen is a wildcard address.",
-            ),
-            peers: s.get(
-                "peers",
-                Vec::new(),
-                "Addresses (host:port) of the cluster's 1, 3 or 5 nodes, including this one if it listens. \
-                 Use the same list on every process.",
-            ),
-            secret: s.optional(
-                "secret",
-                &SharedSecret(String::new()),
-                "Shared secret that authenticates cluster connections, at least 16 random bytes. It is \
-                 never transmitted. Required unless TLS is configured.",
-            ),
-            ca_file: s.optional(
-                "ca_file",
-                &PathBuf::from("/etc/ordain/cluster-ca.pem"),
-                "PEM CA certificate that enables mutual TLS, instead of or in addition to secret. Requires \
-                 cert_file and key_file.",
-            ),
-            cert_file: s.optional(
-                "cert_file",
-                &PathBuf::from("/etc/ordain/cluster.pem"),
-                "PEM certificate of this process, valid for the name that peers connect to.",
-            ),
-            key_file: s.optional(
-                "key_file",
-                &PathBuf::from("/etc/ordain/cluster-key.pem"),
-                "PEM private key for cert_file.",
-            ),
-            heartbeat: s.get(
-                "heartbeat",
-                Duration::from_millis(150),
-                "Interval between leader heartbeats. 20ms to 1m.",
-            ),
-            election_timeout: s.get(
-                "election_timeout",
-                Duration::from_millis(500),
-                "Minimum time without a leader heartbeat before an election starts; the actual time is up \
-                 to twice this. A closed connection is detected immediately. Must be at least twice \
-                 heartbeat.",
-            ),
-        };
+    fn checked(self, s: &mut Section<'_>, kind: CoordinatorKind) -> Self {
         let name = |name: &str| !name.is_empty() && name.len() <= 255;
-        s.check("cluster", name(&config.cluster), || String::from("must be 1 to 255 bytes"));
-        s.check("name", config.name.as_deref().is_none_or(name), || String::from("must be 1 to 255 bytes"));
-        for peer in config.peers.iter().chain(&config.advertise) {
+        s.check("cluster", name(&self.cluster), || String::from("must be 1 to 255 bytes"));
+        s.check("name", self.name.as_deref().is_none_or(name), || String::from("must be 1 to 255 bytes"));
+        for peer in self.peers.iter().chain(&self.advertise) {
             let port =
                 peer.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok_and(|port| port > 0));
-            let key = if config.advertise.as_ref() == Some(peer) { "advertise" } else { "peers" };
+            let key = if self.advertise.as_ref() == Some(peer) { "advertise" } else { "peers" };
             s.check(key, port && peer.parse::<HostPort>().is_ok(), || format!("{peer} is not host:port"));
         }
-        let tls = [&config.ca_file, &config.cert_file, &config.key_file].map(Option::is_some);
+        let tls = [&self.ca_file, &self.cert_file, &self.key_file].map(Option::is_some);
         s.check("key_file", tls == [true; 3] || tls == [false; 3], || {
             String::from("ca_file, cert_file and key_file must be set together")
         });
         let bounds = Duration::from_millis(20)..=Duration::from_secs(60);
-        s.check("heartbeat", bounds.contains(&config.heartbeat), || String::from("must be from 20ms to 1m"));
-        s.check("election_timeout", config.election_timeout >= config.heartbeat * 2, || {
+        s.check("heartbeat", bounds.contains(&self.heartbeat), || String::from("must be from 20ms to 1m"));
+        s.check("election_timeout", self.election_timeout >= self.heartbeat * 2, || {
             String::from("must be at least twice the heartbeat")
         });
         if kind == CoordinatorKind::Raft {
-            s.check("peers", !config.peers.is_empty(), || String::from("must list the nodes of the cluster"));
-            s.check("secret", config.secret.is_some() || tls == [true; 3], || {
+            s.check("peers", !self.peers.is_empty(), || String::from("must list the nodes of the cluster"));
+            s.check("secret", self.secret.is_some() || tls == [true; 3], || {
                 String::from("must be set unless TLS certificates are configured")
             });
-            let is_specific = config.listen.is_none_or(|listen| !listen.ip().is_unspecified());
-            s.check("advertise", is_specific || config.advertise.is_some(), || {
+            let is_specific = self.listen.is_none_or(|listen| !listen.ip().is_unspecified());
+            s.check("advertise", is_specific || self.advertise.is_some(), || {
                 String::from("must be set when listen is a wildcard address")
             });
         }
-        config
+        self
     }
 
     /// The address at which peers reach this node, or `None` if it does not listen.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::parse::reader::Section;
+use super::parse::section::section;
 use super::parse::setting::{Setting, expected};
 
 /// The location of the database.
@@ -104,96 +104,33 @@ impl Setting for DatabaseUrl {
     }
 }
 
-/// `[database]`
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DatabaseConfig {
-    /// Database URL.
-    pub url: DatabaseUrl,
-    /// Apply schema migrations at startup.
-    pub migrate: bool,
-    /// SQLite only: number of read connections, in addition to the single write connection.
-    pub readers: usize,
-    /// PostgreSQL only: maximum connections per process.
-    pub pool_size: usize,
-    /// Timeout for acquiring a connection for a transaction.
-    pub acquire_timeout: Duration,
-    /// PostgreSQL only: timeout for opening a connection.
-    pub connect_timeout: Duration,
-    /// PostgreSQL only: time after which the server cancels a statement.
-    pub statement_timeout: Duration,
-    /// PostgreSQL only: how long a statement may wait for a lock.
-    pub lock_timeout: Duration,
-    /// PostgreSQL only: time after which the server aborts an idle transaction.
-    pub idle_in_transaction_timeout: Duration,
-}
-
-impl DatabaseConfig {
-    pub(super) fn read(s: &mut Section<'_>) -> Self {
-        Self {
-            url: s.get(
-                "url",
-                DatabaseUrl::SqliteFile(PathBuf::from("/var/lib/ordain/ordain.db")),
-                "Database URL. One of sqlite:PATH, sqlite::memory: or \
-                 postgresql://USER:PASSWORD@HOST:PORT/DATABASE. PostgreSQL URLs accept libpq parameters \
-                 such as ?sslmode=verify-full&sslrootcert=FILE.",
-            ),
-            migrate: s.get(
-                "migrate",
-                true,
-                "Apply schema migrations at startup. If false, a service waits until `ordain db migrate` \
-                 has been run.",
-            ),
-            readers: s.within(
-                "readers",
-                16usize,
-                1..=64,
-                "SQLite only: number of read connections, in addition to the single write connection.",
-            ),
-            pool_size: s.within(
-                "pool_size",
-                20usize,
-                1..=1000,
-                "PostgreSQL only: maximum connections per process.",
-            ),
-            acquire_timeout: s.get(
-                "acquire_timeout",
-                Duration::from_secs(10),
-                "Timeout for acquiring a connection for a transaction.",
-            ),
-            connect_timeout: bound(
-                s,
-                "connect_timeout",
-                Duration::from_secs(5),
-                "PostgreSQL only: timeout for opening a connection. Must not be zero.",
-            ),
-            statement_timeout: bound(
-                s,
-                "statement_timeout",
-                Duration::from_secs(30),
-                "PostgreSQL only: time after which the server cancels a statement. Must not be zero.",
-            ),
-            lock_timeout: bound(
-                s,
-                "lock_timeout",
-                Duration::from_secs(10),
-                "PostgreSQL only: how long a statement may wait for a lock. Must not be zero.",
-            ),
-            idle_in_transaction_timeout: bound(
-                s,
-                "idle_in_transaction_timeout",
-                Duration::from_secs(10),
-                "PostgreSQL only: time after which the server aborts an idle transaction. This releases \
-                 the locks of an unreachable process. Must not be zero.",
-            ),
-        }
+section! {
+    /// `[database]`
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub struct DatabaseConfig {
+        /// Database URL. One of sqlite:PATH, sqlite::memory: or
+        /// postgresql://USER:PASSWORD@HOST:PORT/DATABASE. PostgreSQL URLs accept libpq parameters such as
+        /// ?sslmode=verify-full&sslrootcert=FILE.
+        pub url: DatabaseUrl = get(DatabaseUrl::SqliteFile(PathBuf::from("/var/lib/ordain/ordain.db")));
+        /// Apply schema migrations at startup. If false, a service waits until `ordain db migrate` has been
+        /// run.
+        pub migrate: bool = get(true);
+        /// SQLite only: number of read connections, in addition to the single write connection.
+        pub readers: usize = within(16, 1..=64);
+        /// PostgreSQL only: maximum connections per process.
+        pub pool_size: usize = within(20, 1..=1000);
+        /// Timeout for acquiring a connection for a transaction.
+        pub acquire_timeout: Duration = get(Duration::from_secs(10));
+        /// PostgreSQL only: timeout for opening a connection. Must not be zero.
+        pub connect_timeout: Duration = nonzero(Duration::from_secs(5));
+        /// PostgreSQL only: time after which the server cancels a statement. Must not be zero.
+        pub statement_timeout: Duration = nonzero(Duration::from_secs(30));
+        /// PostgreSQL only: how long a statement may wait for a lock. Must not be zero.
+        pub lock_timeout: Duration = nonzero(Duration::from_secs(10));
+        /// PostgreSQL only: time after which the server aborts an idle transaction. This releases the locks
+        /// of an unreachable process. Must not be zero.
+        pub idle_in_transaction_timeout: Duration = nonzero(Duration::from_secs(10));
     }
-}
-
-/// Reads a timeout and rejects zero, which would disable it.
-fn bound(s: &mut Section<'_>, key: &'static str, default: Duration, about: &'static str) -> Duration {
-    let bound = s.get(key, default, about);
-    s.check(key, !bound.is_zero(), || String::from("must not be zero"));
-    bound
 }
 
 #[cfg(test)]

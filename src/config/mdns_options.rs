@@ -1,4 +1,5 @@
-//! The keys of `[mdns]` that [`super::MdnsConfig`] has no field for: the visible pools, the cache, cookies and rate limiting.
+//! The keys of `[mdns]` that [`super::MdnsConfig`] has no field for: the visible pools, the cache,
+//! cookies and rate limiting.
 //!
 //! Invariant: cookie secrets are never printed.
 
@@ -7,89 +8,45 @@ use std::fmt;
 use serde_json::Value;
 
 use super::parse::network::Network;
-use super::parse::reader::Section;
+use super::parse::section::section;
 use super::parse::setting::{Setting, expected};
 
-/// Further keys of `[mdns]`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct MdnsOptions {
-    /// The names or ids of the pools that unsigned requests see, or `*` for all. If `None`, they see the default pool
-    /// and the pools with a `native` target.
-    pub pools: Option<Vec<String>>,
-    /// Memory budget in bytes for the zone directory and the cached zones.
-    pub max_memory: usize,
-    /// Answer DNS cookies (RFC 7873).
-    pub cookies: bool,
-    /// The first secret makes server cookies, and all verify them. If empty, each process uses a random one.
-    pub cookie_secrets: Vec<CookieSecret>,
-    /// Response rate limiting.
-    pub rate_limit: RateLimitConfig,
-}
-
-impl MdnsOptions {
-    pub(super) fn read(s: &mut Section<'_>) -> Self {
-        let Bytes(max_memory) = s.get(
-            "max_memory",
-            Bytes(1 << 30),
-            "Memory budget for zones, in bytes or with a unit such as MB or GiB. Zones that do not fit are read \
-             from the database when they are queried.",
-        );
-        s.check("max_memory", max_memory >= 1 << 16, || String::from("must be at least 64KiB"));
-        Self {
-            pools: s.optional(
-                "pools",
-                &vec![String::from("default")],
-                "Names or ids of the pools whose zones requests without TSIG see, or \"*\" for all. If unset, \
-                 the pool of [central] default_pool_id and the pools with a native target.",
-            ),
-            max_memory,
-            cookies: s.get("cookies", true, "Answer DNS cookies (RFC 7873)."),
-            cookie_secrets: s.get(
-                "cookie_secrets",
-                Vec::new(),
-                "Secrets for server cookies, each 32 hexadecimal digits (openssl rand -hex 16). The first makes \
-                 cookies, all verify them. Servers behind one address need the same secrets. If empty, each \
-                 process uses a random one.",
-            ),
-            rate_limit: s.section("rate_limit", "Response rate limiting over UDP.", RateLimitConfig::read),
-        }
+section! {
+    /// Further keys of `[mdns]`.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub struct MdnsOptions {
+        /// Memory budget for zones, in bytes or with a unit such as MB or GiB. Zones that do not fit are read
+        /// from the database when they are queried.
+        pub max_memory: usize = custom(|s, key, about| s.get(key, Bytes(1 << 30), about).0);
+        check("max_memory", max_memory >= 1 << 16, "must be at least 64KiB");
+        /// Names or ids of the pools whose zones requests without TSIG see, or "*" for all. If unset, the
+        /// pool of [central] default_pool_id and the pools with a native target.
+        pub pools: Option<Vec<String>> = optional([String::from("default")]);
+        /// Answer DNS cookies (RFC 7873).
+        pub cookies: bool = get(true);
+        /// Secrets for server cookies, each 32 hexadecimal digits (openssl rand -hex 16). The first makes
+        /// cookies, all verify them. Servers behind one address need the same secrets. If empty, each process
+        /// uses a random one.
+        pub cookie_secrets: Vec<CookieSecret> = get(Vec::new());
+        /// Response rate limiting over UDP.
+        pub rate_limit: RateLimitConfig = subsection(RateLimitConfig::read);
     }
 }
 
-/// `[mdns.rate_limit]`
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct RateLimitConfig {
-    /// Equivalent responses per second to one client network; 0 disables limiting.
-    pub responses_per_second: u32,
-    /// One in this many limited responses is sent truncated instead of dropped; 0 drops all.
-    pub slip: u32,
-    /// Clients that are never limited.
-    pub exempt: Vec<Network>,
-}
-
-impl RateLimitConfig {
-    fn read(s: &mut Section<'_>) -> Self {
-        Self {
-            responses_per_second: s.get(
-                "responses_per_second",
-                0,
-                "Equivalent responses per second to one IPv4 /24 or IPv6 /56; 0 disables limiting. TCP, signed \
-                 queries and valid cookies are never limited.",
-            ),
-            slip: s.get(
-                "slip",
-                2,
-                "One in this many limited responses is sent empty and truncated, so that real clients retry; the \
-                 others are dropped. 0 drops all.",
-            ),
-            exempt: s.get(
-                "exempt",
-                Vec::new(),
-                "CIDR blocks that are never limited. List the workers and the pools' name servers.",
-            ),
-        }
+section! {
+    /// `[mdns.rate_limit]`
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub struct RateLimitConfig {
+        /// Equivalent responses per second to one IPv4 /24 or IPv6 /56; 0 disables limiting. TCP, signed
+        /// queries and valid cookies are never limited.
+        pub responses_per_second: u32 = get(0);
+        /// One in this many limited responses is sent empty and truncated, so that real clients retry; the
+        /// others are dropped. 0 drops all.
+        pub slip: u32 = get(2);
+        /// CIDR blocks that are never limited. List the workers and the pools' name servers.
+        pub exempt: Vec<Network> = get(Vec::new());
     }
 }
 

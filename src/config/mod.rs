@@ -78,7 +78,7 @@ pub use sink::{DeclareExchanges, HandlerConfig, SinkConfig};
 pub use telemetry::{MetricsConfig, TracesConfig};
 pub use worker::{WorkerConfig, XfrConfig};
 
-use parse::reader::{Line, Section};
+use parse::reader::Line;
 
 /// The configuration keys of release 0.1.0. [`Settings`] has all keys.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -149,121 +149,6 @@ impl Config {
     pub fn show(tree: Value) -> String {
         parse::print::show(&lines(tree))
     }
-
-    fn read(root: &mut Section<'_>) -> Settings {
-        let (keystone, mdns_options, mdns_tls, notification_quorum_queue);
-        let (api_tls, console, masters);
-        let (audit, searches);
-        let config = Self {
-            node: root.section("node", "Process identity and shutdown.", NodeConfig::read),
-            api: {
-                let api;
-                (api, api_tls, console) = root.section("api", "REST API.", |s| {
-                    (ApiConfig::read(s), ApiTls::read(s), ConsoleConfig::read(s))
-                });
-                api
-            },
-            cors: root.section("cors", "Cross-origin (CORS) access to the API.", CorsConfig::read),
-            health: root.section("health", "The /healthcheck endpoint.", HealthConfig::read),
-            auth: {
-                let auth;
-                (auth, keystone) = root.section("auth", "API authentication.", AuthConfig::read);
-                auth
-            },
-            policy: root.section("policy", "API authorization.", PolicyConfig::read),
-            central: {
-                let central;
-                (central, searches) = root.section("central", "Zone defaults, limits and quotas.", |s| {
-                    let about = "Limits of each central on lists that read far more rows than they return.";
-                    (CentralConfig::read(s), s.section("searches", about, SearchConfig::read))
-                });
-                central
-            },
-            neutron: root.section(
-                "neutron",
-                "Neutron client, used for floating IP PTR records.",
-                NeutronConfig::read,
-            ),
-            worker: {
-                let worker;
-                (worker, masters) =
-                    root.section("worker", "Publishing zone changes to name servers.", WorkerConfig::read);
-                worker
-            },
-            producer: {
-                let producer;
-                (producer, audit) = root.section("producer", "Periodic tasks.", |s| {
-                    let about = "Compares the serial of every zone with its name servers, and repairs differences. \
-                                 It runs wherever the task recovery does.";
-                    (ProducerConfig::read(s), s.section("audit", about, AuditConfig::read))
-                });
-                producer
-            },
-            mdns: {
-                let mdns;
-                (mdns, mdns_options, mdns_tls) =
-                    root.section("mdns", "Built-in name server and hidden primary.", |s| {
-                        (
-                            MdnsConfig::read(s),
-                            MdnsOptions::read(s),
-                            s.section("tls", "DNS over TLS, HTTPS and QUIC.", MdnsTlsConfig::read),
-                        )
-                    });
-                mdns
-            },
-            database: root.section("database", "Database connection.", DatabaseConfig::read),
-            secrets: root.section("secrets", "Encryption of secrets in the database.", SecretsConfig::read),
-            transport: root.section("transport", "Messaging between services.", TransportConfig::read),
-            notifications: {
-                let notifications;
-                (notifications, notification_quorum_queue) =
-                    root.section("notifications", "Event notifications about zones and recordsets.", |s| {
-                        (NotificationsConfig::read(s), notifications::read_quorum_queue(s))
-                    });
-                notifications
-            },
-            coordinator: root.section("coordinator", "Leases and group membership.", CoordinatorConfig::read),
-            heartbeat_interval: root.section("heartbeat", "Service heartbeats.", |s| {
-                let interval = s.get(
-                    "interval",
-                    Duration::from_secs(10),
-                    "Interval between the heartbeats that update a service's status. Must not be zero.",
-                );
-                s.check("interval", !interval.is_zero(), || String::from("must not be zero"));
-                interval
-            }),
-            log: root.section("log", "Logging to standard error.", LogConfig::read),
-            pools_file: root.section("pools", "Name server pools.", |s| {
-                s.optional(
-                    "file",
-                    &PathBuf::from("/etc/ordain/pools.yaml"),
-                    "Pool file, applied when central starts and on SIGHUP. Also the default file of \
-                     `ordain pool update`.",
-                )
-            }),
-        };
-        let sink =
-            root.section("sink", "Records from the notifications of Nova and Neutron.", SinkConfig::read);
-        let dnssec = root.section("dnssec", "Key rollovers of signed zones.", DnssecConfig::read);
-        let metrics = root.section("metrics", "Prometheus metrics.", MetricsConfig::read);
-        let traces = root.section("traces", "OpenTelemetry traces.", TracesConfig::read);
-        Settings {
-            config,
-            api_tls,
-            audit,
-            console,
-            dnssec,
-            keystone,
-            masters,
-            mdns_options,
-            mdns_tls,
-            metrics,
-            notification_quorum_queue,
-            searches,
-            sink,
-            traces,
-        }
-    }
 }
 
 /// Formats validation errors, one per line.
@@ -272,7 +157,7 @@ pub(crate) fn format_errors(mistakes: &[Mistake]) -> String {
 }
 
 fn lines(tree: Value) -> Vec<Line> {
-    parse::reader::read_tree(tree, Config::read).1.lines
+    parse::reader::read_tree(tree, Settings::read).1.lines
 }
 
 #[cfg(test)]

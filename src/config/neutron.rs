@@ -2,12 +2,13 @@
 //!
 //! Invariants: every endpoint has a region and an HTTP(S) URL; the timeout is not zero.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use serde_json::Value;
 
-use super::parse::reader::Section;
+use super::parse::section::section;
 use super::parse::setting::{Setting, choices, expected};
 
 choices! {
@@ -19,74 +20,34 @@ choices! {
         Internal = "internal",
         /// The endpoint for administrators.
         Admin = "admin",
-    } later {}
-}
-
-/// `[neutron]`
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NeutronConfig {
-    /// Neutron endpoints, one REGION|URL per region.
-    pub endpoints: Vec<RegionUrl>,
-    /// Interface to select from the service catalog: public, internal or admin.
-    pub endpoint_type: Interface,
-    /// Timeout for one Neutron request, including retries.
-    pub timeout: Duration,
-    /// Maximum retries after a connection failure or a 502, 503 or 504 response.
-    pub retries: u32,
-    /// Maximum concurrent requests to Neutron.
-    pub max_requests: usize,
-    /// PEM file of CA certificates trusted for Neutron, instead of the system's.
-    pub ca_file: Option<PathBuf>,
-}
-
-impl NeutronConfig {
-    pub(super) fn read(s: &mut Section<'_>) -> Self {
-        let config = Self {
-            endpoints: s.get(
-                "endpoints",
-                Vec::new(),
-                "Neutron endpoints, one REGION|URL per region. If empty, the service catalog of the \
-                 caller's token is used.",
-            ),
-            endpoint_type: s.get(
-                "endpoint_type",
-                Interface::Public,
-                "Interface to select from the service catalog: public, internal or admin.",
-            ),
-            timeout: s.get(
-                "timeout",
-                Duration::from_secs(5),
-                "Timeout for one Neutron request, including retries. Must not be zero.",
-            ),
-            retries: s.within(
-                "retries",
-                2u32,
-                0..=10,
-                "Maximum retries after a connection failure or a 502, 503 or 504 response. Timeouts are \
-                 not retried.",
-            ),
-            max_requests: s.within(
-                "max_requests",
-                64usize,
-                1..=10_000,
-                "Maximum concurrent requests to Neutron.",
-            ),
-            ca_file: s.optional(
-                "ca_file",
-                &PathBuf::from("/etc/ordain/neutron-ca.pem"),
-                "PEM file of CA certificates trusted for Neutron, instead of the system's.",
-            ),
-        };
-        s.check("timeout", !config.timeout.is_zero(), || String::from("must not be zero"));
-        let mut regions: Vec<&str> =
-            config.endpoints.iter().map(|endpoint| endpoint.region.as_str()).collect();
-        regions.sort_unstable();
-        regions.dedup();
-        s.check("endpoints", regions.len() == config.endpoints.len(), || {
-            String::from("must not list a region twice")
-        });
-        config
     }
+}
+
+section! {
+    /// `[neutron]`
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub struct NeutronConfig {
+        /// Neutron endpoints, one REGION|URL per region. If empty, the service catalog of the caller's token
+        /// is used.
+        pub endpoints: Vec<RegionUrl> = get(Vec::new());
+        /// Interface to select from the service catalog: public, internal or admin.
+        pub endpoint_type: Interface = get(Interface::Public);
+        /// Timeout for one Neutron request, including retries. Must not be zero.
+        pub timeout: Duration = get(Duration::from_secs(5));
+        /// Maximum retries after a connection failure or a 502, 503 or 504 response. Timeouts are not
+        /// retried.
+        pub retries: u32 = within(2, 0..=10);
+        /// Maximum concurrent requests to Neutron.
+        pub max_requests: usize = within(64, 1..=10_000);
+        /// PEM file of CA certificates trusted for Neutron, instead of the system's.
+        pub ca_file: Option<PathBuf> = optional("/etc/ordain/neutron-ca.pem");
+        check("timeout", !timeout.is_zero(), "must not be zero");
+        check("endpoints", has_distinct_regions(&endpoints), "must not list a region twice");
+    }
+}
+
+fn has_distinct_regions(endpoints: &[RegionUrl]) -> bool {
+    endpoints.iter().map(|endpoint| &endpoint.region).collect::<BTreeSet<_>>().len() == endpoints.len()
 }
 
 /// A service endpoint in one region.

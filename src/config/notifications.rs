@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::BrokerUrl;
 use super::parse::reader::Section;
+use super::parse::section::section;
 use super::parse::setting::choices;
 
 choices! {
@@ -27,36 +28,46 @@ choices! {
         Default = "default",
         /// One notification per changed field, with the old and new value.
         Audit = "audit",
-    } later {}
+    }
 }
 
-/// `[notifications]`
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NotificationsConfig {
-    /// Notification driver. messagingv2: AMQP with the oslo.messaging 2.0 envelope; messaging: AMQP without an
-    /// envelope; log: write to the log; noop: disabled.
-    pub driver: NotificationDriver,
-    /// Payload format. default: the object after the change; audit: one notification per changed field, with its old
-    /// and new value.
-    pub payload: PayloadFormat,
-    /// Topic exchange that notifications are published to.
-    pub exchange: String,
-    /// Topics to publish to.
-    pub topics: Vec<String>,
-    /// Declare the exchange, and classic queues, as durable, so that they survive a broker restart.
-    pub durable: bool,
-    /// Broker URLs, tried in order.
-    pub urls: Vec<BrokerUrl>,
-    /// Maximum unsent notifications in the outbox.
-    pub outbox_length: u32,
-    /// Maximum age of an unsent notification.
-    pub outbox_age: Duration,
-    /// Interval between polls of the outbox.
-    pub interval: Duration,
-    /// Maximum notifications sent per batch.
-    pub batch_size: u32,
-    /// Emit a dns.api.fault notification with priority error for failed API requests.
-    pub api_faults: bool,
+section! {
+    /// `[notifications]`
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub struct NotificationsConfig {
+        /// Notification driver. messagingv2: AMQP with the oslo.messaging 2.0 envelope; messaging: AMQP
+        /// without an envelope; log: write to the log; noop: disabled.
+        pub driver: NotificationDriver = get(NotificationDriver::Noop);
+        /// Payload format. default: the object after the change; audit: one notification per changed field,
+        /// with its old and new value.
+        pub payload: PayloadFormat = get(PayloadFormat::Default);
+        /// Topic exchange that notifications are published to.
+        pub exchange: String = get("designate".into());
+        /// Topics to publish to. The routing key and queue name are TOPIC.PRIORITY, such as
+        /// notifications.info.
+        pub topics: Vec<String> = get(vec!["notifications".into()]);
+        /// Declare the exchange, and classic queues, as durable, so that they survive a broker restart.
+        pub durable: bool = get(false);
+        /// Broker URLs, tried in order. If empty, transport.amqp.urls is used.
+        pub urls: Vec<BrokerUrl> = get(Vec::new());
+        /// Maximum unsent notifications in the outbox. Excess notifications are dropped and an error is
+        /// logged.
+        pub outbox_length: u32 = within(100_000, 1..=100_000_000);
+        /// Maximum age of an unsent notification. Older ones are dropped and an error is logged. Must not be
+        /// zero.
+        pub outbox_age: Duration = get(Duration::from_secs(86_400));
+        /// Interval between polls of the outbox. Must not be zero.
+        pub interval: Duration = get(Duration::from_secs(1));
+        /// Maximum notifications sent per batch.
+        pub batch_size: u32 = within(200, 1..=10_000);
+        /// Emit a dns.api.fault notification with priority error for failed API requests.
+        pub api_faults: bool = get(false);
+        check("exchange", are_amqp_names([&exchange]), "must be 1 to 200 octets long");
+        check("topics", !topics.is_empty() && are_amqp_names(&topics),
+            "needs at least one topic, each 1 to 200 octets long");
+        check("interval", !interval.is_zero(), "must not be zero");
+        check("outbox_age", !outbox_age.is_zero(), "must not be zero");
+    }
 }
 
 impl NotificationsConfig {
@@ -65,84 +76,19 @@ impl NotificationsConfig {
     pub const fn is_on(&self) -> bool {
         !matches!(self.driver, NotificationDriver::Noop)
     }
-
-    pub(super) fn read(s: &mut Section<'_>) -> Self {
-        let config = Self {
-            driver: s.get(
-                "driver",
-                NotificationDriver::Noop,
-                "Notification driver. messagingv2: AMQP with the oslo.messaging 2.0 envelope; messaging: \
-                 AMQP without an envelope; log: write to the log; noop: disabled.",
-            ),
-            payload: s.get(
-                "payload",
-                PayloadFormat::Default,
-                "Payload format. default: the object after the change; audit: one notification per changed \
-                 field, with its old and new value.",
-            ),
-            exchange: s.get(
-                "exchange",
-                String::from("designate"),
-                "Topic exchange that notifications are published to.",
-            ),
-            topics: s.get(
-                "topics",
-                vec![String::from("notifications")],
-                "Topics to publish to. The routing key and queue name are TOPIC.PRIORITY, such as \
-                 notifications.info.",
-            ),
-            durable: s.get(
-                "durable",
-                false,
-                "Declare the exchange, and classic queues, as durable, so that they survive a broker restart.",
-            ),
-            urls: s.get(
-                "urls",
-                Vec::new(),
-                "Broker URLs, tried in order. If empty, transport.amqp.urls is used.",
-            ),
-            outbox_length: s.within(
-                "outbox_length",
-                100_000u32,
-                1..=100_000_000,
-                "Maximum unsent notifications in the outbox. Excess notifications are dropped and an error \
-                 is logged.",
-            ),
-            outbox_age: s.get(
-                "outbox_age",
-                Duration::from_secs(86_400),
-                "Maximum age of an unsent notification. Older ones are dropped and an error is logged. \
-                 Must not be zero.",
-            ),
-            interval: s.get(
-                "interval",
-                Duration::from_secs(1),
-                "Interval between polls of the outbox. Must not be zero.",
-            ),
-            batch_size: s.within("batch_size", 200u32, 1..=10_000, "Maximum notifications sent per batch."),
-            api_faults: s.get(
-                "api_faults",
-                false,
-                "Emit a dns.api.fault notification with priority error for failed API requests.",
-            ),
-        };
-        let valid_name = |name: &String| (1..=200).contains(&name.len());
-        s.check("exchange", valid_name(&config.exchange), || String::from("must be 1 to 200 octets long"));
-        s.check("topics", !config.topics.is_empty() && config.topics.iter().all(valid_name), || {
-            String::from("needs at least one topic, each 1 to 200 octets long")
-        });
-        s.check("interval", !config.interval.is_zero(), || String::from("must not be zero"));
-        s.check("outbox_age", !config.outbox_age.is_zero(), || String::from("must not be zero"));
-        config
-    }
 }
 
 pub(super) fn read_quorum_queue(s: &mut Section<'_>) -> Option<bool> {
     s.optional(
         "quorum_queue",
-        &true,
+        true,
         "Create missing notification queues, as quorum queues (true) or classic queues (false). Must match \
          rabbit_quorum_queue of the services that share them. If unset, notifications wait until a listener \
          has created its queue.",
     )
+}
+
+/// Whether all names fit AMQP's limit, with room for a suffix.
+pub(super) fn are_amqp_names<'a>(names: impl IntoIterator<Item = &'a String>) -> bool {
+    names.into_iter().all(|name| (1..=200).contains(&name.len()))
 }

@@ -9,31 +9,22 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::Value;
 
-use super::parse::reader::Section;
+use super::parse::section::section;
 use super::parse::setting::Setting;
 
 /// Key length in bytes.
 const KEY_LENGTH: usize = 32;
 
-/// `[secrets]`
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SecretsConfig {
-    /// Keys that encrypt TSIG secrets, DNSSEC keys and driver passwords in the database; the first encrypts, all decrypt.
-    pub keys: Vec<SecretKey>,
-}
-
-impl SecretsConfig {
-    pub(super) fn read(s: &mut Section<'_>) -> Self {
-        let keys: Vec<SecretKey> = s.get(
-            "keys",
-            Vec::new(),
-            "Keys that encrypt TSIG secrets, DNSSEC keys and driver passwords in the database; the first encrypts, all \
-             decrypt. Each is NAME:BASE64 with a 32-byte key (openssl rand -base64 32). Use the same keys \
-             on every process. If empty, secrets are stored unencrypted.",
-        );
-        let names: BTreeSet<&str> = keys.iter().map(|key| key.name.as_str()).collect();
-        s.check("keys", names.len() == keys.len(), || String::from("two keys have the same name"));
-        Self { keys }
+section! {
+    /// `[secrets]`
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub struct SecretsConfig {
+        /// Keys that encrypt TSIG secrets, DNSSEC keys and driver passwords in the database; the first
+        /// encrypts, all decrypt. Each is NAME:BASE64 with a 32-byte key (openssl rand -base64 32). Use the
+        /// same keys on every process. If empty, secrets are stored unencrypted.
+        pub keys: Vec<SecretKey> = get(Vec::new());
+        check("keys", keys.iter().map(|key| &key.name).collect::<BTreeSet<_>>().len() == keys.len(),
+            "two keys have the same name");
     }
 }
 

@@ -4,14 +4,17 @@
 //! the `non_exhaustive` structs of [`Settings`].
 
 use std::ops::{Deref, DerefMut};
+use std::time::Duration;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
-use super::SearchConfig;
-use super::parse::reader::read_tree;
+use super::parse::reader::{Section, defaults, read_tree};
 use super::{
-    ApiTls, AuditConfig, Config, ConsoleConfig, DnssecConfig, KeystoneOptions, MastersConfig, MdnsOptions,
-    MdnsTlsConfig, MetricsConfig, Mistake, SinkConfig, TracesConfig,
+    ApiConfig, ApiTls, AuditConfig, AuthConfig, CentralConfig, Config, ConsoleConfig, CoordinatorConfig,
+    CorsConfig, DatabaseConfig, DnssecConfig, HealthConfig, KeystoneOptions, LogConfig, MastersConfig,
+    MdnsConfig, MdnsOptions, MdnsTlsConfig, MetricsConfig, Mistake, NeutronConfig, NodeConfig,
+    NotificationsConfig, PolicyConfig, ProducerConfig, SearchConfig, SecretsConfig, SinkConfig, TracesConfig,
+    TransportConfig, WorkerConfig, notifications, sink,
 };
 
 /// The complete configuration. Dereferences to [`Config`].
@@ -54,14 +57,107 @@ impl Settings {
     /// # Errors
     /// Returns all validation errors.
     pub fn from_tree(tree: Value) -> Result<Self, Vec<Mistake>> {
-        let (settings, findings) = read_tree(tree, Config::read);
+        let (settings, findings) = read_tree(tree, Self::read);
         if findings.mistakes.is_empty() { Ok(settings) } else { Err(findings.mistakes) }
+    }
+
+    /// Declares the sections, in the order of the sample file.
+    pub(super) fn read(root: &mut Section<'_>) -> Self {
+        // These two belong to subsections, and are filled by the readers of `[auth]` and `[worker]`.
+        let mut keystone = KeystoneOptions::default();
+        let mut masters = MastersConfig::default();
+
+        let node = root.section("node", "Process identity and shutdown.", NodeConfig::read);
+        let (api, api_tls, console) = root
+            .section("api", "REST API.", |s| (ApiConfig::read(s), ApiTls::read(s), ConsoleConfig::read(s)));
+        let cors = root.section("cors", "Cross-origin (CORS) access to the API.", CorsConfig::read);
+        let health = root.section("health", "The /healthcheck endpoint.", HealthConfig::read);
+        let auth = root.section("auth", "API authentication.", |s| AuthConfig::read(s, &mut keystone));
+        let policy = root.section("policy", "API authorization.", PolicyConfig::read);
+        let (central, searches) = root.section("central", "Zone defaults, limits and quotas.", |s| {
+            let about = "Limits of each central on lists that read far more rows than they return.";
+            (CentralConfig::read(s), s.section("searches", about, SearchConfig::read))
+        });
+        let neutron =
+            root.section("neutron", "Neutron client, used for floating IP PTR records.", NeutronConfig::read);
+        let worker = root.section("worker", "Publishing zone changes to name servers.", |s| {
+            WorkerConfig::read(s, &mut masters)
+        });
+        let (producer, audit) = root.section("producer", "Periodic tasks.", |s| {
+            let about = "Compares the serial of every zone with its name servers, and repairs differences. \
+                         It runs wherever the task recovery does.";
+            (ProducerConfig::read(s), s.section("audit", about, AuditConfig::read))
+        });
+        let (mdns, mdns_options, mdns_tls) =
+            root.section("mdns", "Built-in name server and hidden primary.", |s| {
+                let read_tls = |s: &mut Section<'_>| MdnsTlsConfig::read(s).checked(s);
+                (
+                    MdnsConfig::read(s),
+                    MdnsOptions::read(s),
+                    s.section("tls", "DNS over TLS, HTTPS and QUIC.", read_tls),
+                )
+            });
+        let database = root.section("database", "Database connection.", DatabaseConfig::read);
+        let secrets = root.section("secrets", "Encryption of secrets in the database.", SecretsConfig::read);
+        let transport = root.section("transport", "Messaging between services.", TransportConfig::read);
+        let (notifications, notification_quorum_queue) =
+            root.section("notifications", "Event notifications about zones and recordsets.", |s| {
+                (NotificationsConfig::read(s), notifications::read_quorum_queue(s))
+            });
+        let coordinator =
+            root.section("coordinator", "Leases and group membership.", CoordinatorConfig::read);
+        let heartbeat_interval = root.section("heartbeat", "Service heartbeats.", |s| {
+            let about = "Interval between the heartbeats that update a service's status. Must not be zero.";
+            s.nonzero("interval", Duration::from_secs(10), about)
+        });
+        let log = root.section("log", "Logging to standard error.", LogConfig::read);
+        let pools_file = root.section("pools", "Name server pools.", |s| {
+            let about = "Pool file, applied when central starts and on SIGHUP. Also the default file of \
+                         `ordain pool update`.";
+            s.optional("file", "/etc/ordain/pools.yaml", about)
+        });
+        Self {
+            config: Config {
+                node,
+                api,
+                health,
+                cors,
+                auth,
+                policy,
+                central,
+                neutron,
+                worker,
+                producer,
+                mdns,
+                database,
+                secrets,
+                transport,
+                notifications,
+                coordinator,
+                heartbeat_interval,
+                log,
+                pools_file,
+            },
+            api_tls,
+            audit,
+            console,
+            keystone,
+            masters,
+            mdns_options,
+            mdns_tls,
+            notification_quorum_queue,
+            searches,
+            sink: root.section("sink", "Records from the notifications of Nova and Neutron.", sink::read),
+            dnssec: root.section("dnssec", "Key rollovers of signed zones.", DnssecConfig::read),
+            metrics: root.section("metrics", "Prometheus metrics.", MetricsConfig::read),
+            traces: root.section("traces", "OpenTelemetry traces.", TracesConfig::read),
+        }
     }
 }
 
 impl Default for Settings {
     fn default() -> Self {
-        read_tree(Value::Object(Map::new()), Config::read).0
+        defaults(Self::read)
     }
 }
 

@@ -8,7 +8,9 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::BrokerUrl;
+use super::notifications::are_amqp_names;
 use super::parse::reader::Section;
+use super::parse::section::section;
 use super::parse::setting::{Setting, choices, expected};
 use crate::domain::ids::ZoneId;
 use crate::domain::sink::{Template, TemplateError};
@@ -25,27 +27,37 @@ choices! {
         Transient = "transient",
         /// As durable exchanges.
         Durable = "durable",
-    } later {}
+    }
 }
 
-/// `[sink]`
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct SinkConfig {
-    /// The enabled handlers. Without any, the sink is idle.
-    pub handlers: Vec<HandlerConfig>,
-    /// URLs of the brokers that carry the notifications. If empty, those of the outgoing notifications are used.
-    pub urls: Vec<BrokerUrl>,
-    /// Name of a queue of the sinks' own that gets a copy of each notification.
-    pub listener_pool_name: Option<String>,
-    /// Whether to declare missing exchanges.
-    pub declare_exchanges: DeclareExchanges,
-    /// Queue for rejected notifications; defaults to `PREFIX.sink.dead_letter`.
-    pub dead_letter_queue: Option<String>,
-    /// Maximum messages in the dead-letter queue.
-    pub dead_letter_length: u32,
-    /// How long a deleted resource is remembered.
-    pub tombstone_ttl: Duration,
+section! {
+    /// `[sink]`. `handlers` holds only the enabled handlers. Without any, the sink is idle.
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub struct SinkConfig using (enabled: &[String]) {
+        /// URLs of the brokers that carry the notifications, tried in turn. If empty, notifications.urls is
+        /// used, or else transport.amqp.urls.
+        pub urls: Vec<BrokerUrl> = get(Vec::new());
+        /// Name of a queue of the sinks' own that gets a copy of each notification. Without it, the sinks
+        /// compete with any other consumer of TOPIC.info.
+        pub listener_pool_name: Option<String> = optional("ordain-sink");
+        /// How to declare a missing exchange. never: wait for its publisher; transient or durable: must match
+        /// the publisher's setting, or it cannot publish.
+        pub declare_exchanges: DeclareExchanges = get(DeclareExchanges::Never);
+        /// Queue for rejected notifications; defaults to transport.amqp.exchange_prefix followed by
+        /// .sink.dead_letter.
+        pub dead_letter_queue: Option<String> = optional("ordain.sink.dead_letter");
+        /// Maximum messages in the dead-letter queue, set when it is created. Beyond it the oldest are
+        /// dropped.
+        pub dead_letter_length: u32 = within(100_000, 1..=100_000_000);
+        /// How long a deleted resource is remembered, so that its late events are ignored. Must not be zero.
+        pub tombstone_ttl: Duration = get(Duration::from_secs(7 * 86_400));
+        check("listener_pool_name", are_amqp_names(&listener_pool_name), "must be 1 to 200 octets long");
+        check("dead_letter_queue", are_amqp_names(&dead_letter_queue), "must be 1 to 200 octets long");
+        check("tombstone_ttl", !tombstone_ttl.is_zero(), "must not be zero");
+        /// Notification handlers, one subsection each.
+        pub handlers: Vec<HandlerConfig> = subsection(|s| read_handlers(s, enabled));
+    }
 }
 
 /// `[sink.handlers.NAME]`
@@ -68,83 +80,41 @@ pub struct HandlerConfig {
     pub options: BTreeMap<String, String>,
 }
 
-impl SinkConfig {
-    pub(super) fn read(s: &mut Section<'_>) -> Self {
-        let enabled: Vec<String> = s.get(
-            "enabled_notification_handlers",
-            Vec::new(),
-            "Handlers to run: nova_fixed, neutron_floatingip or both. Without any, the sink is idle.",
-        );
-        let mut config = Self {
-            handlers: Vec::new(),
-            urls: s.get(
-                "urls",
-                Vec::new(),
-                "URLs of the brokers that carry the notifications, tried in turn. If empty, \
-                 notifications.urls is used, or else transport.amqp.urls.",
-            ),
-            listener_pool_name: s.optional(
-                "listener_pool_name",
-                &String::from("ordain-sink"),
-                "Name of a queue of the sinks' own that gets a copy of each notification. Without it, the \
-                 sinks compete with any other consumer of TOPIC.info.",
-            ),
-            declare_exchanges: s.get(
-                "declare_exchanges",
-                DeclareExchanges::Never,
-                "How to declare a missing exchange. never: wait for its publisher; transient or durable: \
-                 must match the publisher's setting, or it cannot publish.",
-            ),
-            dead_letter_queue: s.optional(
-                "dead_letter_queue",
-                &String::from("ordain.sink.dead_letter"),
-                "Queue for rejected notifications; defaults to transport.amqp.exchange_prefix followed by \
-                 .sink.dead_letter.",
-            ),
-            dead_letter_length: s.within(
-                "dead_letter_length",
-                100_000u32,
-                1..=100_000_000,
-                "Maximum messages in the dead-letter queue, set when it is created. Beyond it the oldest \
-                 are dropped.",
-            ),
-            tombstone_ttl: s.get(
-                "tombstone_ttl",
-                Duration::from_secs(7 * 86_400),
-                "How long a deleted resource is remembered, so that its late events are ignored. Must not \
-                 be zero.",
-            ),
-        };
-        check_names(s, "listener_pool_name", &config.listener_pool_name);
-        check_names(s, "dead_letter_queue", &config.dead_letter_queue);
-        s.check("tombstone_ttl", !config.tombstone_ttl.is_zero(), || String::from("must not be zero"));
-        config.handlers = s.section("handlers", "Notification handlers, one subsection each.", |s| {
-            let read = |s: &mut Section<'_>, name: &str| {
-                HandlerConfig::read(s, name, enabled.iter().any(|enabled| enabled == name))
-            };
-            let mut handlers = vec![
-                s.section(NOVA, "Records for the fixed addresses of instances.", |s| read(s, NOVA)),
-                s.section(NEUTRON, "Records for associated floating IPs.", |s| read(s, NEUTRON)),
-            ];
-            let custom = s.other_sections("A custom handler.", |s, name| (name.to_owned(), read(s, name)));
-            for name in enabled.iter().filter(|name| ![NOVA, NEUTRON].contains(&name.as_str())) {
-                s.check(name, custom.iter().any(|(other, _)| other == name), || {
-                    format!("is enabled, but has no section; the built-in handlers are {NOVA} and {NEUTRON}")
-                });
-            }
-            handlers.extend(custom.into_iter().map(|(_, handler)| handler));
-            handlers.into_iter().flatten().collect()
+/// Reads `[sink]`, whose first key has no field.
+pub(super) fn read(s: &mut Section<'_>) -> SinkConfig {
+    let enabled: Vec<String> = s.get(
+        "enabled_notification_handlers",
+        Vec::new(),
+        "Handlers to run: nova_fixed, neutron_floatingip or both. Without any, the sink is idle.",
+    );
+    let config = SinkConfig::read(s, &enabled);
+    let is_consumed = |queue: &String| {
+        let mut topics = config.handlers.iter().flat_map(|handler| &handler.notification_topics);
+        config.listener_pool_name.as_ref() == Some(queue)
+            || topics.any(|topic| *queue == format!("{topic}.info"))
+    };
+    s.check("dead_letter_queue", !config.dead_letter_queue.as_ref().is_some_and(is_consumed), || {
+        String::from("must differ from the queues that carry the notifications")
+    });
+    config
+}
+
+fn read_handlers(s: &mut Section<'_>, enabled: &[String]) -> Vec<HandlerConfig> {
+    let read = |s: &mut Section<'_>, name: &str| {
+        HandlerConfig::read(s, name, enabled.iter().any(|enabled| enabled == name))
+    };
+    let mut handlers = vec![
+        s.section(NOVA, "Records for the fixed addresses of instances.", |s| read(s, NOVA)),
+        s.section(NEUTRON, "Records for associated floating IPs.", |s| read(s, NEUTRON)),
+    ];
+    let custom = s.other_sections("A custom handler.", |s, name| (name.to_owned(), read(s, name)));
+    for name in enabled.iter().filter(|name| ![NOVA, NEUTRON].contains(&name.as_str())) {
+        s.check(name, custom.iter().any(|(other, _)| other == name), || {
+            format!("is enabled, but has no section; the built-in handlers are {NOVA} and {NEUTRON}")
         });
-        let is_consumed = |queue: &String| {
-            let mut topics = config.handlers.iter().flat_map(|handler| &handler.notification_topics);
-            config.listener_pool_name.as_ref() == Some(queue)
-                || topics.any(|topic| *queue == format!("{topic}.info"))
-        };
-        s.check("dead_letter_queue", !config.dead_letter_queue.as_ref().is_some_and(is_consumed), || {
-            String::from("must differ from the queues that carry the notifications")
-        });
-        config
     }
+    handlers.extend(custom.into_iter().map(|(_, handler)| handler));
+    handlers.into_iter().flatten().collect()
 }
 
 impl HandlerConfig {
@@ -175,7 +145,7 @@ impl HandlerConfig {
         let is_given = s.has("zone_id");
         let zone_id = s.optional(
             "zone_id",
-            &defaults.zone_id,
+            defaults.zone_id,
             "ID of the primary zone that holds the records. Required if the handler is enabled.",
         );
         s.check("zone_id", is_given || !enabled, || {
@@ -221,8 +191,7 @@ impl HandlerConfig {
 }
 
 fn check_names<'a>(s: &mut Section<'_>, key: &str, names: impl IntoIterator<Item = &'a String>) {
-    let valid = names.into_iter().all(|name| (1..=200).contains(&name.len()));
-    s.check(key, valid, || String::from("must be 1 to 200 octets long"));
+    s.check(key, are_amqp_names(names), || String::from("must be 1 to 200 octets long"));
 }
 
 impl Setting for Template {

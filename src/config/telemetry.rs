@@ -8,80 +8,48 @@ use std::time::Duration;
 use hyper::Uri;
 
 use super::parse::reader::Section;
+use super::parse::section::section;
 
-/// `[metrics]`
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct MetricsConfig {
-    /// Serve /metrics on `health.listen`.
-    pub enabled: bool,
-    /// Also serve /metrics on the API's addresses, without authentication.
-    pub on_api: bool,
-    /// Shortest interval between two reads of the gauges that come from the database.
-    pub database_interval: Duration,
-}
-
-impl MetricsConfig {
-    pub(super) fn read(s: &mut Section<'_>) -> Self {
-        Self {
-            enabled: s.get("enabled", true, "Serve /metrics on the addresses in health.listen."),
-            on_api: s.get(
-                "on_api",
-                false,
-                "Also serve /metrics on the API's addresses, without authentication. `ordain dev` sets this.",
-            ),
-            database_interval: s.within(
-                "database_interval",
-                Duration::from_secs(15),
-                Duration::from_millis(100)..=Duration::from_secs(600),
-                "Interval at which central counts zones and other rows for the gauges. It grows if counting is \
-                 slow.",
-            ),
-        }
+section! {
+    /// `[metrics]`
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub struct MetricsConfig {
+        /// Serve /metrics on the addresses in health.listen.
+        pub enabled: bool = get(true);
+        /// Also serve /metrics on the API's addresses, without authentication. `ordain dev` sets this.
+        pub on_api: bool = get(false);
+        /// Interval at which central counts zones and other rows for the gauges. It grows if counting is
+        /// slow.
+        pub database_interval: Duration =
+            within(Duration::from_secs(15), Duration::from_millis(100)..=Duration::from_secs(600));
     }
 }
 
-/// `[traces]`
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct TracesConfig {
-    /// URL to which spans are posted with OTLP over HTTP. `None` disables tracing.
-    pub endpoint: Option<String>,
-    /// PEM certificates that an HTTPS collector is verified against.
-    pub ca_file: Option<PathBuf>,
-    /// Share of the API requests without a `traceparent` header that are traced.
-    pub sample_percentage: u8,
+section! {
+    /// `[traces]`
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    #[non_exhaustive]
+    pub struct TracesConfig {
+        /// URL of a collector that takes OTLP over HTTP. The default path is /v1/traces. Unset, nothing is
+        /// traced.
+        pub endpoint: Option<String> = custom(read_endpoint);
+        /// PEM certificates that an HTTPS collector is verified against, instead of the system's.
+        pub ca_file: Option<PathBuf> = optional("/etc/ordain/collector-ca.pem");
+        /// Share of API requests that are traced. A request's traceparent header overrides it.
+        pub sample_percentage: u8 = within(100, 0..=100);
+    }
 }
 
-impl TracesConfig {
-    pub(super) fn read(s: &mut Section<'_>) -> Self {
-        let given = s.optional(
-            "endpoint",
-            &String::from("http://127.0.0.1:4318"),
-            "URL of a collector that takes OTLP over HTTP. The default path is /v1/traces. Unset, nothing is \
-             traced.",
-        );
-        let endpoint = given.as_deref().and_then(collector_url);
-        s.check("endpoint", given.is_some() == endpoint.is_some(), || {
-            String::from(
-                "expected http://HOST:PORT or https://HOST:PORT, with an optional path and no credentials",
-            )
-        });
-        Self {
-            endpoint,
-            ca_file: s.optional(
-                "ca_file",
-                &PathBuf::from("/etc/ordain/collector-ca.pem"),
-                "PEM certificates that an HTTPS collector is verified against, instead of the system's.",
-            ),
-            sample_percentage: s.within(
-                "sample_percentage",
-                100,
-                0..=100,
-                "Share of API requests that are traced. A request's traceparent header overrides it.",
-            ),
-        }
-    }
+fn read_endpoint(s: &mut Section<'_>, key: &'static str, about: &'static str) -> Option<String> {
+    let given: String = s.optional(key, "http://127.0.0.1:4318", about)?;
+    let endpoint = collector_url(&given);
+    s.check(key, endpoint.is_some(), || {
+        String::from(
+            "expected http://HOST:PORT or https://HOST:PORT, with an optional path and no credentials",
+        )
+    });
+    endpoint
 }
 
 /// Validates the URL and adds OTLP's default path if it has none.

@@ -5,204 +5,77 @@
 use std::time::Duration;
 
 use super::MastersConfig;
-use super::parse::reader::Section;
+use super::parse::section::section;
 
-/// `[worker]`
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct WorkerConfig {
-    /// Percentage of a pool's targets and name servers that must have a change before the zone becomes ACTIVE.
-    pub threshold_percentage: u8,
-    /// Window in which changes to a zone are batched into one serial.
-    pub batch_window: Duration,
-    /// Target for the longest time a changed zone waits to be published under load.
-    pub batch_window_max: Duration,
-    /// Maximum zones per pool being pushed and polled concurrently.
-    pub max_propagations: usize,
-    /// How long a change may take to propagate before the zone's status becomes ERROR.
-    pub propagation_timeout: Duration,
-    /// Delay between a NOTIFY and the first SOA poll.
-    pub poll_first_delay: Duration,
-    /// Maximum backoff between SOA polls of a name server.
-    pub poll_backoff_max: Duration,
-    /// Timeout for one SOA query to a name server.
-    pub poll_timeout: Duration,
-    /// Time after which an unanswered NOTIFY is sent again.
-    pub notify_timeout: Duration,
-    /// Send NOTIFY messages and SOA queries over TCP only.
-    pub all_tcp: bool,
-    /// Timeout for one command to a pool target, including connecting.
-    pub target_timeout: Duration,
-    /// Delay before a failed command to a pool target is retried.
-    pub target_retry_first: Duration,
-    /// Maximum backoff between retries of a command to a pool target.
-    pub target_retry_max: Duration,
-    /// Inbound transfers of SECONDARY zones from their masters.
-    pub xfr: XfrConfig,
-}
-
-/// `[worker.xfr]`
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct XfrConfig {
-    /// Timeout for connecting to a master and for each message of a transfer.
-    pub timeout: Duration,
-    /// Timeout for a complete zone transfer.
-    pub total_timeout: Duration,
-    /// Timeout for an SOA query to a master.
-    pub soa_timeout: Duration,
-    /// Maximum size of a transfer in bytes, applied to both its wire and text form.
-    pub max_size: usize,
-    /// Maximum records in a transferred zone.
-    pub max_records: usize,
-    /// Maximum zones that one worker refreshes concurrently.
-    pub max_running: usize,
-    /// Minimum interval between refreshes of a zone, regardless of its SOA timers.
-    pub min_interval: Duration,
-}
-
-impl WorkerConfig {
-    pub(super) fn read(s: &mut Section<'_>) -> (Self, MastersConfig) {
-        let masters;
-        let millis = Duration::from_millis;
-        let seconds = Duration::from_secs;
-        let worker = Self {
-            threshold_percentage: s.within(
-                "threshold_percentage",
-                100u8,
-                0..=100,
-                "Percentage of a pool's targets and name servers that must have a change before the zone \
-                 becomes ACTIVE.",
-            ),
-            batch_window: s.get(
-                "batch_window",
-                millis(100),
-                "Window in which changes to a zone are batched into one serial. The first change to an \
-                 idle zone is published immediately.",
-            ),
-            batch_window_max: s.get(
-                "batch_window_max",
-                seconds(10),
-                "Target for the longest time a changed zone waits to be published under load. Must be at \
-                 least batch_window.",
-            ),
-            max_propagations: s.within(
-                "max_propagations",
-                1000usize,
-                1..=usize::MAX,
-                "Maximum zones per pool being pushed and polled concurrently. Zones waiting for an \
-                 unreachable name server are not counted.",
-            ),
-            propagation_timeout: s.get(
-                "propagation_timeout",
-                seconds(60),
-                "How long a change may take to propagate before the zone's status becomes ERROR.",
-            ),
-            poll_first_delay: s.get(
-                "poll_first_delay",
-                millis(5),
-                "Delay between a NOTIFY and the first SOA poll. Backs off up to poll_backoff_max.",
-            ),
-            poll_backoff_max: s.get(
-                "poll_backoff_max",
-                seconds(5),
-                "Maximum backoff between SOA polls of a name server.",
-            ),
-            poll_timeout: s.get(
-                "poll_timeout",
-                seconds(2),
-                "Timeout for one SOA query to a name server. Must not exceed propagation_timeout.",
-            ),
-            notify_timeout: s.get(
-                "notify_timeout",
-                seconds(2),
-                "Time after which an unanswered NOTIFY is sent again.",
-            ),
-            all_tcp: s.get("all_tcp", false, "Send NOTIFY messages and SOA queries over TCP only."),
-            target_timeout: s.get(
-                "target_timeout",
-                seconds(10),
-                "Timeout for one command to a pool target, including connecting.",
-            ),
-            target_retry_first: s.get(
-                "target_retry_first",
-                millis(100),
-                "Delay before a failed command to a pool target is retried. Doubles with each attempt, up \
-                 to target_retry_max.",
-            ),
-            target_retry_max: s.get(
-                "target_retry_max",
-                seconds(15),
-                "Maximum backoff between retries of a command to a pool target.",
-            ),
-            xfr: {
-                let xfr;
-                (xfr, masters) =
-                    s.section("xfr", "Inbound transfers of SECONDARY zones from their masters.", |s| {
-                        (XfrConfig::read(s), MastersConfig::read(s))
-                    });
-                xfr
-            },
-        };
-        s.check("batch_window_max", worker.batch_window <= worker.batch_window_max, || {
-            String::from("must be at least batch_window")
+section! {
+    /// `[worker]`
+    #[derive(Debug, Clone, PartialEq, Eq)]
+    pub struct WorkerConfig using (masters: &mut MastersConfig) {
+        /// Percentage of a pool's targets and name servers that must have a change before the zone becomes
+        /// ACTIVE.
+        pub threshold_percentage: u8 = within(100, 0..=100);
+        /// Window in which changes to a zone are batched into one serial. The first change to an idle zone is
+        /// published immediately.
+        pub batch_window: Duration = get(Duration::from_millis(100));
+        /// Target for the longest time a changed zone waits to be published under load. Must be at least
+        /// batch_window.
+        pub batch_window_max: Duration = get(Duration::from_secs(10));
+        /// Maximum zones per pool being pushed and polled concurrently. Zones waiting for an unreachable name
+        /// server are not counted.
+        pub max_propagations: usize = within(1000, 1..=usize::MAX);
+        /// How long a change may take to propagate before the zone's status becomes ERROR.
+        pub propagation_timeout: Duration = get(Duration::from_secs(60));
+        /// Delay between a NOTIFY and the first SOA poll. Backs off up to poll_backoff_max.
+        pub poll_first_delay: Duration = get(Duration::from_millis(5));
+        /// Maximum backoff between SOA polls of a name server.
+        pub poll_backoff_max: Duration = get(Duration::from_secs(5));
+        /// Timeout for one SOA query to a name server. Must not exceed propagation_timeout.
+        pub poll_timeout: Duration = get(Duration::from_secs(2));
+        /// Time after which an unanswered NOTIFY is sent again.
+        pub notify_timeout: Duration = get(Duration::from_secs(2));
+        /// Send NOTIFY messages and SOA queries over TCP only.
+        pub all_tcp: bool = get(false);
+        /// Timeout for one command to a pool target, including connecting.
+        pub target_timeout: Duration = get(Duration::from_secs(10));
+        /// Delay before a failed command to a pool target is retried. Doubles with each attempt, up to
+        /// target_retry_max.
+        pub target_retry_first: Duration = get(Duration::from_millis(100));
+        /// Maximum backoff between retries of a command to a pool target.
+        pub target_retry_max: Duration = get(Duration::from_secs(15));
+        /// Inbound transfers of SECONDARY zones from their masters.
+        pub xfr: XfrConfig = subsection(|s| {
+            let xfr = XfrConfig::read(s);
+            *masters = MastersConfig::read(s);
+            xfr
         });
-        s.check("poll_first_delay", worker.poll_first_delay <= worker.poll_backoff_max, || {
-            String::from("must not exceed poll_backoff_max")
-        });
-        s.check("poll_timeout", worker.poll_timeout <= worker.propagation_timeout, || {
-            String::from("must not exceed propagation_timeout")
-        });
-        s.check("target_retry_first", worker.target_retry_first <= worker.target_retry_max, || {
-            String::from("must not exceed target_retry_max")
-        });
-        (worker, masters)
+        check("batch_window_max", batch_window <= batch_window_max, "must be at least batch_window");
+        check("poll_first_delay", poll_first_delay <= poll_backoff_max, "must not exceed poll_backoff_max");
+        check("poll_timeout", poll_timeout <= propagation_timeout, "must not exceed propagation_timeout");
+        check("target_retry_first", target_retry_first <= target_retry_max,
+            "must not exceed target_retry_max");
     }
 }
 
-impl XfrConfig {
-    fn read(s: &mut Section<'_>) -> Self {
-        let seconds = Duration::from_secs;
-        let xfr = Self {
-            timeout: s.get(
-                "timeout",
-                seconds(10),
-                "Timeout for connecting to a master and for each message of a transfer.",
-            ),
-            total_timeout: s.get(
-                "total_timeout",
-                seconds(600),
-                "Timeout for a complete zone transfer. Must be at least timeout.",
-            ),
-            soa_timeout: s.get("soa_timeout", seconds(3), "Timeout for an SOA query to a master."),
-            max_size: s.within(
-                "max_size",
-                128usize << 20,
-                65_536..=usize::MAX,
-                "Maximum size of a transfer in bytes, applied to both its wire and text form. The zone is \
-                 held in memory until it is stored.",
-            ),
-            max_records: s.within(
-                "max_records",
-                500_000usize,
-                1..=usize::MAX,
-                "Maximum records in a transferred zone.",
-            ),
-            max_running: s.within(
-                "max_running",
-                16usize,
-                1..=100_000,
-                "Maximum zones that one worker refreshes concurrently.",
-            ),
-            min_interval: s.get(
-                "min_interval",
-                seconds(5),
-                "Minimum interval between refreshes of a zone, regardless of its SOA timers. Also the \
-                 initial retry delay for a zone that has never been transferred. Must not be zero.",
-            ),
-        };
-        s.check("min_interval", !xfr.min_interval.is_zero(), || String::from("must not be zero"));
-        s.check("total_timeout", xfr.timeout <= xfr.total_timeout, || {
-            String::from("must be at least timeout")
-        });
-        xfr
+section! {
+    /// `[worker.xfr]`
+    #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+    pub struct XfrConfig {
+        /// Timeout for connecting to a master and for each message of a transfer.
+        pub timeout: Duration = get(Duration::from_secs(10));
+        /// Timeout for a complete zone transfer. Must be at least timeout.
+        pub total_timeout: Duration = get(Duration::from_secs(600));
+        /// Timeout for an SOA query to a master.
+        pub soa_timeout: Duration = get(Duration::from_secs(3));
+        /// Maximum size of a transfer in bytes, applied to both its wire and text form. The zone is held in
+        /// memory until it is stored.
+        pub max_size: usize = within(128 << 20, 65_536..=usize::MAX);
+        /// Maximum records in a transferred zone.
+        pub max_records: usize = within(500_000, 1..=usize::MAX);
+        /// Maximum zones that one worker refreshes concurrently.
+        pub max_running: usize = within(16, 1..=100_000);
+        /// Minimum interval between refreshes of a zone, regardless of its SOA timers. Also the initial retry
+        /// delay for a zone that has never been transferred. Must not be zero.
+        pub min_interval: Duration = nonzero(Duration::from_secs(5));
+        check("total_timeout", timeout <= total_timeout, "must be at least timeout");
     }
 }

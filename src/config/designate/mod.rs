@@ -146,7 +146,7 @@ impl Files {
         let Mapper { options, mut tree, origins, mut problems, mut warnings } = mapper;
         problems.retain(|problem| !is_overridden(&problem.key));
         merge(&mut tree, overridden.clone());
-        let (settings, findings) = read_tree(with_host(tree.clone()), Config::read);
+        let (settings, findings) = read_tree(with_host(tree.clone()), Settings::read);
         for Mistake { path: key, problem } in findings.mistakes {
             if problems.iter().all(|known| known.key != key) {
                 let origin = origins.get(&key).filter(|_| !is_overridden(&key));

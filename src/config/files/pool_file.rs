@@ -34,7 +34,7 @@ choices! {
         Bind9 = "bind9",
         /// A no-op driver.
         Fake = "fake",
-    } later {}
+    }
 }
 
 /// The desired state of a pool.

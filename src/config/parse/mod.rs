@@ -6,4 +6,5 @@ pub(crate) mod ini;
 pub(crate) mod network;
 pub(crate) mod print;
 pub(crate) mod reader;
+pub(crate) mod section;
 pub(crate) mod setting;

@@ -1,8 +1,8 @@
 //! Reads a configuration tree key by key, recording every error and every declared key.
 //!
-//! One declaration per key, `section.get("default_ttl", 3600, "…")`, drives parsing, the unknown-key check, the sample
-//! file and `config show`, so they cannot diverge. A derived deserializer would stop at the first error and could not
-//! list defaults or descriptions.
+//! One call per key, `section.get("default_ttl", 3600, "…")`, drives parsing, the unknown-key check, the
+//! sample file and `config show`, so they cannot diverge. A derived deserializer would stop at the first
+//! error and could not list defaults or descriptions. Most calls are rows of `section!`.
 //!
 //! Invariants: reading never fails, it records a [`Mistake`] and falls back to the default; an undeclared key is an
 //! error; an explicit null counts as absent.
@@ -10,6 +10,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use serde_json::{Map, Value};
 
@@ -65,6 +66,11 @@ pub(crate) fn read_tree<T>(tree: Value, read: impl FnOnce(&mut Section<'_>) -> T
     let mut findings = Findings::default();
     let result = read_section(String::new(), tree, &mut findings, read);
     (result, findings)
+}
+
+/// Reads an empty section, which gives each key its default.
+pub(crate) fn defaults<T>(read: impl FnOnce(&mut Section<'_>) -> T) -> T {
+    read_tree(Value::Object(Map::new()), read).0
 }
 
 fn read_section<T>(
@@ -141,6 +147,26 @@ impl<'f> Section<'f> {
         read_section(path, value, self.findings, read)
     }
 
+    /// [`Self::section`] with the description last, as a row of `section!` passes it.
+    pub(crate) fn subsection<T>(
+        &mut self,
+        key: &'static str,
+        read: impl FnOnce(&mut Section<'_>) -> T,
+        about: &'static str,
+    ) -> T {
+        self.section(key, about, read)
+    }
+
+    /// Leaves a row of `section!` to `read`, which gets the row's key and description.
+    pub(crate) fn custom<T>(
+        &mut self,
+        key: &'static str,
+        read: impl FnOnce(&mut Section<'_>, &'static str, &'static str) -> T,
+        about: &'static str,
+    ) -> T {
+        read(self, key, about)
+    }
+
     /// Reads all keys that have not been read yet as subsections with arbitrary names.
     pub(crate) fn other_sections<T>(
         &mut self,
@@ -192,15 +218,22 @@ impl<'f> Section<'f> {
         value
     }
 
+    /// Reads a duration and checks that it is not zero.
+    pub(crate) fn nonzero(&mut self, key: &'static str, default: Duration, about: &'static str) -> Duration {
+        let value = self.get(key, default, about);
+        self.check(key, !value.is_zero(), || String::from("must not be zero"));
+        value
+    }
+
     /// Reads an optional key. The sample file shows `example`.
     pub(crate) fn optional<T: Setting>(
         &mut self,
         key: &'static str,
-        example: &T,
+        example: impl Into<T>,
         about: &'static str,
     ) -> Option<T> {
         let given = self.given(key);
-        let fallback = Fallback::Nothing { example: example.print() };
+        let fallback = Fallback::Nothing { example: example.into().print() };
         self.findings.lines.push(Line::Key {
             key,
             about,
@@ -294,7 +327,7 @@ mod tests {
     fn read(tree: Value) -> ((u32, Option<bool>), Vec<String>) {
         let (value, findings) = read_tree(tree, |root| {
             root.section("a", "about a", |a| {
-                (a.within("n", 5u32, 1..=9, "a number"), a.optional("flag", &true, "?"))
+                (a.within("n", 5u32, 1..=9, "a number"), a.optional("flag", true, "?"))
             })
         });
         (value, findings.mistakes.iter().map(Mistake::to_string).collect())

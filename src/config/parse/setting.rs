@@ -15,7 +15,7 @@ use super::duration;
 use crate::domain::dns::hostname::parse_domain;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{PoolId, TsigKeyId, ZoneId};
+use crate::domain::ids::{PoolId, ProjectId, TsigKeyId, ZoneId};
 
 /// A type that can be used as a configuration value.
 pub(crate) trait Setting: Sized {
@@ -97,6 +97,16 @@ impl Setting for String {
 
     fn print(&self) -> String {
         quoted(self)
+    }
+}
+
+impl Setting for ProjectId {
+    fn read(value: &Value) -> Result<Self, String> {
+        String::read(value).map(Self::new)
+    }
+
+    fn print(&self) -> String {
+        quoted(self.as_str())
     }
 }
 
@@ -207,7 +217,10 @@ impl<T: Setting> Setting for Vec<T> {
 
 /// Declares an enum of configuration keywords. Keywords under `later` are rejected as not supported yet.
 macro_rules! choices {
-    ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $word:literal,)+ } later { $($later:literal)* }) => {
+    (
+        $(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $word:literal,)+ }
+        $(later { $($later:literal)* })?
+    ) => {
         $(#[$doc])*
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
         pub enum $name { $($(#[$variant_doc])* $variant,)+ }
@@ -228,7 +241,9 @@ macro_rules! choices {
                 let known = Self::ALL.iter().map(|choice| format!("\"{}\"", choice.word())).collect::<Vec<_>>();
                 match value.as_str() {
                     $(Some($word) => Ok(Self::$variant),)+
-                    $(Some($later) => Err(format!("\"{}\" is not supported yet; known: {}", $later, known.join(", "))),)*
+                    $($(Some($later) => {
+                        Err(format!("\"{}\" is not supported yet; known: {}", $later, known.join(", ")))
+                    })*)?
                     _ => Err($crate::config::parse::setting::expected(&format!("one of {}", known.join(", ")), value)),
                 }
             }

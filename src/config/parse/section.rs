@@ -1,0 +1,96 @@
+//! The `section!` macro, which declares a configuration struct and its reader with one row per key.
+//!
+//! Invariant: keys are read, checked and printed in the order of their rows.
+
+/// Declares a struct and `fn read(&mut Section)`, which fills it.
+///
+/// ```text
+/// section! {
+///     /// `[cache]`
+///     #[derive(Debug)]
+///     pub struct CacheConfig {
+///         /// Minimum entries.
+///         pub min: u32 = get(10);
+///         /// Maximum entries.
+///         pub max: u32 = within(1000, 1..=1_000_000);
+///         check("min", min <= max, "must not exceed max");
+///     }
+///     impl Default;
+/// }
+/// ```
+///
+/// - A row `key: Type = method(arguments)` calls `Section::method("key", arguments, description)`. Its doc
+///   comment is the description in the sample file and the reference, so it is plain text.
+/// - `check(key, condition, message)` records an error unless the condition holds.
+/// - Arguments and checks can use the fields above them.
+/// - `struct Name using (name: Type)` gives `read` a further parameter.
+/// - `impl Default;` adds a `Default` with the rows' defaults.
+macro_rules! section {
+    (
+        $(#[$attribute:meta])*
+        $vis:vis struct $name:ident $(using ($parameter:ident: $parameter_type:ty))? {$(
+            $(#[doc = $about:literal])+
+            $field_vis:vis $field:ident: $type:ty = $method:ident($($argument:expr),+);
+            $(check($key:expr, $valid:expr, $problem:expr);)*
+        )+}
+        $(impl $default:ident;)?
+    ) => {
+        $(#[$attribute])*
+        #[allow(rustdoc::bare_urls, rustdoc::broken_intra_doc_links, reason = "descriptions are plain text")]
+        $vis struct $name {
+            $($(#[doc = $about])+ $field_vis $field: $type,)+
+        }
+
+        impl $name {
+            pub(super) fn read(
+                s: &mut $crate::config::parse::reader::Section<'_>,
+                $($parameter: $parameter_type,)?
+            ) -> Self {
+                $(
+                    // Each line of a doc comment starts with a space, which joins it to the line before.
+                    let about = concat!($($about),+).trim_start();
+                    let $field: $type = s.$method(stringify!($field), $($argument,)+ about);
+                    $(s.check($key, $valid, || String::from($problem));)*
+                )+
+                Self { $($field,)+ }
+            }
+        }
+
+        $(impl $default for $name {
+            fn default() -> Self {
+                $crate::config::parse::reader::defaults(Self::read)
+            }
+        })?
+    };
+}
+pub(crate) use section;
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use crate::config::parse::print;
+    use crate::config::parse::reader::read_tree;
+
+    section! {
+        #[derive(Debug, PartialEq)]
+        struct Cache {
+            /// Minimum entries, as in
+            /// "min".
+            min: u32 = get(10);
+            /// Maximum entries.
+            max: u32 = within(20, 1..=99);
+            check("min", min <= max, format!("must not exceed {max}"));
+        }
+        impl Default;
+    }
+
+    #[test]
+    fn one_row_gives_default_description_and_errors() {
+        assert_eq!(Cache::default(), Cache { min: 10, max: 20 });
+        let (_, findings) = read_tree(json!({"max": 0}), Cache::read);
+        assert!(print::sample(&findings.lines).contains("\n# Minimum entries, as in \"min\".\n#min = 10\n"));
+        let errors: Vec<String> = findings.mistakes.iter().map(ToString::to_string).collect();
+        assert_eq!(errors, ["max: must be from 1 to 99, not 0", "min: must not exceed 0"]);
+    }
+}
