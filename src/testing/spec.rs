@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Wire;
 use crate::actors::sink::Handlers;
-use crate::config::{Config, DatabaseUrl, SinkConfig, TransportKind};
+use crate::config::{Config, DatabaseUrl, Settings, TransportKind};
 use crate::deployment::ServiceKind;
 use crate::domain::time::Timestamp;
 
@@ -17,9 +17,9 @@ const BROKER_TIMEOUT: Duration = Duration::from_secs(60);
 /// The configuration of a [`super::World`].
 #[derive(Debug, Clone)]
 pub struct Spec {
-    pub(super) config: Config,
+    pub(super) settings: Settings,
     pub(super) services: Vec<ServiceKind>,
-    pub(super) sink: Option<(Handlers, SinkConfig)>,
+    pub(super) sink: Option<Handlers>,
     pub(super) nameservers: usize,
     pub(super) ns_records: Vec<String>,
     pub(super) held: bool,
@@ -43,7 +43,7 @@ impl Spec {
         config.transport.kind = TransportKind::InProcessCodec;
         config.node.host = "world".to_owned();
         Self {
-            config,
+            settings: config.into(),
             services: ServiceKind::ALL.to_vec(),
             sink: None,
             nameservers: 0,
@@ -79,11 +79,11 @@ impl Spec {
     /// minute to tolerate a busy machine.
     #[must_use]
     pub fn over(mut self, wire: &Wire) -> Self {
-        self.config.transport.kind = match wire {
+        self.settings.transport.kind = match wire {
             Wire::Typed => TransportKind::InProcess,
             Wire::Codec => TransportKind::InProcessCodec,
             Wire::Amqp(url) => {
-                let transport = &mut self.config.transport;
+                let transport = &mut self.settings.transport;
                 transport.queue_timeout = BROKER_TIMEOUT;
                 transport.amqp.heartbeat = BROKER_TIMEOUT;
                 transport.amqp.connect_timeout = BROKER_TIMEOUT;
@@ -107,10 +107,17 @@ impl Spec {
         self
     }
 
-    /// Modifies the configuration.
+    /// Modifies the keys of [`Config`]. [`Self::with_settings`] reaches all keys.
     #[must_use]
     pub fn configured(mut self, change: impl FnOnce(&mut Config)) -> Self {
-        change(&mut self.config);
+        change(&mut self.settings);
+        self
+    }
+
+    /// Modifies any key of the configuration.
+    #[must_use]
+    pub fn with_settings(mut self, change: impl FnOnce(&mut Settings)) -> Self {
+        change(&mut self.settings);
         self
     }
 

@@ -20,7 +20,7 @@ use crate::actors::sink::api::{Inject, Report, Sink};
 use crate::actors::worker::backends::Backends;
 use crate::clock::{Clock, Hand};
 use crate::config::files::pool_file::{NameserverSpec, NsRecordSpec, PoolSpec, TargetSpec};
-use crate::config::{HandlerConfig, Settings, TransportKind};
+use crate::config::{HandlerConfig, TransportKind};
 use crate::deployment::{Deployment, Edges, ServiceKind, Services, SinkOptions};
 use crate::dns::authority::{Carrier, Peer};
 use crate::dns::fake_server::{FakeNet, FakeServer};
@@ -64,10 +64,10 @@ impl World {
     /// # Errors
     /// If start-up fails, or a broker is used while the clock is paused.
     pub async fn start(mut spec: Spec) -> Result<Self, Failure> {
-        let in_real_time = spec.config.transport.kind == TransportKind::Amqp;
+        let in_real_time = spec.settings.transport.kind == TransportKind::Amqp;
         if in_real_time {
             wire::check_time()?;
-            spec.config.transport.amqp.exchange_prefix = format!("world-{}", uuid::Uuid::new_v4().simple());
+            spec.settings.transport.amqp.exchange_prefix = format!("world-{}", uuid::Uuid::new_v4().simple());
         }
         let store = Store::open("sqlite::memory:").await?;
         // An API-only deployment does not migrate the database, but the pool is written to it below.
@@ -116,9 +116,8 @@ impl World {
         if let Some(worker) = worker {
             worker.leave().await;
         }
-        let mut config = Settings::default().sink;
-        config.handlers = enabled;
-        spec.sink = Some((handlers, config));
+        spec.settings.sink.handlers = enabled;
+        spec.sink = Some(handlers);
         Self::begin(spec, time, net, store).await
     }
 
@@ -143,13 +142,11 @@ impl World {
             store: Some(store.clone()),
             transport: None,
         };
-        let (mut settings, mut services) =
-            (Settings::from(spec.config.clone()), Services::new(&spec.services));
-        if let Some((handlers, config)) = spec.sink.clone() {
-            settings.sink = config;
+        let mut services = Services::new(&spec.services);
+        if let Some(handlers) = spec.sink.clone() {
             services = services.with_sink(SinkOptions { handlers, listen: false });
         }
-        let mut deployment = Deployment::launch_with(settings, &services, edges).await?;
+        let mut deployment = Deployment::launch_with(spec.settings.clone(), &services, edges).await?;
         deployment.ready().await?;
         net.own.put(deployment.responder());
         apply::apply(&store, clock, &[pool(&spec)?], Options::default()).await?;
@@ -170,7 +167,7 @@ impl World {
     }
 
     fn is_in_real_time(&self) -> bool {
-        self.spec.config.transport.kind == TransportKind::Amqp
+        self.spec.settings.transport.kind == TransportKind::Amqp
     }
 
     /// Returns an API client that acts as an admin of the project `noauth-project`.
@@ -370,7 +367,7 @@ pub(super) fn pool(spec: &Spec) -> Result<PoolSpec, Failure> {
         ns_records.push(NsRecordSpec { hostname: Name::parse(name)?, priority });
     }
     Ok(PoolSpec {
-        id: Some(spec.config.central.default_pool_id),
+        id: Some(spec.settings.central.default_pool_id),
         name: "default".to_owned(),
         description: None,
         attributes: Some(BTreeMap::new()),

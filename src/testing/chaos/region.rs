@@ -99,7 +99,7 @@ impl Region {
         let oracle = Arc::new(CommitOracle::new(trace, mutant));
         let driver = Arc::new(SqliteDriver::in_memory(Connections::default()).await?);
         let spec = Spec::all_in_one().nameservers(SERVERS);
-        let mut config = Settings::from(spec.config.clone());
+        let mut config = spec.settings.clone();
         config.audit.interval = if without == Some(Repair::Audit) { Duration::ZERO } else { AUDIT_INTERVAL };
         let consumers = if rng.percent(30) { SERVERS } else { 0 };
         shorten_timeouts(&mut config);
