@@ -6,11 +6,9 @@ use futures::FutureExt as _;
 use hickory_proto::rr::rdata::SOA;
 use hickory_proto::rr::{Name as WireName, RData};
 use parking_lot::Mutex;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-
-use tokio::time::sleep;
 
 use super::*;
 use crate::actors::worker::backends::pool_cache::PoolCache;
