@@ -5,18 +5,24 @@
 #   previous.sh folder           print the folder under target/ that caches what is built from it
 #   previous.sh cargo COMMAND…   run a cargo command on its source
 #
+# ORDAIN_RELEASE=0.2.0 selects that release instead.
 # The release shares this checkout's target folder, so dependencies are compiled only once.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-commit=0a3331d
+release=${ORDAIN_RELEASE:-0.1.0}
+case $release in
+    0.1.0) commit=0a3331d units=61 coordinator=coordinator ;;
+    0.2.0) commit=7f5765c units=62 coordinator=ordain-coordinator ;;
+    *) echo "There is no release $release." >&2; exit 2 ;;
+esac
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 folder=$target/previous-$commit
 
 extract() {
     [ ! -d "$folder/source" ] || return 0
     if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
-        echo "Commit $commit (release 0.1.0) is not in this checkout. In a shallow clone, run 'git fetch --unshallow'." >&2
+        echo "Commit $commit (release $release) is not in this checkout. In a shallow clone, run 'git fetch --unshallow'." >&2
         exit 1
     fi
     rm -rf "$folder/source.partial"
@@ -32,10 +38,10 @@ release_cargo() {
     # Cargo names artifacts by package, version, workspace-relative path and profile. The first three are equal in
     # both trees, so without a distinct profile each tree would take the other's artifacts as fresh.
     cargo "$@" --locked --manifest-path "$folder/source/Cargo.toml" --target-dir "$target" \
-        --config profile.dev.package.ordain.codegen-units=61 \
-        --config profile.dev.package.coordinator.codegen-units=61 \
+        --config "profile.dev.package.ordain.codegen-units=$units" \
+        --config "profile.dev.package.$coordinator.codegen-units=$units" \
         --config profile.dev.package.ordain.incremental=false \
-        --config profile.dev.package.coordinator.incremental=false
+        --config "profile.dev.package.$coordinator.incremental=false"
 }
 
 case ${1:-binary} in
