@@ -62,7 +62,7 @@ async fn read_page(
             Err(error) if error.may_pass() => return Err(error),
             // For example a secret that cannot be decrypted, which must not stop the audit of other pools.
             Err(error) => {
-                tracing::warn!(pool_id = %id, %error, "failed to read a pool; its zones are not audited")
+                tracing::warn!(pool_id = %id, %error, "failed to read a pool; its zones are not audited");
             }
         }
     }

@@ -4,8 +4,7 @@
 //! published before it.
 
 use crate::domain::time::Timestamp;
-use crate::store::repo::identity::{self, Identity};
-use crate::store::repo::{catalogs, pools, serial_checks, zones};
+use crate::store::repo::{catalogs, identity, pools, serial_checks, zones};
 use crate::store::{Store, StoreError, Tx};
 
 /// The zones that are propagated again at once. More would delay users' changes after each fail-over, so the audit
@@ -14,23 +13,23 @@ const MOST_RECENT_ZONES: u32 = 1000;
 
 /// Compares the database's identity with the stored one. Returns when a restore was last noticed.
 pub(crate) async fn notice(store: &Store, now: Timestamp) -> Result<Option<Timestamp>, StoreError> {
-    let found = &store.read(|tx| Box::pin(identity::get(tx))).await?;
-    if found.is_recorded() {
-        return Ok(found.restored_at);
+    let mut found = store.read(|tx| Box::pin(identity::get(tx))).await?;
+    if !found.is_recorded() {
+        if store.transact(|tx| Box::pin(record(tx, now))).await? {
+            tracing::warn!(
+                was = found.stored,
+                is = found.actual,
+                "the database was restored or failed over; comparing all zones with their name servers"
+            );
+        }
+        found = store.read(|tx| Box::pin(identity::get(tx))).await?;
     }
-    if store.transact(|tx| Box::pin(record(tx, now))).await? {
-        tracing::warn!(
-            was = found.stored,
-            is = found.actual,
-            "the database was restored or failed over; comparing all zones with their name servers"
-        );
-    }
-    Ok(if found.is_restored() { Some(now) } else { found.restored_at })
+    Ok(found.restored_at)
 }
 
 /// Returns true if this transaction is the one that notices a restore.
 async fn record(tx: &mut dyn Tx, now: Timestamp) -> Result<bool, StoreError> {
-    let found: Identity = identity::get(tx).await?;
+    let found = identity::get(tx).await?;
     if !identity::record(tx, &found, now).await? || !found.is_restored() {
         return Ok(false);
     }

@@ -37,10 +37,11 @@ pub(crate) async fn audit_page(
     tx.rows(query.sql, query.args).await?.into_iter().map(row::zone).collect()
 }
 
-/// Returns the `limit` zones that were published last, including deleted ones.
+/// Returns those of the `limit` zones published last whose pool has other servers than mdns, which reads the database.
 pub(crate) async fn last_published(tx: &mut dyn Tx, limit: u32) -> Result<Vec<ZoneId>, StoreError> {
-    let rows = tx.rows("SELECT id FROM zones ORDER BY feed_at DESC LIMIT $1", args![limit]).await?;
-    rows.into_iter().map(|mut row| row.id("id")).collect()
+    let sql = "SELECT z.id FROM (SELECT id, pool_id FROM zones ORDER BY feed_at DESC LIMIT $1) z \
+               WHERE z.pool_id IN (SELECT t.pool_id FROM pool_targets t WHERE t.driver <> 'native')";
+    tx.rows(sql, args![limit]).await?.into_iter().map(|mut row| row.id("id")).collect()
 }
 
 /// Like [`super::doubt`], but also ends the backoff of zones that are PENDING or in ERROR. Returns the number of zones.
