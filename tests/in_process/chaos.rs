@@ -1,7 +1,7 @@
 //! Runs whole regions under fault injection and checks that the oracle detects every mutant. `ORDAIN_SEEDS` sets the
 //! number of seeds; `tools/chaos.rs` is the long run.
 
-use ordain::testing::chaos::{Mutant, Repair, Report, play, play_without};
+use ordain::testing::chaos::{Mutant, Report, play};
 
 /// Default number of seeds.
 const SEEDS: u64 = 12;
@@ -48,14 +48,5 @@ fn every_mutant_is_caught() {
         assert!(caught.is_some(), "{mutant} was not caught in {CAUGHT_WITHIN} seeds");
         let caught = caught.unwrap();
         println!("{mutant}: seed {}: {}", caught.seed, caught.violations[0]);
-    }
-}
-
-#[test]
-fn every_repair_is_needed() {
-    for (name, repair) in Repair::ALL {
-        let caught = (0..CAUGHT_WITHIN).find(|seed| !play_without(*seed, *repair).violations.is_empty());
-        let seed = caught.unwrap_or_else(|| panic!("{CAUGHT_WITHIN} seeds pass without the repair {name}"));
-        assert_eq!(play(seed, None).violations, [""; 0], "seed {seed} also fails with the repair {name}");
     }
 }

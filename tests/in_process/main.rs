@@ -17,6 +17,7 @@ mod repair;
 mod secondary;
 mod services;
 mod sink;
+mod slow;
 mod status;
 mod store_sqlite;
 #[path = "../support/mod.rs"]

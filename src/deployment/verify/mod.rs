@@ -287,7 +287,7 @@ impl Verifier {
                     problems += self.report_unknown(&subject, &names, remover, print).await?;
                 }
                 Ok((None, _)) => {
-                    print(&format!("{subject}: its driver cannot list zones that the database lacks"))
+                    print(&format!("{subject}: its driver cannot list zones that the database lacks"));
                 }
                 Err(error) => {
                     problems += 1;

@@ -23,9 +23,10 @@ use crate::domain::ids::PoolId;
 use crate::store::backup_sqlite;
 use crate::testing::Failure;
 
-/// A zone whose serial is ahead of the clock, so that it only ever grows by one.
-const DATED_ZONE: &str = "$ORIGIN dated.test.\n$TTL 300\n\
-    @ SOA ns1.world.test. admin.example.org. 2026122601 3600 600 86400 300\n@ NS ns1.world.test.\n";
+/// Gives a zone's next version a date serial, which is ahead of the clock and so only ever grows by one. An import would
+/// do that on the blocking pool, whose timing no seed fixes.
+const DATE_SERIAL: &str = "INSERT INTO zone_checks (zone_id, base_serial, floor_serial, raises, raises_since) \
+    SELECT id, serial, 2026122600, 0, 0 FROM zones WHERE name = 'dated.test.'";
 const WRITERS: usize = 2;
 const STEPS: usize = 14;
 /// The names that writers use in every zone.
@@ -35,8 +36,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(70);
 /// Runs the phase, and returns the names of the zones that it tried to create.
 pub(super) async fn run(region: &Rc<Region>, rng: &mut ScheduleRng) -> Result<BTreeSet<String>, Failure> {
     let (api, _) = region.api(0).ok_or("no API is running")?;
-    let content_type = [("content-type", "text/dns")];
-    api.raw(Method::POST, "/v2/zones/tasks/imports", &content_type, DATED_ZONE).await?;
+    api.create_zone("dated.test.").await?;
+    region.operator_store().transact(|tx| Box::pin(tx.run(DATE_SERIAL, Vec::new()))).await?;
     let created = Rc::new(RefCell::new(BTreeSet::new()));
     let mut tasks = Vec::new();
     for _ in 0..WRITERS {
@@ -130,7 +131,7 @@ impl Writer {
         let records = json!([format!("10.9.{}.{}", number / 256, number % 256)]);
         let found = self.call(Method::GET, &format!("{target}/recordsets?name={name}"), None).await?;
         match found["recordsets"][0]["id"].as_str() {
-            Some(id) if kind % 4 == 0 => {
+            Some(id) if kind.is_multiple_of(4) => {
                 self.call(Method::DELETE, &format!("{target}/recordsets/{id}"), None).await
             }
             Some(id) => {
