@@ -17,7 +17,6 @@ mod repair;
 mod secondary;
 mod services;
 mod sink;
-mod slow;
 mod status;
 mod store_sqlite;
 #[path = "../support/mod.rs"]
@@ -28,6 +27,17 @@ mod wire_shapes;
 
 /// Tests that run only in `scripts/test --full`.
 mod slow {
+    use ordain::testing::chaos::{Repair, play, play_without};
+
+    #[test]
+    fn chaos_runs_fail_without_each_repair() {
+        for (name, repair) in Repair::ALL {
+            let caught = (0..100).find(|seed| !play_without(*seed, *repair).violations.is_empty());
+            let seed = caught.unwrap_or_else(|| panic!("100 seeds pass without the repair {name}"));
+            assert_eq!(play(seed, None).violations, [""; 0], "seed {seed} also fails with the repair {name}");
+        }
+    }
+
     #[test]
     fn a_year_of_dnssec_rollovers_and_crashes_stays_valid() {
         crate::dnssec::timeline::simulate(365, 12);

@@ -3,11 +3,11 @@
 //! Invariant: like a real server, it looks at the members only when the catalog's serial changes.
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use hickory_proto::rr::RData;
+use hickory_proto::rr::{RData, Record};
 use tokio::time::sleep;
 
 use crate::dns::fake_server::FakeServer;
@@ -20,6 +20,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// without applying them.
 pub(super) async fn follow(server: FakeServer, catalog: Name, ignores: Rc<Cell<bool>>) {
     let mut applied = None;
+    let mut members = BTreeMap::new();
     loop {
         sleep(POLL_INTERVAL).await;
         server.add_zone(&catalog);
@@ -28,16 +29,19 @@ pub(super) async fn follow(server: FakeServer, catalog: Name, ignores: Rc<Cell<b
             continue;
         }
         let mut zones = server.zones();
-        let member = |data: &RData| match data {
-            RData::PTR(name) => Name::parse(&name.to_ascii()).ok(),
+        let member = |record: Record| match record.data {
+            RData::PTR(name) => Some((Name::parse(&name.to_ascii()).ok()?, record.name)),
             _ => None,
         };
         let records = zones.remove(&catalog).unwrap_or_default();
-        let members: BTreeSet<Name> = records.iter().filter_map(|record| member(&record.data)).collect();
-        for zone in zones.keys().filter(|zone| !members.contains(zone)) {
+        let before = std::mem::replace(&mut members, records.into_iter().filter_map(member).collect());
+        // A member with a new label starts empty (RFC 9432, section 5.4).
+        for zone in
+            zones.keys().filter(|zone| !members.contains_key(zone) || members.get(zone) != before.get(zone))
+        {
             server.remove_zone(zone);
         }
-        for zone in &members {
+        for zone in members.keys() {
             server.add_zone(zone);
         }
     }

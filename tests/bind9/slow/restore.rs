@@ -47,7 +47,7 @@ mod postgres {
         let cases = create_zones(&cloud, &COUNTS);
         let dump = format!("{}/dump", cloud.folder().display());
         let run = |program, arguments: &[&str]| {
-            assert!(Command::new(program).args(arguments).status().unwrap().success())
+            assert!(Command::new(program).args(arguments).status().unwrap().success());
         };
         run("pg_dump", &["--format=custom", "--file", &dump, &url]);
         make_lost_changes(&cloud, &cases);
