@@ -77,7 +77,7 @@ pub(crate) fn assert_served(cloud: &Deployment, cases: &[Case]) {
     let records =
         |port, zone| transfer(port, zone).iter().map(|line| line.to_lowercase()).collect::<BTreeSet<_>>();
     for Case { name, path, .. } in cases {
-        // A signed zone gets further serials while its keys are introduced, so repeat until it stood still.
+        // A signed zone gets further serials while its keys are introduced, so repeat until it is unchanged.
         let (wanted, served) = loop {
             let before = cloud.ordain.until_status(path, "ACTIVE");
             let wanted = records(cloud.ordain.dns().port, name);
