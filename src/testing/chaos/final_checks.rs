@@ -24,6 +24,8 @@ use crate::testing::{ApiClient, Failure};
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The time that the producers may need to share out the shards again.
 const AUDIT_SLACK: Duration = Duration::from_secs(4);
+/// How long the audit stalls if a worker was killed while it handled a page.
+const PASS_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Record data by name and type.
@@ -46,10 +48,21 @@ impl FinalChecks<'_> {
         self.settled(&api).await?;
         // Only the audit finds a zone that a server lost while it was ACTIVE.
         sleep(AUDIT_INTERVAL + AUDIT_SLACK).await;
-        let zones = self.settled(&api).await?;
+        let mut zones = self.settled(&api).await?;
+        if !zones.iter().all(|zone| self.has_serial_everywhere(zone)) {
+            sleep(PASS_TIMEOUT).await;
+            zones = self.settled(&api).await?;
+        }
         self.servers(&api, &zones).await?;
         self.clients(&api, &zones).await?;
         self.history(&api, &zones).await
+    }
+
+    fn has_serial_everywhere(&self, zone: &Value) -> bool {
+        let Ok(name) = Name::parse(&text(zone, "name")) else { return false };
+        let serial =
+            |server| self.region.server(server).serial(&name).map(|serial| u64::from(serial.number()));
+        (1..=SERVERS).all(|server| serial(server) == zone["serial"].as_u64())
     }
 
     /// Waits until all zones are ACTIVE and returns them.
