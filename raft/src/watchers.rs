@@ -27,7 +27,8 @@ pub(crate) enum SessionStatus {
 
 #[derive(Debug, Default)]
 pub(crate) struct Watchers {
-    groups: BTreeMap<GroupName, watch::Sender<Arc<View>>>,
+    /// One channel per subscriber. A shared channel wakes its receivers in random order, which no seed can replay.
+    groups: BTreeMap<GroupName, Vec<watch::Sender<Arc<View>>>>,
     sessions: BTreeMap<SessionId, watch::Sender<SessionStatus>>,
 }
 
@@ -38,15 +39,17 @@ impl Watchers {
         group: &GroupName,
         view: impl FnOnce() -> Arc<View>,
     ) -> watch::Receiver<Arc<View>> {
-        if let Some(sender) = self.groups.get(group) {
-            return sender.subscribe();
-        }
-        self.groups.entry(group.clone()).or_insert_with(|| watch::Sender::new(view())).subscribe()
+        let senders = self.groups.entry(group.clone()).or_default();
+        let (sender, receiver) =
+            watch::channel(senders.first().map_or_else(view, |known| known.borrow().clone()));
+        senders.retain(|sender| !sender.is_closed());
+        senders.push(sender);
+        receiver
     }
 
     /// Publishes a group's current view.
     pub(crate) fn publish_view(&self, view: &Arc<View>) {
-        if let Some(sender) = self.groups.get(&view.group) {
+        for sender in self.groups.get(&view.group).into_iter().flatten() {
             sender.send_replace(view.clone());
         }
     }
@@ -74,8 +77,8 @@ impl Watchers {
                 self.update(*session, |_| SessionStatus::Ended(Lost::Expired));
             }
             Event::GroupChanged(group) => {
-                if let Some(sender) = self.groups.get(group) {
-                    sender.send_replace(Arc::new(state.view(group)));
+                if self.groups.contains_key(group) {
+                    self.publish_view(&Arc::new(state.view(group)));
                 }
             }
         }
@@ -83,15 +86,11 @@ impl Watchers {
 
     /// Updates all watchers after the state was replaced by a snapshot.
     pub(crate) fn refresh(&mut self, state: &State) {
-        for (group, sender) in &self.groups {
-            let view = state.view(group);
-            sender.send_if_modified(|old| {
-                let newer = view.epoch > old.epoch;
-                if newer {
-                    *old = Arc::new(view);
-                }
-                newer
-            });
+        for (group, senders) in &self.groups {
+            let view = Arc::new(state.view(group));
+            if senders.first().is_some_and(|known| view.epoch > known.borrow().epoch) {
+                self.publish_view(&view);
+            }
         }
         for (&session, sender) in &self.sessions {
             sender.send_if_modified(|old| {

@@ -6,7 +6,7 @@
 //! - All pages of a transfer must be read in the transaction that opened it.
 
 use std::borrow::Cow;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
 use super::dnssec::owners;
 use super::recordsets::Place;
@@ -264,7 +264,7 @@ pub async fn small(
     query.push(" ORDER BY zone_id LIMIT ").bind(max_total);
     let rows = if zones.is_empty() { Vec::new() } else { tx.rows(query.sql, query.args).await? };
     let is_truncated = rows.len() >= usize::try_from(max_total).unwrap_or(usize::MAX);
-    let mut found: HashMap<ZoneId, (PublishedZone, Vec<PublishedSet>)> =
+    let mut found: BTreeMap<ZoneId, (PublishedZone, Vec<PublishedSet>)> =
         zones.into_iter().map(|zone| (zone.id, (zone, Vec::new()))).collect();
     let mut last = None;
     for mut row in rows {
