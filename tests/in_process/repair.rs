@@ -138,6 +138,20 @@ fn audit_publishes_above_servers_after_an_unnoticed_restore() {
 }
 
 #[test]
+fn audit_follows_the_configured_interval() {
+    for (interval, expected) in [(100 * HOUR, vec!["first", "lost"]), (60 * SECOND, vec!["first"])] {
+        run(async move {
+            let spec = Spec::all_in_one().with_settings(|settings| settings.audit.interval = interval);
+            let (world, id) = start(spec).await?;
+            lose_a_change(&world, &id).await?;
+            world.advance(180 * SECOND).await;
+            assert_eq!(hosts(&world, 1), expected);
+            Ok(())
+        });
+    }
+}
+
+#[test]
 fn server_that_is_down_during_a_restore_blocks_no_other_and_heals_later() {
     run(async {
         let (world, id) = start(Spec::all_in_one()).await?;
