@@ -6,7 +6,8 @@
 //! - `schema = N`, and `older = Type` for a [`super::Older`] that converts earlier versions.
 //!
 //! The macro generates the [`Message`] impls, a `Handlers` trait that requires a handler for every row,
-//! `routes::<H>()`, and `describe`, which passes every row to a [`Visit`].
+//! `routes::<H>()`, and `describe`, which passes every row to a [`Visit`]. A table whose messages are
+//! `pub(crate)` starts with `@visibility pub(crate),`, so that only `describe` is public.
 //!
 //! Invariants: a row without a struct, a handler without a row and a mounted row without a handler do not compile.
 
@@ -25,6 +26,12 @@ macro_rules! rpcs {
         $service:ty;
         $($name:literal $message:ident => $reply:ty $(, $option:ident $(= $value:tt)?)*;)+
     ) => {
+        $crate::rpcs! { @visibility pub, $service; $($name $message => $reply $(, $option $(= $value)?)*;)+ }
+    };
+    (
+        @visibility $visibility:vis, $service:ty;
+        $($name:literal $message:ident => $reply:ty $(, $option:ident $(= $value:tt)?)*;)+
+    ) => {
         $(
             impl $crate::transport::Message for $message {
                 type To = $service;
@@ -35,13 +42,13 @@ macro_rules! rpcs {
         )+
 
         /// Implemented by types that handle every message of this table.
-        pub trait Handlers: Send + Sync + 'static $(+ $crate::transport::Handle<$message>)+ {}
+        $visibility trait Handlers: Send + Sync + 'static $(+ $crate::transport::Handle<$message>)+ {}
 
         impl<H: Send + Sync + 'static $(+ $crate::transport::Handle<$message>)+> Handlers for H {}
 
         /// Builds the dispatch table for `H`.
         #[must_use]
-        pub fn routes<H: Handlers>() -> $crate::transport::Routes<H> {
+        $visibility fn routes<H: Handlers>() -> $crate::transport::Routes<H> {
             $crate::transport::Routes::new()$(.route::<$message>())+
         }
 

@@ -12,7 +12,7 @@ use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
 use crate::rpcs;
 
-rpcs! { Central;
+rpcs! { @visibility pub(crate), Central;
     "audit_find_zones"   FindAuditZones   => AuditPage,   repeatable;
     "audit_repair_zones" RepairZones      => Vec<ZoneId>, repeatable;
     "audit_find_unknown" FindUnknownZones => Vec<Name>,   repeatable;
@@ -21,8 +21,7 @@ rpcs! { Central;
 
 /// Returns the next ACTIVE zones of these shards, in the order of their ids.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct FindAuditZones {
+pub(crate) struct FindAuditZones {
     /// The shards to read.
     pub leases: Vec<ShardLease>,
     /// The end of the previous page.
@@ -33,8 +32,7 @@ pub struct FindAuditZones {
 
 /// The reply to [`FindAuditZones`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct AuditPage {
+pub(crate) struct AuditPage {
     /// Each zone with its name, pool and serial.
     pub zones: Vec<(ZoneId, Name, PoolId, Serial)>,
     /// The end of this page, unless it is the last.
@@ -47,8 +45,7 @@ pub struct AuditPage {
 
 /// Has zones that differ on a name server propagated again. Returns those that had not changed since they were read.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct RepairZones {
+pub(crate) struct RepairZones {
     /// Their fencing tokens are checked in the transaction.
     pub leases: Vec<ShardLease>,
     /// The zones that differ.
@@ -57,8 +54,7 @@ pub struct RepairZones {
 
 /// The answers of a zone's name servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct AuditedZone {
+pub(crate) struct AuditedZone {
     /// Zone ID.
     pub id: ZoneId,
     /// The serial that the answers were compared with.
@@ -69,14 +65,12 @@ pub struct AuditedZone {
 
 /// Returns those of these names that no zone of any pool has.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct FindUnknownZones(pub Vec<Name>);
+pub(crate) struct FindUnknownZones(pub Vec<Name>);
 
 /// Asks for a new version that servers transfer whole: of a catalog that a server has not followed, or of a new zone
 /// that a server had already. Central may decline.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct RenewSerial {
+pub(crate) struct RenewSerial {
     /// Zone ID.
     pub zone: ZoneId,
     /// What the name servers answered for the zone, if they were asked.

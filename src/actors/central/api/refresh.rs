@@ -13,14 +13,13 @@ use crate::rpcs;
 /// The summary of failures whose cause only operators may see.
 pub(crate) const NO_USABLE_ANSWER: &str = "gave no usable answer";
 
-rpcs! { Central;
+rpcs! { @visibility pub(crate), Central;
     "work_fail_refresh" FailRefresh => RefreshOutcome;
 }
 
 /// Like [`super::work::FinishRefresh`], for a failure with a reason for the zone's owner.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct FailRefresh {
+pub(crate) struct FailRefresh {
     /// Zone ID.
     pub zone: ZoneId,
     /// The due time that this refresh last set.

@@ -10,14 +10,13 @@ use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::time::Timestamp;
 use crate::rpcs;
 
-rpcs! { Worker;
+rpcs! { @visibility pub(crate), Worker;
     "audit_zones" AuditZones => Audited, repeatable;
 }
 
 /// Compares the serials of a page of zones with their name servers, and has those that differ repaired.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct AuditZones {
+pub(crate) struct AuditZones {
     /// The shards to read. Their fencing tokens are checked in the transaction that repairs.
     pub leases: Vec<ShardLease>,
     /// The end of the previous page.
@@ -30,8 +29,7 @@ pub struct AuditZones {
 
 /// The reply to [`AuditZones`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Audited {
+pub(crate) struct Audited {
     /// The number of zones that were compared.
     pub zones: u32,
     /// The end of this page, unless it is the last.
