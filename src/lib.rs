@@ -21,6 +21,7 @@
 
 pub mod actors;
 pub mod clock;
+mod compat;
 pub mod config;
 pub mod deployment;
 #[doc(hidden)]

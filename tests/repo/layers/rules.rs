@@ -1,19 +1,21 @@
 //! Import rules: a module may import lower layers, and its own layer only through a contract.
 //!
+//! - Layer 6: compat (other modules may only re-export from it)
 //! - Layer 5: deployment, migration, main, testing
 //! - Layer 4: http, actors, dns (server side)
-//! - Layer 3: store, transport, remote, dns::client, dns::convert
+//! - Layer 3: store, transport, remote, dns::client, dns::tsig
 //! - Layer 2: domain, clock, telemetry, health, config
 //! - Layer 1: coordinator (a separate crate)
 
 /// The actors that are services. Each one's `api` module is its contract; the rest is private.
 const SERVICES: [&str; 6] = ["api", "central", "worker", "producer", "mdns", "sink"];
 /// The parts of `dns` that actors may use: protocol code that is independent of serving stored zones.
-const DNS_BELOW: [&str; 4] = ["client", "convert", "fake_server", "tsig"];
+const DNS_BELOW: [&str; 3] = ["client", "fake_server", "tsig"];
 
 /// The layer of a module path, or `None` for an item at the crate root.
 fn layer(path: &[String]) -> Option<u8> {
     Some(match path.first()?.as_str() {
+        "compat" => 6,
         "deployment" | "migration" | "main" | "testing" | "cli" => 5,
         "dns" if path.get(1).is_some_and(|part| DNS_BELOW.contains(&part.as_str())) => 3,
         "http" | "actors" | "dns" => 4,
@@ -39,6 +41,9 @@ pub(crate) fn breach(from: &[String], to: &[String]) -> Option<String> {
     let (upper, lower) = (from[0].as_str(), to[0].as_str());
     if to_layer > from_layer {
         return Some(format!("layer {from_layer} must not import layer {to_layer}"));
+    }
+    if upper == "compat" {
+        return None;
     }
     if lower == "coordinator!"
         && upper != "deployment"
@@ -90,7 +95,8 @@ mod tests {
             ("actors::mdns::loading", "dns::catalog"),
             ("actors::producer::ownership", "coordinator!::Lease"),
             ("dns::server", "actors::mdns::api"),
-            ("dns::server", "dns::convert"),
+            ("dns::server", "dns::tsig"),
+            ("compat::names", "deployment"),
             ("dns::client", "clock"),
             ("config::load", "config::Mistake"),
             ("telemetry", "config"),
@@ -121,7 +127,8 @@ mod tests {
             ("actors::central", "actors::worker::poll"),
             ("actors::lifecycle", "actors::worker::poll"),
             ("actors::worker", "dns::server"),
-            ("dns::convert", "dns::server"),
+            ("dns::tsig", "dns::server"),
+            ("deployment", "compat::names"),
             ("dns::server", "actors::worker::poll"),
             ("http::v2", "deployment"),
             ("actors::worker", "coordinator!::Lease"),

@@ -1,0 +1,5 @@
+//! What exists only for programs written against a release: old names, old module paths, functions without a caller
+//! and entry points that take a frozen type. There is one file per area.
+//!
+//! This module may import any other. No other module uses it, except to re-export from it at the released path:
+//! `#[doc(hidden)] pub use crate::compat::area::*;`. Released methods are `impl` blocks here and need no re-export.
