@@ -13,7 +13,7 @@ use ordain::actors::mdns::MdnsService;
 use ordain::clock::Clock;
 use ordain::config::{Config, MdnsConfig};
 use ordain::dns::authority::zone_table::Catalog;
-use ordain::dns::authority::{Authority, Carrier, Peer};
+use ordain::dns::authority::{Authority, Peer, TransportProtocol};
 use ordain::dns::server::{InMemory, Limits, Responder, Server};
 use ordain::dns::zone::{RrSet, ZoneData, ZoneEdit, ZoneVersion};
 use ordain::domain::dns::name::Name;
@@ -233,7 +233,7 @@ fn changes(zone: &ZoneData) -> anyhow::Result<()> {
 }
 
 fn answers(authority: &Authority, what: &str, question: &[u8]) {
-    let peer = Peer { address: ([127, 0, 0, 1], 5300).into(), carrier: Carrier::Udp };
+    let peer = Peer { address: ([127, 0, 0, 1], 5300).into(), carrier: TransportProtocol::Udp };
     let mut out = Vec::with_capacity(1232);
     let started = Instant::now();
     for _ in 0..QUESTIONS {

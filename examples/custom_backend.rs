@@ -17,7 +17,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use ordain::actors::worker::backends::{Backend, BackendError, Effect, ZoneSpec};
 use ordain::config::load::Sources;
-use ordain::deployment::{Deployment, Edges, ServiceKind, Services};
+use ordain::deployment::{Dependencies, Deployment, ServiceKind, Services};
 use ordain::domain::pool::Target;
 use tokio::fs;
 
@@ -67,10 +67,12 @@ impl Backend for ZoneList {
 }
 
 async fn start(sources: &Sources) -> anyhow::Result<Deployment> {
-    let mut edges = Edges::real();
-    edges.backends = edges.backends.with("zone_list", |target| Ok(Arc::new(ZoneList::new(target)?)));
+    let mut dependencies = Dependencies::real();
+    dependencies.backends =
+        dependencies.backends.with("zone_list", |target| Ok(Arc::new(ZoneList::new(target)?)));
     let mut deployment =
-        Deployment::launch_with(sources.load_settings()?, &Services::new(&ServiceKind::ALL), edges).await?;
+        Deployment::launch_with(sources.load_settings()?, &Services::new(&ServiceKind::ALL), dependencies)
+            .await?;
     deployment.ready().await?;
     Ok(deployment)
 }

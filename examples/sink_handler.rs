@@ -19,7 +19,7 @@ use hickory_proto::rr::RecordType as QueryType;
 use ordain::actors::sink::{Change, Fields, Handler, Handlers, Malformed, Notification, Target};
 use ordain::config::HandlerConfig;
 use ordain::config::load::Sources;
-use ordain::deployment::{Deployment, Edges, Services, SinkOptions};
+use ordain::deployment::{Dependencies, Deployment, Services, SinkOptions};
 use ordain::domain::dns::record_type::RecordType;
 use ordain::testing::{Failure, Spec, World, run};
 use serde_json::json;
@@ -63,7 +63,7 @@ fn handlers() -> Handlers {
 async fn serve(file: &Path) -> Result<(), Failure> {
     let settings = Sources::of_process(Some(file)).load_settings()?;
     let services = Services::new(&[]).with_sink(SinkOptions::new(handlers()));
-    let deployment = Deployment::launch_with(settings, &services, Edges::real()).await?;
+    let deployment = Deployment::launch_with(settings, &services, Dependencies::real()).await?;
     tokio::signal::ctrl_c().await?;
     deployment.drain().await;
     Ok(())

@@ -10,7 +10,7 @@
 
 use std::time::Duration;
 
-use ordain::testing::{Failure, Manner, Spec, Wire, World, run};
+use ordain::testing::{Failure, ServerBehaviour, Spec, Wire, World, run};
 use serde_json::json;
 
 /// Your code under test. This example creates or updates an A record through the REST API.
@@ -46,12 +46,12 @@ async fn zone_recovers_after_outage() -> Result<(), Failure> {
     let zone = world.api().create_zone("example.org.").await?;
     world.zone_becomes(&zone.id, "ACTIVE").await?;
 
-    world.nameserver(2).behave(Manner::Silent);
+    world.nameserver(2).behave(ServerBehaviour::Silent);
     publish_address(&world, &zone.id, "www.example.org.", "192.0.2.1").await?;
     world.advance(Duration::from_secs(1800)).await;
     assert_eq!(world.api().zone(&zone.id).await?.status, "ERROR");
 
-    world.nameserver(2).behave(Manner::Normal);
+    world.nameserver(2).behave(ServerBehaviour::Normal);
     world.zone_becomes(&zone.id, "ACTIVE").await
 }
 

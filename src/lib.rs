@@ -43,6 +43,5 @@ pub mod telemetry;
 pub mod testing;
 pub mod transport;
 
-// Module path of release 0.1.0.
 #[doc(hidden)]
-pub use self::config::load as config_load;
+pub use crate::compat::paths::root::*;

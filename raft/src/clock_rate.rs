@@ -5,15 +5,15 @@ use std::time::Duration;
 
 /// Clock rate, in thousandths of real time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Pace(u32);
+pub struct ClockRate(u32);
 
-impl Default for Pace {
+impl Default for ClockRate {
     fn default() -> Self {
         Self(1000)
     }
 }
 
-impl Pace {
+impl ClockRate {
     /// A clock that advances `millis` ms per real second (at least 1).
     #[must_use]
     pub const fn millis_in_a_second(millis: u32) -> Self {
@@ -34,8 +34,8 @@ mod tests {
     #[test]
     fn durations_scale_with_clock_rate() {
         let second = Duration::from_secs(1);
-        assert_eq!(Pace::default().lasts(second), second);
-        assert_eq!(Pace::millis_in_a_second(1250).lasts(second), Duration::from_millis(800));
-        assert_eq!(Pace::millis_in_a_second(500).lasts(second), Duration::from_secs(2));
+        assert_eq!(ClockRate::default().lasts(second), second);
+        assert_eq!(ClockRate::millis_in_a_second(1250).lasts(second), Duration::from_millis(800));
+        assert_eq!(ClockRate::millis_in_a_second(500).lasts(second), Duration::from_secs(2));
     }
 }

@@ -11,7 +11,8 @@ use crate::{
 
 /// A watch event.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum News {
+#[serde(rename = "News")]
+pub enum WatchEvent {
     /// A queued session acquired its lock.
     Granted(SessionId, Token),
     /// A session expired.

@@ -13,7 +13,7 @@ use futures::future::join_all;
 use tokio::time::Instant;
 
 use crate::{
-    Index, Pace, Replica, SessionId,
+    ClockRate, Index, Replica, SessionId,
     command::{Command, Event},
     machine::State,
 };
@@ -28,12 +28,12 @@ const MAX_EXPIRE_BATCH: usize = 256;
 pub(crate) struct Timers {
     order: BTreeSet<(Instant, SessionId)>,
     entries: BTreeMap<SessionId, (Instant, Index)>,
-    pace: Pace,
+    pace: ClockRate,
     enabled: bool,
 }
 
 impl Timers {
-    pub(crate) fn restarted(state: &State, now: Instant, pace: Pace) -> Self {
+    pub(crate) fn restarted(state: &State, now: Instant, pace: ClockRate) -> Self {
         let mut timers = Self { pace, enabled: true, ..Self::default() };
         for (session, ttl, renewed) in state.sessions() {
             timers.set(session, now + pace.lasts(ttl), renewed);

@@ -15,12 +15,12 @@ use tokio::{
 };
 
 use crate::command::{Command, Ending, Entry, Event, Outcome, Reply};
-use crate::events::News;
+use crate::events::WatchEvent;
 use crate::expiry::Timers;
 use crate::index_waiters::IndexWaiters;
 use crate::machine::{self, State};
 use crate::watchers::{SessionStatus, Watchers};
-use crate::{GroupName, Index, Pace, Read, SessionId, View};
+use crate::{ClockRate, GroupName, Index, Read, SessionId, View};
 
 #[derive(Debug, Default)]
 struct Inner {
@@ -64,29 +64,29 @@ pub struct Ledger {
     inner: Arc<Mutex<Inner>>,
     applied: IndexWaiters,
     deadline_moved: Arc<Notify>,
-    pace: Pace,
+    pace: ClockRate,
 }
 
 impl Ledger {
     /// Creates a ledger that starts from `state`.
     #[must_use]
     pub fn new(state: State) -> Self {
-        Self::paced(state, Pace::default())
+        Self::paced(state, ClockRate::default())
     }
 
     /// Like [`Self::new`], with a skewed clock rate.
     #[must_use]
-    pub fn paced(state: State, pace: Pace) -> Self {
+    pub fn paced(state: State, pace: ClockRate) -> Self {
         let timers = Timers::restarted(&state, Instant::now(), pace);
         Self::of(Inner { state, timers, ..Inner::default() }, pace)
     }
 
     /// Creates an empty mirror. It runs no session timers.
-    pub(crate) fn mirror(pace: Pace) -> Self {
+    pub(crate) fn mirror(pace: ClockRate) -> Self {
         Self::of(Inner { mirror: true, ..Inner::default() }, pace)
     }
 
-    fn of(inner: Inner, pace: Pace) -> Self {
+    fn of(inner: Inner, pace: ClockRate) -> Self {
         let applied = IndexWaiters::default();
         applied.set(inner.state.applied());
         Self { inner: Arc::new(Mutex::new(inner)), applied, deadline_moved: Arc::default(), pace }
@@ -114,7 +114,7 @@ impl Ledger {
     }
 
     /// Applies watch events to a mirror and advances it to `upto`. Stale updates are ignored.
-    pub(crate) fn apply_events(&self, upto: Index, incarnation: u16, news: Vec<News>) {
+    pub(crate) fn apply_events(&self, upto: Index, incarnation: u16, news: Vec<WatchEvent>) {
         let mut inner = self.lock();
         if upto <= inner.state.applied() {
             return;
@@ -122,15 +122,15 @@ impl Ledger {
         inner.state = State::at(upto, incarnation);
         for one in news {
             match one {
-                News::Granted(session, token) => {
+                WatchEvent::Granted(session, token) => {
                     let Inner { state, watchers, .. } = &mut *inner;
                     watchers.publish(state, &Event::Granted(session, token));
                 }
-                News::Expired(session) => {
+                WatchEvent::Expired(session) => {
                     let Inner { state, watchers, .. } = &mut *inner;
                     watchers.publish(state, &Event::Ended(session, Ending::Expired));
                 }
-                News::Changed(view) => inner.publish_view(*view),
+                WatchEvent::Changed(view) => inner.publish_view(*view),
             }
         }
         self.applied(inner, None);
@@ -201,7 +201,7 @@ impl Ledger {
 
     /// The clock rate of this process.
     #[must_use]
-    pub const fn pace(&self) -> Pace {
+    pub const fn pace(&self) -> ClockRate {
         self.pace
     }
 

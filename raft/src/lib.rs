@@ -21,6 +21,7 @@ mod client;
 mod clock_rate;
 pub mod cluster;
 pub mod command;
+mod compat;
 mod counter;
 mod error;
 mod events;
@@ -38,14 +39,16 @@ pub mod testing;
 mod view;
 mod watchers;
 
+#[doc(hidden)]
+pub use crate::compat::root::*;
 pub use api::{Coordinator, LockStatus, Member, Read, Terms};
 pub use client::Client;
 pub use client::lease::Lease;
 pub use client::membership::Membership;
-pub use clock_rate::Pace;
+pub use clock_rate::ClockRate;
 pub use counter::{CounterError, last_token};
 pub use error::{CoordError, Lost};
-pub use events::News;
+pub use events::WatchEvent;
 pub use ledger::Ledger;
 pub use names::{Epoch, Group, GroupName, Index, LockName, MemberId, NameError, SessionId, Token};
 pub use replica::{Applied, Replica};

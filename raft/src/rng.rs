@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 /// Short-lived handle to the current thread's RNG.
 #[derive(Debug)]
-pub struct Chance(Source);
+pub struct RngHandle(Source);
 
 #[derive(Debug)]
 enum Source {
@@ -15,7 +15,7 @@ enum Source {
     Seeded,
 }
 
-impl Chance {
+impl RngHandle {
     /// Returns the current thread's RNG.
     #[must_use]
     pub fn here() -> Self {
@@ -39,16 +39,16 @@ pub(crate) fn number() -> usize {
 /// Cryptographically secure random bytes.
 pub(crate) fn bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
-    Chance::here().fill_bytes(&mut bytes);
+    RngHandle::here().fill_bytes(&mut bytes);
     bytes
 }
 
 /// A random number in `[0, 1)`.
 pub(crate) fn fraction() -> f64 {
-    f64::from(Chance::here().next_u32()) / (f64::from(u32::MAX) + 1.0)
+    f64::from(RngHandle::here().next_u32()) / (f64::from(u32::MAX) + 1.0)
 }
 
-impl RngCore for Chance {
+impl RngCore for RngHandle {
     fn next_u32(&mut self) -> u32 {
         match &mut self.0 {
             Source::Thread(rng) => rng.next_u32(),

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use ordain::config::designate::{Files, Input, Loaded, Needs};
 use ordain::config::load::{ConfigError, Sources};
-use ordain::config::{Config, DatabaseUrl, Mistake, Settings};
+use ordain::config::{Config, DatabaseUrl, Settings, ValidationError};
 use ordain::deployment::ServiceKind;
 use ordain::store::Store;
 
@@ -63,7 +63,7 @@ impl Configured {
             && let Some(problem) = Store::url_problem(url.secret())
         {
             return Err(ConfigError::Mistakes {
-                mistakes: vec![Mistake { path: "database.url".into(), problem }],
+                mistakes: vec![ValidationError { path: "database.url".into(), problem }],
             });
         }
         Ok((settings, warnings))

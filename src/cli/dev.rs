@@ -9,7 +9,7 @@ use clap::Args;
 use ordain::actors::sink::Handlers;
 use ordain::config::listen_address;
 use ordain::config::load::Sources;
-use ordain::deployment::{Deployment, Edges, ServiceKind, Services, SinkOptions};
+use ordain::deployment::{Dependencies, Deployment, ServiceKind, Services, SinkOptions};
 use ordain::telemetry;
 
 use super::serve::run_until_stopped;
@@ -51,7 +51,7 @@ impl Dev {
                 services = services.with_sink(SinkOptions::new(Handlers::standard()));
             }
             let start = async {
-                let mut deployment = Deployment::launch_with(config, &services, Edges::real()).await?;
+                let mut deployment = Deployment::launch_with(config, &services, Dependencies::real()).await?;
                 deployment.ready().await?;
                 anyhow::Ok(deployment)
             };

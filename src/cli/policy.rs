@@ -9,7 +9,7 @@ use ordain::deployment::policy::{load_with_origins, warnings};
 use ordain::domain::auth::identity::{CallerFlags, Identity, TokenScope};
 use ordain::domain::auth::policy::{AnyRule, Decision, PolicyInForce, Target};
 use ordain::domain::ids::ProjectId;
-use ordain::remote::policy::Referee;
+use ordain::remote::policy::PolicyEnforcer;
 
 use super::Configured;
 
@@ -96,8 +96,8 @@ fn check(args: &Question) -> anyhow::Result<ExitCode> {
         target.set(key, value).with_context(|| format!("unknown target attribute {key}"))?;
     }
     let runtime = tokio::runtime::Runtime::new().context("failed to start the async runtime")?;
-    let referee = Referee::new(PolicyInForce::new(policy), &config.policy, runtime.handle().clone())?;
-    let (word, code) = match runtime.block_on(referee.decide_any(args.rule, &caller, &target))? {
+    let enforcer = PolicyEnforcer::new(PolicyInForce::new(policy), &config.policy, runtime.handle().clone())?;
+    let (word, code) = match runtime.block_on(enforcer.decide_any(args.rule, &caller, &target))? {
         Decision::Allowed => ("allowed", ExitCode::SUCCESS),
         Decision::Forbidden => ("forbidden", ExitCode::FAILURE),
         Decision::WrongScope => ("wrong scope", ExitCode::FAILURE),

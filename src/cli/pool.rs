@@ -14,7 +14,7 @@ use ordain::config::Config;
 use ordain::config::files::pool_file::{CatalogSpec, PoolSpec};
 use ordain::config::files::pool_text;
 use ordain::deployment::verify::Verifier;
-use ordain::deployment::{Edges, StartError, open_store, read_pools, singleton};
+use ordain::deployment::{Dependencies, StartError, open_store, read_pools, singleton};
 use ordain::domain::ids::PoolId;
 use ordain::domain::pool::Pool;
 use ordain::store::Store;
@@ -161,7 +161,7 @@ impl PoolCommand {
 impl Verify {
     async fn run(&self, config: &Config) -> anyhow::Result<()> {
         let pool = self.pool.pool_id.unwrap_or(config.central.default_pool_id);
-        let verifier = Verifier::new(open(config).await?, config, Edges::real(), pool).await?;
+        let verifier = Verifier::new(open(config).await?, config, Dependencies::real(), pool).await?;
         let verifier = verifier.with_context(|| format!("there is no pool {pool}"))?;
         let print = |line: &str| drop(super::print_stdout(format_args!("{line}\n")));
         let zones = verifier.compare_zones(self.repair, &print).await?;
@@ -242,7 +242,7 @@ fn masked((mut pool, mut catalog): (Pool, Option<CatalogSpec>)) -> (Pool, Option
         pool_text::HIDDEN.clone_into(secret);
     }
     for target in &mut pool.targets {
-        for (_, value) in target.options.iter_mut().filter(|(name, _)| pool_text::opens_doors(name)) {
+        for (_, value) in target.options.iter_mut().filter(|(name, _)| pool_text::is_secret_option(name)) {
             pool_text::HIDDEN.clone_into(value);
         }
     }

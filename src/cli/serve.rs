@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use ordain::actors::sink::Handlers;
-use ordain::deployment::{Deployment, Edges, ServiceKind, Services, SinkOptions, check_files};
+use ordain::deployment::{Dependencies, Deployment, ServiceKind, Services, SinkOptions, check_files};
 use ordain::telemetry;
 
 use super::stop::{SignalAction, Signals};
@@ -54,7 +54,7 @@ impl Serve {
         }
         super::run_in_system(async move {
             let mut signals = Signals::new()?;
-            let launch = Deployment::launch_with(settings, &services, Edges::real());
+            let launch = Deployment::launch_with(settings, &services, Dependencies::real());
             let Some(deployment) = signals.unless_stopped(launch).await else { return Ok(()) };
             run_until_stopped(deployment?, signals).await
         })

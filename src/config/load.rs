@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use ::config::{Config as Layers, Environment, File, FileFormat};
 use serde_json::Value;
 
-use crate::config::{Config, Mistake, Settings, format_errors};
+use crate::config::{Config, Settings, ValidationError, format_errors};
 
 /// A failure to load the configuration.
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +32,7 @@ pub enum ConfigError {
     #[error("the configuration has {} error(s):{}", mistakes.len(), format_errors(mistakes))]
     Mistakes {
         /// All errors, in section order.
-        mistakes: Vec<Mistake>,
+        mistakes: Vec<ValidationError>,
     },
 }
 

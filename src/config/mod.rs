@@ -35,7 +35,6 @@ mod sink;
 mod telemetry;
 mod worker;
 
-// Module paths of release 0.1.0.
 pub use self::files::{policy_file, pool_file, pool_text};
 #[doc(hidden)]
 pub use self::parse::setting::listen_address;
@@ -63,7 +62,7 @@ pub use mdns_tls::MdnsTlsConfig;
 pub use neutron::{Interface, NeutronConfig, RegionUrl};
 pub use notifications::{NotificationDriver, NotificationsConfig, PayloadFormat};
 pub use parse::network::{Network, NotANetwork};
-pub use parse::reader::Mistake;
+pub use parse::reader::ValidationError;
 pub use policy::{PolicyConfig, QuestionForm};
 pub use process::{LogConfig, LogFormat, NodeConfig, TransportConfig, TransportKind};
 pub use producer::{
@@ -78,6 +77,8 @@ pub use sink::{DeclareExchanges, HandlerConfig, SinkConfig};
 pub use telemetry::{MetricsConfig, TracesConfig};
 pub use worker::{WorkerConfig, XfrConfig};
 
+#[doc(hidden)]
+pub use crate::compat::names::Mistake;
 use parse::reader::Line;
 
 /// The configuration keys of release 0.1.0. [`Settings`] has all keys.
@@ -134,7 +135,7 @@ impl Config {
     ///
     /// # Errors
     /// Returns all validation errors.
-    pub fn from_tree(tree: Value) -> Result<Self, Vec<Mistake>> {
+    pub fn from_tree(tree: Value) -> Result<Self, Vec<ValidationError>> {
         Settings::from_tree(tree).map(|settings| settings.config)
     }
 
@@ -152,7 +153,7 @@ impl Config {
 }
 
 /// Formats validation errors, one per line.
-pub(crate) fn format_errors(mistakes: &[Mistake]) -> String {
+pub(crate) fn format_errors(mistakes: &[ValidationError]) -> String {
     mistakes.iter().map(|mistake| format!("\n  {mistake}")).collect()
 }
 

@@ -12,9 +12,9 @@ use super::parse::reader::{Section, defaults, read_tree};
 use super::{
     ApiConfig, ApiTls, AuditConfig, AuthConfig, CentralConfig, Config, ConsoleConfig, CoordinatorConfig,
     CorsConfig, DatabaseConfig, DnssecConfig, HealthConfig, KeystoneOptions, LogConfig, MastersConfig,
-    MdnsConfig, MdnsOptions, MdnsTlsConfig, MetricsConfig, Mistake, NeutronConfig, NodeConfig,
-    NotificationsConfig, PolicyConfig, ProducerConfig, SearchConfig, SecretsConfig, SinkConfig, TracesConfig,
-    TransportConfig, WorkerConfig, notifications, sink,
+    MdnsConfig, MdnsOptions, MdnsTlsConfig, MetricsConfig, NeutronConfig, NodeConfig, NotificationsConfig,
+    PolicyConfig, ProducerConfig, SearchConfig, SecretsConfig, SinkConfig, TracesConfig, TransportConfig,
+    ValidationError, WorkerConfig, notifications, sink,
 };
 
 /// The complete configuration. Dereferences to [`Config`].
@@ -56,7 +56,7 @@ impl Settings {
     ///
     /// # Errors
     /// Returns all validation errors.
-    pub fn from_tree(tree: Value) -> Result<Self, Vec<Mistake>> {
+    pub fn from_tree(tree: Value) -> Result<Self, Vec<ValidationError>> {
         let (settings, findings) = read_tree(tree, Self::read);
         if findings.mistakes.is_empty() { Ok(settings) } else { Err(findings.mistakes) }
     }

@@ -166,7 +166,7 @@ async fn bootstrap_or_join(node: Arc<Node>, link: Arc<dyn Link>, peers: Vec<Peer
     while !node.is_member() {
         let claimed = node.identity().cluster;
         // Another node has claimed this one for a bootstrap or join. Membership follows unless that node fails midway.
-        let join_pending = claimed.is_some() && !node.is_founding();
+        let join_pending = claimed.is_some() && !node.is_bootstrapping();
         let probes = peers.iter().map(async |peer| (peer, identify(&*link, peer).await));
         let mut answers: Vec<(&Peer, Option<Identity>)> = futures::future::join_all(probes).await;
         let is_own = |(peer, answer): &(&Peer, Option<Identity>)| {
@@ -191,7 +191,7 @@ async fn bootstrap_or_join(node: Arc<Node>, link: Arc<dyn Link>, peers: Vec<Peer
         } else if (is_bootstrapper || claimed.is_some())
             && let Some(peers) = answers.into_iter().map(responding_peer).collect()
         {
-            node.outrank(before);
+            node.raise_token_floor(before);
             match node.operate(Operation::Init { peers }).await {
                 Ok(_) => tracing::info!("bootstrapped a new cluster"),
                 Err(error) => tracing::info!(%error, "failed to bootstrap the cluster; retrying"),

@@ -48,15 +48,21 @@ impl Assembly {
         let neutron = Neutron::new(self.config.neutron.clone(), self.runtime().clone())?;
         let settings = ApiSettings::from(&*self.config);
         let check = self.health_check(self.config.health.detailed);
-        let api =
-            Api::unshared(self.transport.service_ref(), self.referee.clone(), auth, neutron, settings, check);
+        let api = Api::unshared(
+            self.transport.service_ref(),
+            self.enforcer.clone(),
+            auth,
+            neutron,
+            settings,
+            check,
+        );
         let api = api.with_console(Console::new(&self.config), self.transport.service_ref());
         Ok(Arc::new(api.observed(&self.telemetry, self.config.metrics.on_api)))
     }
 
     /// Builds the configured authentication and starts its revocation poller, if any.
     fn authentication(&self) -> Result<Authentication, StartError> {
-        let (config, clock, runtime) = (&self.config.auth, self.edges.clock, self.runtime().clone());
+        let (config, clock, runtime) = (&self.config.auth, self.dependencies.clock, self.runtime().clone());
         let auth = match config.strategy {
             AuthStrategy::None => Authentication::none(),
             AuthStrategy::Keystone => {

@@ -47,6 +47,8 @@ pub use self::services::mdns::check_certificate;
 pub use self::services::sink::SinkOptions;
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
+#[doc(hidden)]
+pub use crate::compat::names::Edges;
 use crate::config::{AuthStrategy, Config, DatabaseUrl, Settings};
 use crate::dns::client::{Exchange, SocketExchange, Transfers};
 use crate::dns::server::Responder;
@@ -136,7 +138,7 @@ impl FromStr for ServiceKind {
 
 /// External dependencies of a deployment, which tests can replace.
 #[derive(Debug, Clone)]
-pub struct Edges {
+pub struct Dependencies {
     /// Source of wall-clock time.
     pub clock: Clock,
     /// DNS client for queries and NOTIFY messages to name servers.
@@ -153,7 +155,7 @@ pub struct Edges {
     pub transport: Option<Arc<dyn Transport>>,
 }
 
-impl Edges {
+impl Dependencies {
     /// Returns the production dependencies: the system clock, real sockets and the built-in drivers.
     #[must_use]
     pub fn real() -> Self {
@@ -187,8 +189,12 @@ impl Deployment {
     ///
     /// # Errors
     /// See [`Self::launch`] and [`Self::ready`].
-    pub async fn start(config: Config, services: &[ServiceKind], edges: Edges) -> Result<Self, StartError> {
-        let mut deployment = Self::launch(config, services, edges).await?;
+    pub async fn start(
+        config: Config,
+        services: &[ServiceKind],
+        dependencies: Dependencies,
+    ) -> Result<Self, StartError> {
+        let mut deployment = Self::launch(config, services, dependencies).await?;
         deployment.ready().await?;
         Ok(deployment)
     }
@@ -198,8 +204,12 @@ impl Deployment {
     ///
     /// # Errors
     /// Local problems that a retry cannot fix, such as an invalid file or an address that cannot be bound.
-    pub async fn launch(config: Config, services: &[ServiceKind], edges: Edges) -> Result<Self, StartError> {
-        Self::launch_with(config.into(), &Services::new(services), edges).await
+    pub async fn launch(
+        config: Config,
+        services: &[ServiceKind],
+        dependencies: Dependencies,
+    ) -> Result<Self, StartError> {
+        Self::launch_with(config.into(), &Services::new(services), dependencies).await
     }
 
     /// Like [`Self::launch`], with the complete configuration and optionally the sink.
@@ -209,23 +219,23 @@ impl Deployment {
     pub async fn launch_with(
         config: Settings,
         services: &Services,
-        edges: Edges,
+        dependencies: Dependencies,
     ) -> Result<Self, StartError> {
         let (sink, services) = (services.sink.clone(), &services.kinds);
         let mut config = config;
         if !services.iter().any(|service| service.needs_database()) {
             config.database = Config::default().database;
         }
-        check_files_with(&config, &edges.backends)?;
+        check_files_with(&config, &dependencies.backends)?;
         log_policy_warnings(&config)?;
         http::check_addresses_free(&config.health.listen)?;
         let health = Health::new();
-        let (telemetry, export) = telemetry::create(&config, edges.clock)?;
-        let transport = match &edges.transport {
+        let (telemetry, export) = telemetry::create(&config, dependencies.clock)?;
+        let transport = match &dependencies.transport {
             Some(transport) => Arc::clone(transport),
             None => connect::open_transport(&config, &health, &telemetry.metrics).await?,
         };
-        let assembly = Arc::new(Assembly::new(config, transport, edges, health, telemetry)?);
+        let assembly = Arc::new(Assembly::new(config, transport, dependencies, health, telemetry)?);
         assembly.start_telemetry(export);
         // Register the conditions before the health listener opens, so that it never reports ready too early.
         for service in services {
@@ -339,7 +349,7 @@ impl Deployment {
             tracing::warn!(part = part.part, "component did not shut down in time");
         }
         // An injected transport may be shared with other deployments.
-        if self.assembly.edges.transport.is_none() {
+        if self.assembly.dependencies.transport.is_none() {
             self.assembly.transport.close().await;
         }
     }

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use crate::actors::producer::{AmqpOutlet, Emission, LogOutlet, Outlet};
+use crate::actors::producer::{AmqpPublisher, LogPublisher, NotificationPublisher, OutboxSettings};
 use crate::config::{NotificationDriver, Settings};
 use crate::transport::amqp::{Destination, Notifier, QueueKind};
 
 /// Returns `None` for the `noop` driver. Does not connect yet.
-pub(super) fn open(config: &Settings) -> Option<Emission> {
+pub(super) fn open(config: &Settings) -> Option<OutboxSettings> {
     let notifications = &config.notifications;
     let amqp = |enveloped| {
         let mut broker = config.transport.amqp.clone();
@@ -22,13 +22,13 @@ pub(super) fn open(config: &Settings) -> Option<Emission> {
         let kind =
             |quorum| if quorum { QueueKind::Quorum } else { QueueKind::Classic { durable: to.durable } };
         let kind = config.notification_quorum_queue.map(kind);
-        Arc::new(AmqpOutlet::new(Notifier::new(broker, to).creating(kind), enveloped))
+        Arc::new(AmqpPublisher::new(Notifier::new(broker, to).creating(kind), enveloped))
     };
-    let outlet: Arc<dyn Outlet> = match notifications.driver {
+    let outlet: Arc<dyn NotificationPublisher> = match notifications.driver {
         NotificationDriver::Noop => return None,
         NotificationDriver::MessagingV2 => amqp(true),
         NotificationDriver::Messaging => amqp(false),
-        NotificationDriver::Log => Arc::new(LogOutlet),
+        NotificationDriver::Log => Arc::new(LogPublisher),
     };
-    Some(Emission { outlet, interval: notifications.interval, batch_size: notifications.batch_size })
+    Some(OutboxSettings { outlet, interval: notifications.interval, batch_size: notifications.batch_size })
 }

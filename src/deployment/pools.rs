@@ -6,12 +6,12 @@
 
 use std::net::SocketAddr;
 
-use super::{Edges, StartError, native_pool};
+use super::{Dependencies, StartError, native_pool};
 use crate::actors::central::pools::apply::{self, Change, Notices, Options, PoolUpdateError};
 use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
 use crate::config::files::pool_file::{self, PoolFileError, PoolSpec};
-use crate::config::{Config, Mistake, SchedulerFilter};
+use crate::config::{Config, SchedulerFilter, ValidationError};
 use crate::domain::ids::PoolId;
 use crate::store::repo::pools;
 use crate::store::{Store, StoreError};
@@ -45,7 +45,7 @@ pub fn read_with(text: &str, backends: &Backends) -> Result<Vec<PoolSpec>, PoolF
         for (number, target) in spec.targets.iter().flatten().enumerate() {
             if let Err(error) = backends.build_in_pool(&target.to_target(), spec.catalog_zone.is_some()) {
                 let path = format!("[{at}].targets[{number}].options");
-                mistakes.push(Mistake { path, problem: error.to_string() });
+                mistakes.push(ValidationError { path, problem: error.to_string() });
             }
         }
     }
@@ -55,12 +55,12 @@ pub fn read_with(text: &str, backends: &Backends) -> Result<Vec<PoolSpec>, PoolF
 /// Applies the pool file or, without one, ensures that the default pool exists.
 pub(super) async fn reconcile(
     store: &Store,
-    edges: &Edges,
+    dependencies: &Dependencies,
     config: &Config,
     listening: &[SocketAddr],
     token: Option<u64>,
 ) -> Result<(), StartError> {
-    let specs = match specs(config, &edges.backends)? {
+    let specs = match specs(config, &dependencies.backends)? {
         Some(specs) => specs,
         None => native_pool::desired_specs(store, config, listening).await?,
     };
@@ -73,8 +73,14 @@ pub(super) async fn reconcile(
     let mut attempts = 1..=MAX_ATTEMPTS;
     let changes = loop {
         attempts.next();
-        match apply::apply_visiting(store, edges.clock, &specs, options.clone(), apply::Visit::AfterChange)
-            .await
+        match apply::apply_visiting(
+            store,
+            dependencies.clock,
+            &specs,
+            options.clone(),
+            apply::Visit::AfterChange,
+        )
+        .await
         {
             Err(PoolUpdateError::Store(StoreError::Unique { .. })) if !attempts.is_empty() => {}
             Err(PoolUpdateError::Overtaken { name }) => {

@@ -17,6 +17,8 @@ use parking_lot::Mutex;
 use tokio::time::sleep;
 
 use super::client::{Ask, Exchange, ExchangeError};
+#[doc(hidden)]
+pub use crate::compat::names::Manner;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
@@ -30,7 +32,7 @@ pub trait TransferSource: Send + Sync {
 
 /// How a server behaves.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Manner {
+pub enum ServerBehaviour {
     #[default]
     Normal,
     /// It answers nothing and transfers nothing.
@@ -57,7 +59,7 @@ pub struct FakeServer {
 
 #[derive(Default)]
 struct State {
-    manner: Manner,
+    behaviour: ServerBehaviour,
     lag: Duration,
     zones: BTreeMap<Name, Vec<Record>>,
     notified: Vec<(Name, Option<Serial>)>,
@@ -114,10 +116,10 @@ impl FakeServer {
     }
 
     /// Sets the behaviour. Returning to normal transfers every zone, like a restart.
-    pub fn behave(&self, manner: Manner) {
+    pub fn behave(&self, behaviour: ServerBehaviour) {
         let zones: Vec<Name> = {
             let mut state = self.state.lock();
-            state.manner = manner;
+            state.behaviour = behaviour;
             state.zones.keys().cloned().collect()
         };
         for zone in zones {
@@ -126,8 +128,8 @@ impl FakeServer {
     }
 
     #[must_use]
-    pub fn manner(&self) -> Manner {
-        self.state.lock().manner
+    pub fn behaviour(&self) -> ServerBehaviour {
+        self.state.lock().behaviour
     }
 
     /// Delays the start of every transfer.
@@ -182,11 +184,11 @@ impl FakeServer {
             state.queries += 1;
         }
         let name = Name::parse(&query.name().to_ascii()).ok()?;
-        let code = match state.manner {
-            Manner::Silent => return None,
-            Manner::Refusing => ResponseCode::Refused,
-            Manner::Failing => ResponseCode::ServFail,
-            Manner::Normal if question.metadata.op_code == OpCode::Notify => {
+        let code = match state.behaviour {
+            ServerBehaviour::Silent => return None,
+            ServerBehaviour::Refusing => ResponseCode::Refused,
+            ServerBehaviour::Failing => ResponseCode::ServFail,
+            ServerBehaviour::Normal if question.metadata.op_code == OpCode::Notify => {
                 state.notified.push((name.clone(), serial_of(&question.answers)));
                 if state.zones.contains_key(&name) {
                     drop(state);
@@ -197,7 +199,7 @@ impl FakeServer {
                     ResponseCode::NotAuth
                 }
             }
-            Manner::Normal => state.query(&name, query.query_type(), &mut answer),
+            ServerBehaviour::Normal => state.query(&name, query.query_type(), &mut answer),
         };
         answer.metadata.response_code = code;
         Some(answer)
@@ -208,7 +210,7 @@ impl FakeServer {
         tokio::spawn(async move {
             let lag = server.state.lock().lag;
             sleep(lag).await;
-            if server.state.lock().manner != Manner::Normal {
+            if server.state.lock().behaviour != ServerBehaviour::Normal {
                 return;
             }
             let Some(records) = server.source.transfer(&zone).await else { return };
@@ -264,7 +266,7 @@ impl fmt::Debug for FakeServer {
         let zones: BTreeMap<_, _> =
             state.zones.iter().map(|(name, records)| (name, serial_of(records))).collect();
         f.debug_struct("FakeServer")
-            .field("manner", &state.manner)
+            .field("behaviour", &state.behaviour)
             .field("zones", &zones)
             .finish_non_exhaustive()
     }

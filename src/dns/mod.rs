@@ -18,11 +18,5 @@ pub mod zone;
 #[doc(hidden)]
 pub use self::update::fuzz as fuzz_update;
 
-// Module paths of release 0.1.0.
 #[doc(hidden)]
-pub use self::{
-    authority as answer,
-    authority::{lookup, unavailable as missing, zone_table as catalog},
-    xfr as transfer,
-    xfr::{axfr_cache as packed, ixfr as difference},
-};
+pub use crate::compat::paths::dns::*;

@@ -17,20 +17,5 @@ pub(crate) mod url;
 pub mod violation;
 pub mod zone;
 
-// Module paths of release 0.1.0.
 #[doc(hidden)]
-pub use self::{
-    auth::{access_rule, credentials, identity, policy, static_token},
-    dns::{
-        host_port, hostname, idna as international, name, rdata, record_type, serial, soa, tsig_key, ttl,
-        zonefile,
-    },
-    pool::{scheduler, threshold as consensus},
-    rng as chance,
-    service::{shard, shard_lease, status as service_status, tick},
-    tenancy::{blacklist, blacklist_entry, ownership_transfer as transfer, quota, share, tld},
-    zone::{
-        changeset, delta, floating_ip, generation, history, recordset, recordset_rules,
-        status as zone_status, task,
-    },
-};
+pub use crate::compat::paths::domain::*;

@@ -3,13 +3,15 @@
 //! Invariants: it uses the OS-seeded thread-local RNG unless a simulation has seeded the thread. It is never used for
 //! keys or nonces.
 
+#[doc(hidden)]
+pub use crate::compat::names::Chance;
 use rand::distr::{Distribution, StandardUniform};
 use rand::rngs::ThreadRng;
 use rand::{Rng as _, RngCore};
 
 /// A short-lived handle to this thread's RNG.
 #[derive(Debug)]
-pub struct Chance(Source);
+pub struct RngHandle(Source);
 
 #[derive(Debug)]
 enum Source {
@@ -20,12 +22,12 @@ enum Source {
 
 /// Returns this thread's RNG.
 #[must_use]
-pub fn here() -> Chance {
+pub fn here() -> RngHandle {
     #[cfg(feature = "testing")]
     if seeded::is_set() {
-        return Chance(Source::Seeded);
+        return RngHandle(Source::Seeded);
     }
-    Chance(Source::Thread(rand::rng()))
+    RngHandle(Source::Thread(rand::rng()))
 }
 
 #[must_use]
@@ -36,7 +38,7 @@ where
     here().random()
 }
 
-impl RngCore for Chance {
+impl RngCore for RngHandle {
     fn next_u32(&mut self) -> u32 {
         match &mut self.0 {
             Source::Thread(rng) => rng.next_u32(),

@@ -46,7 +46,7 @@ use self::middleware::traffic::Counters;
 use crate::actors::central::api::Central;
 use crate::actors::producer::api::Producer;
 use crate::remote::neutron::Neutron;
-use crate::remote::policy::Referee;
+use crate::remote::policy::PolicyEnforcer;
 use crate::telemetry::Telemetry;
 use crate::telemetry::metrics::Metrics;
 use crate::transport::ServiceRef;
@@ -55,7 +55,7 @@ use crate::transport::ServiceRef;
 #[derive(Debug)]
 pub struct Api {
     central: ServiceRef<Central>,
-    policy: Referee,
+    policy: PolicyEnforcer,
     auth: Authentication,
     neutron: Neutron,
     limiter: Option<RateLimiter>,
@@ -76,7 +76,7 @@ impl Api {
     #[must_use]
     pub fn new(
         central: ServiceRef<Central>,
-        policy: impl Into<Referee>,
+        policy: impl Into<PolicyEnforcer>,
         auth: Authentication,
         neutron: Neutron,
         settings: ApiSettings,
@@ -88,7 +88,7 @@ impl Api {
     /// Like [`Self::new`], for a caller that sets further options.
     pub(crate) fn unshared(
         central: ServiceRef<Central>,
-        policy: Referee,
+        policy: PolicyEnforcer,
         auth: Authentication,
         neutron: Neutron,
         settings: ApiSettings,

@@ -9,6 +9,5 @@ pub(crate) mod otlp;
 pub mod policy;
 pub(crate) mod tls;
 
-// Module paths of release 0.1.0.
 #[doc(hidden)]
-pub use self::policy as referee;
+pub use crate::compat::paths::remote::*;

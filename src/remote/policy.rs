@@ -18,6 +18,8 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::http::{Ask, HttpClient, HttpError, TrustError, encoded};
+#[doc(hidden)]
+pub use crate::compat::names::Referee;
 use crate::config::{PolicyConfig, QuestionForm};
 use crate::domain::auth::identity::Identity;
 use crate::domain::auth::policy::{AnyRule, Decision, PolicyInForce, Question, Rule, Target};
@@ -33,7 +35,7 @@ const MAX_CHECKS: usize = 16;
 
 /// The policy enforcer. Cheap to clone.
 #[derive(Debug, Clone)]
-pub struct Referee {
+pub struct PolicyEnforcer {
     policy: PolicyInForce,
     remote: Option<Arc<RemoteChecks>>,
 }
@@ -68,14 +70,14 @@ pub enum NoAnswer {
     Open,
 }
 
-impl From<PolicyInForce> for Referee {
+impl From<PolicyInForce> for PolicyEnforcer {
     /// Creates an enforcer that cannot run remote checks.
     fn from(policy: PolicyInForce) -> Self {
         Self { policy, remote: None }
     }
 }
 
-impl Referee {
+impl PolicyEnforcer {
     /// Creates an enforcer whose remote checks run on `runtime`.
     ///
     /// # Errors

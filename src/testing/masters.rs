@@ -1,4 +1,4 @@
-//! Fake masters for secondary zones. They answer SOA queries and transfers, or fail as set by [`Manner`].
+//! Fake masters for secondary zones. They answer SOA queries and transfers, or fail as set by [`ServerBehaviour`].
 //!
 //! Transferred records go through the same assembly code, in the same order, as records from a real connection.
 
@@ -16,7 +16,7 @@ use super::Failure;
 use crate::dns::client::{
     Arrived, Ask, Assembly, Exchange, ExchangeError, TransferError, TransferLimits, Transfers,
 };
-use crate::dns::fake_server::Manner;
+use crate::dns::fake_server::ServerBehaviour;
 use crate::dns::tsig::SignedBy;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -34,7 +34,7 @@ pub struct FakeMaster(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
 struct State {
-    manner: Manner,
+    behaviour: ServerBehaviour,
     zones: BTreeMap<Name, ZoneFile>,
     queries: usize,
     transfers: usize,
@@ -53,8 +53,8 @@ impl FakeMaster {
     }
 
     /// Sets how the master responds.
-    pub fn behave(&self, manner: Manner) {
-        self.0.lock().manner = manner;
+    pub fn behave(&self, behaviour: ServerBehaviour) {
+        self.0.lock().behaviour = behaviour;
     }
 
     /// Returns the number of SOA queries received.
@@ -76,11 +76,11 @@ impl FakeMaster {
         take: impl FnOnce(&mut State, ZoneFile) -> T,
     ) -> Result<T, Option<ResponseCode>> {
         let mut state = self.0.lock();
-        match state.manner {
-            Manner::Normal => {}
-            Manner::Silent => return Err(None),
-            Manner::Refusing => return Err(Some(ResponseCode::Refused)),
-            Manner::Failing => return Err(Some(ResponseCode::ServFail)),
+        match state.behaviour {
+            ServerBehaviour::Normal => {}
+            ServerBehaviour::Silent => return Err(None),
+            ServerBehaviour::Refusing => return Err(Some(ResponseCode::Refused)),
+            ServerBehaviour::Failing => return Err(Some(ResponseCode::ServFail)),
         }
         let file = state.zones.get(zone).cloned().ok_or(Some(ResponseCode::NotAuth))?;
         Ok(take(&mut state, file))

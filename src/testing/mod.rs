@@ -9,7 +9,7 @@
 //!     let zone = world.api().create_zone("example.org.").await?;
 //!     world.zone_becomes(&zone.id, "ACTIVE").await?;
 //!
-//!     world.nameserver(1).behave(ordain::testing::Manner::Silent);
+//!     world.nameserver(1).behave(ordain::testing::ServerBehaviour::Silent);
 //!     world.api().create_recordset(&zone.id, "www.example.org.", "A", &["192.0.2.1"]).await?;
 //!     world.advance(Duration::from_secs(600)).await;
 //!     assert_eq!(world.api().zone(&zone.id).await?.status, "ERROR");
@@ -64,7 +64,9 @@ pub use self::masters::FakeMaster;
 pub use self::spec::Spec;
 pub use self::wire::{NotABroker, Wire};
 pub use self::world::World;
-pub use crate::dns::fake_server::{FakeServer, Manner};
+#[doc(hidden)]
+pub use crate::compat::names::Manner;
+pub use crate::dns::fake_server::{FakeServer, ServerBehaviour};
 pub use crate::http::Reply;
 
 /// The error type of tests that use a [`World`].

@@ -11,7 +11,7 @@ use hickory_proto::op::{Message, OpCode, Query};
 use hickory_proto::rr::{DNSClass, Name as WireName, Record, RecordType};
 
 use super::masters::Masters;
-use crate::dns::authority::{Carrier, Peer};
+use crate::dns::authority::{Peer, TransportProtocol};
 use crate::dns::client::{Arrived, Ask, Exchange, ExchangeError, TransferError, TransferLimits, Transfers};
 use crate::dns::fake_server::{FakeNet, TransferSource};
 use crate::dns::server::Responder;
@@ -41,7 +41,7 @@ impl MdnsHandle {
     }
 
     /// Sends `message` from localhost and returns the responses.
-    pub(super) async fn ask(&self, message: &Message, carrier: Carrier) -> Vec<Message> {
+    pub(super) async fn ask(&self, message: &Message, carrier: TransportProtocol) -> Vec<Message> {
         let peer = Peer { address: SocketAddr::from((Ipv4Addr::LOCALHOST, 5300)), carrier };
         self.query_from(message, peer).await
     }
@@ -68,7 +68,7 @@ pub(super) fn question(name: &Name, kind: RecordType) -> Option<Message> {
 #[async_trait]
 impl TransferSource for MdnsHandle {
     async fn transfer(&self, zone: &Name) -> Option<Vec<Record>> {
-        let messages = self.ask(&question(zone, RecordType::AXFR)?, Carrier::Tcp).await;
+        let messages = self.ask(&question(zone, RecordType::AXFR)?, TransportProtocol::Tcp).await;
         let mut records: Vec<Record> = messages.into_iter().flat_map(|message| message.answers).collect();
         let is_soa = |record: &Record| record.record_type() == RecordType::SOA;
         // A complete transfer starts and ends with the SOA (RFC 5936, section 2.2).
@@ -89,7 +89,7 @@ impl Exchange for WorldNet {
         if server.host != MDNS_HOST {
             return self.fakes.exchange(server, ask).await;
         }
-        let carrier = if ask.tcp { Carrier::Tcp } else { Carrier::Udp };
+        let carrier = if ask.tcp { TransportProtocol::Tcp } else { TransportProtocol::Udp };
         match self.own.ask(&ask.message, carrier).await.into_iter().next() {
             Some(answer) => Ok(answer),
             None => {

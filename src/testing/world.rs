@@ -21,8 +21,8 @@ use crate::actors::worker::backends::Backends;
 use crate::clock::{Clock, Hand};
 use crate::config::files::pool_file::{NameserverSpec, NsRecordSpec, PoolSpec, TargetSpec};
 use crate::config::{HandlerConfig, TransportKind};
-use crate::deployment::{Deployment, Edges, ServiceKind, Services, SinkOptions};
-use crate::dns::authority::{Carrier, Peer};
+use crate::deployment::{Dependencies, Deployment, ServiceKind, Services, SinkOptions};
+use crate::dns::authority::{Peer, TransportProtocol};
 use crate::dns::fake_server::{FakeNet, FakeServer};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -133,7 +133,7 @@ impl World {
 
     async fn begin(spec: Spec, time: Time, net: WorldNet, store: Store) -> Result<Self, Failure> {
         let clock = time.clock;
-        let edges = Edges {
+        let dependencies = Dependencies {
             clock,
             exchange: Arc::new(net.clone()),
             transfers: Arc::new(net.clone()),
@@ -146,7 +146,7 @@ impl World {
         if let Some(handlers) = spec.sink.clone() {
             services = services.with_sink(SinkOptions { handlers, listen: false });
         }
-        let mut deployment = Deployment::launch_with(spec.settings.clone(), &services, edges).await?;
+        let mut deployment = Deployment::launch_with(spec.settings.clone(), &services, dependencies).await?;
         deployment.ready().await?;
         net.own.put(deployment.responder());
         apply::apply(&store, clock, &[pool(&spec)?], Options::default()).await?;
@@ -231,7 +231,7 @@ impl World {
             let soa = SOA::new(name.clone(), name.clone(), serial, 1, 1, 1, 1);
             message.add_answer(Record::from_rdata(name, 0, RData::SOA(soa)));
         }
-        let peer = Peer { address: (from, 53).into(), carrier: Carrier::Udp };
+        let peer = Peer { address: (from, 53).into(), carrier: TransportProtocol::Udp };
         let answer = self.net.own.query_from(&message, peer).await.into_iter().next().ok_or("no answer")?;
         Ok(answer.metadata.response_code)
     }
@@ -257,7 +257,7 @@ impl World {
     /// If the name is invalid or there is no response.
     pub async fn dig(&self, name: &str, kind: RecordType) -> Result<Message, Failure> {
         let question = question(&Name::parse(name)?, kind).ok_or("invalid name")?;
-        let answers = self.net.own.ask(&question, Carrier::Udp).await;
+        let answers = self.net.own.ask(&question, TransportProtocol::Udp).await;
         answers.into_iter().next().ok_or_else(|| "no answer".into())
     }
 

@@ -8,7 +8,7 @@ use crate::support::ports::free_port;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use actix_web::http::Method;
 use ordain::config::{BrokerUrl, Config, DatabaseUrl, PostgresUrl, TransportKind};
-use ordain::deployment::{Deployment, Edges, ServiceKind};
+use ordain::deployment::{Dependencies, Deployment, ServiceKind};
 use ordain::dns::client::{Arrived, ArrivedSet, TransferError, TransferLimits, Transfers};
 use ordain::dns::tsig::SignedBy;
 use ordain::domain::dns::host_port::HostPort;
@@ -78,8 +78,8 @@ fn separate_api_survives_broker_restart() {
         let mut before = behind.clone();
         before.mdns.listen.clear();
         let services = [ServiceKind::Central, ServiceKind::Mdns, ServiceKind::Worker, ServiceKind::Producer];
-        let behind = Deployment::start(behind, &services, Edges::real()).await.unwrap();
-        let before = Deployment::start(before, &[ServiceKind::Api], Edges::real()).await.unwrap();
+        let behind = Deployment::start(behind, &services, Dependencies::real()).await.unwrap();
+        let before = Deployment::start(before, &[ServiceKind::Api], Dependencies::real()).await.unwrap();
         let api = LocalApi::start(before.api().unwrap()).await;
         zone(&api, "first.example.").await;
 
@@ -135,11 +135,13 @@ fn worker_without_database_publishes_and_transfers_through_two_centrals() {
         let mut config = config(folder.path(), Rabbit::shared());
         config.transport.amqp.exchange_prefix = unique_prefix();
         let services = [ServiceKind::Api, ServiceKind::Central, ServiceKind::Mdns];
-        let first = Deployment::start(config.clone(), &services, Edges::real()).await.unwrap();
-        let second = Deployment::start(config.clone(), &[ServiceKind::Central], Edges::real()).await.unwrap();
+        let first = Deployment::start(config.clone(), &services, Dependencies::real()).await.unwrap();
+        let second =
+            Deployment::start(config.clone(), &[ServiceKind::Central], Dependencies::real()).await.unwrap();
         config.database.url = DatabaseUrl::Postgres(PostgresUrl::new("postgresql:///?is=ignored".into()));
-        let edges = Edges { transfers: std::sync::Arc::new(LargeMaster), ..Edges::real() };
-        let worker = Deployment::start(config, &[ServiceKind::Worker], edges).await.unwrap();
+        let dependencies =
+            Dependencies { transfers: std::sync::Arc::new(LargeMaster), ..Dependencies::real() };
+        let worker = Deployment::start(config, &[ServiceKind::Worker], dependencies).await.unwrap();
         assert!(worker.health().report().parts.iter().all(|(name, _)| *name != "database"));
         let api = LocalApi::start(first.api().unwrap()).await;
         zone(&api, "primary.example.").await;
@@ -190,8 +192,8 @@ fn withdraw_and_readmit_affect_one_api_instance() {
         );
         std::fs::write(&file, text).unwrap();
         let both = [ServiceKind::Central, ServiceKind::Api];
-        let first = Deployment::start(config.clone(), &both, Edges::real()).await.unwrap();
-        let second = Deployment::start(config, &[ServiceKind::Api], Edges::real()).await.unwrap();
+        let first = Deployment::start(config.clone(), &both, Dependencies::real()).await.unwrap();
+        let second = Deployment::start(config, &[ServiceKind::Api], Dependencies::real()).await.unwrap();
         let (one, two) =
             (LocalApi::start(first.api().unwrap()).await, LocalApi::start(second.api().unwrap()).await);
         let health = async || {

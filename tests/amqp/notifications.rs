@@ -11,7 +11,7 @@ use lapin::options::{BasicGetOptions, QueueDeclareOptions, QueueDeleteOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties};
 use ordain::config::{BrokerUrl, Config, DatabaseUrl, NotificationDriver, PayloadFormat, Settings, TaskName};
-use ordain::deployment::{Deployment, Edges, ServiceKind, Services};
+use ordain::deployment::{Dependencies, Deployment, ServiceKind, Services};
 use ordain::http::LocalApi;
 use ordain::store::repo::outbox;
 use ordain::store::{Store, StoreError};
@@ -38,7 +38,8 @@ fn config(folder: &Path, broker: &Rabbit) -> Config {
 }
 
 async fn start(config: &Config) -> (Deployment, LocalApi) {
-    let deployment = Deployment::start(config.clone(), &ServiceKind::ALL, Edges::real()).await.unwrap();
+    let deployment =
+        Deployment::start(config.clone(), &ServiceKind::ALL, Dependencies::real()).await.unwrap();
     let api = LocalApi::start(deployment.api().unwrap()).await;
     (deployment, api)
 }
@@ -356,9 +357,11 @@ fn shared_queue_is_created_only_as_the_configured_kind() {
             settings.notifications.topics = vec![format!("{topic}-one"), format!("{topic}-two")];
             settings.notification_quorum_queue = configured;
             let store = Store::open("sqlite::memory:").await.unwrap();
-            let edges = Edges { store: Some(store.clone()), ..Edges::real() };
+            let dependencies = Dependencies { store: Some(store.clone()), ..Dependencies::real() };
             let mut deployment =
-                Deployment::launch_with(settings, &Services::new(&ServiceKind::ALL), edges).await.unwrap();
+                Deployment::launch_with(settings, &Services::new(&ServiceKind::ALL), dependencies)
+                    .await
+                    .unwrap();
             deployment.ready().await.unwrap();
             create(&LocalApi::start(deployment.api().unwrap()).await, "early.example.").await;
             let sent = async {

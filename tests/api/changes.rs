@@ -3,7 +3,7 @@
 use hickory_proto::rr::RecordType;
 use ordain::domain::dns::name::Name;
 use ordain::domain::dns::serial::Serial;
-use ordain::testing::{Failure, Manner, Spec, Wire, World, run};
+use ordain::testing::{Failure, ServerBehaviour, Spec, Wire, World, run};
 use serde_json::json;
 
 use crate::support::on_every_wire;
@@ -38,9 +38,9 @@ fn every_name_server_gets_every_change(wire: &Wire) {
         let zone = world.api().create_zone("example.org.").await?;
         world.zone_becomes(&zone.id, "ACTIVE").await?;
 
-        world.nameserver(1).behave(Manner::Silent);
+        world.nameserver(1).behave(ServerBehaviour::Silent);
         world.api().create_recordset(&zone.id, "www.example.org.", "A", &["192.0.2.1"]).await?;
-        world.nameserver(1).behave(Manner::Normal);
+        world.nameserver(1).behave(ServerBehaviour::Normal);
         world.zone_becomes(&zone.id, "ACTIVE").await?;
         let shown = Some(Serial::new(world.api().zone(&zone.id).await?.serial));
         let name = Name::parse("example.org.")?;

@@ -3,7 +3,7 @@
 use actix_web::http::Method;
 use ordain::testing::{Reply, Wire};
 
-use crate::protocol::Front;
+use crate::protocol::FakedApi;
 use crate::support::on_every_wire;
 
 on_every_wire!(cors_allows_only_configured_origins);
@@ -12,7 +12,8 @@ fn cors_allows_only_configured_origins(wire: &Wire) {
     const ALLOW: &str = "access-control-allow-origin";
     wire.run(async {
         let own = "https://dashboard.example.org";
-        let front = Front::configured(wire, |config| config.cors.allowed_origin = vec![own.to_owned()]).await;
+        let front =
+            FakedApi::configured(wire, |config| config.cors.allowed_origin = vec![own.to_owned()]).await;
         let header = |reply: &Reply, name: &str| {
             reply.headers.get(name).map(|value| value.to_str().unwrap().to_owned())
         };
@@ -65,12 +66,13 @@ fn cors_allows_only_configured_origins(wire: &Wire) {
         let refused = api.raw(Method::GET, "/v2/zones/x", &[("Origin", own)], "").await.unwrap();
         assert_eq!((refused.status.as_u16(), header(&refused, ALLOW).as_deref()), (400, Some(own)));
         // The wildcard origin never allows credentials.
-        let open = Front::configured(wire, |config| config.cors.allowed_origin = vec!["*".to_owned()]).await;
+        let open =
+            FakedApi::configured(wire, |config| config.cors.allowed_origin = vec!["*".to_owned()]).await;
         let headers = [("Origin", "http://a.example")];
         let got = open.world.api().raw(Method::GET, "/v2/limits", &headers, "").await.unwrap();
         assert_eq!(header(&got, ALLOW).as_deref(), Some("*"));
         assert!(header(&got, "access-control-allow-credentials").is_none());
-        let closed = Front::configured(wire, |_| ()).await;
+        let closed = FakedApi::configured(wire, |_| ()).await;
         let got = closed.world.api().raw(Method::GET, "/v2/limits", &[("Origin", own)], "").await.unwrap();
         assert!(header(&got, ALLOW).is_none());
     });

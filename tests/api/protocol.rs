@@ -38,12 +38,12 @@ on_every_wire!(
 const ZONE: &str = "a86dba58-0043-4cc6-a1bb-69d5e86f3ca3";
 
 /// An API backed by a fake central with canned replies.
-pub(crate) struct Front {
+pub(crate) struct FakedApi {
     pub(crate) world: World,
     central: Faked,
 }
 
-impl Front {
+impl FakedApi {
     pub(crate) async fn configured(wire: &Wire, change: impl FnOnce(&mut Config)) -> Self {
         let spec = Spec::all_in_one().services(&[ServiceKind::Api]).over(wire).configured(change);
         let world = World::start(spec).await.unwrap();
@@ -114,7 +114,7 @@ const JSON: (&str, &str) = ("Content-Type", "application/json");
 
 fn version_list_is_public(wire: &Wire) {
     wire.run(async {
-        let front = Front::on(wire).await;
+        let front = FakedApi::on(wire).await;
         let reply = front.send("GET", "/?", &[("Host", "dns.example:9001")], "").await;
         assert_eq!((reply.status.as_u16(), header(&reply, "content-type")), (200, Some("application/json")));
         assert_eq!(header(&reply, "x-openstack-request-id"), None);
@@ -145,7 +145,7 @@ fn version_list_is_public(wire: &Wire) {
 
 fn health_check_honours_accept_header(wire: &Wire) {
     wire.run(async {
-        let front = Front::on(wire).await;
+        let front = FakedApi::on(wire).await;
         let plain = front.get("/healthcheck").await;
         assert_eq!((plain.status.as_u16(), &plain.body[..]), (200, &b"OK"[..]));
         let json = front.send("GET", "/healthcheck", &[("Accept", "application/json")], "").await;
@@ -157,7 +157,7 @@ fn health_check_honours_accept_header(wire: &Wire) {
 
 fn unknown_paths_are_404_and_unknown_methods_405(wire: &Wire) {
     wire.run(async {
-        let front = Front::on(wire).await;
+        let front = FakedApi::on(wire).await;
         let zone = format!("/v2/zones/{ZONE}");
         for (method, path) in [
             ("GET", "/v2"),
@@ -221,7 +221,7 @@ fn unknown_paths_are_404_and_unknown_methods_405(wire: &Wire) {
 
 fn trailing_slash_and_empty_query_are_ignored(wire: &Wire) {
     wire.run(async {
-        let front = Front::on(wire).await;
+        let front = FakedApi::on(wire).await;
         for path in
             ["/v2/zones", "/v2/zones/", "/v2/zones///", "/v2/zones?", "/v2/zones/?", "/v2/zones/?limit=5"]
         {
@@ -236,7 +236,7 @@ fn trailing_slash_and_empty_query_are_ignored(wire: &Wire) {
 
 fn every_response_has_request_id(wire: &Wire) {
     wire.run(async {
-        let front = Front::on(wire).await;
+        let front = FakedApi::on(wire).await;
         for (method, path) in
             [("GET", "/v2/zones"), ("GET", "/v2/foo"), ("OPTIONS", "/v2/zones"), ("PUT", "/v2/zones")]
         {
@@ -252,7 +252,7 @@ fn every_response_has_request_id(wire: &Wire) {
 
 fn path_ids_are_validated_first(wire: &Wire) {
     wire.run(async {
-        let front = Front::on(wire).await;
+        let front = FakedApi::on(wire).await;
         let reply = front.get("/v2/zones/x.y").await;
         assert_eq!(verdict(&reply), (400, "invalid_uuid".into()));
         assert_eq!(body(&reply)["message"], "Invalid UUID zone_id: x.y");
@@ -276,7 +276,7 @@ fn path_ids_are_validated_first(wire: &Wire) {
 
 fn unacceptable_media_type_returns_406(wire: &Wire) {
     wire.run(async {
-        let front = Front::on(wire).await;
+        let front = FakedApi::on(wire).await;
         let json_patch = "application/json-patch+json";
         for accept in ["text/html", "text/plain", "image/png", json_patch] {
             let reply = front.send("GET", "/v2/zones", &[("Accept", accept)], "").await;
@@ -297,7 +297,7 @@ fn unacceptable_media_type_returns_406(wire: &Wire) {
 
 fn bodies_are_json_objects(wire: &Wire) {
     wire.run(async {
-        let front = Front::on(wire).await;
+        let front = FakedApi::on(wire).await;
         for (content_type, body, expected) in [
             ("text/plain", "{}", (415, "unsupported_content_type")),
             ("text/dns", "", (415, "unsupported_content_type")),
@@ -332,7 +332,7 @@ fn bodies_are_json_objects(wire: &Wire) {
 
 fn oversized_body_returns_plain_text_413(wire: &Wire) {
     wire.run(async {
-        let front = Front::on(wire).await;
+        let front = FakedApi::on(wire).await;
         let large = format!("{{\"name\": \"{}\"}}", "x".repeat(114_688));
         let reply = front.send("POST", "/v2/zones", &[JSON], large).await;
         assert_eq!(reply.status.as_u16(), 413);
@@ -344,7 +344,7 @@ fn oversized_body_returns_plain_text_413(wire: &Wire) {
 
 fn privileged_headers_require_permission(wire: &Wire) {
     wire.run(async {
-        let front = Front::on(wire).await;
+        let front = FakedApi::on(wire).await;
         let member = ("X-Roles", "member,reader");
         for header in [
             ("X-Auth-Sudo-Project-ID", "p2"),
@@ -366,7 +366,7 @@ fn privileged_headers_require_permission(wire: &Wire) {
 
 fn faults_of_central_keep_code_and_type(wire: &Wire) {
     wire.run(async {
-        let front = Front::on(wire).await;
+        let front = FakedApi::on(wire).await;
         let reply = front.get(&format!("/v2/zones/{ZONE}")).await;
         let id = header(&reply, "x-openstack-request-id").unwrap();
         let text = format!(
@@ -380,7 +380,7 @@ fn faults_of_central_keep_code_and_type(wire: &Wire) {
         let reply = front.get(&format!("/v2/service_statuses/{ZONE}")).await;
         assert_eq!(verdict(&reply), (500, "unknown".into()));
         assert!(body(&reply).get("message").is_none());
-        let Front { world, central } = front;
+        let FakedApi { world, central } = front;
         central.leave().await;
         let reply = world.api().raw(Method::GET, "/v2/zones", &[], "").await.unwrap();
         assert_eq!((reply.status.as_u16(), header(&reply, "retry-after")), (503, Some("1")));
@@ -389,7 +389,7 @@ fn faults_of_central_keep_code_and_type(wire: &Wire) {
 
 fn limits_require_no_role(wire: &Wire) {
     wire.run(async {
-        let front = Front::on(wire).await;
+        let front = FakedApi::on(wire).await;
         let reply = front.send("GET", "/v2/limits", &[("X-Roles", "")], "").await;
         let text = concat!(
             r#"{"max_zones":10,"max_zone_recordsets":500,"max_zone_records":500,"max_recordset_records":20,"#,
@@ -401,7 +401,7 @@ fn limits_require_no_role(wire: &Wire) {
 
 fn maintenance_mode_admits_only_maintenance_role(wire: &Wire) {
     wire.run(async {
-        let front = Front::configured(wire, |config| {
+        let front = FakedApi::configured(wire, |config| {
             config.api.maintenance_mode = true;
             config.api.maintenance_mode_role = "operator".into();
         })
@@ -418,7 +418,7 @@ fn maintenance_mode_admits_only_maintenance_role(wire: &Wire) {
 
 fn lists_check_their_parameters(wire: &Wire) {
     wire.run(async {
-        let front = Front::on(wire).await;
+        let front = FakedApi::on(wire).await;
         for (query, kind) in [
             ("limit=0", "invalid_limit"),
             ("limit=", "value_error"),

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ordain::actors::api::api::Front as _;
+use ordain::actors::api::api::FrontEnd as _;
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::zones::FindZones;
 use ordain::config::Config;

@@ -18,7 +18,7 @@ use ordain::domain::service::shard::Shard;
 use ordain::domain::service::shard_lease::ShardLease;
 use ordain::domain::service::tick::Tick;
 use ordain::store::repo::pools;
-use ordain::testing::{Failure, Manner, Spec, World, run};
+use ordain::testing::{Failure, ServerBehaviour, Spec, World, run};
 use ordain::transport::Cx;
 use serde_json::json;
 
@@ -121,13 +121,13 @@ fn zone_recovers_from_error_when_name_server_returns() {
         let zone = world.api().create_zone("example.org.").await?;
         world.zone_becomes(&zone.id, "ACTIVE").await?;
 
-        world.nameserver(1).behave(Manner::Silent);
+        world.nameserver(1).behave(ServerBehaviour::Silent);
         let set = world.api().create_recordset(&zone.id, "www.example.org.", "A", &["192.0.2.1"]).await?;
         world.zone_becomes(&zone.id, "ERROR").await?;
         let shown = world.api().recordset(&zone.id, &set.id).await?;
         assert_eq!((shown.status.as_str(), shown.action.as_str()), ("ERROR", "CREATE"));
 
-        world.nameserver(1).behave(Manner::Normal);
+        world.nameserver(1).behave(ServerBehaviour::Normal);
         world.zone_becomes(&zone.id, "ACTIVE").await?;
         let serial = world.api().zone(&zone.id).await?.serial;
         assert_eq!(world.nameserver(1).serial(&name("example.org.")), Some(Serial::new(serial)));
@@ -140,7 +140,7 @@ fn lower_threshold_tolerates_silent_name_server() {
     run(async {
         let spec = Spec::all_in_one().nameservers(2).configured(|c| c.worker.threshold_percentage = 50);
         let world = World::start(spec).await?;
-        world.nameserver(2).behave(Manner::Silent);
+        world.nameserver(2).behave(ServerBehaviour::Silent);
         let zone = world.api().create_zone("example.org.").await?;
         world.zone_becomes(&zone.id, "ACTIVE").await
     });
@@ -159,14 +159,14 @@ fn late_removal_spares_recreated_zone() {
                 .until("both servers to have the zone", async || Ok(late.has_zone(&name(zone_name))))
                 .await?;
             let old_serial = world.api().zone(&old.id).await?.serial;
-            late.behave(Manner::Silent);
+            late.behave(ServerBehaviour::Silent);
             world.api().delete_zone(&old.id).await?;
             world.zone_vanishes(&old.id).await?;
             world.advance(Duration::from_secs(wait)).await;
 
             let new = world.api().create_zone(zone_name).await?;
             world.zone_becomes(&new.id, "ACTIVE").await?;
-            late.behave(Manner::Normal);
+            late.behave(ServerBehaviour::Normal);
             let serial = world.api().zone(&new.id).await?.serial;
             assert!(serial > old_serial, "{serial}, {old_serial}");
             world
@@ -187,14 +187,14 @@ fn deletion_is_retried_until_confirmed() {
         let world = World::start(Spec::all_in_one().nameservers(2)).await?;
         let zone = world.api().create_zone("example.org.").await?;
         world.zone_becomes(&zone.id, "ACTIVE").await?;
-        world.nameserver(2).behave(Manner::Silent);
+        world.nameserver(2).behave(ServerBehaviour::Silent);
         world.api().delete_zone(&zone.id).await?;
         world.zone_becomes(&zone.id, "ERROR").await?;
         assert_eq!(world.api().zone(&zone.id).await?.action, "DELETE");
         let again = world.api().create_zone("example.org.").await;
         assert!(again.unwrap_err().to_string().contains("duplicate_zone"), "the name is still taken");
 
-        world.nameserver(2).behave(Manner::Normal);
+        world.nameserver(2).behave(ServerBehaviour::Normal);
         world.zone_vanishes(&zone.id).await?;
         assert!(!world.nameserver(2).has_zone(&name("example.org.")));
         world.api().create_zone("example.org.").await?;
@@ -208,10 +208,10 @@ fn subzone_of_deleted_zone_is_reparented() {
         let world = World::start(Spec::all_in_one().nameservers(1)).await?;
         let parent = world.api().create_zone("example.org.").await?;
         world.zone_becomes(&parent.id, "ACTIVE").await?;
-        world.nameserver(1).behave(Manner::Silent);
+        world.nameserver(1).behave(ServerBehaviour::Silent);
         world.api().delete_zone(&parent.id).await?;
         let child = world.api().create_zone("sub.example.org.").await?;
-        world.nameserver(1).behave(Manner::Normal);
+        world.nameserver(1).behave(ServerBehaviour::Normal);
         world.zone_vanishes(&parent.id).await?;
 
         let again = world.api().create_zone("example.org.").await?;

@@ -214,11 +214,11 @@ fn pool_update_keeps_pending_deletions() {
         let world = World::start(Spec::all_in_one().nameservers(1)).await?;
         let zone = world.api().create_zone("example.org.").await?;
         world.zone_becomes(&zone.id, "ACTIVE").await?;
-        world.nameserver(1).behave(ordain::testing::Manner::Silent);
+        world.nameserver(1).behave(ordain::testing::ServerBehaviour::Silent);
         world.api().delete_zone(&zone.id).await?;
         update(&world, TWO_SERVERS, Options::default()).await?;
         assert_eq!(world.api().zone(&zone.id).await?.action, "DELETE");
-        world.nameserver(1).behave(ordain::testing::Manner::Normal);
+        world.nameserver(1).behave(ordain::testing::ServerBehaviour::Normal);
         world.zone_vanishes(&zone.id).await
     });
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use actix_web::http::Method;
 use ordain::actors::central::pools::apply::{Options, apply};
 use ordain::config::files::pool_file;
-use ordain::testing::{ApiClient, Failure, Manner, Spec, World, run};
+use ordain::testing::{ApiClient, Failure, ServerBehaviour, Spec, World, run};
 use serde_json::{Value, json};
 
 async fn get(client: &ApiClient, zone: &str, rest: &str) -> Result<Value, Failure> {
@@ -27,7 +27,7 @@ fn silent_server_is_named_from_its_first_failure_until_it_recovers() {
         let good = status(api, &zone).await?;
         assert_eq!((&good["nameservers"][1]["serial"], &good["reason"]), (&good["serial"], &Value::Null));
 
-        world.nameserver(2).behave(Manner::Silent);
+        world.nameserver(2).behave(ServerBehaviour::Silent);
         api.create_recordset(&zone, "www.example.org.", "A", &["192.0.2.1"]).await?;
         world.advance(Duration::from_secs(12)).await;
         let pending = status(api, &zone).await?;
@@ -48,7 +48,7 @@ fn silent_server_is_named_from_its_first_failure_until_it_recovers() {
         let shown = get(api, &zone, "").await?;
         assert_eq!((&shown["status"], &shown["status_reason"]), (&json!("ERROR"), &json!(error)));
 
-        world.nameserver(2).behave(Manner::Normal);
+        world.nameserver(2).behave(ServerBehaviour::Normal);
         world.zone_becomes(&zone, "ACTIVE").await?;
         let healed = status(api, &zone).await?["nameservers"][1].take();
         assert_eq!((&healed["state"], &healed["error"]), (&json!("CURRENT"), &Value::Null));

@@ -6,7 +6,7 @@ use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::pools::recheck::{recheck, retransfer};
 use ordain::config::TaskName;
-use ordain::dns::fake_server::Manner;
+use ordain::dns::fake_server::ServerBehaviour;
 use ordain::domain::dns::name::Name;
 use ordain::domain::ids::PoolId;
 use ordain::testing::{Failure, Spec, World, run};
@@ -99,7 +99,7 @@ fn audit_leaves_equal_zones_alone_and_brings_back_a_lost_one() {
         assert!((1..=2).contains(&(world.nameserver(1).queries() - queries)));
         assert_eq!((get(&world, &paths[0]).await?, get(&world, &paths[1]).await?), before);
 
-        world.nameserver(1).behave(Manner::Silent);
+        world.nameserver(1).behave(ServerBehaviour::Silent);
         world.nameserver(2).remove_zone(&Name::parse(ZONE)?);
         world.advance(HOUR).await;
         assert_eq!(hosts(&world, 2), ["first"], "a silent server does not stop the audit");
@@ -158,14 +158,14 @@ fn server_that_is_down_during_a_restore_blocks_no_other_and_heals_later() {
         // Only the server that goes down has the lost version.
         world.nameserver(1).lag(100 * HOUR);
         lose_a_change(&world, &id).await?;
-        world.nameserver(2).behave(Manner::Silent);
+        world.nameserver(2).behave(ServerBehaviour::Silent);
         world.nameserver(1).lag(Duration::ZERO);
         mark_as_restored(&world).await?;
         add(&world, &id, "kept").await?;
         world.advance(10 * SECOND).await;
         assert_eq!([hosts(&world, 1), hosts(&world, 2)], [["first", "kept"], ["first", "lost"]]);
         assert_ne!(world.api().zone(&id).await?.status, "ACTIVE");
-        world.nameserver(2).behave(Manner::Normal);
+        world.nameserver(2).behave(ServerBehaviour::Normal);
         world.zone_becomes(&id, "ACTIVE").await?;
         assert_eq!(hosts(&world, 2), ["first", "kept"]);
         Ok(())

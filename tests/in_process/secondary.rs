@@ -14,7 +14,7 @@ use ordain::domain::ids::ZoneId;
 use ordain::store::StoreError;
 use ordain::store::repo::refreshes::{self, Refresh};
 use ordain::store::repo::{outbox, zones};
-use ordain::testing::{Failure, Manner, Spec, World, run};
+use ordain::testing::{Failure, ServerBehaviour, Spec, World, run};
 use serde_json::{Value, json};
 
 mod lower_serial;
@@ -138,8 +138,8 @@ fn zone_is_not_served_until_a_master_responds() {
     run(async {
         let world = World::start(spec()).await?;
         let (dead, refusing) = (world.master(MASTER)?, world.master(OTHER)?);
-        dead.behave(Manner::Silent);
-        refusing.behave(Manner::Refusing);
+        dead.behave(ServerBehaviour::Silent);
+        refusing.behave(ServerBehaviour::Refusing);
         let id = create(&world, &[MASTER, OTHER]).await?;
         world.advance(Duration::from_secs(120)).await;
         let shown = show(&world, &id).await?;
@@ -151,7 +151,7 @@ fn zone_is_not_served_until_a_master_responds() {
         assert!(refresh(&world, &id).await.attempts > 1);
         // One master finally serves the zone. Masters are tried in random order.
         refusing.serve(ORIGIN, &zone(1, ""))?;
-        refusing.behave(Manner::Normal);
+        refusing.behave(ServerBehaviour::Normal);
         shows(&world, &id, 1).await?;
         assert_eq!(world.resolve(ORIGIN, RecordType::NS).await?, ["ns.example.net."]);
         assert_eq!((dead.transfers(), refusing.transfers()), (0, 1));
@@ -294,15 +294,15 @@ fn unreachable_masters_are_retried_until_zone_expires() {
         master.serve(ORIGIN, &zone(5, "www A 192.0.2.1\n"))?;
         let id = create(&world, &[MASTER]).await?;
         shows(&world, &id, 5).await?;
-        master.behave(Manner::Silent);
+        master.behave(ServerBehaviour::Silent);
         world.advance(Duration::from_secs(120)).await;
         assert!((2..=5).contains(&refresh(&world, &id).await.attempts));
         assert_eq!(world.resolve("www.example.org.", RecordType::A).await?, ["192.0.2.1"]);
         master.serve(ORIGIN, &zone(6, "www A 192.0.2.2\n"))?;
-        master.behave(Manner::Normal);
+        master.behave(ServerBehaviour::Normal);
         shows(&world, &id, 6).await?;
 
-        master.behave(Manner::Refusing);
+        master.behave(ServerBehaviour::Refusing);
         world.advance(Duration::from_secs(270)).await;
         assert_eq!(show(&world, &id).await?["status"], "ACTIVE");
         world.zone_becomes(&id, "ERROR").await?;
@@ -313,7 +313,7 @@ fn unreachable_masters_are_retried_until_zone_expires() {
         };
         world.until("the zone to be withdrawn", refused).await?;
         // A NOTIFY triggers an immediate refresh, and confirming the same serial revives the expired zone.
-        master.behave(Manner::Normal);
+        master.behave(ServerBehaviour::Normal);
         let begun = tokio::time::Instant::now();
         assert_eq!(world.notify(ORIGIN, MASTER.parse()?, Some(6)).await?, ResponseCode::NoError);
         world.zone_becomes(&id, "ACTIVE").await?;
@@ -329,7 +329,7 @@ fn unreachable_masters_are_retried_until_zone_expires() {
 fn untransferred_subzone_returns_servfail() {
     run(async {
         let world = World::start(spec()).await?;
-        world.master(MASTER)?.behave(Manner::Refusing);
+        world.master(MASTER)?.behave(ServerBehaviour::Refusing);
         let above = world.api().create_zone(ORIGIN).await?;
         world.zone_becomes(&above.id, "ACTIVE").await?;
         let body = json!({"name": format!("kid.{ORIGIN}"), "type": "SECONDARY", "masters": [MASTER]});
@@ -358,7 +358,7 @@ fn expired_zone_recovers_from_new_master() {
         other.serve(ORIGIN, &zone(5, "www A 192.0.2.1\n"))?;
         let id = create(&world, &[MASTER]).await?;
         shows(&world, &id, 5).await?;
-        master.behave(Manner::Refusing);
+        master.behave(ServerBehaviour::Refusing);
         world.zone_becomes(&id, "ERROR").await?;
         let path = format!("/v2/zones/{id}");
         let changed = world.api().json(Method::PATCH, &path, Some(&json!({"masters": [OTHER]}))).await?;
@@ -399,12 +399,12 @@ fn crash_retries_only_unfinished_transfer() {
         let world = World::start(spec()).await?;
         let master = world.master(MASTER)?;
         master.serve(ORIGIN, &zone(5, ""))?;
-        master.behave(Manner::Silent);
+        master.behave(ServerBehaviour::Silent);
         let id = create(&world, &[MASTER]).await?;
         // Crash in the middle of the transfer.
         world.advance(Duration::from_secs(2)).await;
         let world = world.crash().await?;
-        master.behave(Manner::Normal);
+        master.behave(ServerBehaviour::Normal);
         shows(&world, &id, 5).await?;
         assert_eq!(master.transfers(), 1);
         let zone_id: ZoneId = id.parse()?;

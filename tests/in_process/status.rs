@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use actix_web::http::Method;
-use ordain::testing::{ApiClient, Failure, Manner, Spec, World, run};
+use ordain::testing::{ApiClient, Failure, ServerBehaviour, Spec, World, run};
 use serde_json::{Value, json};
 
 async fn get(client: &ApiClient, path: &str) -> Result<Value, Failure> {
@@ -25,7 +25,7 @@ fn overview_names_the_lagging_server_and_the_failed_zone_until_they_recover() {
             (&json!(0), &json!(0))
         );
 
-        world.nameserver(2).behave(Manner::Silent);
+        world.nameserver(2).behave(ServerBehaviour::Silent);
         owner.create_recordset(&zone, "www.example.org.", "A", &["192.0.2.1"]).await?;
         world.advance(Duration::from_secs(600)).await;
         let found = overview().await?;
@@ -40,7 +40,7 @@ fn overview_names_the_lagging_server_and_the_failed_zone_until_they_recover() {
         );
         assert!(failed["reason"].as_str().unwrap().contains(silent["host"].as_str().unwrap()), "{failed}");
 
-        world.nameserver(2).behave(Manner::Normal);
+        world.nameserver(2).behave(ServerBehaviour::Normal);
         world.advance(Duration::from_secs(1200)).await;
         assert_eq!(overview().await?, calm);
         Ok(())

@@ -15,7 +15,7 @@ use crate::client::keepalive::Keepalive;
 use crate::command::{Command, Opening};
 use crate::suspension::Since;
 use crate::watchers::SessionStatus;
-use crate::{CoordError, Lost, Pace, Replica, SessionId, rng};
+use crate::{ClockRate, CoordError, Lost, Replica, SessionId, rng};
 
 /// Maximum tolerated difference in clock rates (ρ), in percent.
 const MAX_DRIFT_PERCENT: u32 = 5;
@@ -33,7 +33,7 @@ pub(crate) fn valid_for(ttl: Duration) -> Duration {
 #[derive(Debug)]
 pub(crate) struct Validity {
     pub(crate) ttl: Duration,
-    pub(crate) pace: Pace,
+    pub(crate) pace: ClockRate,
     until: watch::Sender<Deadline>,
 }
 
@@ -66,7 +66,7 @@ impl Sent {
 }
 
 impl Validity {
-    fn new(ttl: Duration, pace: Pace, sent: Sent) -> Self {
+    fn new(ttl: Duration, pace: ClockRate, sent: Sent) -> Self {
         let until =
             Deadline { safe: sent.at + pace.lasts(valid_for(ttl)), since: sent.since, invalidated: None };
         Self { ttl, pace, until: watch::Sender::new(until) }
@@ -235,12 +235,12 @@ mod tests {
     async fn suspend_invalidates_earlier_renewals() {
         let ttl = Duration::from_secs(9);
         let sent = Sent::now();
-        let validity = Validity::new(ttl, Pace::default(), sent);
+        let validity = Validity::new(ttl, ClockRate::default(), sent);
         assert!(!validity.is_over(Instant::now()));
         let slept = Sent { since: sent.since.and_suspended(), ..sent };
-        assert!(Validity::new(ttl, Pace::default(), slept).is_over(Instant::now()));
+        assert!(Validity::new(ttl, ClockRate::default(), slept).is_over(Instant::now()));
         // Only suspend time after the latest renewal counts.
-        let validity = Validity::new(ttl, Pace::default(), slept);
+        let validity = Validity::new(ttl, ClockRate::default(), slept);
         tokio::time::advance(Duration::from_millis(1)).await;
         validity.extend(Sent::now());
         assert!(!validity.is_over(Instant::now()));

@@ -24,7 +24,7 @@ use super::storage::wal::{JournalError, LogEntry};
 use super::types::{Answer, LogId, NodeId, Peer, TypeConfig};
 use crate::index_waiters::IndexWaiters;
 use crate::machine::State;
-use crate::{Index, Ledger, Pace};
+use crate::{ClockRate, Index, Ledger};
 
 /// Applies committed entries.
 #[derive(Debug)]
@@ -44,7 +44,7 @@ pub(crate) struct Machine {
 
 impl Machine {
     /// Restores the state from the snapshot, if any. Blocking.
-    pub(crate) fn open(file: SnapshotFile, pace: Pace) -> Result<Self, JournalError> {
+    pub(crate) fn open(file: SnapshotFile, pace: ClockRate) -> Result<Self, JournalError> {
         let (mut applied, mut membership, mut state) = (None, StoredMembership::default(), State::default());
         if let Some(stored) = file.read()? {
             state = snapshot::from_bytes(&stored.data).map_err(JournalError::io("read the snapshot of"))?;

@@ -20,7 +20,7 @@ use crate::command::Outcome;
 use crate::events::{self, BufferedEvent};
 use crate::index_waiters::IndexWaiters;
 use crate::machine::{Snapshot, State};
-use crate::{Index, News};
+use crate::{Index, WatchEvent};
 
 const MAX_EVENTS: usize = 4096;
 /// Maximum duration of a long poll.
@@ -167,11 +167,11 @@ impl Node {
         let Some(Delta { upto, news }) = self.feed.after(after) else { return self.full_state() };
         self.ledger.look(|state| {
             let news = news.into_iter().map(|one| match one {
-                BufferedEvent::Granted(session, token) => News::Granted(session, token),
-                BufferedEvent::Expired(session) => News::Expired(session),
-                BufferedEvent::Changed(group) => News::Changed(Box::new(state.view(&group))),
+                BufferedEvent::Granted(session, token) => WatchEvent::Granted(session, token),
+                BufferedEvent::Expired(session) => WatchEvent::Expired(session),
+                BufferedEvent::Changed(group) => WatchEvent::Changed(Box::new(state.view(&group))),
             });
-            Response::News { upto, incarnation: state.incarnation(), news: news.collect() }
+            Response::WatchEvent { upto, incarnation: state.incarnation(), news: news.collect() }
         })
     }
 

@@ -23,9 +23,8 @@ pub mod types;
 mod version_upgrade;
 mod versions;
 
-// Module paths of release 0.1.0.
 #[doc(hidden)]
-pub use self::{admin::operation, storage::disk};
+pub use crate::compat::cluster::*;
 
 pub use self::admin::operation::{OperateError, Operated, Operation, Status};
 pub use self::node::{Node, OpenError};
@@ -36,7 +35,7 @@ pub use self::storage::disk::{Disk, DiskFile, Folder};
 pub use self::storage::wal::JournalError;
 pub use self::timing::Timing;
 pub use self::types::{Batch, ClusterId, NodeId, Peer};
-pub use self::versions::{Incompatible, Readable, Shapes};
+pub use self::versions::{FormatVersions, Incompatible, Readable};
 
 #[cfg(test)]
 mod tests;

@@ -191,7 +191,7 @@ impl Node {
 
     /// Ensures that, as leader, this node only issues tokens above `floor`, such as one from before the cluster
     /// existed.
-    pub fn outrank(&self, floor: Token) {
+    pub fn raise_token_floor(&self, floor: Token) {
         self.floor.fetch_max(floor.as_i64(), Ordering::Relaxed);
     }
 

@@ -20,9 +20,9 @@ use serde::{Deserialize, Serialize};
 
 use super::admin::operation::{OperateError, Operated, Operation};
 use super::types::{Answer, Batch, ClusterId, NodeId, Peer, TypeConfig, Vote};
-use super::versions::{Incompatible, Shapes};
+use super::versions::{FormatVersions, Incompatible};
 use crate::{
-    Index, LockName, LockStatus, News,
+    Index, LockName, LockStatus, WatchEvent,
     command::{Entry, Spoken},
 };
 
@@ -70,15 +70,15 @@ pub enum Request {
     Yield(Vote),
     /// Runs an operator command. Returns [`Response::Operated`].
     Operate(Operation),
-    /// Long-polls for watch events. Returns [`Response::News`] or [`Response::State`]. This and the following variants
+    /// Long-polls for watch events. Returns [`Response::WatchEvent`] or [`Response::State`]. This and the following variants
     /// exist since schema 2.
-    News {
+    WatchEvent {
         /// The last index that the caller has seen.
         after: Index,
         /// Long-poll timeout.
         wait: Duration,
     },
-    /// Linearizable read of the watch events after an index. Leader only. Returns the same as [`Request::News`].
+    /// Linearizable read of the watch events after an index. Leader only. Returns the same as [`Request::WatchEvent`].
     Read {
         /// The last index that the caller has seen.
         after: Index,
@@ -110,7 +110,7 @@ impl Request {
             Self::Campaign => "campaign",
             Self::Yield(_) => "yield",
             Self::Operate(_) => "operate",
-            Self::News { .. } => "news",
+            Self::WatchEvent { .. } => "news",
             Self::Read { .. } => "read",
             Self::Inspect(_) => "inspect",
         }
@@ -149,14 +149,14 @@ pub enum Response {
     Refused(Refusal),
     /// The request may have been executed, or may still be.
     Unknown(String),
-    /// To [`Request::News`] and [`Request::Read`].
-    News {
+    /// To [`Request::WatchEvent`] and [`Request::Read`].
+    WatchEvent {
         /// The events are complete up to this index.
         upto: Index,
         /// Incarnation number, raised by each restore.
         incarnation: u16,
         /// Watch events in log order.
-        news: Vec<News>,
+        news: Vec<WatchEvent>,
     },
     /// To [`Request::Inspect`].
     Lock(LockStatus),
@@ -226,12 +226,12 @@ pub trait Link: fmt::Debug + Send + Sync + 'static {
     async fn call(&self, peer: &Peer, call: Call, limit: Duration) -> Result<Response, LinkError>;
 
     /// Format versions that this process advertises, if it advertises any.
-    fn own_shapes(&self) -> Option<Shapes> {
+    fn own_shapes(&self) -> Option<FormatVersions> {
         None
     }
 
     /// Format versions that a node has advertised.
-    fn shapes(&self, _: NodeId) -> Option<Shapes> {
+    fn shapes(&self, _: NodeId) -> Option<FormatVersions> {
         None
     }
 }

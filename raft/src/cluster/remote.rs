@@ -22,7 +22,7 @@ use super::{Batch, Call, ClusterId, Identity, Link, LinkError, Peer, Refusal, Re
 use crate::backoff::Backoff;
 use crate::command::Command;
 use crate::machine::State;
-use crate::{Applied, CoordError, Ledger, LockName, LockStatus, Pace, Replica, SessionId, rng};
+use crate::{Applied, ClockRate, CoordError, Ledger, LockName, LockStatus, Replica, SessionId, rng};
 
 /// Overall timeout of a command or read.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
@@ -54,12 +54,12 @@ impl Remote {
     /// Creates a replica that discovers the cluster through `peers`. Requires a tokio runtime.
     #[must_use]
     pub fn start(link: Arc<dyn Link>, peers: Vec<Peer>) -> Arc<Self> {
-        Self::paced(link, peers, Pace::default())
+        Self::paced(link, peers, ClockRate::default())
     }
 
     /// Like [`Self::start`], with a skewed clock rate.
     #[must_use]
-    pub fn paced(link: Arc<dyn Link>, peers: Vec<Peer>, pace: Pace) -> Arc<Self> {
+    pub fn paced(link: Arc<dyn Link>, peers: Vec<Peer>, pace: ClockRate) -> Arc<Self> {
         let (batcher, receiver) = batch::queue();
         let this = Arc::new(Self {
             link,
@@ -169,7 +169,9 @@ impl Remote {
     /// Applies events or a full state to the mirror. Returns `false` for any other response.
     fn update_mirror(&self, response: Response) -> bool {
         match response {
-            Response::News { upto, incarnation, news } => self.ledger.apply_events(upto, incarnation, news),
+            Response::WatchEvent { upto, incarnation, news } => {
+                self.ledger.apply_events(upto, incarnation, news);
+            }
             Response::State(snapshot) => self.ledger.resync(&snapshot.state),
             _ => return false,
         }
@@ -187,7 +189,7 @@ async fn follow(replica: Weak<Remote>) {
     loop {
         let Some(this) = replica.upgrade() else { return };
         let after = this.ledger.look(State::applied);
-        let request = Request::News { after, wait: POLL_TIMEOUT };
+        let request = Request::WatchEvent { after, wait: POLL_TIMEOUT };
         let Some(peer) = this.next() else { return };
         // This strong reference keeps a dropped replica alive for at most one call.
         let answer = this.call(&peer, request, POLL_TIMEOUT + ATTEMPT_TIMEOUT).await;

@@ -5,7 +5,7 @@ use std::{io, time::Duration};
 
 use openraft::{Config, SnapshotPolicy};
 
-use crate::Pace;
+use crate::ClockRate;
 
 /// Timeouts and snapshot settings of a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub struct Timing {
     /// Entries retained after a snapshot, so that slightly lagging followers can catch up from the log.
     pub keep: u64,
     /// Clock rate used for session leases.
-    pub pace: Pace,
+    pub pace: ClockRate,
 }
 
 impl Default for Timing {
@@ -32,7 +32,7 @@ impl Default for Timing {
             limit: Duration::from_secs(5),
             snapshot_after: 20_000,
             keep: 1000,
-            pace: Pace::default(),
+            pace: ClockRate::default(),
         }
     }
 }

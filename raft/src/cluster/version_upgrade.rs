@@ -18,7 +18,7 @@ use super::admin::operation::OperateError;
 use super::batch::Commit as _;
 use super::node::Node;
 use super::types::{Batch, NodeId, Peer};
-use super::versions::{self, Incompatible, Shapes};
+use super::versions::{self, FormatVersions, Incompatible};
 use crate::{
     Replica as _,
     command::{Command, Spoken},
@@ -70,7 +70,7 @@ impl Node {
             self.catch_up().await.map_err(failed)?;
             let spoken = self.ledger.look(State::spoken);
             for (id, peer) in nodes.iter().filter(|(id, _)| **id != self.id) {
-                let theirs = self.rpc_client.link().shapes(*id).unwrap_or(Shapes::FIRST);
+                let theirs = self.rpc_client.link().shapes(*id).unwrap_or(FormatVersions::FIRST);
                 if !theirs.can_follow(spoken) {
                     let why = Incompatible { own, theirs, spoken };
                     tracing::error!(%peer, %why, "refusing to add node with incompatible format versions");

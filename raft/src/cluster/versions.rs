@@ -5,7 +5,7 @@
 //! has advertised support. That switch is itself a log entry ([`Command::Speak`](crate::command::Command::Speak)), so
 //! it survives leader changes; from then on, nodes without support are rejected.
 //!
-//! Invariants: the versions in use never decrease. A member that advertises nothing supports only [`Shapes::FIRST`].
+//! Invariants: the versions in use never decrease. A member that advertises nothing supports only [`FormatVersions::FIRST`].
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -52,7 +52,8 @@ impl fmt::Display for Readable {
 
 /// Format versions that a build supports. Exchanged in the handshake, whose version governs this type's encoding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Shapes {
+#[serde(rename = "Shapes")]
+pub struct FormatVersions {
     /// Requests and responses.
     pub frames: Readable,
     /// Log entries.
@@ -61,7 +62,7 @@ pub struct Shapes {
     pub states: Readable,
 }
 
-impl Shapes {
+impl FormatVersions {
     /// Versions that this build supports.
     pub const OWN: Self = Self {
         frames: Readable::new(1, SCHEMA),
@@ -80,7 +81,7 @@ impl Shapes {
     }
 }
 
-impl fmt::Display for Shapes {
+impl fmt::Display for FormatVersions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "frames {}, entries {}, states {}", self.frames, self.entries, self.states)
     }
@@ -94,9 +95,9 @@ impl fmt::Display for Shapes {
 )]
 pub struct Incompatible {
     /// Versions that this side supports.
-    pub own: Shapes,
+    pub own: FormatVersions,
     /// Versions that the peer supports.
-    pub theirs: Shapes,
+    pub theirs: FormatVersions,
     /// Versions that the cluster writes, as known to this side.
     pub spoken: Spoken,
 }
@@ -104,8 +105,8 @@ pub struct Incompatible {
 /// Returns the versions to upgrade to. `None` if there are no newer ones, or a member has not advertised its own.
 pub(crate) fn next(
     spoken: Spoken,
-    own: Shapes,
-    others: impl IntoIterator<Item = Option<Shapes>>,
+    own: FormatVersions,
+    others: impl IntoIterator<Item = Option<FormatVersions>>,
 ) -> Option<Spoken> {
     let mut next = Spoken { entries: own.entries.newest, states: own.states.newest };
     for other in others {
@@ -122,9 +123,9 @@ pub(crate) fn next(
 mod tests {
     use super::*;
 
-    const fn shapes(entries: (u16, u16), states: (u16, u16)) -> Shapes {
+    const fn shapes(entries: (u16, u16), states: (u16, u16)) -> FormatVersions {
         let frames = Readable::new(1, 1);
-        Shapes {
+        FormatVersions {
             frames,
             entries: Readable::new(entries.0, entries.1),
             states: Readable::new(states.0, states.1),
@@ -146,11 +147,15 @@ mod tests {
         let (first, own) = (Spoken::default(), shapes((1, 2), (1, 3)));
         assert_eq!(next(first, own, []), Some(Spoken { entries: 2, states: 3 }), "alone");
         assert_eq!(next(first, own, [Some(own), None]), None, "a member has not advertised yet");
-        assert_eq!(next(first, own, [Some(own), Some(Shapes::FIRST)]), None, "a member runs an old build");
+        assert_eq!(
+            next(first, own, [Some(own), Some(FormatVersions::FIRST)]),
+            None,
+            "a member runs an old build"
+        );
         let between = shapes((1, 2), (1, 2));
         let spoken = next(first, own, [Some(own), Some(between)]).unwrap();
         assert_eq!(spoken, Spoken { entries: 2, states: 2 });
-        assert_eq!(next(spoken, own, [Some(Shapes::FIRST)]), None, "no downgrade");
+        assert_eq!(next(spoken, own, [Some(FormatVersions::FIRST)]), None, "no downgrade");
         assert_eq!(next(spoken, own, [Some(own)]), Some(Spoken { entries: 2, states: 3 }));
     }
 
@@ -163,9 +168,12 @@ mod tests {
     fn too_old_or_too_new_build_cannot_follow() {
         let spoken = Spoken { entries: 2, states: 2 };
         assert!(shapes((1, 2), (1, 2)).can_follow(spoken) && shapes((2, 3), (2, 2)).can_follow(spoken));
-        assert!(!Shapes::FIRST.can_follow(spoken));
+        assert!(!FormatVersions::FIRST.can_follow(spoken));
         assert!(!shapes((1, 2), (1, 1)).can_follow(spoken));
         assert!(!shapes((3, 4), (2, 2)).can_follow(spoken), "a build after the next");
-        assert!(Shapes::OWN.can_follow(Spoken::default()), "this build reads the previous build's data");
+        assert!(
+            FormatVersions::OWN.can_follow(Spoken::default()),
+            "this build reads the previous build's data"
+        );
     }
 }

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 use crate::cluster::storage::snapshot::schema_of;
 use crate::cluster::storage::wal::{decode, encode};
-use crate::cluster::{Call, Link, LinkError, NodeId, Peer, Request, Response, Serve, Shapes};
+use crate::cluster::{Call, FormatVersions, Link, LinkError, NodeId, Peer, Request, Response, Serve};
 
 /// Shared handle to the network.
 #[derive(Debug, Clone, Default)]
@@ -23,7 +23,7 @@ pub struct MemoryNet(Arc<Mutex<NetState>>);
 #[derive(Debug, Default)]
 struct NetState {
     /// Advertised format versions, by address.
-    shapes: BTreeMap<String, Shapes>,
+    shapes: BTreeMap<String, FormatVersions>,
     /// Number of messages sent in a format that the receiver does not support.
     unreadable: usize,
     nodes: BTreeMap<String, (NodeId, Arc<dyn Serve>)>,
@@ -60,7 +60,7 @@ impl MemoryNet {
     }
 
     /// Sets the format versions that the node at `address` supports and advertises.
-    pub fn speak(&self, address: &str, shapes: Shapes) {
+    pub fn advertise_versions(&self, address: &str, shapes: FormatVersions) {
         self.lock().shapes.insert(address.to_owned(), shapes);
     }
 
@@ -157,11 +157,11 @@ impl Link for MemoryLink {
         }
     }
 
-    fn own_shapes(&self) -> Option<Shapes> {
+    fn own_shapes(&self) -> Option<FormatVersions> {
         self.net.lock().shapes.get(&self.from).copied()
     }
 
-    fn shapes(&self, node: NodeId) -> Option<Shapes> {
+    fn shapes(&self, node: NodeId) -> Option<FormatVersions> {
         let state = self.net.lock();
         let (address, _) = state.nodes.iter().find(|(_, (id, _))| *id == node)?;
         state.shapes.get(address).copied()

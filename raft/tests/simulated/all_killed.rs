@@ -146,7 +146,7 @@ async fn tokens_increase_across_solo_to_single_node_migration() {
     assert!(before >= last);
 
     let mut machines = Machines::fresh(1, Timing::default()).await;
-    machines.node(0).outrank(before);
+    machines.node(0).raise_token_floor(before);
     let made = machines.node(0).operate(Operation::Init { peers: Vec::new() }).await;
     assert!(matches!(made, Ok(Operated::Initialized(_))), "{made:?}");
     for round in 0..4 {
@@ -164,6 +164,6 @@ async fn tokens_increase_across_solo_to_single_node_migration() {
         sleep(Duration::from_millis(1)).await;
         machines.start(0).await;
         // The token file remains and is read at every start.
-        machines.node(0).outrank(before);
+        machines.node(0).raise_token_floor(before);
     }
 }

@@ -82,12 +82,12 @@ async fn bootstrap_resumes_after_initiator_crash() {
     begun.abort();
     machines.net.heal();
     machines.start(0).await;
-    assert!(machines.node(0).is_founding() && machines.node(0).identity().cluster == claimed);
+    assert!(machines.node(0).is_bootstrapping() && machines.node(0).identity().cluster == claimed);
     let made = operate(machines.node(0), Operation::Init { peers }).await;
     assert_eq!(Some(made), claimed.map(Operated::Initialized));
     machines.led().await;
     grants(machines.node(1)).await;
-    assert!((0..3).all(|at| machines.node(at).is_member() && !machines.node(at).is_founding()));
+    assert!((0..3).all(|at| machines.node(at).is_member() && !machines.node(at).is_bootstrapping()));
 }
 
 #[tokio::test(start_paused = true)]
@@ -121,7 +121,7 @@ async fn bootstrap_releases_claims_if_a_peer_joined_another_cluster() {
         let peer = machines.machines[at].peer.clone();
         operate(machines.node(free), Operation::Add { peer }).await;
     }
-    assert!(!machines.node(0).is_founding());
+    assert!(!machines.node(0).is_bootstrapping());
     grants(machines.node(0)).await;
 }
 
@@ -148,7 +148,7 @@ async fn cluster_tokens_exceed_earlier_solo_tokens() {
     assert!(before >= former);
 
     let (machines, peers) = uninitialized_machines().await;
-    machines.node(0).outrank(before);
+    machines.node(0).raise_token_floor(before);
     operate(machines.node(0), Operation::Init { peers }).await;
     for n in 0..3 {
         let coordinator = machines.node(n).coordinator();

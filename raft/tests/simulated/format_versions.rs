@@ -18,9 +18,9 @@ use std::{
 };
 
 use coordinator::{
-    Epoch, Group, GroupName, Index, LockName, LockStatus, Member, MemberId, News, SessionId,
+    Epoch, Group, GroupName, Index, LockName, LockStatus, Member, MemberId, SessionId, WatchEvent,
     cluster::{
-        ClusterId, Identity, OperateError, Operated, Peer, Refusal, Request, Shapes,
+        ClusterId, FormatVersions, Identity, OperateError, Operated, Peer, Refusal, Request,
         types::{Answer, LogId, NodeId, SCHEMA as FRAMES, TypeConfig, Vote},
     },
     command::{self, Command, Entry, Opening, Reply, Spoken},
@@ -91,7 +91,7 @@ fn types() -> Lines {
         .with::<Identity>()
         .with::<Result<Operated, OperateError>>()
         .with::<Refusal>()
-        .with::<News>()
+        .with::<WatchEvent>()
         .with::<LockStatus>();
     answers.add_to(&mut lines, "answers", FRAMES);
     // Entries are versioned separately.
@@ -251,7 +251,11 @@ fn through<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> String {
 #[test]
 fn every_readable_version_has_golden_bytes() {
     let known = read();
-    let all = [("frame", Shapes::OWN.frames), ("entry", Shapes::OWN.entries), ("state", Shapes::OWN.states)];
+    let all = [
+        ("frame", FormatVersions::OWN.frames),
+        ("entry", FormatVersions::OWN.entries),
+        ("state", FormatVersions::OWN.states),
+    ];
     for (what, readable) in all {
         assert!(
             readable.newest - readable.oldest <= 1,

@@ -359,7 +359,7 @@ async fn mutual_exclusion_holds_at_maximum_clock_drift() {
     // The holder's clock is slow and the leader's fast. They differ by 5 %, the drift that holders allow for.
     for (holder, leader) in [(1000, 1050), (952, 1000), (976, 1024)] {
         let pace =
-            |millis| Timing { pace: coordinator::Pace::millis_in_a_second(millis), ..Timing::default() };
+            |millis| Timing { pace: coordinator::ClockRate::millis_in_a_second(millis), ..Timing::default() };
         let mut machines = Machines::cluster_with(1, pace(leader)).await;
         machines.set_timing(pace(holder));
         let slow = machines.add().await;

@@ -7,8 +7,8 @@ use crate::support::{acquire, eager, until};
 use coordinator::{
     Coordinator as _, Member, MemberId, Token,
     cluster::{
-        Batch, Call, Folder, JournalError, Node, OpenError, OperateError, Operated, Operation, Peer,
-        Readable, Refusal, Request, Response, Serve as _, Shapes, Timing,
+        Batch, Call, Folder, FormatVersions, JournalError, Node, OpenError, OperateError, Operated,
+        Operation, Peer, Readable, Refusal, Request, Response, Serve as _, Timing,
     },
     command::{Command, Spoken},
     machine::State,
@@ -24,7 +24,7 @@ const NEW: Spoken = Spoken { entries: 2, states: 2 };
 async fn of_before() -> Machines {
     let machines = Machines::cluster_with(3, eager()).await;
     for machine in &machines.machines {
-        machines.net.speak(&machine.peer.address, Shapes::FIRST);
+        machines.net.advertise_versions(&machine.peer.address, FormatVersions::FIRST);
     }
     machines
 }
@@ -52,10 +52,10 @@ async fn token(node: &Arc<Node>) -> Token {
 }
 
 /// Restarts a node on the same disk as a build that reads `shapes`.
-async fn replace(machines: &mut Machines, number: usize, shapes: Shapes) {
+async fn replace(machines: &mut Machines, number: usize, shapes: FormatVersions) {
     let address = machines.machines.get(number).map(|machine| machine.peer.address.clone()).unwrap();
     machines.kill(number, false).await;
-    machines.net.speak(&address, shapes);
+    machines.net.advertise_versions(&address, shapes);
     machines.start(number).await;
 }
 
@@ -69,7 +69,7 @@ async fn rolling_upgrade_stays_available_and_writes_only_common_formats() {
             assert!(next > last);
             last = next;
         }
-        replace(&mut machines, number, Shapes::OWN).await;
+        replace(&mut machines, number, FormatVersions::OWN).await;
         assert!(token(machines.node((number + 1) % 3)).await > last, "the other nodes keep serving");
         let Some(of_before) = of_before else { break };
         // The upgraded node leads, and an old node is down for long enough to need a snapshot.
@@ -120,14 +120,14 @@ async fn rolling_upgrade_stays_available_and_writes_only_common_formats() {
 async fn format_upgrade_waits_for_offline_member() {
     let mut machines = of_before().await;
     machines.led().await;
-    replace(&mut machines, 0, Shapes::OWN).await;
-    replace(&mut machines, 1, Shapes::OWN).await;
+    replace(&mut machines, 0, FormatVersions::OWN).await;
+    replace(&mut machines, 1, FormatVersions::OWN).await;
     machines.kill(2, false).await;
     sleep(UPGRADE_DETECTION_TIME).await;
     assert_eq!(spoken(&machines, 0), Spoken::default());
     token(machines.node(0)).await;
     let address = machines.machines.get(2).map(|machine| machine.peer.address.clone()).unwrap();
-    machines.net.speak(&address, Shapes::OWN);
+    machines.net.advertise_versions(&address, FormatVersions::OWN);
     machines.start(2).await;
     all_speak(&machines, NEW).await;
     assert_eq!(machines.net.unreadable(), 0);
@@ -137,20 +137,20 @@ async fn format_upgrade_waits_for_offline_member() {
 async fn incompatible_node_cannot_join() {
     let mut machines = of_before().await;
     for number in 0..3 {
-        replace(&mut machines, number, Shapes::OWN).await;
+        replace(&mut machines, number, FormatVersions::OWN).await;
     }
     all_speak(&machines, NEW).await;
     let leader = machines.led().await;
     let late = machines.add().await;
     let peer = machines.machines.get(late).map(|machine| machine.peer.clone()).unwrap();
     let after_the_next = Readable::new(3, 4);
-    for shapes in [Shapes::FIRST, Shapes { entries: after_the_next, ..Shapes::OWN }] {
-        machines.net.speak(&peer.address, shapes);
+    for shapes in [FormatVersions::FIRST, FormatVersions { entries: after_the_next, ..FormatVersions::OWN }] {
+        machines.net.advertise_versions(&peer.address, shapes);
         let refused = machines.node(leader).operate(Operation::Add { peer: peer.clone() }).await;
         let told = |reason: &str| reason.contains("of another build") && reason.contains(&shapes.to_string());
         assert!(matches!(&refused, Err(OperateError::Failed { reason }) if told(reason)), "{refused:?}");
     }
-    machines.net.speak(&peer.address, Shapes::OWN);
+    machines.net.advertise_versions(&peer.address, FormatVersions::OWN);
     let added = machines.node(leader).operate(Operation::Add { peer }).await;
     assert!(matches!(added, Ok(Operated::Added(_))), "{added:?}");
     all_speak(&machines, NEW).await;
@@ -193,7 +193,7 @@ async fn newer_log_entries_report_version_mismatch() {
         });
         Node::open(Arc::new(disk.await.unwrap()), peer, link.clone(), Timing::default()).await
     };
-    machines.net.speak("alone", Shapes::OWN);
+    machines.net.advertise_versions("alone", FormatVersions::OWN);
     let node = open().await.unwrap();
     node.operate(Operation::Init { peers: Vec::new() }).await.unwrap();
     until("the format upgrade", || node.spoken() == NEW).await;

@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+#[doc(hidden)]
+pub use crate::compat::names::Front;
 use crate::rpcs;
 use crate::transport::Service;
 
@@ -67,7 +69,7 @@ impl Traffic {
 }
 
 /// The HTTP front end that the actor controls.
-pub trait Front: std::fmt::Debug + Send + Sync + 'static {
+pub trait FrontEnd: std::fmt::Debug + Send + Sync + 'static {
     /// Returns the current traffic statistics.
     fn traffic(&self) -> Traffic;
 

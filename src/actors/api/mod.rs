@@ -1,6 +1,6 @@
 //! The actor through which operators and other services monitor and drain an API instance.
 //!
-//! Client requests bypass it: [`crate::http`] serves them, and the actor sees that server only as a [`Front`].
+//! Client requests bypass it: [`crate::http`] serves them, and the actor sees that server only as a [`FrontEnd`].
 //!
 //! Invariants: handlers never block, so a missing reply means the instance is unhealthy.
 
@@ -12,19 +12,19 @@ pub mod api;
 
 use std::sync::Arc;
 
-use self::api::{Describe, Front, Readmit, Traffic, Withdraw};
+use self::api::{Describe, FrontEnd, Readmit, Traffic, Withdraw};
 use crate::transport::{Cx, Fault, Handle};
 
 /// The actor of one API instance.
 #[derive(Debug)]
 pub struct ApiService {
-    front: Arc<dyn Front>,
+    front: Arc<dyn FrontEnd>,
 }
 
 impl ApiService {
     /// Creates the actor that controls `front`.
     #[must_use]
-    pub const fn new(front: Arc<dyn Front>) -> Self {
+    pub const fn new(front: Arc<dyn FrontEnd>) -> Self {
         Self { front }
     }
 

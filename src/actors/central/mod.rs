@@ -26,9 +26,8 @@ mod work;
 mod zone_files;
 mod zones;
 
-// Module paths of release 0.1.0.
 #[doc(hidden)]
-pub use self::pools::recheck;
+pub use crate::compat::paths::central::*;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,15 +37,17 @@ use tracing::Instrument as _;
 
 use self::batching::Queues;
 use self::notifications::Emitter;
-pub use self::policy::remote::Inquiring;
+pub use self::policy::remote::WithRemotePolicy;
 use self::searches::Searches;
 pub(crate) use self::work::ZoneWork;
 use self::zones::wakeup::Lag;
 use crate::actors::worker::api::{PublishZone, Worker};
 use crate::clock::Clock;
+#[doc(hidden)]
+pub use crate::compat::names::Inquiring;
 use crate::config::{CentralConfig, DnssecConfig, MastersConfig, NotificationsConfig, SearchConfig};
 use crate::domain::ids::{ProjectId, ZoneId};
-use crate::remote::policy::Referee;
+use crate::remote::policy::PolicyEnforcer;
 use crate::store::Store;
 use crate::sync::batcher::Batcher;
 use crate::sync::keyed_semaphore::KeyedSemaphore;
@@ -60,7 +61,7 @@ const NUDGE_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct CentralService {
     store: Store,
     clock: Clock,
-    policy: Referee,
+    policy: PolicyEnforcer,
     config: Arc<CentralConfig>,
     masters: Arc<MastersConfig>,
     dnssec: Arc<DnssecConfig>,
@@ -86,7 +87,7 @@ impl CentralService {
     pub fn new(
         store: Store,
         clock: Clock,
-        policy: impl Into<Referee>,
+        policy: impl Into<PolicyEnforcer>,
         config: CentralConfig,
         worker: ServiceRef<Worker>,
     ) -> Self {

@@ -24,13 +24,15 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use self::api::RunTask;
-pub use self::notifier::{AmqpOutlet, Emission, LogOutlet, Outlet};
+pub use self::notifier::{AmqpPublisher, LogPublisher, NotificationPublisher, OutboxSettings};
 pub(crate) use self::ownership::GROUP as PRODUCERS;
 use self::ownership::Ownership;
 use crate::actors::central::api::Central;
 use crate::actors::reconcile::{Cadence, Nudge, Reconcile, Reconciler};
 use crate::actors::worker::api::Worker;
 use crate::clock::Clock;
+#[doc(hidden)]
+pub use crate::compat::names::{AmqpOutlet, Emission, LogOutlet, Outlet};
 use crate::config::{AuditConfig, ProducerConfig, TaskName};
 use crate::health::Condition;
 use crate::telemetry::metrics::Samples;
@@ -64,7 +66,7 @@ pub struct Peers {
     /// Wall clock.
     pub clock: Clock,
     /// Notification publishing; `None` if notifications are disabled.
-    pub emission: Option<Emission>,
+    pub emission: Option<OutboxSettings>,
 }
 
 /// Handles to a started producer.

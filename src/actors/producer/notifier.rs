@@ -22,16 +22,16 @@ use crate::transport::{Cx, Fault, ServiceRef};
 
 /// A notification publisher.
 #[async_trait]
-pub trait Outlet: Send + Sync + Debug + 'static {
+pub trait NotificationPublisher: Send + Sync + Debug + 'static {
     /// Sends `notifications`. Returns the IDs confirmed as sent, and the error if any were not.
     async fn send(&self, notifications: Vec<Notification>) -> (Vec<i64>, Option<String>);
 }
 
 /// Settings for publishing the outbox.
 #[derive(Debug, Clone)]
-pub struct Emission {
+pub struct OutboxSettings {
     /// The publisher.
-    pub outlet: Arc<dyn Outlet>,
+    pub outlet: Arc<dyn NotificationPublisher>,
     /// Interval between polls of the outbox.
     pub interval: Duration,
     /// Maximum notifications per priority in one batch.
@@ -40,12 +40,12 @@ pub struct Emission {
 
 /// Publishes notifications over AMQP.
 #[derive(Debug)]
-pub struct AmqpOutlet {
+pub struct AmqpPublisher {
     notifier: Notifier,
     enveloped: bool,
 }
 
-impl AmqpOutlet {
+impl AmqpPublisher {
     /// Publishes through `notifier`. `enveloped` wraps messages in the oslo.messaging 2.0 envelope.
     #[must_use]
     pub const fn new(notifier: Notifier, enveloped: bool) -> Self {
@@ -54,7 +54,7 @@ impl AmqpOutlet {
 }
 
 #[async_trait]
-impl Outlet for AmqpOutlet {
+impl NotificationPublisher for AmqpPublisher {
     async fn send(&self, notifications: Vec<Notification>) -> (Vec<i64>, Option<String>) {
         let outgoing = |notification: Notification| Outgoing {
             id: notification.id,
@@ -77,10 +77,10 @@ fn enveloped(message: &str) -> String {
 
 /// Writes notifications to the log.
 #[derive(Debug)]
-pub struct LogOutlet;
+pub struct LogPublisher;
 
 #[async_trait]
-impl Outlet for LogOutlet {
+impl NotificationPublisher for LogPublisher {
     async fn send(&self, notifications: Vec<Notification>) -> (Vec<i64>, Option<String>) {
         for notification in &notifications {
             tracing::info!(target: "ordain::notifications", body = notification.body, "notification");
@@ -94,7 +94,7 @@ impl Outlet for LogOutlet {
 pub(super) struct Outbox {
     pub(super) ownership: Ownership,
     pub(super) central: ServiceRef<Central>,
-    pub(super) emission: Emission,
+    pub(super) emission: OutboxSettings,
 }
 
 impl Reconcile for Outbox {

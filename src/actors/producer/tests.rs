@@ -261,10 +261,10 @@ impl FakeOutbox {
 
 /// A slow publisher that records what it sent.
 #[derive(Debug, Default)]
-struct SlowOutlet(Mutex<Vec<i64>>);
+struct SlowPublisher(Mutex<Vec<i64>>);
 
 #[async_trait]
-impl Outlet for SlowOutlet {
+impl NotificationPublisher for SlowPublisher {
     async fn send(&self, notifications: Vec<Notification>) -> (Vec<i64>, Option<String>) {
         let ids: Vec<i64> = notifications.iter().map(|notification| notification.id).collect();
         tokio::time::sleep(Duration::from_millis(30)).await;
@@ -277,7 +277,7 @@ impl Outlet for SlowOutlet {
 fn graceful_handover_sends_notifications_once() {
     run_paused(async {
         let transport = InProcess::through_codec();
-        let (queue, sent) = (Arc::new(Mutex::new(FakeOutbox::default())), Arc::new(SlowOutlet::default()));
+        let (queue, sent) = (Arc::new(Mutex::new(FakeOutbox::default())), Arc::new(SlowPublisher::default()));
         let (taken, forgotten) = (Arc::clone(&queue), Arc::clone(&queue));
         let worker = Fake::<Worker>::on(|_: RecoverShards| Ok(Recovered { zones: 0 }));
         let central = Fake::<Central>::on(|_: PurgeZones| Ok(0))
@@ -302,8 +302,8 @@ fn graceful_handover_sends_notifications_once() {
         let _peers = (worker.mount(&transport).await.unwrap(), central.mount(&transport).await.unwrap());
         let coordinator: Arc<dyn Coordinator> = Arc::new(Solo::ephemeral());
         let producer = |name: &str, stop: &CancellationToken| {
-            let emission = Emission {
-                outlet: Arc::clone(&sent) as Arc<dyn Outlet>,
+            let emission = OutboxSettings {
+                outlet: Arc::clone(&sent) as Arc<dyn NotificationPublisher>,
                 interval: Duration::from_millis(100),
                 batch_size: 7,
             };

@@ -24,7 +24,7 @@ use self::mapper::{Mapper, Problem};
 use self::options::Options;
 use super::load::{ConfigError, Sources, host_name};
 use super::parse::reader::read_tree;
-use super::{Config, Mistake, Settings};
+use super::{Config, Settings, ValidationError};
 
 /// One argument of the command line.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -147,7 +147,7 @@ impl Files {
         problems.retain(|problem| !is_overridden(&problem.key));
         merge(&mut tree, overridden.clone());
         let (settings, findings) = read_tree(with_host(tree.clone()), Settings::read);
-        for Mistake { path: key, problem } in findings.mistakes {
+        for ValidationError { path: key, problem } in findings.mistakes {
             if problems.iter().all(|known| known.key != key) {
                 let origin = origins.get(&key).filter(|_| !is_overridden(&key));
                 let place = origin.map_or_else(|| key.clone(), |origin| format!("{origin} ({key})"));
@@ -162,7 +162,7 @@ impl Files {
         let mut mistakes = Vec::new();
         for Problem { key, place, problem } in problems {
             match needs.includes(&key) {
-                true => mistakes.push(Mistake { path: place, problem }),
+                true => mistakes.push(ValidationError { path: place, problem }),
                 false => warnings.push(format!("{place}: {problem}")),
             }
         }

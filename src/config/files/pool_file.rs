@@ -12,8 +12,8 @@ use base64::Engine as _;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::pool_text::{HIDDEN, opens_doors};
-use crate::config::parse::reader::{self, Mistake, Section};
+use super::pool_text::{HIDDEN, is_secret_option};
+use crate::config::parse::reader::{self, Section, ValidationError};
 use crate::config::parse::setting::choices;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -134,7 +134,7 @@ pub enum PoolFileError {
     #[error("the pool file has {} error(s):{}", mistakes.len(), crate::config::format_errors(mistakes))]
     Mistakes {
         /// All errors, in file order.
-        mistakes: Vec<Mistake>,
+        mistakes: Vec<ValidationError>,
     },
 }
 
@@ -240,7 +240,7 @@ fn target(s: &mut Section<'_>, drivers: &[&str]) -> Option<TargetSpec> {
     let options = s.texts("options").unwrap_or_default();
     for (name, value) in &options {
         s.check("options", value.chars().count() <= 255, || format!("{name} has more than 255 characters"));
-        s.check("options", !(opens_doors(name) && value == HIDDEN), || {
+        s.check("options", !(is_secret_option(name) && value == HIDDEN), || {
             format!("{name} is redacted ({HIDDEN}); `ordain pool generate` prints the real value")
         });
     }
@@ -388,7 +388,7 @@ mod tests {
   catalog_zone: {catalog_zone_tsig_algorithm: rot13}
 ";
         let Err(PoolFileError::Mistakes { mistakes }) = parse(text) else { panic!("accepted") };
-        let lines: Vec<String> = mistakes.iter().map(Mistake::to_string).collect();
+        let lines: Vec<String> = mistakes.iter().map(ValidationError::to_string).collect();
         for line in [
             "[0].ns_records[0].hostname: Domain ns1.example.org does not end with a dot",
             "[0].ns_records[0].priority: must be from 1 to 10000, not 0",

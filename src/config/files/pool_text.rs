@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 use serde_yaml_ng::{Mapping, Value};
 
 use super::pool_file::CatalogSpec;
+#[doc(hidden)]
+pub use crate::compat::names::opens_doors;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::TsigKeyId;
 use crate::domain::pool::{Pool, Target};
@@ -17,7 +19,7 @@ pub const HIDDEN: &str = "***";
 
 /// Returns true if a target option holds a secret and must be redacted.
 #[must_use]
-pub fn opens_doors(option: &str) -> bool {
+pub fn is_secret_option(option: &str) -> bool {
     ["secret", "password", "token", "api_key", "tsigkey_value"].iter().any(|word| option.contains(word))
 }
 

@@ -4,7 +4,7 @@
 //! sample file and `config show`, so they cannot diverge. A derived deserializer would stop at the first
 //! error and could not list defaults or descriptions. Most calls are rows of `section!`.
 //!
-//! Invariants: reading never fails, it records a [`Mistake`] and falls back to the default; an undeclared key is an
+//! Invariants: reading never fails, it records a [`ValidationError`] and falls back to the default; an undeclared key is an
 //! error; an explicit null counts as absent.
 
 use std::collections::BTreeMap;
@@ -18,14 +18,14 @@ use super::setting::{Setting, expected};
 
 /// A configuration validation error.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Mistake {
+pub struct ValidationError {
     /// The key's path, such as `producer.zone_purge.interval`, or `[0].targets[1].type` in a pool file.
     pub path: String,
     /// The error message.
     pub problem: String,
 }
 
-impl fmt::Display for Mistake {
+impl fmt::Display for ValidationError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.path, self.problem)
     }
@@ -48,7 +48,7 @@ pub(crate) enum Fallback {
 /// The errors and declarations collected while reading.
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
-    pub(crate) mistakes: Vec<Mistake>,
+    pub(crate) mistakes: Vec<ValidationError>,
     pub(crate) lines: Vec<Line>,
 }
 
@@ -89,7 +89,7 @@ fn read_section<T>(
 pub(crate) fn read_list<T>(
     tree: Value,
     read: impl FnMut(&mut Section<'_>) -> Option<T>,
-) -> (Vec<T>, Vec<Mistake>) {
+) -> (Vec<T>, Vec<ValidationError>) {
     let mut findings = Findings::default();
     let items = read_items("", tree, &mut findings, read);
     (items, findings.mistakes)
@@ -105,7 +105,7 @@ fn read_items<T>(
         Value::Array(items) => items,
         other => {
             let problem = expected("a list", &other);
-            findings.mistakes.push(Mistake { path: path.to_owned(), problem });
+            findings.mistakes.push(ValidationError { path: path.to_owned(), problem });
             Vec::new()
         }
     };
@@ -119,7 +119,7 @@ impl<'f> Section<'f> {
             Value::Object(table) => table,
             other => {
                 let problem = expected("a section with keys", &other);
-                findings.mistakes.push(Mistake { path: path.clone(), problem });
+                findings.mistakes.push(ValidationError { path: path.clone(), problem });
                 Map::new()
             }
         };
@@ -130,7 +130,7 @@ impl<'f> Section<'f> {
         for key in self.unread.keys() {
             let path = join(&self.path, key);
             let problem = format!("unknown key; known keys: {}", self.known.join(", "));
-            self.findings.mistakes.push(Mistake { path, problem });
+            self.findings.mistakes.push(ValidationError { path, problem });
         }
     }
 
@@ -304,7 +304,7 @@ impl<'f> Section<'f> {
     /// Records an error for `key` unless `valid` is true.
     pub(crate) fn check(&mut self, key: &str, valid: bool, problem: impl FnOnce() -> String) {
         if !valid {
-            self.findings.mistakes.push(Mistake { path: join(&self.path, key), problem: problem() });
+            self.findings.mistakes.push(ValidationError { path: join(&self.path, key), problem: problem() });
         }
     }
 
@@ -330,7 +330,7 @@ mod tests {
                 (a.within("n", 5u32, 1..=9, "a number"), a.optional("flag", true, "?"))
             })
         });
-        (value, findings.mistakes.iter().map(Mistake::to_string).collect())
+        (value, findings.mistakes.iter().map(ValidationError::to_string).collect())
     }
 
     #[test]

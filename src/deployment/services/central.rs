@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::Assembly;
 use crate::actors::central::api::Central;
 use crate::actors::central::repair::restore;
-use crate::actors::central::{self, CentralService, Inquiring, ZoneWork};
+use crate::actors::central::{self, CentralService, WithRemotePolicy, ZoneWork};
 use crate::actors::lifecycle::Tier;
 use crate::clock::Clock;
 use crate::config::Config;
@@ -20,14 +20,15 @@ impl Assembly {
     pub(super) async fn central(&self, store: &Store) -> Result<(), StartError> {
         let (at, host) = (Central::endpoint(), &self.config.node.host);
         // Before the first request, so that zones are not shown as ACTIVE on the word of a backup.
-        if let Err(error) = restore::notice(store, self.edges.clock.now()).await {
+        if let Err(error) = restore::notice(store, self.dependencies.clock.now()).await {
             tracing::warn!(%error, "failed to check whether the database was restored; the first publish will");
         }
-        let work = ZoneWork::new(store.clone(), self.edges.clock).notifying(&self.config.notifications, host);
+        let work =
+            ZoneWork::new(store.clone(), self.dependencies.clock).notifying(&self.config.notifications, host);
         let service = CentralService::new(
             store.clone(),
-            self.edges.clock,
-            self.referee.clone(),
+            self.dependencies.clock,
+            self.enforcer.clone(),
             self.config.central.clone(),
             self.transport.service_ref(),
         )
@@ -36,12 +37,12 @@ impl Assembly {
         .with_dnssec(self.config.dnssec.clone())
         .with_searches(self.config.searches)
         .with_work(work.mounted_as(at.instance));
-        let service = Arc::new(Inquiring::from(service));
+        let service = Arc::new(WithRemotePolicy::from(service));
         self.mount(Tier::Central, at, service, routes()).await
     }
 }
 
-fn routes() -> Routes<Inquiring> {
+fn routes() -> Routes<WithRemotePolicy> {
     central::api::routes()
         .and(central::api::work::routes())
         .and(central::api::sink::routes())
@@ -61,7 +62,8 @@ pub async fn local_central(config: &Config) -> Result<(ServiceRef<Central>, Serv
     let policy = PolicyInForce::new(policy::load(config)?);
     let service =
         CentralService::new(store, Clock::system(), policy, config.central.clone(), transport.service_ref());
-    let inbox = Host::start(Arc::new(Inquiring::from(service)), routes(), HostConfig::default(), &executor);
+    let inbox =
+        Host::start(Arc::new(WithRemotePolicy::from(service)), routes(), HostConfig::default(), &executor);
     let serving = transport.serve(Central::endpoint(), inbox).await;
     let serving = serving.map_err(|fault| StartError::Service { service: Central::NAME, fault })?;
     Ok((transport.service_ref(), serving))

@@ -24,7 +24,7 @@ impl Assembly {
     pub(super) async fn mdns(&self, store: &Store, condition: &Condition) -> Result<(), StartError> {
         let service = Arc::new(MdnsService::with_central(
             store.clone(),
-            self.edges.clock,
+            self.dependencies.clock,
             self.config.mdns.clone(),
             &self.config.mdns_options,
             self.config.central.default_pool_id,

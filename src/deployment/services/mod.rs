@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::startup_retry::retry_with_backoff;
 use super::{
-    Edges, ServiceKind, StartError, connect, health_probe, pools, singleton, telemetry, token_floor,
+    Dependencies, ServiceKind, StartError, connect, health_probe, pools, singleton, telemetry, token_floor,
 };
 use crate::actors::lifecycle::{Ended, Lifecycle, Tier};
 use crate::config::{CoordinatorKind, Settings};
@@ -34,7 +34,7 @@ use crate::dns::server::certificate::Certificate;
 use crate::domain::auth::policy::PolicyInForce;
 use crate::health::{Condition, Health};
 use crate::http::Api;
-use crate::remote::policy::Referee;
+use crate::remote::policy::PolicyEnforcer;
 use crate::store::Store;
 use crate::telemetry::Telemetry;
 use crate::transport::{Endpoint, Host, HostConfig, Place, QueueLimits, Routes, Transport};
@@ -44,9 +44,9 @@ use crate::transport::{Endpoint, Host, HostConfig, Place, QueueLimits, Routes, T
 pub(super) struct Assembly {
     pub(super) config: Settings,
     pub(super) transport: Arc<dyn Transport>,
-    pub(super) edges: Edges,
+    pub(super) dependencies: Dependencies,
     policy: PolicyInForce,
-    pub(super) referee: Referee,
+    pub(super) enforcer: PolicyEnforcer,
     executor: Place,
     health: Health,
     pub(super) telemetry: Telemetry,
@@ -83,7 +83,7 @@ impl Assembly {
     pub(super) fn new(
         config: Settings,
         transport: Arc<dyn Transport>,
-        edges: Edges,
+        dependencies: Dependencies,
         health: Health,
         telemetry: Telemetry,
     ) -> Result<Self, StartError> {
@@ -91,11 +91,11 @@ impl Assembly {
         let policy = PolicyInForce::new(super::policy::load(&config)?);
         let executor = Place::current()?;
         Ok(Self {
-            referee: Referee::new(policy.clone(), &config.policy, executor.runtime().clone())?,
+            enforcer: PolicyEnforcer::new(policy.clone(), &config.policy, executor.runtime().clone())?,
             policy,
             config,
             transport,
-            edges,
+            dependencies,
             executor,
             health,
             telemetry,
@@ -149,7 +149,7 @@ impl Assembly {
             self.central_reachable.cancel();
         }
         let coordinator = &self.config.coordinator;
-        let durable = coordinator.state_path.is_some() || self.edges.coordinator.is_some();
+        let durable = coordinator.state_path.is_some() || self.dependencies.coordinator.is_some();
         let uses_locks = coordinator.kind == CoordinatorKind::Raft || (producer.is_some() && durable);
         self.state.lock().uses_locks = uses_locks;
         let mdns_started = CancellationToken::new();
@@ -213,7 +213,7 @@ impl Assembly {
 
     /// Reloads the policy, provided that all configured files are valid.
     pub(super) fn reload_policy(&self) -> Result<(), StartError> {
-        super::check_files_with(&self.config, &self.edges.backends)?;
+        super::check_files_with(&self.config, &self.dependencies.backends)?;
         self.policy.replace(super::policy::load(&self.config)?);
         super::log_policy_warnings(&self.config)
     }
@@ -225,7 +225,7 @@ impl Assembly {
             (state.store.clone(), state.dns_addresses.clone())
         };
         let Some(store) = store else { return Ok(()) };
-        let reconcile = |token| pools::reconcile(&store, &self.edges, &self.config, &listening, token);
+        let reconcile = |token| pools::reconcile(&store, &self.dependencies, &self.config, &listening, token);
         self.with_lock(&singleton::POOLS, reconcile).await
     }
 
@@ -249,7 +249,7 @@ impl Assembly {
     /// Waits for the database, migrates or checks its schema, and starts the health probe.
     async fn store(&self, only_reads: bool) -> Result<Store, StartError> {
         let condition = self.health.condition("database");
-        let store = match self.edges.store.clone() {
+        let store = match self.dependencies.store.clone() {
             Some(store) => store,
             None => connect::open_database(&self.config, only_reads).await?,
         };
@@ -286,7 +286,7 @@ impl Assembly {
     /// Returns the coordinator, opening it on first use.
     async fn coordinator(&self, condition: &Condition) -> Result<Arc<dyn Coordinator>, StartError> {
         let opened = self.coordinator.get_or_try_init(async || {
-            if let Some(coordinator) = self.edges.coordinator.clone() {
+            if let Some(coordinator) = self.dependencies.coordinator.clone() {
                 return Ok(coordinator);
             }
             let connect::OpenedCoordinator { coordinator, replica, cluster } =

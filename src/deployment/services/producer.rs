@@ -33,7 +33,7 @@ impl Assembly {
             central: self.transport.service_ref(),
             worker: self.transport.service_ref(),
             seat,
-            clock: self.edges.clock,
+            clock: self.dependencies.clock,
             emission: notifications::open(&self.config),
         };
         // Release the shards as soon as a drain begins, while the other services are still stopping.

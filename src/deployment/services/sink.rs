@@ -44,8 +44,12 @@ impl Assembly {
     pub(in crate::deployment) async fn sink(&self, options: &SinkOptions) -> Result<(), StartError> {
         let (planner, config) = (options.planner(&self.config)?, &self.config.sink);
         self.central_reachable.cancelled().await;
-        let service =
-            Arc::new(SinkService::new(planner, config, self.transport.service_ref(), self.edges.clock));
+        let service = Arc::new(SinkService::new(
+            planner,
+            config,
+            self.transport.service_ref(),
+            self.dependencies.clock,
+        ));
         let (at, stats, observed) = (Sink::endpoint(), Arc::clone(&service), Arc::clone(&service));
         self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
         self.serve(Tier::Producer, at, Arc::clone(&service), sink::api::routes()).await?;

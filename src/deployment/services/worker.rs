@@ -17,14 +17,14 @@ impl Assembly {
         let at = Worker::endpoint();
         let service = Arc::new(WorkerService::with_setup(WorkerSetup {
             instance: at.instance,
-            clock: self.edges.clock,
+            clock: self.dependencies.clock,
             config: self.config.worker.clone(),
             recovery: self.config.producer.recovery,
-            exchange: Arc::clone(&self.edges.exchange),
-            transfers: Arc::clone(&self.edges.transfers),
+            exchange: Arc::clone(&self.dependencies.exchange),
+            transfers: Arc::clone(&self.dependencies.transfers),
             master_access: master_access(&self.config)?,
             work: self.transport.service_ref(),
-            backends: self.edges.backends.clone(),
+            backends: self.dependencies.backends.clone(),
             central: self.transport.service_ref(),
             mdns: self.transport.service_ref(),
             workers: self.transport.service_ref(),

@@ -59,7 +59,8 @@ impl Assembly {
     /// Keeps the gauges that come from the database up to date.
     pub(super) fn watch_database(&self, store: &Store) {
         if self.telemetry.metrics.is_enabled() {
-            let gauges = database::Gauges::new(store.clone(), self.edges.clock, &self.telemetry.metrics);
+            let gauges =
+                database::Gauges::new(store.clone(), self.dependencies.clock, &self.telemetry.metrics);
             let stop = CancellationToken::new();
             let (stopped, interval) = (stop.clone(), self.config.metrics.database_interval);
             let task = self.runtime().spawn(async move {

@@ -14,7 +14,7 @@ use futures::stream::{self, StreamExt as _};
 use parking_lot::Mutex;
 
 use self::content::Content;
-use super::Edges;
+use super::Dependencies;
 use crate::actors::central::pools::recheck;
 use crate::actors::central::repair::serials::examine;
 use crate::actors::worker::backends::{Backend, BackendError, ZoneSpec};
@@ -42,7 +42,7 @@ const MAX_TIMEOUTS: u32 = 8;
 #[derive(Debug)]
 pub struct Verifier {
     store: Store,
-    edges: Edges,
+    dependencies: Dependencies,
     config: WorkerConfig,
     pool: Pool,
     has_catalog: bool,
@@ -85,7 +85,7 @@ impl Verifier {
     pub async fn new(
         store: Store,
         config: &Config,
-        edges: Edges,
+        dependencies: Dependencies,
         id: PoolId,
     ) -> Result<Option<Self>, StoreError> {
         let Some(pool) = store.read(|tx| Box::pin(pools::get(tx, id))).await? else { return Ok(None) };
@@ -99,12 +99,12 @@ impl Verifier {
                 let reason = format!("the TSIG key {id} of name server {} is missing or invalid", known.at);
                 signer = Some(SignedBy::new(
                     Arc::new(key.ok_or(StoreError::Unavailable { reason })?),
-                    edges.clock,
+                    dependencies.clock,
                 ));
             }
             servers.push(Server { known: known.clone(), signer, tally: Mutex::default() });
         }
-        Ok(Some(Self { store, edges, config: config.worker.clone(), pool, has_catalog, servers }))
+        Ok(Some(Self { store, dependencies, config: config.worker.clone(), pool, has_catalog, servers }))
     }
 
     /// Prints the differences and a summary. With `repair`, the zones that differ are transferred again. Returns the
@@ -210,7 +210,8 @@ impl Verifier {
         let served = if has_own_serials(&self.pool) {
             Err(String::from("the pool's servers change the zones"))
         } else {
-            let arrived = self.edges.transfers.transfer(at, zone, &limits, server.signer.as_ref()).await;
+            let arrived =
+                self.dependencies.transfers.transfer(at, zone, &limits, server.signer.as_ref()).await;
             arrived
                 .map(|arrived| Content::transferred(zone, arrived))
                 .map_err(|error| format!("AXFR failed: {error}"))
@@ -236,7 +237,7 @@ impl Verifier {
         let is_left_out = server.tally.lock().timeouts_in_a_row >= MAX_TIMEOUTS;
         // TCP, because there is no second attempt for a lost datagram.
         let (at, through, timeout) =
-            (&server.known.at, self.edges.exchange.as_ref(), self.config.poll_timeout);
+            (&server.known.at, self.dependencies.exchange.as_ref(), self.config.poll_timeout);
         let answer = match server.signer.clone() {
             _ if is_left_out => None,
             Some(by) => Some(poll_serial(&Signed { through, by }, at, zone, true, timeout).await),
@@ -262,7 +263,7 @@ impl Verifier {
         id: ZoneId,
         answers: &[(NameserverId, Answer)],
     ) -> Result<(), StoreError> {
-        let now = self.edges.clock.now();
+        let now = self.dependencies.clock.now();
         let Some((mut zone, check)) = serial_checks::lock(tx, id).await? else { return Ok(()) };
         examine(tx, &mut zone, check, answers, now).await?;
         recheck::repair(tx, &[id], Some(now)).await.map(drop)
@@ -278,7 +279,7 @@ impl Verifier {
         for target in self.pool.targets.iter().filter(|target| target.driver != "native") {
             let subject = format!("{} target {}", target.driver, target.notify_at());
             let listed = async {
-                let backend = self.edges.backends.build_in_pool(target, self.has_catalog)?;
+                let backend = self.dependencies.backends.build_in_pool(target, self.has_catalog)?;
                 Ok::<_, BackendError>((backend.list_zones().await?, backend))
             };
             match listed.await {

@@ -24,6 +24,8 @@ use self::zone_table::{Cached, Catalog};
 use super::wire::{Full, Names, Opcode, QName, Rcode, Request, Unreadable, Writer, class, kind};
 use super::xfr::TransferRequest;
 use super::zone::ZoneView;
+#[doc(hidden)]
+pub use crate::compat::names::Carrier;
 
 /// Entries for name compression in one answer.
 const NAME_SLOTS: usize = 64;
@@ -32,7 +34,7 @@ const PLAIN_UDP: u16 = 512;
 
 /// The transport protocol of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Carrier {
+pub enum TransportProtocol {
     Udp,
     Tcp,
 }
@@ -41,7 +43,7 @@ pub enum Carrier {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Peer {
     pub address: SocketAddr,
-    pub carrier: Carrier,
+    pub carrier: TransportProtocol,
 }
 
 /// The result of handling a request.
@@ -331,7 +333,7 @@ impl Authority {
             return Err(Rcode::FormErr.into());
         }
         // RFC 5936, section 4.2: a transfer over UDP is not defined.
-        if !incremental && peer.carrier == Carrier::Udp {
+        if !incremental && peer.carrier == TransportProtocol::Udp {
             return Err(Rcode::NotImp.into());
         }
         let zone = self.check(request, search)?;
@@ -364,8 +366,8 @@ impl Authority {
         fill: impl FnOnce(&mut Reply<'_, '_, '_>) -> Result<Rcode, Full>,
     ) -> Result<Subject, Need> {
         let limit = match peer.carrier {
-            Carrier::Udp => self.udp_limit(request),
-            Carrier::Tcp => u16::MAX,
+            TransportProtocol::Udp => self.udp_limit(request),
+            TransportProtocol::Tcp => u16::MAX,
         };
         let (start, mut names) = (out.len(), Names::any_case());
         let mut writer = Writer::reply(out, &mut names, request, usize::from(limit), self.max_udp);
@@ -378,11 +380,11 @@ impl Authority {
             return Err(need);
         }
         let rcode = filled.unwrap_or_else(|Full| match peer.carrier {
-            Carrier::Udp => {
+            TransportProtocol::Udp => {
                 writer.truncate();
                 Rcode::NoError
             }
-            Carrier::Tcp => {
+            TransportProtocol::Tcp => {
                 writer.clear();
                 Rcode::ServFail
             }

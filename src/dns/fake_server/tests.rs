@@ -112,16 +112,16 @@ async fn server_simulates_failures_and_catches_up() {
     server.add_zone(&net.zone);
     net.settle().await;
 
-    server.behave(Manner::Silent);
+    server.behave(ServerBehaviour::Silent);
     net.publish(6);
     assert!(matches!(net.notify().await, Err(NotifyError::NoAnswer { attempts: 2, .. })));
     assert!(matches!(net.poll().await, PollAnswer::NoAnswer(ExchangeError::TimedOut { .. })));
-    server.behave(Manner::Refusing);
+    server.behave(ServerBehaviour::Refusing);
     assert!(matches!(net.poll().await, PollAnswer::NoZone(ResponseCode::Refused)));
-    server.behave(Manner::Failing);
+    server.behave(ServerBehaviour::Failing);
     assert!(matches!(net.poll().await, PollAnswer::Broken(ResponseCode::ServFail)));
 
-    server.behave(Manner::Normal);
+    server.behave(ServerBehaviour::Normal);
     net.settle().await;
     assert_eq!(server.serial(&net.zone), Some(Serial::new(6)));
 }

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::dns::authority::Carrier;
+use crate::dns::authority::TransportProtocol;
 use crate::telemetry::metrics::Samples;
 
 /// The response codes that fit into the header. Extended codes are counted by their low four bits.
@@ -30,8 +30,8 @@ pub(super) struct Transfers {
 
 impl Counters {
     /// Counts a response by the code in its header.
-    pub(super) fn response(&self, carrier: Carrier, message: &[u8]) {
-        let by_rcode = if carrier == Carrier::Udp { &self.udp } else { &self.tcp };
+    pub(super) fn response(&self, carrier: TransportProtocol, message: &[u8]) {
+        let by_rcode = if carrier == TransportProtocol::Udp { &self.udp } else { &self.tcp };
         if let Some(count) = message.get(3).and_then(|flags| by_rcode.get(usize::from(flags & 0x0f))) {
             count.fetch_add(1, Ordering::Relaxed);
         }

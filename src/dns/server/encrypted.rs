@@ -21,7 +21,7 @@ use rustls::server::ResolvesServerCert;
 use tokio::net::UdpSocket;
 
 use super::{BindError, Reply, Responder, listen_tcp, only_v6};
-use crate::dns::authority::{Carrier, Peer};
+use crate::dns::authority::{Peer, TransportProtocol};
 
 const HTTPS_PATH: &str = "/dns-query";
 
@@ -83,7 +83,7 @@ struct Handler(Arc<Responder>);
 impl Handler {
     async fn answer(&self, request: &Request) -> Result<Answer, ResponseCode> {
         let is_transfer = |kind| matches!(kind, RecordType::AXFR | RecordType::IXFR);
-        let peer = Peer { address: request.src(), carrier: Carrier::Tcp };
+        let peer = Peer { address: request.src(), carrier: TransportProtocol::Tcp };
         if request.metadata.op_code != OpCode::Query
             || request.signature.is_some()
             || request.queries.queries().iter().any(|query| is_transfer(query.query_type()))

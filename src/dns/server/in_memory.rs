@@ -13,7 +13,7 @@ use hickory_proto::rr::{Name as HickoryName, Record, RecordType};
 use tokio::time::timeout;
 
 use super::responder::Responder;
-use crate::dns::authority::{Carrier, Peer};
+use crate::dns::authority::{Peer, TransportProtocol};
 use crate::dns::client::{Ask, Exchange, ExchangeError, written};
 use crate::dns::fake_server::TransferSource;
 use crate::domain::dns::host_port::HostPort;
@@ -39,7 +39,7 @@ impl Unplugged {
         Self { responder, from }
     }
 
-    async fn messages(&self, ask: &Ask, carrier: Carrier) -> Result<Vec<Message>, ExchangeError> {
+    async fn messages(&self, ask: &Ask, carrier: TransportProtocol) -> Result<Vec<Message>, ExchangeError> {
         let (octets, mut verified_by) = written(ask)?;
         let peer = Peer { address: self.from, carrier };
         let answers = self.responder.exchange(&octets, &peer).await;
@@ -54,12 +54,12 @@ impl Unplugged {
 
     async fn answer(&self, ask: &Ask) -> Result<Option<Message>, ExchangeError> {
         if !ask.tcp {
-            let answer = self.messages(ask, Carrier::Udp).await?.into_iter().next();
+            let answer = self.messages(ask, TransportProtocol::Udp).await?.into_iter().next();
             if !answer.as_ref().is_some_and(|answer| answer.metadata.truncation) {
                 return Ok(answer);
             }
         }
-        Ok(self.messages(ask, Carrier::Tcp).await?.into_iter().next())
+        Ok(self.messages(ask, TransportProtocol::Tcp).await?.into_iter().next())
     }
 }
 
@@ -84,7 +84,7 @@ impl TransferSource for Unplugged {
         let name = HickoryName::from_ascii(zone.as_str()).ok()?;
         message.add_query(Query::query(name, RecordType::AXFR));
         let ask = Ask { message, tcp: true, signed_by: None, timeout: Duration::MAX };
-        let messages = self.messages(&ask, Carrier::Tcp).await.ok()?;
+        let messages = self.messages(&ask, TransportProtocol::Tcp).await.ok()?;
         let failed = messages.iter().any(|m| m.metadata.response_code != ResponseCode::NoError);
         let mut records: Vec<Record> = messages.into_iter().flat_map(|m| m.answers).collect();
         let closing = records.pop()?;

@@ -10,7 +10,7 @@ use tokio_util::task::TaskTracker;
 
 use super::datagrams::{Datagrams, Responses, Sender};
 use super::responder::{Reply, Responder};
-use crate::dns::authority::{Carrier, Peer};
+use crate::dns::authority::{Peer, TransportProtocol};
 use crate::dns::wire::QName;
 use crate::sync::batcher::{Batcher, Runner};
 
@@ -23,7 +23,7 @@ struct PendingRequest {
 
 impl PendingRequest {
     const fn peer(&self) -> Peer {
-        Peer { address: self.from.address, carrier: Carrier::Udp }
+        Peer { address: self.from.address, carrier: TransportProtocol::Udp }
     }
 }
 

@@ -17,7 +17,7 @@ use super::rate_limit::RateLimiter;
 use super::refusals::RefusalLog;
 use super::signed::Updates;
 use crate::clock::Clock;
-use crate::dns::authority::{Authority, Carrier, Outcome, Peer};
+use crate::dns::authority::{Authority, Outcome, Peer, TransportProtocol};
 use crate::dns::tsig::Keyring;
 use crate::dns::wire::{Opcode, QName, Rcode, Request, Unreadable, kind};
 use crate::dns::xfr::axfr_cache::PackedZones;
@@ -288,7 +288,7 @@ impl Responder {
             }
             Outcome::Transfer(transfer) => {
                 let transfer = Box::new(transfer.signed_by(signer));
-                if transfer.carrier() == Carrier::Tcp {
+                if transfer.carrier() == TransportProtocol::Tcp {
                     return Reply::Transfer(transfer);
                 }
                 let difference = self.difference(&transfer).await;

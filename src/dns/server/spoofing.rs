@@ -7,7 +7,7 @@ use super::cookie::{self, Cookie, Cookies};
 use super::rate_limit::{RateLimiter, Verdict};
 use super::responder::Responder;
 use crate::config::MdnsOptions;
-use crate::dns::authority::{Carrier, Peer, Subject};
+use crate::dns::authority::{Peer, Subject, TransportProtocol};
 use crate::dns::wire::{Opcode, Rcode, Refusal, Request, append_option, flag, head, opt_with_number};
 
 /// The response code for a cookie query with a wrong server cookie.
@@ -60,7 +60,8 @@ impl Responder {
         out: &mut Vec<u8>,
         start: usize,
     ) -> bool {
-        let is_proven = peer.carrier == Carrier::Tcp || client.is_verified || request.scope.is_some();
+        let is_proven =
+            peer.carrier == TransportProtocol::Tcp || client.is_verified || request.scope.is_some();
         if let Some(limiter) = self.limiter.as_ref().filter(|_| !is_proven && request.opcode == Opcode::Query)
         {
             let class = (request.question.name.last(subject.labels), subject.kind);

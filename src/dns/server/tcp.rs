@@ -19,7 +19,7 @@ use tokio_util::task::TaskTracker;
 use super::Limits;
 use super::connection::{serve, serve_connection};
 use super::responder::Responder;
-use crate::dns::authority::{Carrier, Peer};
+use crate::dns::authority::{Peer, TransportProtocol};
 
 /// The delay after a failed accept, for example when out of file descriptors.
 const ERROR_PAUSE: Duration = Duration::from_millis(50);
@@ -116,7 +116,7 @@ impl Acceptor {
         if stream.set_nodelay(true).is_err() {
             return;
         }
-        let peer = Peer { address: from, carrier: Carrier::Tcp };
+        let peer = Peer { address: from, carrier: TransportProtocol::Tcp };
         let (tls, responder, limits, stop) =
             (self.tls.clone(), Arc::clone(&self.responder), self.limits, stop.clone());
         self.tasks.spawn(async move {

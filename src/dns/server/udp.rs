@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::datagrams::{Datagrams, Requests, Responses, Sender};
 use super::pending::Pending;
 use super::responder::Responder;
-use crate::dns::authority::{Carrier, Peer};
+use crate::dns::authority::{Peer, TransportProtocol};
 
 /// Pause after an error of the socket itself.
 const ERROR_PAUSE: Duration = Duration::from_millis(10);
@@ -38,7 +38,7 @@ impl Receiver {
                 tokio::time::sleep(ERROR_PAUSE).await;
             }
             for (request, from) in requests.iter() {
-                let peer = Peer { address: from.address, carrier: Carrier::Udp };
+                let peer = Peer { address: from.address, carrier: TransportProtocol::Udp };
                 if responses.add(from, |out| self.responder.respond_now(request, &peer, out)).is_none() {
                     self.defer(request, from);
                 }

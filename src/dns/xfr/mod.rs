@@ -11,7 +11,7 @@ use std::sync::Arc;
 use thiserror::Error;
 
 use self::ixfr::Difference;
-use super::authority::{Carrier, Peer};
+use super::authority::{Peer, TransportProtocol};
 use super::tsig::ReplySigner;
 use super::wire::{Edns, Names, Rcode, Request, append_record, flag, head, kind, opt, put, rrsig};
 use super::zone::{Node, Part, ZoneData};
@@ -34,7 +34,7 @@ pub struct TransferRequest {
     edns: Option<Edns>,
     zone: Arc<ZoneData>,
     known: Option<Serial>,
-    carrier: Carrier,
+    carrier: TransportProtocol,
     udp_limit: u16,
     signer: Option<ReplySigner>,
 }
@@ -69,7 +69,7 @@ impl TransferRequest {
     }
 
     #[must_use]
-    pub const fn carrier(&self) -> Carrier {
+    pub const fn carrier(&self) -> TransportProtocol {
         self.carrier
     }
 

@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+#[doc(hidden)]
+pub use crate::compat::names::Wish;
 use crate::domain::ids::PoolId;
 
 /// The zone attribute that selects a pool explicitly.
@@ -36,7 +38,7 @@ pub struct Candidate<'a> {
 
 /// The inputs of a scheduling decision.
 #[derive(Debug, Clone, Copy)]
-pub struct Wish<'a> {
+pub struct ScheduleRequest<'a> {
     /// The zone's attributes.
     pub attributes: &'a BTreeMap<String, String>,
     /// True if the caller may choose a pool with the `pool_id` attribute.
@@ -63,39 +65,43 @@ pub enum Undecided {
 ///
 /// # Errors
 /// Fails unless exactly one pool remains, or if the caller may not choose the requested pool.
-pub fn choose(filters: &[Filter], wish: Wish<'_>, pools: &[Candidate<'_>]) -> Result<PoolId, Undecided> {
+pub fn choose(
+    filters: &[Filter],
+    request: ScheduleRequest<'_>,
+    pools: &[Candidate<'_>],
+) -> Result<PoolId, Undecided> {
     if filters.is_empty() {
         return Err(Undecided::NoFilters);
     }
     let mut remaining: Vec<PoolId> = pools.iter().map(|pool| pool.id).collect();
-    let is_default = |pool: &PoolId| *pool == wish.default_pool;
+    let is_default = |pool: &PoolId| *pool == request.default_pool;
     for filter in filters {
         remaining = match filter {
             Filter::Attribute => {
                 let suits = |id: &PoolId| {
-                    pools.iter().any(|pool| pool.id == *id && suits(pool.attributes, wish.attributes))
+                    pools.iter().any(|pool| pool.id == *id && suits(pool.attributes, request.attributes))
                 };
                 remaining.into_iter().filter(suits).collect()
             }
-            Filter::PoolIdAttribute => match wish.attributes.get(POOL_ID) {
+            Filter::PoolIdAttribute => match request.attributes.get(POOL_ID) {
                 None => remaining,
                 Some(named) => {
                     let named = named.parse::<PoolId>().ok();
                     // Only an existing pool is forbidden. An unknown id simply leaves no candidates.
-                    if !wish.may_name_pool && pools.iter().any(|pool| Some(pool.id) == named) {
+                    if !request.may_name_pool && pools.iter().any(|pool| Some(pool.id) == named) {
                         return Err(Undecided::Forbidden);
                     }
                     remaining.into_iter().filter(|id| Some(*id) == named).collect()
                 }
             },
-            Filter::DefaultPool => vec![wish.default_pool],
-            Filter::Fallback if remaining.is_empty() => vec![wish.default_pool],
+            Filter::DefaultPool => vec![request.default_pool],
+            Filter::Fallback if remaining.is_empty() => vec![request.default_pool],
             Filter::InDoubtDefaultPool if remaining.len() > 1 && remaining.iter().any(is_default) => {
-                vec![wish.default_pool]
+                vec![request.default_pool]
             }
             Filter::Random => {
                 let count = u64::try_from(remaining.len()).unwrap_or(u64::MAX).max(1);
-                let at = usize::try_from(wish.dice % count).unwrap_or_default();
+                let at = usize::try_from(request.dice % count).unwrap_or_default();
                 remaining.get(at).copied().into_iter().collect()
             }
             Filter::Fallback | Filter::InDoubtDefaultPool => remaining,
@@ -164,8 +170,8 @@ mod tests {
             .map(|(attributes, n)| Candidate { id: id(n), attributes })
             .collect();
         let attributes = map(requested);
-        let wish = Wish { attributes: &attributes, may_name_pool, default_pool: id(0), dice };
-        choose(filters, wish, &pools).map(|pool| pool.uuid().as_u128())
+        let request = ScheduleRequest { attributes: &attributes, may_name_pool, default_pool: id(0), dice };
+        choose(filters, request, &pools).map(|pool| pool.uuid().as_u128())
     }
 
     #[test]

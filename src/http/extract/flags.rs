@@ -13,14 +13,14 @@ use crate::domain::auth::identity::Identity;
 use crate::domain::auth::policy::{Decision, Rule, Target};
 use crate::domain::ids::ProjectId;
 use crate::http::error::ApiError;
-use crate::remote::policy::Referee;
+use crate::remote::policy::PolicyEnforcer;
 
 /// Applies the flags to `identity`. Returns whether counts should be hidden.
 pub(crate) async fn apply(
     identity: &mut Identity,
     headers: &HeaderMap,
     query: &mut Query,
-    policy: &Referee,
+    policy: &PolicyEnforcer,
 ) -> Result<bool, ApiError> {
     let header = |name| crate::http::auth::noauth::header(headers, name);
     let sudo = ["x-auth-sudo-project-id", "x-auth-sudo-tenant-id"]
@@ -50,7 +50,7 @@ pub(crate) async fn apply(
     Ok(on("openstack-dns-hide-counts", None))
 }
 
-async fn authorize(rule: Rule, identity: &Identity, policy: &Referee) -> Result<(), ApiError> {
+async fn authorize(rule: Rule, identity: &Identity, policy: &PolicyEnforcer) -> Result<(), ApiError> {
     match policy.decide(rule, identity, &Target::owned_by(identity.project.as_ref())).await? {
         Decision::Allowed => Ok(()),
         Decision::Forbidden | Decision::WrongScope => Err(ApiError::forbidden()),
@@ -82,7 +82,7 @@ mod tests {
             ..Identity::default()
         };
         let mut query = Query::parse(query);
-        let policy = Referee::from(PolicyInForce::new(Policy::defaults().unwrap()));
+        let policy = PolicyEnforcer::from(PolicyInForce::new(Policy::defaults().unwrap()));
         let request = request.to_http_request();
         let applied = apply(&mut identity, request.headers(), &mut query, &policy);
         // The default policy has no remote rules, so the future is ready immediately.

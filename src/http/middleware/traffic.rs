@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use crate::actors::api::api::{Front, Traffic};
+use crate::actors::api::api::{FrontEnd, Traffic};
 use crate::http::Api;
 use crate::telemetry::metrics::Samples;
 
@@ -62,7 +62,7 @@ impl Drop for InFlight<'_> {
     }
 }
 
-impl Front for Api {
+impl FrontEnd for Api {
     fn traffic(&self) -> Traffic {
         let Counters { connections, in_flight, answered } = &*self.counters;
         Traffic {

@@ -15,7 +15,7 @@ use tokio::time::sleep;
 use super::database::DbFaults;
 use super::region::{Region, SERVERS};
 use super::schedule_rng::ScheduleRng;
-use crate::dns::fake_server::Manner;
+use crate::dns::fake_server::ServerBehaviour;
 use crate::transport::ChaosPlan;
 
 pub(super) struct FaultInjector {
@@ -134,10 +134,10 @@ impl FaultInjector {
             sleep(duration).await;
             return ignores.set(false);
         }
-        let manner = match self.rng.below(5) {
-            0 => Manner::Silent,
-            1 => Manner::Refusing,
-            2 => Manner::Failing,
+        let behaviour = match self.rng.below(5) {
+            0 => ServerBehaviour::Silent,
+            1 => ServerBehaviour::Refusing,
+            2 => ServerBehaviour::Failing,
             3 => {
                 self.fault(format_args!("name server {number} lags by {:?} for {duration:?}", duration / 4));
                 server.lag(duration / 4);
@@ -153,9 +153,9 @@ impl FaultInjector {
                 return;
             }
         };
-        self.fault(format_args!("name server {number} is {manner:?} for {duration:?}"));
-        server.behave(manner);
+        self.fault(format_args!("name server {number} is {behaviour:?} for {duration:?}"));
+        server.behave(behaviour);
         sleep(duration).await;
-        server.behave(Manner::Normal);
+        server.behave(ServerBehaviour::Normal);
     }
 }

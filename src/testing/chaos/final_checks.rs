@@ -16,7 +16,7 @@ use super::model::{Request, Verdict, Zone, ZoneState};
 use super::region::{AUDIT_INTERVAL, Region, SERVERS};
 use super::rollback::LABELS;
 use super::servers::serial;
-use crate::dns::authority::Carrier;
+use crate::dns::authority::TransportProtocol;
 use crate::domain::dns::name::Name;
 use crate::testing::net::{MdnsHandle, question};
 use crate::testing::{ApiClient, Failure};
@@ -138,7 +138,7 @@ impl FinalChecks<'_> {
             for label in LABELS {
                 let name = Name::parse(&format!("{label}.{zone}"))?;
                 let query = question(&name, RecordType::A).ok_or("invalid name")?;
-                let answers = mdns.ask(&query, Carrier::Udp).await;
+                let answers = mdns.ask(&query, TransportProtocol::Udp).await;
                 let served = answers.iter().flat_map(|message| &message.answers);
                 let served: BTreeSet<String> = served.map(|record| record.data.to_string()).collect();
                 let wanted = content.get(&(name.to_string(), "A".to_owned())).cloned().unwrap_or_default();

@@ -27,7 +27,7 @@ use crate::actors::worker::backends::Backends;
 use crate::clock::Clock;
 use crate::config::files::pool_file::CatalogSpec;
 use crate::config::{Config, Settings, TaskName};
-use crate::deployment::{Deployment, Edges, ServiceKind, Services};
+use crate::deployment::{Dependencies, Deployment, ServiceKind, Services};
 use crate::dns::fake_server::{FakeNet, FakeServer};
 use crate::dns::server::Responder;
 use crate::domain::dns::name::Name;
@@ -178,14 +178,15 @@ impl Region {
         };
         let chaos = Chaos::over(Arc::new(link), self.rng.borrow_mut().seed(), node.plan.get());
         self.trace.note(format_args!("{} starts", node.name));
-        let edges = self.edges(node, &life, &writer, &chaos);
+        let dependencies = self.dependencies(node, &life, &writer, &chaos);
         *node.running.borrow_mut() =
             Some(Process { life: life.clone(), writer, chaos, deployment: None, api: None });
         let region = Rc::clone(self);
         actix_rt::spawn(async move {
             let started = async {
                 let services = Services::new(&region.nodes[at].services);
-                let mut deployment = Deployment::launch_with(region.config.clone(), &services, edges).await?;
+                let mut deployment =
+                    Deployment::launch_with(region.config.clone(), &services, dependencies).await?;
                 deployment.ready().await?;
                 let api = match deployment.api() {
                     Some(api) => Some(ApiClient::new(LocalApi::start(api).await)),
@@ -204,7 +205,13 @@ impl Region {
         });
     }
 
-    fn edges(&self, node: &Node, life: &Liveness, writer: &Arc<Writer>, chaos: &Arc<Chaos>) -> Edges {
+    fn dependencies(
+        &self,
+        node: &Node,
+        life: &Liveness,
+        writer: &Arc<Writer>,
+        chaos: &Arc<Chaos>,
+    ) -> Dependencies {
         let coordinator_link =
             CoordinatorLink { inner: Arc::clone(&self.log), life: life.clone(), cut: Arc::clone(&node.cut) };
         let exchange = ProcessExchange { net: self.net.clone(), life: life.clone() };
@@ -213,7 +220,7 @@ impl Region {
             let server = fakes.server(&target.notify_at());
             Ok(Arc::new(ProcessBackend { server, life: backend_life.clone() }) as _)
         };
-        Edges {
+        Dependencies {
             clock: writer.clock,
             exchange: Arc::new(exchange),
             transfers: Arc::new(self.net.clone()),

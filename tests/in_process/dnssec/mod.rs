@@ -9,7 +9,7 @@ use actix_web::http::Method;
 use hickory_proto::rr::RecordType;
 use ordain::actors::central::pools::apply::{Options, apply};
 use ordain::config::files::pool_file;
-use ordain::testing::{ApiClient, Failure, Manner, Spec, World, run};
+use ordain::testing::{ApiClient, Failure, ServerBehaviour, Spec, World, run};
 use serde_json::{Value, json};
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -54,13 +54,13 @@ fn ds_is_offered_only_after_all_servers_and_caches_have_the_signed_zone() {
         let zone = world.api().create_zone("example.org.").await?.id;
         world.zone_becomes(&zone, "ACTIVE").await?;
         assert_eq!(status(&world, &zone).await?["state"], "unsigned");
-        world.nameserver(2).behave(Manner::Silent);
+        world.nameserver(2).behave(ServerBehaviour::Silent);
         let (code, shown) = switch(&world, &zone, true).await?;
         assert_eq!((code, &shown["state"], &shown["ds"]), (200, &json!("signing"), &json!([])));
         let world = later(world, 2 * HOUR).await?;
         assert_eq!(status(&world, &zone).await?["next_step"]["waits_for"], "nameservers");
 
-        world.nameserver(2).behave(Manner::Normal);
+        world.nameserver(2).behave(ServerBehaviour::Normal);
         world
             .until("the wait for caches", async || {
                 Ok(status(&world, &zone).await?["next_step"]["at"].is_string())

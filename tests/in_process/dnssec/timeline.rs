@@ -5,7 +5,7 @@ use std::time::Duration;
 use actix_web::http::Method;
 use ordain::domain::dns::name::Name;
 use ordain::domain::dns::serial::Serial;
-use ordain::testing::{Failure, FakeServer, Manner, Spec, World, run};
+use ordain::testing::{Failure, FakeServer, ServerBehaviour, Spec, World, run};
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::{Value, json};
@@ -120,8 +120,13 @@ pub(crate) fn simulate(days: i64, pause: i64) {
                 call(world.api(), Method::POST, &ids[zone], "/changesets", json!({"changes": [set]})).await?;
             }
             seen.register(&world, &ids[0]).await?;
-            let is_cut_off = world.nameserver(2).manner() == Manner::Normal && rng.random_ratio(1, 10);
-            world.nameserver(2).behave(if is_cut_off { Manner::Silent } else { Manner::Normal });
+            let is_cut_off =
+                world.nameserver(2).behaviour() == ServerBehaviour::Normal && rng.random_ratio(1, 10);
+            world.nameserver(2).behave(if is_cut_off {
+                ServerBehaviour::Silent
+            } else {
+                ServerBehaviour::Normal
+            });
 
             // First a crash within a step or right after its publication, then enough time to recover.
             for _ in 0..rng.random_range(0..20) {

@@ -98,7 +98,7 @@ mod tests {
             ("dns::server", "dns::tsig"),
             ("compat::names", "deployment"),
             ("dns::client", "clock"),
-            ("config::load", "config::Mistake"),
+            ("config::load", "config::ValidationError"),
             ("telemetry", "config"),
             ("config", "domain::ids"),
             ("store::repo", "SomeMacro"),

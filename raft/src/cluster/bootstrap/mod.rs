@@ -40,7 +40,7 @@ impl Node {
 
     /// Whether this node has an unfinished bootstrap.
     #[must_use]
-    pub fn is_founding(&self) -> bool {
+    pub fn is_bootstrapping(&self) -> bool {
         self.bootstrap_file.exists()
     }
 

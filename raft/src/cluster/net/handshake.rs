@@ -28,7 +28,7 @@ use super::{
     frame::{FrameError, FrameReader, Seal},
     secret::{MacKey, Secret},
 };
-use crate::cluster::{Incompatible, Shapes};
+use crate::cluster::{FormatVersions, Incompatible};
 use crate::command::Spoken;
 use crate::rng;
 
@@ -79,11 +79,11 @@ pub(crate) struct Credentials {
 pub(crate) struct Protocol {
     /// Oldest and newest handshake version.
     pub(crate) versions: (u16, u16),
-    pub(crate) shapes: Shapes,
+    pub(crate) shapes: FormatVersions,
 }
 
 impl Protocol {
-    pub(crate) const OWN: Self = Self { versions: VERSIONS, shapes: Shapes::OWN };
+    pub(crate) const OWN: Self = Self { versions: VERSIONS, shapes: FormatVersions::OWN };
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -106,9 +106,9 @@ struct Proof([u8; 32]);
 
 #[derive(Debug, Serialize, Deserialize)]
 enum Offer {
-    Go(Shapes),
+    Go(FormatVersions),
     /// The caller's offer is incompatible with these versions.
-    Refused(Shapes),
+    Refused(FormatVersions),
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -134,7 +134,7 @@ pub(crate) enum HandshakeError {
 pub(crate) struct Secured<S> {
     pub(crate) peer: Party,
     /// Format versions that the peer supports.
-    pub(crate) shapes: Shapes,
+    pub(crate) shapes: FormatVersions,
     /// Negotiated frame version.
     pub(crate) frames: u16,
     pub(crate) reader: FrameReader<ReadHalf<S>>,
@@ -179,7 +179,7 @@ impl<S: AsyncRead + AsyncWrite> Exchange<S> {
         self.reader.upgrade(Seal::new(keys.inward), limit);
         Secured {
             peer,
-            shapes: Shapes::FIRST,
+            shapes: FormatVersions::FIRST,
             frames: 1,
             reader: self.reader,
             writer: self.writer,
@@ -206,7 +206,11 @@ impl<S: AsyncRead + AsyncWrite> Secured<S> {
 }
 
 /// Negotiates the frame version. A cluster node must also support the `spoken` entry and snapshot versions.
-fn negotiate(own: Shapes, theirs: Shapes, spoken: Option<Spoken>) -> Result<u16, Incompatible> {
+fn negotiate(
+    own: FormatVersions,
+    theirs: FormatVersions,
+    spoken: Option<Spoken>,
+) -> Result<u16, Incompatible> {
     let follows = spoken.is_none_or(|spoken| theirs.can_follow(spoken));
     let frames = own.frames.newest_with(theirs.frames).filter(|_| follows);
     frames.ok_or(Incompatible { own, theirs, spoken: spoken.unwrap_or_default() })
@@ -325,7 +329,7 @@ pub(crate) async fn answer<S: AsyncRead + AsyncWrite>(
     let version = match checked {
         Ok(version) if version >= OFFERS_SINCE => version,
         // A version 1 peer cannot decode `Refused::Shapes`, so reject it with `Refused::Version`.
-        Ok(version) => match negotiate(shapes, Shapes::FIRST, spoken(&hello.me)) {
+        Ok(version) => match negotiate(shapes, FormatVersions::FIRST, spoken(&hello.me)) {
             Ok(_) => version,
             Err(incompatible) => {
                 exchange.send(&Challenge::Refused(Refused::Version)).await?;

@@ -48,7 +48,7 @@ pub use self::{
     tls::{TlsError, TlsFiles},
 };
 use super::{
-    ClusterId, Incompatible, NodeId, Peer, Shapes,
+    ClusterId, FormatVersions, Incompatible, NodeId, Peer,
     peer::{Call, Link, LinkError, Refusal, Request, Response, Serve},
 };
 use crate::command::Spoken;
@@ -108,7 +108,7 @@ struct Transport {
     counters: Arc<counters::Counters>,
     protocol: Protocol,
     /// Format versions that each node advertised on its latest connection.
-    shapes: Mutex<HashMap<NodeId, Shapes>>,
+    shapes: Mutex<HashMap<NodeId, FormatVersions>>,
     /// The local node, which is notified of closed connections.
     serve: Mutex<Option<Weak<dyn Serve>>>,
 }
@@ -138,7 +138,7 @@ impl Transport {
         party.node.and_then(|_| self.local_node()).map(|serve| serve.spoken())
     }
 
-    fn shapes(&self) -> MutexGuard<'_, HashMap<NodeId, Shapes>> {
+    fn shapes(&self) -> MutexGuard<'_, HashMap<NodeId, FormatVersions>> {
         self.shapes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -183,11 +183,11 @@ impl Network {
         cluster: String,
         name: String,
         security: Security,
-        shapes: Option<Shapes>,
+        shapes: Option<FormatVersions>,
     ) -> io::Result<Self> {
         let protocol = match shapes {
             Some(shapes) => Protocol { shapes, ..Protocol::OWN },
-            None => Protocol { versions: (1, 1), shapes: Shapes::FIRST },
+            None => Protocol { versions: (1, 1), shapes: FormatVersions::FIRST },
         };
         Self::with_versions(cluster, name, security, Limits::default(), protocol).await
     }
@@ -284,11 +284,11 @@ impl Link for Network {
         }
     }
 
-    fn own_shapes(&self) -> Option<Shapes> {
+    fn own_shapes(&self) -> Option<FormatVersions> {
         Some(self.transport.protocol.shapes)
     }
 
-    fn shapes(&self, node: NodeId) -> Option<Shapes> {
+    fn shapes(&self, node: NodeId) -> Option<FormatVersions> {
         self.transport.shapes().get(&node).copied()
     }
 }

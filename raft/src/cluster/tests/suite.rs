@@ -7,7 +7,7 @@ use openraft::{
 };
 use tempfile::TempDir;
 
-use crate::Pace;
+use crate::ClockRate;
 use crate::cluster::apply::Machine;
 use crate::cluster::storage::disk::{Disk, Folder};
 use crate::cluster::storage::log::Log;
@@ -16,7 +16,7 @@ use crate::cluster::types::{NodeId, TypeConfig};
 use crate::testing::MemoryDisk;
 
 fn open(disk: Arc<dyn Disk>) -> (Log, Machine) {
-    (Log::open(&disk, 1).unwrap(), Machine::open(SnapshotFile::new(disk), Pace::default()).unwrap())
+    (Log::open(&disk, 1).unwrap(), Machine::open(SnapshotFile::new(disk), ClockRate::default()).unwrap())
 }
 
 struct OnFolder;

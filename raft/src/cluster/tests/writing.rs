@@ -8,7 +8,7 @@ use super::*;
 use crate::cluster::apply::Machine;
 use crate::cluster::storage::snapshot::{self, Meta, SnapshotFile, Stored};
 use crate::testing::{LIMIT, Machines};
-use crate::{Coordinator as _, LockName, Pace, Terms};
+use crate::{ClockRate, Coordinator as _, LockName, Terms};
 
 const WRITE_LATENCY: Duration = Duration::from_millis(10);
 const LOCK: LockName = LockName::literal("writing");
@@ -115,7 +115,7 @@ async fn truncation_lowers_durable_index() {
 async fn apply_waits_for_durability() {
     let (disk, mut log) = leading().await;
     let file = SnapshotFile::new(disk.attach());
-    let mut machine = Machine::open(file, Pace::default()).unwrap().with_log(&log);
+    let mut machine = Machine::open(file, ClockRate::default()).unwrap().with_log(&log);
     append(&mut log, 3, 0..=0).await;
     assert!(timeout(WRITE_LATENCY / 2, machine.apply([entry(3, 0)])).await.is_err());
     assert_eq!(machine.apply([entry(3, 0)]).await.unwrap().len(), 1);

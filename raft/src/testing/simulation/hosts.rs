@@ -18,7 +18,7 @@ use super::net::Weather;
 use super::rng::SimRng;
 use super::world::World;
 use crate::{
-    Client, Pace, Replica,
+    Client, ClockRate, Replica,
     cluster::{
         Call, Node, NodeId, OperateError, Operated, Operation, Peer, Remote, Request, Serve as _, Timing,
     },
@@ -68,9 +68,9 @@ pub(super) fn peer(host_id: usize) -> Peer {
 }
 
 /// Picks a random clock rate within the tolerated drift.
-fn pace(rng: &mut SimRng) -> Pace {
+fn pace(rng: &mut SimRng) -> ClockRate {
     let span = u32::abs_diff(*RATES.end(), *RATES.start()) as usize + 1;
-    Pace::millis_in_a_second(RATES.start() + rng.below(span) as u32)
+    ClockRate::millis_in_a_second(RATES.start() + rng.below(span) as u32)
 }
 
 impl Host {

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::{RATES, SHARDS};
 use crate::{
-    Epoch, GroupName, Index, LockName, Pace, SessionId, Token, View,
+    ClockRate, Epoch, GroupName, Index, LockName, SessionId, Token, View,
     command::{Command, Ending, Entry, Event, Reply},
     machine::{self, State},
 };
@@ -141,7 +141,7 @@ impl Oracle {
             queue.retain(|waiting| *waiting != session);
         }
         if let (Some((renewed, ttl)), Ending::Expired) = (self.renewed.remove(&session), ending) {
-            let shortest = Pace::millis_in_a_second(*RATES.end()).lasts(ttl);
+            let shortest = ClockRate::millis_in_a_second(*RATES.end()).lasts(ttl);
             // Allow for timer rounding.
             if now + Duration::from_millis(2) < renewed + shortest {
                 let after = now - renewed;

@@ -1,20 +1,20 @@
 //! Resolves policy rules that query a remote server, without holding a transaction open.
 //!
-//! A handler that needs a remote decision fails with an internal fault and changes nothing. [`Inquiring`] queries the
+//! A handler that needs a remote decision fails with an internal fault and changes nothing. [`WithRemotePolicy`] queries the
 //! server and reruns the handler, which then finds the decision. The fault never reaches the client.
 
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Question;
 use crate::transport::{Cx, Fault, FaultCode, Handle, Message};
 
-/// Kind of the fault that carries a policy query to [`Inquiring`].
+/// Kind of the fault that carries a policy query to [`WithRemotePolicy`].
 const PENDING_QUERY: &str = "policy_question";
 
 /// Wraps a central and performs the remote policy queries that its handlers need.
 #[derive(Debug)]
-pub struct Inquiring(CentralService);
+pub struct WithRemotePolicy(CentralService);
 
-impl From<CentralService> for Inquiring {
+impl From<CentralService> for WithRemotePolicy {
     fn from(central: CentralService) -> Self {
         Self(central)
     }
@@ -36,7 +36,7 @@ fn question(fault: &Fault) -> Option<Question> {
     serde_json::from_str(json).ok()
 }
 
-impl<M: Message + Sync> Handle<M> for Inquiring
+impl<M: Message + Sync> Handle<M> for WithRemotePolicy
 where
     CentralService: Handle<M>,
 {

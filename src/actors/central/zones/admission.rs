@@ -13,7 +13,7 @@ use crate::domain::dns::serial::Serial;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::{PoolId, ProjectId, ZoneId};
 use crate::domain::pool::Pool;
-use crate::domain::pool::scheduler::{self, Candidate, Filter, Undecided, Wish};
+use crate::domain::pool::scheduler::{self, Candidate, Filter, ScheduleRequest, Undecided};
 use crate::domain::rng;
 use crate::domain::tenancy::blacklist;
 use crate::domain::tenancy::quota::{QuotaRules, Quotas, Resource};
@@ -149,7 +149,7 @@ fn choose(
         None => {
             let candidates: Vec<_> =
                 pools.iter().map(|pool| Candidate { id: pool.id, attributes: &pool.attributes }).collect();
-            let wish = Wish {
+            let wish = ScheduleRequest {
                 attributes,
                 may_name_pool: privileges.named_pool,
                 default_pool: limits.default_pool,

@@ -29,7 +29,7 @@ fn from_memory(mdns: &MdnsService, qname: &str, qtype: HickoryType) -> Option<Re
     let mut query = Message::query();
     query.add_query(Query::query(HickoryName::from_ascii(qname).unwrap(), qtype));
     let (peer, mut out) =
-        (Peer { address: ([192, 0, 2, 1], 5300).into(), carrier: Carrier::Tcp }, Vec::new());
+        (Peer { address: ([192, 0, 2, 1], 5300).into(), carrier: TransportProtocol::Tcp }, Vec::new());
     mdns.responder().respond_now(&query.to_vec().unwrap(), &peer, &mut out)?;
     Some(Message::from_vec(&out).unwrap().metadata.response_code)
 }
@@ -136,9 +136,9 @@ async fn zones_larger_than_the_cache_are_served() {
     for answer in join_all(names.repeat(20).into_iter().map(|name| addresses(&mdns, name))).await {
         assert_eq!(answer, "192.0.2.1");
     }
-    let both = send_query(&mdns, "kid.example.org.", HickoryType::DS, Carrier::Udp).await;
+    let both = send_query(&mdns, "kid.example.org.", HickoryType::DS, TransportProtocol::Udp).await;
     assert_eq!(both[0].metadata.response_code, ResponseCode::NoError);
-    let transfer = send_query(&mdns, "example.org.", HickoryType::AXFR, Carrier::Tcp).await;
+    let transfer = send_query(&mdns, "example.org.", HickoryType::AXFR, TransportProtocol::Tcp).await;
     assert_eq!(transfer.iter().map(|message| message.answers.len()).sum::<usize>(), 1002);
     assert_eq!(mdns.loader.catalog().len(), 1);
 }

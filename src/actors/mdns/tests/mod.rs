@@ -11,7 +11,7 @@ use hickory_proto::rr::{Name as HickoryName, RData, RecordType as HickoryType};
 use super::*;
 use crate::clock::Clock;
 use crate::config::Config;
-use crate::dns::authority::Carrier;
+use crate::dns::authority::TransportProtocol;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
@@ -185,11 +185,16 @@ fn set(zone: &Zone, name: &Name, kind: RecordType, record: &str) -> Recordset {
     }
 }
 
-fn peer(carrier: Carrier) -> Peer {
+fn peer(carrier: TransportProtocol) -> Peer {
     Peer { address: ([127, 0, 0, 1], 5300).into(), carrier }
 }
 
-async fn send_query(mdns: &MdnsService, qname: &str, qtype: HickoryType, carrier: Carrier) -> Vec<Message> {
+async fn send_query(
+    mdns: &MdnsService,
+    qname: &str,
+    qtype: HickoryType,
+    carrier: TransportProtocol,
+) -> Vec<Message> {
     let mut message = Message::query();
     message.add_query(Query::query(HickoryName::from_ascii(qname).unwrap(), qtype));
     let answers = mdns.responder().exchange(&message.to_vec().unwrap(), &peer(carrier)).await;
@@ -198,7 +203,7 @@ async fn send_query(mdns: &MdnsService, qname: &str, qtype: HickoryType, carrier
 
 /// Returns the addresses of a name, or the response code on an error.
 async fn addresses(mdns: &MdnsService, qname: &str) -> String {
-    let answer = send_query(mdns, qname, HickoryType::A, Carrier::Udp).await.remove(0);
+    let answer = send_query(mdns, qname, HickoryType::A, TransportProtocol::Udp).await.remove(0);
     match answer.metadata.response_code {
         hickory_proto::op::ResponseCode::NoError => {
             answer.answers.iter().map(|r| r.data.to_string()).collect::<Vec<_>>().join(" ")
@@ -208,7 +213,7 @@ async fn addresses(mdns: &MdnsService, qname: &str) -> String {
 }
 
 async fn serial(mdns: &MdnsService, qname: &str) -> Option<u32> {
-    let answer = send_query(mdns, qname, HickoryType::SOA, Carrier::Udp).await.remove(0);
+    let answer = send_query(mdns, qname, HickoryType::SOA, TransportProtocol::Udp).await.remove(0);
     let mut records = answer.answers.into_iter().chain(answer.authorities);
     records.find_map(|r| if let RData::SOA(SOA { serial, .. }) = r.data { Some(serial) } else { None })
 }
@@ -351,7 +356,7 @@ async fn axfr_from_memory_matches_axfr_from_database() {
         assert_eq!(serial(&mdns, "example.org.").await, Some(published));
         let expected = if answer_queries { "192.0.2.77" } else { "Refused" };
         assert_eq!(addresses(&mdns, "w7.example.org.").await, expected);
-        let messages = send_query(&mdns, "example.org.", HickoryType::AXFR, Carrier::Tcp).await;
+        let messages = send_query(&mdns, "example.org.", HickoryType::AXFR, TransportProtocol::Tcp).await;
         let mut records: Vec<String> =
             messages.iter().flat_map(|m| &m.answers).map(ToString::to_string).collect();
         assert_eq!(records.first(), records.last());

@@ -67,7 +67,7 @@ fn size(answers: &[Message]) -> Result<usize, ResponseCode> {
 }
 
 async fn transfer(mdns: &MdnsService, zone: &str) -> Result<usize, ResponseCode> {
-    size(&send_query(mdns, zone, HickoryType::AXFR, Carrier::Tcp).await)
+    size(&send_query(mdns, zone, HickoryType::AXFR, TransportProtocol::Tcp).await)
 }
 
 #[tokio::test(start_paused = true)]
@@ -103,7 +103,8 @@ async fn unsigned_requests_see_default_and_native_pools() {
             assert_eq!(transfer(&mdns, zone).await, expected, "{zone} with {list:?}");
         }
         for key in &keys {
-            let answers = signed_query(&mdns, key, HickoryType::AXFR, peer(Carrier::Tcp)).await.unwrap();
+            let answers =
+                signed_query(&mdns, key, HickoryType::AXFR, peer(TransportProtocol::Tcp)).await.unwrap();
             assert_eq!(size(&answers), Ok(1), "{list:?}");
         }
     }
@@ -127,7 +128,7 @@ async fn hidden_zones_do_not_affect_visible_relatives() {
         assert_eq!(addresses(&mdns, "w0.expired.example.org.").await, "NXDomain");
         assert_eq!(addresses(&mdns, "w0.org.").await, "Refused");
         for name in ["example.org.", "kid.example.org."] {
-            let answer = send_query(&mdns, name, HickoryType::DS, Carrier::Udp).await.remove(0);
+            let answer = send_query(&mdns, name, HickoryType::DS, TransportProtocol::Udp).await.remove(0);
             assert_eq!(answer.authorities[0].name.to_string(), "example.org.");
         }
         assert_eq!(mdns.loader.catalog().len(), loaded, "queries load no hidden zone");

@@ -18,7 +18,12 @@ async fn mdns(fx: &Fixture, keys: Value) -> MdnsService {
 }
 
 /// Sends an A query, or one without a question for an empty name, as a listener would.
-async fn ask(mdns: &MdnsService, qname: &str, cookie: Option<&[u8]>, carrier: Carrier) -> Option<Message> {
+async fn ask(
+    mdns: &MdnsService,
+    qname: &str,
+    cookie: Option<&[u8]>,
+    carrier: TransportProtocol,
+) -> Option<Message> {
     let mut query = Message::query();
     if !qname.is_empty() {
         query.add_query(Query::query(HickoryName::from_ascii(qname).unwrap(), HickoryType::A));
@@ -29,7 +34,9 @@ async fn ask(mdns: &MdnsService, qname: &str, cookie: Option<&[u8]>, carrier: Ca
     }
     query.set_edns(edns);
     let (query, mut out) = (query.to_vec().unwrap(), Vec::new());
-    if carrier == Carrier::Tcp || mdns.responder().respond_now(&query, &peer(carrier), &mut out).is_none() {
+    if carrier == TransportProtocol::Tcp
+        || mdns.responder().respond_now(&query, &peer(carrier), &mut out).is_none()
+    {
         out = mdns.responder().exchange(&query, &peer(carrier)).await.concat();
     }
     (!out.is_empty()).then(|| Message::from_vec(&out).unwrap())
@@ -44,7 +51,7 @@ async fn cookies_are_answered_unless_disabled() {
     let fx = Fixture::new().await;
     fx.create("example.org.", 1).await;
     let (on, off) = (mdns(&fx, json!({})).await, mdns(&fx, json!({"cookies": false})).await);
-    for carrier in [Carrier::Udp, Carrier::Tcp] {
+    for carrier in [TransportProtocol::Udp, TransportProtocol::Tcp] {
         let code = async |mdns, qname, cookie: &[u8]| {
             let response = ask(mdns, qname, Some(cookie), carrier).await.unwrap();
             let ours = cookie_of(&response).is_some_and(|ours| ours.len() == 24 && ours[..8] == cookie[..8]);
@@ -86,12 +93,12 @@ async fn equivalent_responses_are_limited_unless_the_address_is_proven() {
         outcomes
     };
     for pattern in ["w0.example.org.", "no#.example.org.", "n#.wild.example.org.", "foreign#.net."] {
-        assert_eq!(outcomes(pattern, None, Carrier::Udp).await, "aa-t-t", "{pattern}");
+        assert_eq!(outcomes(pattern, None, TransportProtocol::Udp).await, "aa-t-t", "{pattern}");
     }
-    assert_eq!(outcomes("w1.example.org.", Some(&[7; 24]), Carrier::Udp).await, "aa-t-t");
-    assert_eq!(outcomes("w0.example.org.", None, Carrier::Tcp).await, "aaaaaa");
-    let shared = cookie_of(&ask(&other, "", Some(&[7; 8]), Carrier::Udp).await.unwrap());
-    assert_eq!(outcomes("w0.example.org.", shared.as_deref(), Carrier::Udp).await, "aaaaaa");
+    assert_eq!(outcomes("w1.example.org.", Some(&[7; 24]), TransportProtocol::Udp).await, "aa-t-t");
+    assert_eq!(outcomes("w0.example.org.", None, TransportProtocol::Tcp).await, "aaaaaa");
+    let shared = cookie_of(&ask(&other, "", Some(&[7; 8]), TransportProtocol::Udp).await.unwrap());
+    assert_eq!(outcomes("w0.example.org.", shared.as_deref(), TransportProtocol::Udp).await, "aaaaaa");
     tokio::time::advance(Duration::from_secs(1)).await;
-    assert_eq!(outcomes("w0.example.org.", None, Carrier::Udp).await, "aa-t-t");
+    assert_eq!(outcomes("w0.example.org.", None, TransportProtocol::Udp).await, "aa-t-t");
 }

@@ -21,7 +21,12 @@ fn ixfr(origin: &str, serial: u32) -> Vec<u8> {
 }
 
 /// Sends an IXFR and returns one string per record: the serial for an SOA, otherwise owner, TTL and data.
-async fn ixfr_records(mdns: &MdnsService, origin: &str, since: u32, carrier: Carrier) -> Vec<String> {
+async fn ixfr_records(
+    mdns: &MdnsService,
+    origin: &str,
+    since: u32,
+    carrier: TransportProtocol,
+) -> Vec<String> {
     let answers = mdns.responder().exchange(&ixfr(origin, since), &peer(carrier)).await;
     let answers = answers.iter().map(|answer| Message::from_vec(answer).unwrap());
     let line = |record: Record| match &record.data {
@@ -57,7 +62,7 @@ async fn ixfr_condenses_the_journal() {
     for whole in [true, false] {
         let mdns = fx.mdns(whole);
         mdns.load().await.unwrap();
-        for carrier in [Carrier::Tcp, Carrier::Udp] {
+        for carrier in [TransportProtocol::Tcp, TransportProtocol::Udp] {
             assert_eq!(
                 ixfr_records(&mdns, "example.org.", first, carrier).await,
                 expected(first, "192.0.2.8")
@@ -65,10 +70,10 @@ async fn ixfr_condenses_the_journal() {
             assert_eq!(ixfr_records(&mdns, "example.org.", last, carrier).await, [last.to_string()]);
         }
         // An unknown serial falls back to the whole zone, which is sent only over TCP.
-        let all = ixfr_records(&mdns, "example.org.", first.wrapping_sub(5), Carrier::Tcp).await;
+        let all = ixfr_records(&mdns, "example.org.", first.wrapping_sub(5), TransportProtocol::Tcp).await;
         assert_eq!((all.len(), &all[0], all.last()), (52, &last.to_string(), Some(&last.to_string())));
         assert_eq!(
-            ixfr_records(&mdns, "example.org.", first.wrapping_sub(5), Carrier::Udp).await,
+            ixfr_records(&mdns, "example.org.", first.wrapping_sub(5), TransportProtocol::Udp).await,
             [last.to_string()]
         );
     }
@@ -91,14 +96,26 @@ async fn latest_change_is_served_from_the_cache() {
         lines.lines().map(String::from).collect::<Vec<_>>()
     };
     assert_eq!(serials, [1, 2, 3]);
-    assert_eq!(ixfr_records(&mdns, "example.org.", 2, Carrier::Tcp).await, expected(2, "192.0.2.8"));
-    assert_eq!(ixfr_records(&mdns, "example.org.", 1, Carrier::Tcp).await, expected(1, "192.0.2.1"));
+    assert_eq!(
+        ixfr_records(&mdns, "example.org.", 2, TransportProtocol::Tcp).await,
+        expected(2, "192.0.2.8")
+    );
+    assert_eq!(
+        ixfr_records(&mdns, "example.org.", 1, TransportProtocol::Tcp).await,
+        expected(1, "192.0.2.1")
+    );
     // With the journal deleted, only the cache can supply the difference.
     let forgotten: Result<u64, StoreError> =
         fx.store.transact(|tx| Box::pin(tx.run("DELETE FROM zone_journal", vec![]))).await;
     forgotten.unwrap();
-    assert_eq!(ixfr_records(&mdns, "example.org.", 2, Carrier::Tcp).await, expected(2, "192.0.2.8"));
-    assert_ne!(ixfr_records(&fx.mdns(true), "example.org.", 2, Carrier::Tcp).await, expected(2, "192.0.2.8"));
+    assert_eq!(
+        ixfr_records(&mdns, "example.org.", 2, TransportProtocol::Tcp).await,
+        expected(2, "192.0.2.8")
+    );
+    assert_ne!(
+        ixfr_records(&fx.mdns(true), "example.org.", 2, TransportProtocol::Tcp).await,
+        expected(2, "192.0.2.8")
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -113,7 +130,7 @@ async fn ixfr_falls_back_to_the_whole_zone() {
     let length = async |config: MdnsConfig| {
         let mdns = MdnsService::new(fx.store.clone(), fx.clock, config, None);
         mdns.load().await.unwrap();
-        ixfr_records(&mdns, "example.org.", first, Carrier::Tcp).await.len()
+        ixfr_records(&mdns, "example.org.", first, TransportProtocol::Tcp).await.len()
     };
     let config = Config::default().mdns;
     // The whole zone (22 records with the closing SOA) is smaller than the difference (24).
@@ -124,7 +141,7 @@ async fn ixfr_falls_back_to_the_whole_zone() {
     fx.publish(small).await;
     let mdns = fx.mdns(true);
     mdns.load().await.unwrap();
-    assert_eq!(ixfr_records(&mdns, "example.com.", known, Carrier::Tcp).await.len(), 4);
+    assert_eq!(ixfr_records(&mdns, "example.com.", known, TransportProtocol::Tcp).await.len(), 4);
 
     for n in 0..10 {
         fx.change(id, &format!("x{n}.example.org."), Some("192.0.2.9")).await;
@@ -141,7 +158,7 @@ async fn ixfr_falls_back_to_the_whole_zone() {
     let length = async |config: MdnsConfig| {
         let mdns = MdnsService::new(fx.store.clone(), fx.clock, config, None);
         mdns.load().await.unwrap();
-        ixfr_records(&mdns, "example.org.", first, Carrier::Tcp).await.len()
+        ixfr_records(&mdns, "example.org.", first, TransportProtocol::Tcp).await.len()
     };
     assert_eq!(length(config.clone()).await, 5);
     fx.change(id, "w2.example.org.", None).await;
@@ -171,7 +188,7 @@ async fn ixfr_handles_serial_wraparound() {
     assert_eq!(fx.publish(id).await.number(), 0);
     let mdns = fx.mdns(true);
     mdns.load().await.unwrap();
-    let ixfr_records = ixfr_records(&mdns, "example.org.", u32::MAX, Carrier::Tcp).await;
+    let ixfr_records = ixfr_records(&mdns, "example.org.", u32::MAX, TransportProtocol::Tcp).await;
     assert_eq!(ixfr_records, ["0", "4294967295", "w1.example.org. 3600 192.0.2.1", "0", "0"]);
 }
 
@@ -233,9 +250,9 @@ async fn tsig_key_grants_access_within_its_scope() {
     let other = fx.create("example.com.", 1).await;
     let mdns = fx.mdns(true);
     mdns.load().await.unwrap();
-    let remote = Peer { address: ([192, 0, 2, 1], 5300).into(), carrier: Carrier::Tcp };
+    let remote = Peer { address: ([192, 0, 2, 1], 5300).into(), carrier: TransportProtocol::Tcp };
     assert_eq!(
-        code(&send_query(&mdns, "example.org.", HickoryType::SOA, Carrier::Tcp).await),
+        code(&send_query(&mdns, "example.org.", HickoryType::SOA, TransportProtocol::Tcp).await),
         ResponseCode::NoError
     );
 
@@ -246,14 +263,15 @@ async fn tsig_key_grants_access_within_its_scope() {
     assert_eq!(answers.iter().map(|answer| answer.answers.len()).sum::<usize>(), 3002);
     let (_, zone) = fx.key("Zone.Key.", TsigScope::Zone, id.uuid()).await;
     let answers =
-        signed_query(&mdns, &zone, HickoryType::SOA, Peer { carrier: Carrier::Udp, ..remote }).await;
+        signed_query(&mdns, &zone, HickoryType::SOA, Peer { carrier: TransportProtocol::Udp, ..remote })
+            .await;
     assert_eq!(answers.unwrap()[0].answers.len(), 1);
 
     let (_, wrong) = fx.key("wrong", TsigScope::Zone, other.uuid()).await;
     let (_, elsewhere) = fx.key("elsewhere", TsigScope::Pool, uuid::Uuid::nil()).await;
     for by in [wrong, elsewhere] {
         for qtype in [HickoryType::AXFR, HickoryType::SOA, HickoryType::A] {
-            let refused = signed_query(&mdns, &by, qtype, peer(Carrier::Tcp)).await.unwrap();
+            let refused = signed_query(&mdns, &by, qtype, peer(TransportProtocol::Tcp)).await.unwrap();
             assert_eq!(code(&refused), ResponseCode::Refused);
         }
     }
@@ -273,10 +291,10 @@ async fn unsigned_queries_are_refused_when_tsig_is_enforced() {
     let mdns = MdnsService::new(fx.store.clone(), fx.clock, config, None);
     mdns.load().await.unwrap();
     for qtype in [HickoryType::AXFR, HickoryType::SOA, HickoryType::A] {
-        let refused = send_query(&mdns, "example.org.", qtype, Carrier::Tcp).await;
+        let refused = send_query(&mdns, "example.org.", qtype, TransportProtocol::Tcp).await;
         assert_eq!(code(&refused), ResponseCode::Refused);
     }
     let (_, by) = fx.key("k", TsigScope::Pool, PoolId::DEFAULT.uuid()).await;
-    let answers = signed_query(&mdns, &by, HickoryType::AXFR, peer(Carrier::Tcp)).await.unwrap();
+    let answers = signed_query(&mdns, &by, HickoryType::AXFR, peer(TransportProtocol::Tcp)).await.unwrap();
     assert_eq!(answers[0].answers.len(), 3);
 }

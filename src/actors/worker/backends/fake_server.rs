@@ -5,7 +5,7 @@
 use async_trait::async_trait;
 
 use super::{Backend, BackendError, Backends, Effect, ZoneSpec};
-use crate::dns::fake_server::{FakeNet, FakeServer, Manner};
+use crate::dns::fake_server::{FakeNet, FakeServer, ServerBehaviour};
 use crate::domain::dns::name::Name;
 
 impl Backends {
@@ -35,9 +35,11 @@ impl Backend for FakeServer {
 }
 
 fn ready(server: &FakeServer) -> Result<(), BackendError> {
-    match server.manner() {
-        Manner::Normal => Ok(()),
-        Manner::Silent => Err(BackendError::Unreachable { reason: "the server is silent".to_owned() }),
-        manner => Err(BackendError::Refused { reason: format!("the server is {manner:?}") }),
+    match server.behaviour() {
+        ServerBehaviour::Normal => Ok(()),
+        ServerBehaviour::Silent => {
+            Err(BackendError::Unreachable { reason: "the server is silent".to_owned() })
+        }
+        behaviour => Err(BackendError::Refused { reason: format!("the server is {behaviour:?}") }),
     }
 }

@@ -12,7 +12,7 @@ use super::*;
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::mdns::api::ZonePublished;
 use crate::config::Config;
-use crate::dns::fake_server::Manner;
+use crate::dns::fake_server::ServerBehaviour;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::PoolId;
 use crate::domain::pool::Pool;
@@ -107,7 +107,7 @@ fn deletion_completes_only_when_all_servers_confirm() {
         let fx = Fixture::new().await;
         let _worker = fx.worker().await;
         let zone = fx.settled("example.org.").await;
-        fx.server(1).behave(Manner::Silent);
+        fx.server(1).behave(ServerBehaviour::Silent);
         fx.delete(&zone).await;
         fx.nudge(&zone).await;
         assert_eq!(fx.report(&zone).await, (2, Outcome::Failed));
@@ -115,7 +115,7 @@ fn deletion_completes_only_when_all_servers_confirm() {
         assert_eq!((stored.action, stored.status), (Action::Delete, Status::Error));
         assert!(!fx.server(0).has_zone(&zone.name) && fx.server(1).has_zone(&zone.name));
 
-        fx.server(1).behave(Manner::Normal);
+        fx.server(1).behave(ServerBehaviour::Normal);
         assert_eq!(fx.recover().await, 1);
         assert_eq!(fx.report(&zone).await, (2, Outcome::Propagated));
         assert!(!fx.server(1).has_zone(&zone.name));
@@ -137,7 +137,7 @@ fn recovery_retries_lagging_zones_with_backoff() {
         assert_eq!(fx.recover().await, 1);
         assert_eq!(fx.report(&zone).await, (2, Outcome::Propagated));
 
-        fx.server(0).behave(Manner::Silent);
+        fx.server(0).behave(ServerBehaviour::Silent);
         fx.change(&zone).await;
         tokio::time::advance(Duration::from_secs(5)).await;
         let mut delays = Vec::new();
@@ -152,7 +152,7 @@ fn recovery_retries_lagging_zones_with_backoff() {
         // An attempt takes a minute, which is longer than the first backoff intervals.
         assert_eq!(delays[..3], [0, 0, 0]);
         assert!(delays[5] >= 15, "{delays:?}");
-        fx.server(0).behave(Manner::Normal);
+        fx.server(0).behave(ServerBehaviour::Normal);
         tokio::time::advance(Duration::from_secs(120)).await;
         assert_eq!(fx.recover().await, 1);
         assert_eq!(fx.report(&zone).await, (3, Outcome::Propagated));
@@ -165,7 +165,7 @@ fn active_zones_do_not_starve_recovery() {
         let fx = Fixture::new().await;
         let _worker = fx.worker().await;
         let (active, lost) = (fx.settled("a.example.").await, fx.settled("b.example.").await);
-        fx.server(0).behave(Manner::Silent);
+        fx.server(0).behave(ServerBehaviour::Silent);
         fx.change(&active).await;
         fx.nudge(&active).await;
         tokio::time::advance(Duration::from_secs(1)).await;
@@ -230,14 +230,14 @@ fn another_worker_resumes_after_a_stop() {
         let fx = Fixture::new().await;
         let first = fx.worker().await;
         let zone = fx.settled("example.org.").await;
-        fx.server(0).behave(Manner::Silent);
+        fx.server(0).behave(ServerBehaviour::Silent);
         fx.change(&zone).await;
         fx.nudge(&zone).await;
         fx.mdns.answered::<ZonePublished>(2).await;
         first.leave().await;
 
         let _second = fx.worker().await;
-        fx.server(0).behave(Manner::Normal);
+        fx.server(0).behave(ServerBehaviour::Normal);
         tokio::time::advance(Duration::from_secs(5)).await;
         assert_eq!(fx.recover().await, 1);
         assert_eq!(fx.report(&zone).await, (2, Outcome::Propagated));
@@ -290,13 +290,13 @@ fn stalled_propagation_releases_its_permit() {
         let _worker = fx.worker_with(config).await;
         let waiting = [fx.settled("one.example.").await, fx.settled("two.example.").await];
         let last = fx.settled("last.example.").await;
-        fx.server(0).behave(Manner::Silent);
+        fx.server(0).behave(ServerBehaviour::Silent);
         for zone in &waiting {
             fx.change(zone).await;
             fx.nudge(zone).await;
         }
         tokio::time::advance(Duration::from_secs(5)).await;
-        fx.server(0).behave(Manner::Normal);
+        fx.server(0).behave(ServerBehaviour::Normal);
         let start = Instant::now();
         fx.change(&last).await;
         fx.nudge(&last).await;
@@ -315,7 +315,7 @@ fn failing_pool_does_not_block_other_pools() {
         let (id, name, nameservers) = (PoolId::random(), "other".to_owned(), vec![nameserver(7)]);
         fx.pool = Pool { id, name, nameservers, ..pool() };
         fx.put_pool().await;
-        fx.server(7).behave(Manner::Failing);
+        fx.server(7).behave(ServerBehaviour::Failing);
         for number in 0..3 {
             let bad = fx.create(&format!("bad{number}.example.")).await;
             fx.nudge(&bad).await;
@@ -364,7 +364,7 @@ fn work_finished_by_another_worker_is_dropped() {
             fx.settled("forgotten.example.").await,
         );
         let before = fx.reports.lock().len();
-        fx.server(0).behave(Manner::Silent);
+        fx.server(0).behave(ServerBehaviour::Silent);
         // The first zone holds the only permit; the others wait.
         for zone in [&first, &woken, &forgotten] {
             fx.change(zone).await;

@@ -45,7 +45,7 @@ fn unresponsive_masters_do_not_block_other_projects() {
         config.xfr.max_running = 2;
         let _worker = fx.worker_with(config).await;
         let (silent, healthy) = (fx.server(8), fx.server(9));
-        silent.behave(Manner::Silent);
+        silent.behave(ServerBehaviour::Silent);
         request_refreshes(&fx, "slow", 1100, 8).await;
         let start = Instant::now();
         request_refreshes(&fx, "other", 1, 9).await;

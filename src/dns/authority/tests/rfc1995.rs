@@ -4,7 +4,7 @@ use hickory_proto::op::Message;
 use hickory_proto::rr::rdata::SOA;
 use hickory_proto::rr::{Name, RData, Record};
 
-use super::super::{Authority, Carrier, Outcome, Peer};
+use super::super::{Authority, Outcome, Peer, TransportProtocol};
 use super::support::*;
 use crate::dns::xfr::in_one_datagram;
 use crate::dns::xfr::ixfr::{Difference, SetChange};
@@ -86,6 +86,7 @@ fn section_3_client_serial_is_required() {
 #[test]
 fn ixfr_follows_transfer_policy() {
     let dns = example();
-    let closed = Authority::new(dns.catalog().clone(), |peer: &Peer| peer.carrier == Carrier::Udp, 1232);
+    let closed =
+        Authority::new(dns.catalog().clone(), |peer: &Peer| peer.carrier == TransportProtocol::Udp, 1232);
     assert_eq!(lines(&exchange(&closed, &ixfr(Some(7)), &TCP)), "Refused");
 }

@@ -15,10 +15,10 @@ use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::zone::generation::Generation;
 
-pub(in crate::dns) const UDP: Peer = peer(Carrier::Udp);
-pub(in crate::dns) const TCP: Peer = peer(Carrier::Tcp);
+pub(in crate::dns) const UDP: Peer = peer(TransportProtocol::Udp);
+pub(in crate::dns) const TCP: Peer = peer(TransportProtocol::Tcp);
 
-const fn peer(carrier: Carrier) -> Peer {
+const fn peer(carrier: TransportProtocol) -> Peer {
     let address = std::net::IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
     Peer { address: SocketAddr::new(address, 5300), carrier }
 }

@@ -398,7 +398,7 @@ async fn a_hidden_primary_answers_soa_and_transfers_only() {
 
     let ask = async |qname, qtype| {
         gate.open.notify_one();
-        let peer = Peer { carrier: crate::dns::authority::Carrier::Udp, ..TCP };
+        let peer = Peer { carrier: crate::dns::authority::TransportProtocol::Udp, ..TCP };
         let answer = responder.exchange(&question(qname, qtype).to_vec().unwrap(), &peer).await;
         lines(&Message::from_vec(&answer[0]).unwrap())
     };

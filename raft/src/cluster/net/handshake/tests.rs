@@ -139,11 +139,11 @@ async fn replayed_proof_is_rejected() {
 #[tokio::test]
 async fn incompatible_formats_are_reported_to_both_sides() {
     let build = |frames, entries, node| {
-        let shapes = Shapes { frames, entries, states: Readable::new(1, 1) };
+        let shapes = FormatVersions { frames, entries, states: Readable::new(1, 1) };
         Credentials { protocol: Protocol { versions: VERSIONS, shapes }, ..own("c", node, SECRET) }
     };
     let before = |node| {
-        let protocol = Protocol { versions: (1, 1), shapes: Shapes::FIRST };
+        let protocol = Protocol { versions: (1, 1), shapes: FormatVersions::FIRST };
         Credentials { protocol, ..own("c", node, SECRET) }
     };
     let (old, both, new) = (Readable::new(1, 1), Readable::new(1, 2), Readable::new(2, 3));
@@ -190,8 +190,11 @@ async fn incompatible_formats_are_reported_to_both_sides() {
 fn handshake_wire_format_is_stable() {
     let me = Party { cluster: "c".into(), of: Some(Uuid::from_u128(5)), node: Some(77), name: "n".into() };
     let hello = Hello { magic: MAGIC, versions: (1, 2), me: me.clone(), keyed: true, nonce: [7; 32] };
-    let shapes =
-        Shapes { frames: Readable::new(1, 2), entries: Readable::new(3, 4), states: Readable::new(5, 6) };
+    let shapes = FormatVersions {
+        frames: Readable::new(1, 2),
+        entries: Readable::new(3, 4),
+        states: Readable::new(5, 6),
+    };
     let party = "0163011000000000000000000000000000000005014d016e";
     let (nonce, code) = ("07".repeat(32), "08".repeat(32));
     let hex = |bytes: Bytes| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();

@@ -92,19 +92,19 @@ async fn excess_requests_are_rejected_as_overloaded() {
 #[tokio::test]
 async fn incompatible_build_is_rejected_and_counted() {
     let far = far().await;
-    let newer = Shapes { frames: Readable::new(8, 9), ..Shapes::OWN };
+    let newer = FormatVersions { frames: Readable::new(8, 9), ..FormatVersions::OWN };
     let of = |shapes| Network::of_another_build("c".into(), "near".into(), security(Some(SECRET)), shapes);
     let outsider = of(Some(newer)).await.unwrap();
     let refused = ask(&outsider, &far.peer, Request::ReadIndex).await;
-    let why = Incompatible { own: newer, theirs: Shapes::OWN, spoken: Spoken::default() };
+    let why = Incompatible { own: newer, theirs: FormatVersions::OWN, spoken: Spoken::default() };
     assert_eq!(refused.err(), Some(LinkError::Incompatible { peer: far.peer.clone(), why }));
     counted(&far.network, |counts| counts.refused_version == 1).await;
     assert_eq!((outsider.counts().refused_version, far.network.counts().accepted), (1, 0));
     // A peer that advertises nothing is assumed to support only the first versions.
     answered(&of(None).await.unwrap(), &far.peer).await;
-    assert_eq!(far.network.shapes(3), Some(Shapes::FIRST));
+    assert_eq!(far.network.shapes(3), Some(FormatVersions::FIRST));
     answered(&near("c", security(Some(SECRET))).await, &far.peer).await;
-    assert_eq!(far.network.shapes(3), Some(Shapes::OWN), "the latest offer wins");
+    assert_eq!(far.network.shapes(3), Some(FormatVersions::OWN), "the latest offer wins");
 }
 
 /// Once the cluster writes newer formats, an older build is rejected as a node but still served as a client.

@@ -13,7 +13,7 @@ use crate::actors::worker::central_client::CentralClient;
 use crate::actors::worker::propagate::tsig::SignerCache;
 use crate::clock::Clock;
 use crate::config::Config;
-use crate::dns::fake_server::{FakeNet, Manner, TransferSource};
+use crate::dns::fake_server::{FakeNet, ServerBehaviour, TransferSource};
 use crate::domain::ids::TargetId;
 use crate::store::Store;
 
@@ -51,22 +51,22 @@ async fn master_is_unresponsive_until_it_answers_again() {
     let zone = Name::parse("example.org.").unwrap();
     let probe = || ctx.masters.unresponsive(&ctx, &target, &zone);
     let [_healthy, refusing, hung] = [1, 2, 3].map(|number| net.server(&addr(number)));
-    refusing.behave(Manner::Refusing);
-    hung.behave(Manner::Silent);
+    refusing.behave(ServerBehaviour::Refusing);
+    hung.behave(ServerBehaviour::Silent);
     // Concurrent callers share one probe: one query per master, two for the unresponsive one.
     for silent in futures::future::join_all((0..50).map(|_| probe())).await {
         assert_eq!(silent, [addr(3)]);
     }
     assert_eq!((refusing.queries(), hung.queries()), (1, 2));
-    hung.behave(Manner::Normal);
+    hung.behave(ServerBehaviour::Normal);
     assert_eq!(probe().await, [addr(3)], "the failed probe is still cached");
     assert!(ctx.masters.any_unresponsive(&target));
     tokio::time::advance(UNRESPONSIVE_TTL).await;
-    hung.behave(Manner::Silent);
+    hung.behave(ServerBehaviour::Silent);
     let mut probing = Box::pin(probe());
     assert!(tokio::time::timeout(Duration::from_millis(10), &mut probing).await.is_err());
     assert_eq!(probe().now_or_never().unwrap_or_default(), [addr(3)], "another probe is in flight");
-    hung.behave(Manner::Normal);
+    hung.behave(ServerBehaviour::Normal);
     assert_eq!(probing.await, []);
     assert!(!ctx.masters.any_unresponsive(&target));
 }

@@ -18,7 +18,7 @@ use crate::actors::worker::propagate::master_health::MasterHealth;
 use crate::actors::worker::propagate::tsig::SignerCache;
 use crate::clock::Clock;
 use crate::config::{Config, WorkerConfig};
-use crate::dns::fake_server::{FakeNet, FakeServer, Manner, TransferSource};
+use crate::dns::fake_server::{FakeNet, FakeServer, ServerBehaviour, TransferSource};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{AlsoNotifyId, NameserverId, PoolId, TargetId};
@@ -195,7 +195,7 @@ async fn notify_reaches_all_recipients() {
 async fn unresponsive_server_fails_at_the_deadline() {
     let fx = Fixture::new(2, |_| {}).await;
     fx.settled().await;
-    fx.server(1).behave(Manner::Silent);
+    fx.server(1).behave(ServerBehaviour::Silent);
     let start = Instant::now();
     assert_eq!(all(&mut fx.begin(2, 11)).await, [(2, Outcome::Failed)]);
     assert_eq!(start.elapsed(), fx.ctx.config.propagation_timeout);
@@ -216,14 +216,14 @@ async fn lagging_server_is_notified_again() {
 #[tokio::test(start_paused = true)]
 async fn push_continues_after_threshold_is_met() {
     let fx = Fixture::new(2, |config| config.threshold_percentage = 50).await;
-    fx.server(1).behave(Manner::Silent);
+    fx.server(1).behave(ServerBehaviour::Silent);
     let mut propagation = fx.begin(1, 10);
     let report = propagation.next_report().await.unwrap();
     assert_eq!(report.outcome, Outcome::Propagated);
     assert!(propagation.is_decided());
     assert!(!fx.server(1).has_zone(&fx.zone.name));
 
-    fx.server(1).behave(Manner::Normal);
+    fx.server(1).behave(ServerBehaviour::Normal);
     assert_eq!(propagation.next_report().await, None);
     assert!(fx.server(1).has_zone(&fx.zone.name));
 }
@@ -240,7 +240,7 @@ async fn overlapping_versions_are_reported_once() {
     // The in-flight transfer delivers the newer version, whose report covers the older one.
     assert_eq!(all(&mut propagation).await, [(3, Outcome::Propagated)]);
 
-    fx.server(0).behave(Manner::Silent);
+    fx.server(0).behave(ServerBehaviour::Silent);
     let mut propagation = fx.begin(4, 13);
     assert!(timeout(Duration::from_secs(50), propagation.next_report()).await.is_err());
     propagation.add_version((Generation::new(5), Serial::new(14)), None);
@@ -255,9 +255,9 @@ async fn deletion_waits_for_all_servers() {
     assert!(!fx.server(0).has_zone(&fx.zone.name));
 
     fx.settled().await;
-    fx.server(1).behave(Manner::Silent);
+    fx.server(1).behave(ServerBehaviour::Silent);
     assert_eq!(all(&mut fx.begin_deletion(3)).await, [(3, Outcome::Failed)]);
-    fx.server(1).behave(Manner::Normal);
+    fx.server(1).behave(ServerBehaviour::Normal);
     assert_eq!(all(&mut fx.begin_deletion(3)).await, [(3, Outcome::Propagated)]);
 }
 
@@ -342,7 +342,7 @@ async fn known_unresponsive_master_triggers_early_failover() {
     let shared = fake.clone();
     fx.pool_cache = PoolCache::new(Backends::default().with("fake", move |_| Ok(Arc::new(shared.clone()))));
     fx.server(0).add_zone(&fx.zone.name);
-    fx.server(9).behave(Manner::Silent);
+    fx.server(9).behave(ServerBehaviour::Silent);
     let target = fx.pool.targets.first_mut().unwrap();
     target.masters.push(addr(9));
     let target = target.clone();

@@ -1,0 +1,35 @@
+//! What exists only for programs written against a release: old names and old module paths.
+//!
+//! No other module uses it, except to re-export from it at the released path.
+
+use crate::Token;
+use crate::cluster::Node;
+
+pub(crate) mod root {
+    pub use crate::{ClockRate as Pace, WatchEvent as News};
+}
+
+pub(crate) mod cluster {
+    pub use crate::cluster::{FormatVersions as Shapes, admin::operation, storage::disk};
+}
+
+impl Node {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_founding(&self) -> bool {
+        self.is_bootstrapping()
+    }
+
+    #[doc(hidden)]
+    pub fn outrank(&self, floor: Token) {
+        self.raise_token_floor(floor);
+    }
+}
+
+#[cfg(feature = "testing")]
+impl crate::testing::net::MemoryNet {
+    #[doc(hidden)]
+    pub fn speak(&self, address: &str, versions: crate::cluster::FormatVersions) {
+        self.advertise_versions(address, versions);
+    }
+}

@@ -1,0 +1,26 @@
+//! The former names of public items. Each is re-exported by the module that has the item under its current name.
+
+pub use crate::actors::api::api::FrontEnd as Front;
+pub use crate::actors::central::WithRemotePolicy as Inquiring;
+pub use crate::actors::producer::{
+    AmqpPublisher as AmqpOutlet, LogPublisher as LogOutlet, NotificationPublisher as Outlet,
+    OutboxSettings as Emission,
+};
+pub use crate::config::ValidationError as Mistake;
+pub use crate::config::files::pool_text::is_secret_option as opens_doors;
+pub use crate::deployment::Dependencies as Edges;
+pub use crate::dns::authority::TransportProtocol as Carrier;
+#[cfg(feature = "testing")]
+pub use crate::dns::fake_server::ServerBehaviour as Manner;
+pub use crate::domain::pool::scheduler::ScheduleRequest as Wish;
+pub use crate::domain::rng::RngHandle as Chance;
+pub use crate::remote::policy::PolicyEnforcer as Referee;
+
+#[cfg(feature = "testing")]
+impl crate::dns::fake_server::FakeServer {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn manner(&self) -> Manner {
+        self.behaviour()
+    }
+}
