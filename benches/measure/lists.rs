@@ -81,9 +81,8 @@ impl Deployment {
             ("/v2/recordsets?type=NS".to_owned(), zones),
             ("/v2/recordsets?status=PENDING".to_owned(), 0),
         ];
-        all.extend(["name", "updated_at", "serial"].map(|key| (format!("/v2/zones?sort_key={key}"), zones)));
-        let keys = ["name", "updated_at", "type", "ttl"];
-        all.extend(keys.map(|key| (format!("/v2/recordsets?sort_key={key}"), sets)));
+        all.extend(["name", "status"].map(|key| (format!("/v2/zones?sort_key={key}"), zones)));
+        all.push(("/v2/recordsets?sort_key=name".to_owned(), sets));
         let mut all: Vec<_> =
             all.into_iter().map(|(path, total)| (format!("`{path}`"), BUSY, path, total)).collect();
         for (path, total) in [("/v2/zones", zones + 2), ("/v2/recordsets", sets + 3 + zones)] {

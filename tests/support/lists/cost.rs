@@ -1,5 +1,5 @@
-//! The work of a page does not grow with the number of zones or recordsets. Work is what the engine counts for the
-//! statements of a list, not time.
+//! The work of an indexed page does not grow with the number of zones or recordsets. Work is what the engine counts
+//! for the statements of a list, not time.
 
 use std::borrow::Cow;
 
@@ -132,32 +132,29 @@ fn lists() -> Vec<List> {
         ZoneFilter { kind: text("SECONDARY"), ..all_zones() },
         ZoneFilter { status: text("ACTIVE"), ..all_zones() },
         ZoneFilter { status: text("ERROR"), ..all_zones() },
-        ZoneFilter { ttl: text("60"), ..all_zones() },
     ];
     let set_filters = [
         RecordsetFilter { name: text("host-3.z77.example."), ..all_sets() },
         RecordsetFilter { name: text("host-3.z77.*"), kind: text("A"), ..all_sets() },
         RecordsetFilter { data: Some(filled::address(77, 3)), ..all_sets() },
         RecordsetFilter { data: text("10.0.2.*"), ..all_sets() },
-        RecordsetFilter { kind: text("MX"), ..all_sets() },
         RecordsetFilter { status: text("ACTIVE"), ..all_sets() },
         RecordsetFilter { status: text("PENDING"), ..all_sets() },
-        RecordsetFilter { ttl: text("60"), ..all_sets() },
     ];
-    let set_keys = [R::CreatedAt, R::Id, R::UpdatedAt, R::ZoneId, R::Name, R::Type, R::Ttl];
     let mut lists = Vec::new();
     // A zone is shared with `sharing`. `small` has few zones, all in the middle of the others.
     for scope in [Scope::AllProjects, of("large"), of("sharing"), of("small")] {
-        let keys = [Z::CreatedAt, Z::Id, Z::UpdatedAt, Z::Name, Z::TenantId, Z::Serial, Z::Ttl, Z::Status];
+        let keys = [Z::CreatedAt, Z::Name, Z::Status];
         lists.extend(keys.map(|key| List::Zones(scope.clone(), all_zones(), key)));
         lists.extend(zone_filters.clone().map(|filter| List::Zones(scope.clone(), filter, Z::CreatedAt)));
-        let keys = set_keys.into_iter().chain([R::TenantId]);
+        let keys = [R::CreatedAt, R::Name];
         lists.extend(keys.map(|key| List::Recordsets(scope.clone(), all_sets(), key)));
         let filters = set_filters.iter().cloned().chain([RecordsetFilter { kind: text("A"), ..all_sets() }]);
         lists.extend(filters.map(|filter| List::Recordsets(scope.clone(), filter, R::CreatedAt)));
     }
-    lists.extend(set_keys.map(|key| List::InLargeZone(all_sets(), key)));
-    lists.extend(set_filters.map(|filter| List::InLargeZone(filter, R::CreatedAt)));
+    lists.extend([R::CreatedAt, R::Name, R::Type].map(|key| List::InLargeZone(all_sets(), key)));
+    let filters = set_filters.into_iter().chain([RecordsetFilter { kind: text("MX"), ..all_sets() }]);
+    lists.extend(filters.map(|filter| List::InLargeZone(filter, R::CreatedAt)));
     lists
 }
 

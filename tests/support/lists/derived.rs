@@ -14,19 +14,13 @@ use super::sample::Sample;
 use crate::engine::Database;
 
 /// Each pair of queries must return the same rows.
-const EQUAL: [(&str, &str); 2] = [
-    (
-        "SELECT scope, source, kind, CAST(SUM(n) AS BIGINT) FROM list_counts GROUP BY 1, 2, 3 HAVING SUM(n) <> 0",
-        "SELECT CASE WHEN s.n = 0 THEN '*' ELSE COALESCE('=' || l.project_id, '') END, l.source, l.kind, count(*) \
+const EQUAL: [(&str, &str); 1] = [(
+    "SELECT scope, source, kind, CAST(SUM(n) AS BIGINT) FROM list_counts GROUP BY 1, 2, 3 HAVING SUM(n) <> 0",
+    "SELECT CASE WHEN s.n = 0 THEN '*' ELSE COALESCE('=' || l.project_id, '') END, l.source, l.kind, count(*) \
          FROM (SELECT project_id, 'zones' AS source, kind FROM zones WHERE deleted = '0' UNION ALL \
          SELECT r.project_id, 'recordsets', r.kind FROM recordsets r JOIN zones z ON z.id = r.zone_id \
          WHERE z.deleted = '0') l, (SELECT 0 AS n UNION ALL SELECT 1) s GROUP BY 1, 2, 3",
-    ),
-    (
-        "SELECT updated_at, id, project_id FROM zone_updates",
-        "SELECT COALESCE(updated_at, -1), id, project_id FROM zones WHERE deleted = '0' AND status = 'ACTIVE'",
-    ),
-];
+)];
 
 /// Compares the derived tables with what the zones and recordsets say.
 pub(crate) async fn assert_derived(store: &Store, after: &str) {

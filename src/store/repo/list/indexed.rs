@@ -169,7 +169,7 @@ impl IndexedList {
             false => format!("{columns}, {sort} AS sort_key"),
         };
         let query = self.query(&selected, marker.as_ref(), page);
-        let rows = all_rows(tx, parts.iter().filter_map(|part| query.of(part)).collect()).await?;
+        let rows = all_rows(tx, parts.iter().map(|part| query.of(part)).collect()).await?;
         if !is_merged {
             return Ok(rows);
         }
@@ -186,7 +186,7 @@ impl IndexedList {
             let unfiltered = &Query::default();
             PageQuery { columns, filter: unfiltered, visible: unfiltered, marker: None, ..query }.of(&part)
         };
-        let queries = keys.chunks(IDS_PER_STATEMENT).filter_map(by_id).collect();
+        let queries = keys.chunks(IDS_PER_STATEMENT).map(by_id).collect();
         all_rows(tx, queries).await
     }
 

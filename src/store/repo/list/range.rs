@@ -13,6 +13,14 @@ use crate::store::error::StoreError;
 use crate::store::sql::Query;
 use crate::store::value::Value;
 
+// SQLite numbers the indexes of a table's constraints in the order of its CREATE TABLE statement (V0001).
+/// The index of the primary key of `zones`.
+pub(in crate::store::repo) const ZONES_BY_ID: &str = "sqlite_autoindex_zones_1";
+/// The index of `UNIQUE (name_key, pool_id, deleted)`.
+pub(in crate::store::repo) const ZONES_BY_NAME: &str = "sqlite_autoindex_zones_2";
+/// The index of `UNIQUE (zone_id, name_key, kind)`.
+pub(in crate::store::repo) const RECORDSETS_BY_ZONE_AND_NAME: &str = "sqlite_autoindex_recordsets_2";
+
 /// Ends a subquery that must run on its own: neither engine moves conditions across a LIMIT.
 const FENCE: &str = " LIMIT 9223372036854775807";
 
@@ -31,7 +39,8 @@ pub(in crate::store::repo) async fn configure(tx: &mut dyn Tx) -> Result<(), Sto
     }
 }
 
-/// Joins the row of `table` whose id is `key`, looking it up for each row on the left.
+/// Joins the row of `table` whose id is `key`, looking it up for each row on the left. The primary key must be the
+/// table's first constraint.
 pub(in crate::store::repo) fn lookup(dialect: Dialect, table: &str, alias: &str, key: &str) -> String {
     match dialect {
         // For an equality, SQLite would first read the whole table into a Bloom filter if someone has run ANALYZE.
@@ -47,12 +56,12 @@ pub(in crate::store::repo) fn lookup(dialect: Dialect, table: &str, alias: &str,
 /// The entries of an index that belong to one project or zone, or all of them.
 #[derive(Debug, Clone)]
 pub(in crate::store::repo) struct Range {
-    pub(in crate::store::repo) dialect: Dialect,
+    dialect: Dialect,
     alias: &'static str,
     /// The FROM clause.
-    pub(in crate::store::repo) from: String,
+    from: String,
     /// A WHERE clause on the columns of the index.
-    pub(in crate::store::repo) condition: Query,
+    condition: Query,
     /// What each ORDER BY clause begins with.
     leading: String,
 }
@@ -148,13 +157,10 @@ impl Candidates {
 /// A part of a list.
 #[derive(Debug, Clone)]
 pub(in crate::store::repo) enum Part {
-    /// A range whose index continues with the sort key and the id, given as these two columns.
-    Sorted(Range, &'static str, &'static str),
+    /// A range whose index continues with this sort key and the id.
+    Sorted(Range, &'static str),
     /// A range whose index continues with the sort key alone. Rows with equal keys are read together and sorted.
     Grouped(Range, &'static str),
-    /// A range in id order. `key` is the sort key of all its rows, or `None` if the id alone orders the list. `class`
-    /// is an index column before the id, with its value.
-    ById { range: Range, key: Option<Value>, class: Option<(&'static str, u8)> },
     /// Rows that are all read and sorted.
     Unsorted(Candidates),
 }
@@ -183,19 +189,18 @@ pub(super) struct PageQuery<'a, K> {
 }
 
 impl<K> PageQuery<'_, K> {
-    /// The statement for the first rows of a part, or `None` if all of them precede the marker.
-    pub(super) fn of(&self, part: &Part) -> Option<Query> {
+    /// The statement for the first rows of a part.
+    pub(super) fn of(&self, part: &Part) -> Query {
         let id = &format!("{}.id", self.alias);
         let (_, direction) = self.direction();
         let mut query = match part {
-            Part::Sorted(range, key, id) => {
+            Part::Sorted(range, key) => {
                 let mut query = self.in_range(range);
                 self.and_after(&mut query, key, id);
                 query.push(&range.order_by(&[key, id], direction));
                 query
             }
             Part::Grouped(range, key) => self.grouped(range, key, id),
-            Part::ById { range, key, class } => self.by_id(range, key.as_ref(), *class, id)?,
             Part::Unsorted(candidates) => {
                 let mut query = self.among(self.columns, candidates);
                 self.and_after(&mut query, self.sort, id);
@@ -204,7 +209,7 @@ impl<K> PageQuery<'_, K> {
             }
         };
         query.push(" LIMIT ").bind(self.page.limit);
-        Some(query)
+        query
     }
 
     /// Selects `columns` of the candidates that are in the list.
@@ -239,7 +244,8 @@ impl<K> PageQuery<'_, K> {
         let (after, direction) = self.direction();
         let mut query = self.in_range(range);
         if let Some(marker) = self.marker {
-            let (at, marker) = (query.argument(marker.key.clone()), query.argument(marker.id));
+            let at = query.argument(marker.key.clone());
+            let marker = query.argument(marker.id);
             query.push(&format!(" AND {key} {after}= {at} AND ({key} <> {at} OR {id} {after} {marker})"));
         }
         if range.dialect == Dialect::Sqlite {
@@ -251,44 +257,6 @@ impl<K> PageQuery<'_, K> {
         sorted.append(&query).push("::bigint) ROWS WITH TIES) tied");
         sorted.push(&format!(" ORDER BY sort_key {direction}, id {direction}"));
         sorted
-    }
-
-    fn by_id(
-        &self,
-        range: &Range,
-        key: Option<&Value>,
-        class: Option<(&str, u8)>,
-        id: &str,
-    ) -> Option<Query> {
-        let (after, direction) = self.direction();
-        let position = self.marker.zip(key).map(|(marker, key)| self.compare(key, &marker.key));
-        let start = match position {
-            Some(Ordering::Less) => return None,
-            Some(Ordering::Greater) => None,
-            Some(Ordering::Equal) | None => self.marker.map(|marker| marker.id),
-        };
-        let mut query = self.in_range(range);
-        let start = start.map(|start| query.argument(start));
-        if let (Dialect::Postgres, Some((class, value))) = (range.dialect, class) {
-            // Two inequalities keep the column in ORDER BY.
-            let before = if after == ">" { "<" } else { ">" };
-            query.push(&match start {
-                Some(start) => format!(" AND ({class}, {id}) {after} ({value}, {start})"),
-                None => format!(" AND {class} {after}= {value}"),
-            });
-            query
-                .push(&format!(" AND {class} {before}= {value}"))
-                .push(&range.order_by(&[class, id], direction));
-            return Some(query);
-        }
-        if let Some((class, value)) = class {
-            query.push(&format!(" AND {class} = {value}"));
-        }
-        if let Some(start) = start {
-            query.push(&format!(" AND {id} {after} {start}"));
-        }
-        query.push(&range.order_by(&[id], direction));
-        Some(query)
     }
 
     /// Compares two sort keys or ids in the order of the page. Both engines compare text and ids by octets.

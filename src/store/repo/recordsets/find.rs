@@ -105,7 +105,8 @@ impl Listing<'_> {
         tx: &mut dyn Tx,
         within: Within<'w>,
     ) -> Result<(Indexes<'w>, IndexedList), StoreError> {
-        let (Self { filter, page, .. }, dialect) = (self, tx.dialect());
+        let Self { filter, page, .. } = self;
+        let dialect = tx.dialect();
         // `counted` is the part of the filter that the counters cover, and `matches` their number for it.
         let mut counted = RecordsetFilter::default();
         let (indexes, size, matches) = match (within, filter.zone_id) {
@@ -137,13 +138,11 @@ impl Listing<'_> {
             total: matches.filter(|_| *filter == counted),
             all: vec![indexes.all()],
             narrower: indexes.narrower(filter),
-            parts: indexes.parts(tx, page.sort_key, size).await?,
+            parts: indexes.part(page.sort_key).map(|part| vec![part]),
         };
         if let (Within::Owned(_), Some(_)) = (within, filter.zone_id) {
-            // The ranges of a zone do not imply the project. A marker may be in another zone, so that the id alone
-            // does not say where to start.
+            // The ranges of a zone do not imply the project.
             list.filter.append(&list.visible);
-            list.parts = list.parts.filter(|_| page.sort_key != RecordsetSortKey::ZoneId);
         }
         if let Some(matches) = matches
             && *filter == (RecordsetFilter { status: Some("ACTIVE".into()), ..counted.clone() })

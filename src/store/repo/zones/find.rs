@@ -4,7 +4,7 @@
 
 use super::super::list::counts::Counts;
 use super::super::list::indexed::IndexedList;
-use super::super::list::range::{self, Candidates, Part, Range, lookup};
+use super::super::list::range::{self, Candidates, Part, Range, ZONES_BY_NAME, lookup};
 use super::super::list::{List, owned};
 use super::super::{Effort, ListError};
 use super::row::{self, COLUMNS, FROM};
@@ -14,7 +14,6 @@ use crate::domain::zone::Zone;
 use crate::store::driver::{Dialect, Tx};
 use crate::store::error::StoreError;
 use crate::store::sql::{Query, is_exact, name_has_prefix};
-use crate::store::value::Value;
 
 /// The condition of the indexes for lists. Every name satisfies it; V0016 says why it is there.
 pub(in crate::store::repo) const LISTED: &str = " AND z.deleted = '0' AND z.name <> ''";
@@ -43,7 +42,8 @@ pub(crate) async fn list(
     range::configure(tx).await?;
     let dialect = tx.dialect();
     let own = Counts::of(tx, "zones", scope).await?;
-    let (mut indexes, mut shared) = (Indexes { dialect, scope, shared_with: None }, Counts::default());
+    let mut indexes = Indexes { dialect, scope, shared_with: None };
+    let mut shared = Counts::default();
     if let Scope::Project(Some(project)) = scope {
         let mut query = shared_zones(dialect, project, "z.kind, count(*) AS n");
         query.push(" GROUP BY z.kind");
@@ -65,7 +65,7 @@ pub(crate) async fn list(
         total: None,
         all: indexes.with_shared(Candidates::of(&indexes.by_creation(), &["z.created_at"])),
         narrower: indexes.narrower(filter),
-        parts: Some(indexes.parts(page.sort_key)),
+        parts: indexes.parts(page.sort_key),
     };
     // The counters give the total if only the type is filtered. ACTIVE zones are what the few others leave of it.
     let kind = filter.kind.as_deref().filter(|kind| is_exact(kind));
@@ -149,15 +149,11 @@ impl Indexes<'_> {
     }
 
     fn by_name(&self) -> Range {
-        self.own("sqlite_autoindex_zones_2", "zones_project_name")
+        self.own(ZONES_BY_NAME, "zones_project_name")
     }
 
     fn by_status(&self) -> Range {
         self.own("zones_status", "zones_project_status")
-    }
-
-    fn by_ttl(&self) -> Range {
-        self.own("zones_ttl", "zones_project_ttl")
     }
 
     fn not_active(&self) -> Candidates {
@@ -189,10 +185,6 @@ impl Indexes<'_> {
             let range = self.by_status().and(|query| query.and_equal("z.status", status));
             found.push(self.with_shared(Candidates::of(&range, &["z.status", "z.id"])));
         }
-        if let Some(ttl) = filter.ttl.as_deref().and_then(|ttl| ttl.parse::<i64>().ok()) {
-            let range = self.by_ttl().and(|query| query.and_equal("z.ttl", ttl));
-            found.push(self.with_shared(Candidates::of(&range, &["z.ttl", "z.id"])));
-        }
         let of_kind = |index, condition, column| {
             vec![Candidates::of(&self.whole(index).and(|query| query.push(condition)), &[column])]
         };
@@ -206,46 +198,15 @@ impl Indexes<'_> {
         found
     }
 
-    /// The visible zones in the order of `key`.
-    fn parts(&self, key: ZoneSortKey) -> Vec<Part> {
-        let sorted = |range| vec![Part::Sorted(range, sort(key), "z.id")];
-        let by_id = |range, key| Part::ById { range, key, class: None };
-        let own_by_id = || self.own("sqlite_autoindex_zones_1", "zones_project_id");
-        let mut parts = match (key, self.scope) {
-            (ZoneSortKey::CreatedAt, _) => sorted(self.by_creation()),
-            (ZoneSortKey::Id, _) => vec![by_id(own_by_id(), None)],
-            (ZoneSortKey::Name, _) => vec![Part::Grouped(self.by_name(), "z.name_key")],
-            (ZoneSortKey::Serial, _) => sorted(self.own("zones_serial", "zones_project_serial")),
-            (ZoneSortKey::Ttl, _) => sorted(self.by_ttl()),
-            (ZoneSortKey::Status, _) => sorted(self.by_status()),
-            (ZoneSortKey::UpdatedAt, _) => {
-                vec![
-                    Part::Sorted(self.active_by_update(), "u.updated_at", "u.id"),
-                    Part::Unsorted(self.not_active()),
-                ]
-            }
-            (ZoneSortKey::TenantId, Scope::Project(project)) => {
-                vec![by_id(own_by_id(), Some(project.as_ref().map_or("", ProjectId::as_str).into()))]
-            }
-            (ZoneSortKey::TenantId, Scope::AllProjects) => {
-                let range = self.whole("zones_project_id");
-                let owned = range.clone().and(|query| query.push(" AND z.project_id IS NOT NULL"));
-                let unowned = range.within("project_id", Value::Null);
-                vec![by_id(unowned, Some("".into())), Part::Sorted(owned, "z.project_id", "z.id")]
-            }
+    /// The visible zones in the order of `key`, or `None` if they must be sorted.
+    fn parts(&self, key: ZoneSortKey) -> Option<Vec<Part>> {
+        let own = match key {
+            ZoneSortKey::CreatedAt => Part::Sorted(self.by_creation(), sort(key)),
+            ZoneSortKey::Name => Part::Grouped(self.by_name(), sort(key)),
+            ZoneSortKey::Status => Part::Sorted(self.by_status(), sort(key)),
+            _ => return None,
         };
-        parts.extend(self.shared().map(Part::Unsorted));
-        parts
-    }
-
-    fn active_by_update(&self) -> Range {
-        let index = match self.scope {
-            Scope::AllProjects => "sqlite_autoindex_zone_updates_1",
-            Scope::Project(_) => "zone_updates_project",
-        };
-        let mut range = Range::new(self.dialect, "zone_updates", "u", index).owned_by(self.scope);
-        range.from.push_str(&lookup(self.dialect, "zones", "z", "u.id"));
-        range
+        Some(std::iter::once(own).chain(self.shared().map(Part::Unsorted)).collect())
     }
 }
 
