@@ -19,6 +19,7 @@ mod row;
 mod sql;
 #[cfg(feature = "testing")]
 pub mod suite;
+mod table;
 mod value;
 #[doc(hidden)]
 pub mod vault;

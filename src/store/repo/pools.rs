@@ -11,7 +11,7 @@ use super::zones::hold_pools;
 use super::{BoundQuery, QueryResults, pool_work};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::soa;
-use crate::domain::ids::{PoolId, ProjectId, TargetId};
+use crate::domain::ids::{PoolId, TargetId};
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
 use crate::domain::pool::visibility::PoolSummary;
 use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool, Target};
@@ -20,7 +20,20 @@ use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::row::Row;
 use crate::store::sql::{Query, insert_many};
+use crate::store::table::{self, Table, columns};
 use crate::store::value::{args, json};
+
+columns! {
+    Pool in "pools" as "p", versioned "pool";
+    fixed { version, created_at, updated_at }
+    mutable { project_id, name, description, attributes }
+    given {
+        ns_records: Vec<NsRecord>,
+        nameservers: Vec<Nameserver>,
+        targets: Vec<Target>,
+        also_notifies: Vec<AlsoNotify>,
+    }
+}
 
 /// The unique constraint on the pool name.
 pub const NAME_TAKEN: &str = "pools_name";
@@ -47,20 +60,12 @@ pub async fn find(
     name: Option<&str>,
     page: &PageRequest<NamedSortKey>,
 ) -> Result<Page<Pool>, StoreError> {
-    let (dialect, name) = (tx.dialect(), name.map(str::to_ascii_lowercase));
-    let sort = match page.sort_key {
-        NamedSortKey::CreatedAt => "p.created_at",
-        NamedSortKey::Id => "p.id",
-        NamedSortKey::UpdatedAt => "COALESCE(p.updated_at, -1)",
-        NamedSortKey::Name => "p.name",
-    };
-    let list = List { columns: "p.id", from: "pools p", id: "p.id", sort, former: everything() };
-    let (rows, total) = list
-        .page(tx, everything(), page, |query| {
-            query.and_text(dialect, "lower(p.name)", name.as_deref());
-        })
+    let dialect = tx.dialect();
+    let name = name.map(str::to_ascii_lowercase);
+    let found: Page<Pool> = List::named::<Pool>(page.sort_key, "p.name")
+        .items(tx, everything(), page, |query| query.and_text(dialect, "lower(p.name)", name.as_deref()))
         .await?;
-    let ids: Vec<PoolId> = rows.into_iter().map(|mut row| row.id("id")).collect::<Result<_, _>>()?;
+    let ids: Vec<PoolId> = found.items.iter().map(|pool| pool.id).collect();
     let mut items = Vec::new();
     if !ids.is_empty() {
         let mut only = Query::new(" WHERE p.id IN ");
@@ -68,7 +73,7 @@ pub async fn find(
         items = load(tx, &only).await?;
         items.sort_by_key(|pool| ids.iter().position(|id| *id == pool.id));
     }
-    Ok(Page { items, total: Some(total) })
+    Ok(Page { items, total: found.total })
 }
 
 /// Returns the version of every pool, for cache validation.
@@ -104,18 +109,7 @@ pub async fn put(tx: &mut dyn Tx, pool: &Pool, now: Timestamp) -> Result<Pool, S
     let mut desired = pool.clone();
     let Some(old) = get(tx, pool.id).await? else {
         (desired.version, desired.created_at, desired.updated_at) = (1, now, None);
-        let sql = "INSERT INTO pools (name, description, attributes, id, version, created_at, project_id) \
-                   VALUES ($1, $2, $3, $4, 1, $5, $6)";
-        let (attributes, project) = (json(&desired.attributes)?, desired.project_id.as_ref());
-        let args = args![
-            desired.name.as_str(),
-            desired.description.as_deref(),
-            attributes,
-            desired.id,
-            now,
-            project
-        ];
-        tx.run(sql, args).await?;
+        table::insert(tx, &desired).await?;
         write_parts(tx, &desired).await?;
         return Ok(in_order(desired));
     };
@@ -130,15 +124,7 @@ pub async fn put(tx: &mut dyn Tx, pool: &Pool, now: Timestamp) -> Result<Pool, S
         // Block zone creation, so that the rollout cannot miss a new zone with the old NS set.
         hold_pools(tx).await?;
     }
-    let sql = "UPDATE pools SET name = $1, description = $2, attributes = $3, version = version + 1, \
-               updated_at = $4, project_id = $7 WHERE id = $5 AND version = $6";
-    let (attributes, project) = (json(&desired.attributes)?, desired.project_id.as_ref());
-    let (name, description) = (desired.name.as_str(), desired.description.as_deref());
-    let args = args![name, description, attributes, now, desired.id, old.version, project];
-    if tx.run(sql, args).await? == 0 {
-        return Err(tx.stale("pool"));
-    }
-    (desired.version, desired.updated_at) = (old.version + 1, Some(now));
+    table::update(tx, &mut desired, now).await?;
     for part in ["pool_ns_records", "pool_nameservers", "pool_also_notifies", "pool_targets"] {
         tx.run(format!("DELETE FROM {part} WHERE pool_id = $1"), args![desired.id]).await?;
     }
@@ -258,11 +244,7 @@ pub(super) fn queries_for(only: Option<PoolId>) -> Vec<BoundQuery> {
 }
 
 fn queries(only: &Query) -> Vec<BoundQuery> {
-    let pools = format!(
-        "SELECT p.id, p.project_id, p.name, p.description, p.attributes, p.version, p.created_at, p.updated_at \
-         FROM pools p{} ORDER BY p.created_at, p.id",
-        only.sql
-    );
+    let pools = format!("SELECT {} FROM pools p{} ORDER BY p.created_at, p.id", Pool::COLUMNS, only.sql);
     let parts = |table: &str, columns: &str, order: &str| {
         format!(
             "SELECT c.pool_id, c.id, {columns} FROM {table} c JOIN pools p ON p.id = c.pool_id{} ORDER BY {order}",
@@ -283,7 +265,7 @@ fn queries(only: &Query) -> Vec<BoundQuery> {
 /// Decodes the results of [`queries_for`].
 pub(super) fn read(tx: &dyn Tx, results: &mut QueryResults) -> Result<Vec<Pool>, StoreError> {
     let mut next = || results.next().unwrap_or_default();
-    let mut pools = next().into_iter().map(pool).collect::<Result<Vec<_>, _>>()?;
+    let mut pools = next().into_iter().map(table::read).collect::<Result<Vec<Pool>, _>>()?;
     for mut row in next() {
         if let Some(pool) = owner(&mut pools, &mut row)? {
             let (id, hostname) = (row.id("id")?, row.name("hostname")?);
@@ -316,23 +298,6 @@ pub(super) fn read(tx: &dyn Tx, results: &mut QueryResults) -> Result<Vec<Pool>,
         }
     }
     Ok(pools.into_iter().map(in_order).collect())
-}
-
-fn pool(mut row: Row) -> Result<Pool, StoreError> {
-    Ok(Pool {
-        id: row.id("id")?,
-        project_id: row.text_opt("project_id")?.map(ProjectId::new),
-        name: row.text("name")?,
-        description: row.text_opt("description")?,
-        attributes: row.json("attributes")?,
-        ns_records: Vec::new(),
-        nameservers: Vec::new(),
-        targets: Vec::new(),
-        also_notifies: Vec::new(),
-        version: row.number("version")?,
-        created_at: row.time("created_at")?,
-        updated_at: row.time_opt("updated_at")?,
-    })
 }
 
 fn owner<'p>(pools: &'p mut [Pool], row: &mut Row) -> Result<Option<&'p mut Pool>, StoreError> {

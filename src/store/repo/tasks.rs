@@ -7,19 +7,25 @@
 
 use std::time::Duration;
 
-use super::list::List;
-use crate::domain::ids::{ProjectId, TaskId};
+use super::list::{List, owned};
+use crate::domain::ids::TaskId;
 use crate::domain::page::{Page, PageRequest, PlainSortKey, Scope, TaskFilter};
 use crate::domain::time::Timestamp;
-use crate::domain::zone::task::{Task, TaskKind, TaskOutcome, TaskStatus};
+use crate::domain::zone::task::{Task, TaskKind, TaskOutcome};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
-use crate::store::row::Row;
 use crate::store::sql::Query;
+use crate::store::table::{self, Table, columns};
 use crate::store::value::args;
 
-const COLUMNS: &str = "t.id, t.kind, t.project_id, t.zone_id, t.status, t.message, t.location, t.version, \
-     t.created_at, t.updated_at";
+columns! {
+    Task in "tasks" as "t";
+    fixed { kind, project_id, zone_id, status, version, created_at }
+    selected { message, location, updated_at }
+    inserted(task) { progress = 0_i64, fence = 0_i64, expires_at = task.created_at }
+}
+
+const COLUMNS: &str = Task::COLUMNS;
 
 /// Longer than any real lease. A lease that expires later than this was taken before the clock was set back.
 const MAX_LEASE: Duration = Duration::from_secs(60);
@@ -38,18 +44,7 @@ pub struct Held {
 
 /// Inserts a job with its input `body`.
 pub async fn insert(tx: &mut dyn Tx, task: &Task, body: &str) -> Result<(), StoreError> {
-    let sql = "INSERT INTO tasks (id, kind, project_id, zone_id, status, progress, fence, expires_at, version, created_at) \
-               VALUES ($1, $2, $3, $4, $5, 0, 0, $6, $7, $6)";
-    let args = args![
-        task.id,
-        task.kind.as_str(),
-        task.project_id.as_ref(),
-        task.zone_id,
-        task.status.as_str(),
-        task.created_at,
-        task.version,
-    ];
-    tx.run(sql, args).await?;
+    table::insert(tx, task).await?;
     if !body.is_empty() {
         tx.run("INSERT INTO task_orders (task_id, body) VALUES ($1, $2)", args![task.id, body]).await?;
     }
@@ -66,7 +61,7 @@ pub async fn get(
     let mut query = visible(kind, scope);
     query.push(" AND t.id = ").bind(id);
     let sql = format!("SELECT {COLUMNS} FROM tasks t{}", query.sql);
-    tx.row(sql, query.args).await?.map(|mut row| read(&mut row)).transpose()
+    tx.row(sql, query.args).await?.map(table::read).transpose()
 }
 
 /// Returns a page of the jobs in `scope`. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
@@ -78,26 +73,16 @@ pub async fn find(
     page: &PageRequest<PlainSortKey>,
 ) -> Result<Page<Task>, StoreError> {
     let dialect = tx.dialect();
-    let sort = match page.sort_key {
-        PlainSortKey::CreatedAt => "t.created_at",
-        PlainSortKey::Id => "t.id",
-        PlainSortKey::UpdatedAt => "COALESCE(t.updated_at, -1)",
-    };
-    let list = List { columns: COLUMNS, from: "tasks t", id: "t.id", sort, former: visible(kind, scope) };
-    let (rows, total) = list
-        .page(tx, visible(kind, scope), page, |query| {
-            query.and_text(dialect, "t.status", filter.status.as_deref()).and_text(
-                dialect,
-                "t.message",
-                filter.message.as_deref(),
-            );
-            if let Some(zone) = filter.zone_id {
-                query.push(" AND t.zone_id = ").bind(zone);
-            }
-        })
-        .await?;
-    let items = rows.into_iter().map(|mut row| read(&mut row)).collect::<Result<_, _>>()?;
-    Ok(Page { items, total: Some(total) })
+    let list = List::plain::<Task>(page.sort_key, visible(kind, scope));
+    list.items(tx, visible(kind, scope), page, |query| {
+        query.and_text(dialect, "t.status", filter.status.as_deref());
+        query.and_text(dialect, "t.message", filter.message.as_deref());
+        match filter.zone_id {
+            Some(zone) => query.push(" AND t.zone_id = ").bind(zone),
+            None => query,
+        }
+    })
+    .await
 }
 
 /// Deletes a job in any state and returns whether it existed.
@@ -137,7 +122,7 @@ pub async fn hold(
     // Jobs created before `task_orders` existed store the body in their own row.
     let body = order.map_or_else(|| row.text_opt("body"), |mut order| order.text_opt("body"))?;
     Ok(Some(Held {
-        task: read(&mut row)?,
+        task: Task::decode(&mut row, ())?,
         body: body.unwrap_or_default(),
         hold: row.number("fence")?,
         progress: row.number("progress")?,
@@ -187,38 +172,14 @@ pub async fn finish(
         id,
         hold,
     ];
-    let Some(mut row) = tx.row(sql, args).await? else { return Ok(None) };
+    let Some(row) = tx.row(sql, args).await? else { return Ok(None) };
     tx.run("DELETE FROM task_orders WHERE task_id = $1", args![id]).await?;
     super::imports::discard(tx, id).await?;
-    read(&mut row).map(Some)
+    table::read(row).map(Some)
 }
 
 fn visible(kind: TaskKind, scope: &Scope) -> Query {
-    let mut query = Query::new(" WHERE t.kind = ");
-    query.bind(kind.as_str());
-    match scope {
-        Scope::AllProjects => {}
-        Scope::Project(None) => {
-            query.push(" AND t.project_id IS NULL");
-        }
-        Scope::Project(Some(project)) => {
-            query.push(" AND t.project_id = ").bind(project);
-        }
-    }
+    let mut query = owned("t.project_id", scope);
+    query.push(" AND t.kind = ").bind(kind.as_str());
     query
-}
-
-fn read(row: &mut Row) -> Result<Task, StoreError> {
-    Ok(Task {
-        id: row.id("id")?,
-        kind: row.parsed("kind", TaskKind::from_text)?,
-        project_id: row.text_opt("project_id")?.map(ProjectId::new),
-        zone_id: row.id_opt("zone_id")?,
-        status: row.parsed("status", TaskStatus::from_text)?,
-        message: row.text_opt("message")?,
-        location: row.text_opt("location")?,
-        version: row.number("version")?,
-        created_at: row.time("created_at")?,
-        updated_at: row.time_opt("updated_at")?,
-    })
 }

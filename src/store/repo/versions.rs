@@ -14,13 +14,22 @@ use crate::domain::zone::generation::Generation;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::sql::{Query, insert_many};
+use crate::store::table::statement;
 use crate::store::value::{Value, args};
 
 /// Stored instead of a generation for a serial that was used more than once.
 const AMBIGUOUS: i64 = -1;
-/// SQL expression for a row's generation. A version that cannot serve as an IXFR base is stored as `-2 - generation`,
-/// below [`AMBIGUOUS`].
-pub(super) const GENERATION: &str = "(CASE WHEN generation < -1 THEN -2 - generation ELSE generation END)";
+/// SQL expression for the stored form of a version that cannot serve as an IXFR base. It mirrors the generations 0, 1,
+/// 2, … to -2, -3, -4, …, below [`AMBIGUOUS`], so `generation >= 0` selects the IXFR bases. It is its own inverse.
+pub(super) const WITHOUT_IXFR: &str = "-2 - generation";
+/// SQL expression for a row's generation, whether or not it is an IXFR base.
+pub(super) const GENERATION: &str =
+    statement!("(CASE WHEN generation < -1 THEN ", WITHOUT_IXFR, " ELSE generation END)");
+
+/// The value of [`WITHOUT_IXFR`] for a generation.
+pub(super) fn without_ixfr(generation: Generation) -> i64 {
+    -2 - generation.number().cast_signed()
+}
 
 /// Records that a generation was published under a serial.
 pub async fn record(
@@ -73,8 +82,11 @@ pub(crate) async fn end_ixfr_before(
     zone: ZoneId,
     generation: Generation,
 ) -> Result<(), StoreError> {
-    let sql = "UPDATE zone_versions SET generation = -2 - generation WHERE zone_id = $1 AND generation >= 0 \
-               AND generation < $2";
+    let sql = statement!(
+        "UPDATE zone_versions SET generation = ",
+        WITHOUT_IXFR,
+        " WHERE zone_id = $1 AND generation >= 0 AND generation < $2"
+    );
     tx.defer(sql, args![zone, generation]).await
 }
 

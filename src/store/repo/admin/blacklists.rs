@@ -9,9 +9,16 @@ use crate::store::error::StoreError;
 use crate::store::repo::BoundQuery;
 use crate::store::repo::list::{List, everything};
 use crate::store::row::Row;
+use crate::store::table::{self, columns};
 use crate::store::value::args;
 
-const COLUMNS: &str = "b.id, b.pattern, b.description, b.version, b.created_at, b.updated_at";
+columns! {
+    Blacklist in "blacklists" as "b", versioned "blacklist";
+    fixed { version, created_at }
+    mutable { pattern, description }
+    selected { updated_at }
+}
+
 /// The unique constraint on the pattern.
 pub const TAKEN: &str = "blacklists_pattern";
 
@@ -27,17 +34,11 @@ pub(crate) fn read_patterns(rows: Vec<Row>) -> Result<Vec<String>, StoreError> {
 
 /// Inserts an entry. Violates [`TAKEN`] if the pattern already exists.
 pub async fn insert(tx: &mut dyn Tx, entry: &Blacklist) -> Result<(), StoreError> {
-    let sql = "INSERT INTO blacklists (id, pattern, description, version, created_at) \
-               VALUES ($1, $2, $3, $4, $5)";
-    let description = entry.description.as_deref();
-    tx.run(sql, args![entry.id, entry.pattern.as_str(), description, entry.version, entry.created_at])
-        .await?;
-    Ok(())
+    table::insert(tx, entry).await
 }
 
 pub async fn get(tx: &mut dyn Tx, id: BlacklistId) -> Result<Option<Blacklist>, StoreError> {
-    let sql = format!("SELECT {COLUMNS} FROM blacklists b WHERE b.id = $1");
-    tx.row(sql, args![id]).await?.map(read).transpose()
+    table::get(tx, id.into()).await
 }
 
 /// Returns a page of entries. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
@@ -47,20 +48,8 @@ pub async fn find(
     page: &PageRequest<NamedSortKey>,
 ) -> Result<Page<Blacklist>, StoreError> {
     let dialect = tx.dialect();
-    let list = List {
-        columns: COLUMNS,
-        from: "blacklists b",
-        id: "b.id",
-        sort: sort(page.sort_key),
-        former: everything(),
-    };
-    let (rows, total) = list
-        .page(tx, everything(), page, |query| {
-            query.and_text(dialect, "b.pattern", pattern);
-        })
-        .await?;
-    let items = rows.into_iter().map(read).collect::<Result<_, _>>()?;
-    Ok(Page { items, total: Some(total) })
+    let list = List::named::<Blacklist>(page.sort_key, "b.pattern");
+    list.items(tx, everything(), page, |query| query.and_text(dialect, "b.pattern", pattern)).await
 }
 
 /// Saves an entry, incrementing its version and setting `updated_at` to `now`.
@@ -68,38 +57,10 @@ pub async fn find(
 /// # Errors
 /// [`TAKEN`] if another entry has the pattern, [`StoreError::Retry`] if the row changed since it was read.
 pub async fn update(tx: &mut dyn Tx, entry: &mut Blacklist, now: Timestamp) -> Result<(), StoreError> {
-    let sql = "UPDATE blacklists SET pattern = $1, description = $2, updated_at = $3, version = version + 1 \
-               WHERE id = $4 AND version = $5";
-    let args = args![entry.pattern.as_str(), entry.description.as_deref(), now, entry.id, entry.version];
-    if tx.run(sql, args).await? == 0 {
-        return Err(tx.stale("blacklist"));
-    }
-    entry.version += 1;
-    entry.updated_at = Some(now);
-    Ok(())
+    table::update(tx, entry, now).await
 }
 
 /// Deletes an entry and returns whether it existed.
 pub async fn delete(tx: &mut dyn Tx, id: BlacklistId) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM blacklists WHERE id = $1", args![id]).await? > 0)
-}
-
-fn read(mut row: Row) -> Result<Blacklist, StoreError> {
-    Ok(Blacklist {
-        id: row.id("id")?,
-        pattern: row.text("pattern")?,
-        description: row.text_opt("description")?,
-        version: row.number("version")?,
-        created_at: row.time("created_at")?,
-        updated_at: row.time_opt("updated_at")?,
-    })
-}
-
-const fn sort(key: NamedSortKey) -> &'static str {
-    match key {
-        NamedSortKey::CreatedAt => "b.created_at",
-        NamedSortKey::Id => "b.id",
-        NamedSortKey::UpdatedAt => "COALESCE(b.updated_at, -1)",
-        NamedSortKey::Name => "b.pattern",
-    }
 }

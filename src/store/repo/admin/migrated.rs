@@ -10,6 +10,7 @@ use crate::domain::zone::Zone;
 use crate::domain::zone::generation::Generation;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::versions::without_ixfr;
 use crate::store::value::args;
 
 /// The tables that a migration replaces. Their dependent rows are deleted with them.
@@ -109,8 +110,7 @@ pub(crate) async fn record_versions(
     zones: &[&Zone],
     now: Timestamp,
 ) -> Result<(), StoreError> {
-    let row =
-        |zone: &&Zone| args![zone.id, zone.serial, -2 - zone.progress.generation.number().cast_signed(), now];
+    let row = |zone: &&Zone| args![zone.id, zone.serial, without_ixfr(zone.progress.generation), now];
     let columns = &["zone_id", "serial", "generation", "published_at"];
     tx.insert_all("zone_versions", columns, zones.iter().map(row).collect()).await
 }

@@ -3,34 +3,26 @@
 //! Invariants: only token hashes are stored. Names are unique.
 
 use crate::domain::auth::static_token::{StaticToken, TokenHash};
-use crate::domain::ids::{ProjectId, StaticTokenId};
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
-use crate::store::row::Row;
-use crate::store::value::{args, json};
+use crate::store::table::{self, Table, columns};
+use crate::store::value::args;
 
 /// The unique constraint on the token name.
 pub const NAME_TAKEN: &str = "static_tokens_name";
 
-const COLUMNS: &str = "id, name, user_id, project_id, roles, created_at, expires_at";
+columns! {
+    StaticToken in "static_tokens" as "t";
+    fixed { name, user as user_id, project as project_id, roles, created_at, expires_at }
+    inserted(_token, hash: String) { hash = hash }
+}
+
+const COLUMNS: &str = StaticToken::COLUMNS;
 
 /// Inserts a token. Violates [`NAME_TAKEN`] if the name is in use.
 pub async fn insert(tx: &mut dyn Tx, token: &StaticToken, hash: &TokenHash) -> Result<(), StoreError> {
-    let sql = "INSERT INTO static_tokens (id, hash, name, user_id, project_id, roles, created_at, expires_at) \
-               VALUES ($1, $2, $3, $4, $5, $6, $7, $8)";
-    let args = args![
-        token.id,
-        hash.as_str(),
-        token.name.as_str(),
-        token.user.as_deref(),
-        token.project.as_ref(),
-        json(&token.roles)?,
-        token.created_at,
-        token.expires_at,
-    ];
-    tx.run(sql, args).await?;
-    Ok(())
+    tx.run(StaticToken::INSERT, token.values((hash.as_str().to_owned(),))?).await.map(drop)
 }
 
 /// Finds an unexpired token by its hash.
@@ -40,30 +32,18 @@ pub async fn by_hash(
     now: Timestamp,
 ) -> Result<Option<StaticToken>, StoreError> {
     let sql = format!(
-        "SELECT {COLUMNS} FROM static_tokens WHERE hash = $1 AND (expires_at IS NULL OR expires_at > $2)"
+        "SELECT {COLUMNS} FROM static_tokens t WHERE hash = $1 AND (expires_at IS NULL OR expires_at > $2)"
     );
-    tx.row(sql, args![hash.as_str(), now]).await?.map(token).transpose()
+    tx.row(sql, args![hash.as_str(), now]).await?.map(table::read).transpose()
 }
 
 /// Lists all tokens, oldest first.
 pub async fn all(tx: &mut dyn Tx) -> Result<Vec<StaticToken>, StoreError> {
-    let sql = format!("SELECT {COLUMNS} FROM static_tokens ORDER BY created_at, id");
-    tx.rows(sql, args![]).await?.into_iter().map(token).collect()
+    let sql = format!("SELECT {COLUMNS} FROM static_tokens t ORDER BY created_at, id");
+    tx.rows(sql, args![]).await?.into_iter().map(table::read).collect()
 }
 
 /// Deletes the named token and returns whether it existed.
 pub async fn remove(tx: &mut dyn Tx, name: &str) -> Result<bool, StoreError> {
     Ok(tx.run("DELETE FROM static_tokens WHERE name = $1", args![name]).await? > 0)
-}
-
-fn token(mut row: Row) -> Result<StaticToken, StoreError> {
-    Ok(StaticToken {
-        id: row.id::<StaticTokenId>("id")?,
-        name: row.text("name")?,
-        user: row.text_opt("user_id")?,
-        project: row.text_opt("project_id")?.map(ProjectId::new),
-        roles: row.json("roles")?,
-        created_at: row.time("created_at")?,
-        expires_at: row.time_opt("expires_at")?,
-    })
 }

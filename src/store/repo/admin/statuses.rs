@@ -4,37 +4,31 @@
 
 use crate::domain::ids::{InstanceId, ServiceStatusId};
 use crate::domain::page::{Page, PageRequest, ServiceFilter, ServiceSortKey};
-use crate::domain::service::status::{Health, LEASE, ServiceStatus};
+use crate::domain::service::status::{LEASE, ServiceStatus};
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::list::{List, everything};
-use crate::store::row::Row;
-use crate::store::value::{args, json};
+use crate::store::table::{self, Table, columns, statement};
+use crate::store::value::args;
 
-const COLUMNS: &str = "s.id, s.service_name, s.hostname, s.instance, s.status, s.stats, s.capabilities, \
-     s.heartbeated_at, s.created_at, s.updated_at";
+columns! {
+    ServiceStatus in "service_statuses" as "s";
+    fixed { service_name, hostname, instance, health as status, stats, capabilities, heartbeated_at, created_at }
+    selected { updated_at }
+}
+
+const COLUMNS: &str = ServiceStatus::COLUMNS;
 
 /// Upserts a service's heartbeat. An existing row keeps its id and creation time.
 pub async fn heartbeat(tx: &mut dyn Tx, status: &ServiceStatus) -> Result<(), StoreError> {
-    let sql = "INSERT INTO service_statuses (id, service_name, hostname, instance, status, stats, capabilities, \
-               heartbeated_at, created_at) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9) \
-               ON CONFLICT (service_name, hostname, instance) DO UPDATE SET status = excluded.status, \
-               stats = excluded.stats, capabilities = excluded.capabilities, \
-               heartbeated_at = excluded.heartbeated_at, updated_at = excluded.heartbeated_at";
-    let args = args![
-        status.id,
-        status.service_name.as_str(),
-        status.hostname.as_str(),
-        status.instance,
-        status.health.as_str(),
-        json(&status.stats)?,
-        json(&status.capabilities)?,
-        status.heartbeated_at,
-        status.created_at,
-    ];
-    tx.run(sql, args).await?;
-    Ok(())
+    let sql = statement!(
+        ServiceStatus::INSERT,
+        " ON CONFLICT (service_name, hostname, instance) DO UPDATE SET status = excluded.status, \
+         stats = excluded.stats, capabilities = excluded.capabilities, \
+         heartbeated_at = excluded.heartbeated_at, updated_at = excluded.heartbeated_at"
+    );
+    tx.run(sql, status.values(())?).await.map(drop)
 }
 
 /// Returns a page of statuses. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
@@ -46,26 +40,22 @@ pub async fn find(
     let dialect = tx.dialect();
     let list = List {
         columns: COLUMNS,
-        from: "service_statuses s",
+        from: ServiceStatus::FROM,
         id: "s.id",
         sort: sort(page.sort_key),
         former: everything(),
     };
-    let (rows, total) = list
-        .page(tx, everything(), page, |query| {
-            query
-                .and_text(dialect, "s.hostname", filter.hostname.as_deref())
-                .and_text(dialect, "s.service_name", filter.service_name.as_deref())
-                .and_text(dialect, "s.status", filter.status.as_deref());
-        })
-        .await?;
-    let items = rows.into_iter().map(status).collect::<Result<_, _>>()?;
-    Ok(Page { items, total: Some(total) })
+    list.items(tx, everything(), page, |query| {
+        query
+            .and_text(dialect, "s.hostname", filter.hostname.as_deref())
+            .and_text(dialect, "s.service_name", filter.service_name.as_deref())
+            .and_text(dialect, "s.status", filter.status.as_deref())
+    })
+    .await
 }
 
 pub async fn get(tx: &mut dyn Tx, id: ServiceStatusId) -> Result<Option<ServiceStatus>, StoreError> {
-    let sql = format!("SELECT {COLUMNS} FROM service_statuses s WHERE s.id = $1");
-    tx.row(sql, args![id]).await?.map(status).transpose()
+    table::get(tx, id.into()).await
 }
 
 /// Marks running services as DOWN if their last heartbeat is older than `before`. Returns their number.
@@ -87,7 +77,7 @@ pub async fn mark_lost(
         "SELECT {COLUMNS} FROM service_statuses s WHERE s.status IN ('UP', 'WARNING') AND s.heartbeated_at < $1"
     );
     let rows = tx.rows(sql, args![before]).await?;
-    let up = rows.into_iter().map(status).collect::<Result<Vec<_>, _>>()?;
+    let up = rows.into_iter().map(table::read).collect::<Result<Vec<ServiceStatus>, _>>()?;
     let mut lost = 0;
     for row in up {
         if row.capabilities.contains_key(LEASE) && !leased.contains(&row.instance) {
@@ -109,21 +99,6 @@ pub async fn remove_gone(tx: &mut dyn Tx, before: Timestamp) -> Result<u64, Stor
 /// Deletes all services whose last heartbeat is older than `before`. Returns their number.
 pub async fn delete_silent(tx: &mut dyn Tx, before: Timestamp) -> Result<u64, StoreError> {
     tx.run("DELETE FROM service_statuses WHERE heartbeated_at < $1", args![before]).await
-}
-
-fn status(mut row: Row) -> Result<ServiceStatus, StoreError> {
-    Ok(ServiceStatus {
-        id: row.id("id")?,
-        service_name: row.text("service_name")?,
-        hostname: row.text("hostname")?,
-        instance: row.id("instance")?,
-        health: row.parsed("status", Health::from_text)?,
-        stats: row.json("stats")?,
-        capabilities: row.json("capabilities")?,
-        heartbeated_at: row.time("heartbeated_at")?,
-        created_at: row.time("created_at")?,
-        updated_at: row.time_opt("updated_at")?,
-    })
 }
 
 const fn sort(key: ServiceSortKey) -> &'static str {

@@ -13,11 +13,17 @@ use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::list::{List, everything};
 use crate::store::repo::{BoundQuery, QueryResults};
-use crate::store::row::Row;
 use crate::store::sql::Query;
+use crate::store::table::{self, columns};
 use crate::store::value::{Value, args};
 
-const COLUMNS: &str = "t.id, t.name, t.description, t.version, t.created_at, t.updated_at";
+columns! {
+    Tld in "tlds" as "t", versioned "tld";
+    fixed { version, created_at }
+    mutable { name, description }
+    selected { updated_at }
+}
+
 /// The unique constraint on the TLD name.
 pub const TAKEN: &str = "tlds_name";
 
@@ -52,7 +58,8 @@ pub(crate) fn verdict_queries(names: &[&Name]) -> [BoundQuery; 2] {
 
 /// Decodes the results of [`verdict_queries`] into one verdict per name.
 pub(crate) fn read_verdicts(names: &[&Name], results: &mut QueryResults) -> Result<Vec<Verdict>, StoreError> {
-    let (found, any) = (results.next().unwrap_or_default(), results.next().unwrap_or_default());
+    let found = results.next().unwrap_or_default();
+    let any = results.next().unwrap_or_default();
     let found = found.into_iter().map(|mut row| row.text("name")).collect::<Result<BTreeSet<_>, _>>()?;
     let verdict = |name: &&Name| {
         let name = normalized(name);
@@ -70,15 +77,11 @@ pub(crate) fn read_verdicts(names: &[&Name], results: &mut QueryResults) -> Resu
 /// Inserts a TLD. Violates [`TAKEN`] if the name already exists.
 pub async fn insert(tx: &mut dyn Tx, tld: &Tld) -> Result<(), StoreError> {
     check_name_unused(tx, tld).await?;
-    let sql = "INSERT INTO tlds (id, name, description, version, created_at) VALUES ($1, $2, $3, $4, $5)";
-    let args = args![tld.id, tld.name.as_str(), tld.description.as_deref(), tld.version, tld.created_at];
-    tx.run(sql, args).await?;
-    Ok(())
+    table::insert(tx, tld).await
 }
 
 pub async fn get(tx: &mut dyn Tx, id: TldId) -> Result<Option<Tld>, StoreError> {
-    let sql = format!("SELECT {COLUMNS} FROM tlds t WHERE t.id = $1");
-    tx.row(sql, args![id]).await?.map(read).transpose()
+    table::get(tx, id.into()).await
 }
 
 /// Returns a page of TLDs. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
@@ -87,21 +90,11 @@ pub async fn find(
     name: Option<&str>,
     page: &PageRequest<NamedSortKey>,
 ) -> Result<Page<Tld>, StoreError> {
-    let (dialect, name) = (tx.dialect(), name.map(str::to_ascii_lowercase));
-    let list = List {
-        columns: COLUMNS,
-        from: "tlds t",
-        id: "t.id",
-        sort: sort(page.sort_key),
-        former: everything(),
-    };
-    let (rows, total) = list
-        .page(tx, everything(), page, |query| {
-            query.and_text(dialect, "lower(t.name)", name.as_deref());
-        })
-        .await?;
-    let items = rows.into_iter().map(read).collect::<Result<_, _>>()?;
-    Ok(Page { items, total: Some(total) })
+    let dialect = tx.dialect();
+    let name = name.map(str::to_ascii_lowercase);
+    let list = List::named::<Tld>(page.sort_key, "lower(t.name)");
+    list.items(tx, everything(), page, |query| query.and_text(dialect, "lower(t.name)", name.as_deref()))
+        .await
 }
 
 /// Saves a TLD, incrementing its version and setting `updated_at` to `now`.
@@ -110,15 +103,7 @@ pub async fn find(
 /// [`TAKEN`] if another TLD has the name, [`StoreError::Retry`] if the row changed since it was read.
 pub async fn update(tx: &mut dyn Tx, tld: &mut Tld, now: Timestamp) -> Result<(), StoreError> {
     check_name_unused(tx, tld).await?;
-    let sql = "UPDATE tlds SET name = $1, description = $2, updated_at = $3, version = version + 1 \
-               WHERE id = $4 AND version = $5";
-    let args = args![tld.name.as_str(), tld.description.as_deref(), now, tld.id, tld.version];
-    if tx.run(sql, args).await? == 0 {
-        return Err(tx.stale("tld"));
-    }
-    tld.version += 1;
-    tld.updated_at = Some(now);
-    Ok(())
+    table::update(tx, tld, now).await
 }
 
 /// Deletes a TLD and returns whether it existed.
@@ -132,25 +117,5 @@ async fn check_name_unused(tx: &mut dyn Tx, tld: &Tld) -> Result<(), StoreError>
     match tx.row(sql, args![tld.name.to_ascii_lowercase(), tld.id]).await? {
         Some(_) => Err(StoreError::Unique { constraint: TAKEN.to_owned() }),
         None => Ok(()),
-    }
-}
-
-fn read(mut row: Row) -> Result<Tld, StoreError> {
-    Ok(Tld {
-        id: row.id("id")?,
-        name: row.text("name")?,
-        description: row.text_opt("description")?,
-        version: row.number("version")?,
-        created_at: row.time("created_at")?,
-        updated_at: row.time_opt("updated_at")?,
-    })
-}
-
-const fn sort(key: NamedSortKey) -> &'static str {
-    match key {
-        NamedSortKey::CreatedAt => "t.created_at",
-        NamedSortKey::Id => "t.id",
-        NamedSortKey::UpdatedAt => "COALESCE(t.updated_at, -1)",
-        NamedSortKey::Name => "lower(t.name)",
     }
 }

@@ -5,7 +5,7 @@
 use uuid::Uuid;
 
 use super::secrets::tsig_context;
-use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret};
+use crate::domain::dns::tsig_key::{TsigKey, TsigScope, TsigSecret};
 use crate::domain::ids::{PoolId, TsigKeyId, ZoneId};
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
 use crate::domain::time::Timestamp;
@@ -15,11 +15,29 @@ use crate::store::repo::list::{List, everything};
 use crate::store::repo::zones::hold_key_names;
 use crate::store::row::Row;
 use crate::store::sql::Query;
-use crate::store::value::args;
+use crate::store::table::{self, Column, Table, Versioned, columns};
+use crate::store::value::{Value, args};
 use crate::store::vault::Vault;
 
-const COLUMNS: &str = "k.id, k.name, k.algorithm, k.secret, k.scope, k.resource_id, k.version, k.created_at, \
-     k.updated_at";
+columns! {
+    TsigKey in "tsig_keys" as "k", versioned "tsigkey";
+    fixed { version, created_at }
+    mutable { name, algorithm, secret, scope, resource_id }
+    selected { updated_at }
+}
+
+/// The column holds the encrypted secret, so keys pass [`encrypted`] before a write and [`read`] after a query.
+impl Column for TsigSecret {
+    fn read(row: &mut Row, column: &str) -> Result<Self, StoreError> {
+        row.text(column).map(Self::new)
+    }
+
+    fn value(&self) -> Result<Value, StoreError> {
+        Ok(self.reveal().into())
+    }
+}
+
+const COLUMNS: &str = TsigKey::COLUMNS;
 /// The unique constraint on the key name.
 pub const TAKEN: &str = "tsig_keys_name";
 
@@ -39,34 +57,19 @@ async fn check_name_unused(tx: &mut dyn Tx, key: &TsigKey) -> Result<(), StoreEr
 /// Inserts a key. Violates [`TAKEN`] if the name is in use.
 pub async fn insert(tx: &mut dyn Tx, key: &TsigKey) -> Result<(), StoreError> {
     check_name_unused(tx, key).await?;
-    let sql = "INSERT INTO tsig_keys (id, name, algorithm, secret, scope, resource_id, version, created_at) \
-               VALUES ($1, $2, $3, $4, $5, $6, $7, $8)";
-    let args = args![
-        key.id,
-        key.name.as_str(),
-        key.algorithm.as_str(),
-        encrypt_secret(tx, key)?,
-        key.scope.as_str(),
-        key.resource_id,
-        key.version,
-        key.created_at,
-    ];
-    tx.run(sql, args).await?;
-    Ok(())
+    let stored = encrypted(tx, key)?;
+    table::insert(tx, &stored).await
 }
 
 /// Returns a key with its decrypted secret.
 pub async fn get(tx: &mut dyn Tx, id: TsigKeyId) -> Result<Option<TsigKey>, StoreError> {
-    let sql = format!("SELECT {COLUMNS} FROM tsig_keys k WHERE k.id = $1");
-    let row = tx.row(sql, args![id]).await?;
+    let row = tx.row(TsigKey::GET, args![id]).await?;
     row.map(|row| read(tx.vault(), row)).transpose()
 }
 
 /// Returns a key for display or update. A secret that cannot be decrypted is replaced by a placeholder.
 pub async fn shown(tx: &mut dyn Tx, id: TsigKeyId) -> Result<Option<TsigKey>, StoreError> {
-    let sql = format!("SELECT {COLUMNS} FROM tsig_keys k WHERE k.id = $1");
-    let row = tx.row(sql, args![id]).await?;
-    row.map(|row| read_or_placeholder(tx.vault(), row)).transpose()
+    Ok(table::get(tx, id.into()).await?.map(|stored| decrypted_or_placeholder(tx.vault(), stored)))
 }
 
 /// A fingerprint of the key table that changes whenever any key does.
@@ -148,24 +151,18 @@ pub async fn find(
     filter: Filter<'_>,
     page: &PageRequest<NamedSortKey>,
 ) -> Result<Page<TsigKey>, StoreError> {
-    let (dialect, name) = (tx.dialect(), filter.name.map(str::to_ascii_lowercase));
-    let list = List {
-        columns: COLUMNS,
-        from: "tsig_keys k",
-        id: "k.id",
-        sort: sort(page.sort_key),
-        former: everything(),
-    };
-    let (rows, total) = list
-        .page(tx, everything(), page, |query| {
+    let dialect = tx.dialect();
+    let name = filter.name.map(str::to_ascii_lowercase);
+    let Page { items, total } = List::named::<TsigKey>(page.sort_key, "k.name")
+        .items(tx, everything(), page, |query| {
             query
                 .and_text(dialect, "lower(k.name)", name.as_deref())
                 .and_text(dialect, "k.algorithm", filter.algorithm)
-                .and_text(dialect, "k.scope", filter.scope);
+                .and_text(dialect, "k.scope", filter.scope)
         })
         .await?;
-    let items = rows.into_iter().map(|row| read_or_placeholder(tx.vault(), row)).collect::<Result<_, _>>()?;
-    Ok(Page { items, total: Some(total) })
+    let items = items.into_iter().map(|stored| decrypted_or_placeholder(tx.vault(), stored)).collect();
+    Ok(Page { items, total })
 }
 
 /// Saves a key, incrementing its version and setting `updated_at` to `now`.
@@ -174,23 +171,9 @@ pub async fn find(
 /// [`TAKEN`] if another key has the name, [`StoreError::Retry`] if the row changed since it was read.
 pub async fn update(tx: &mut dyn Tx, key: &mut TsigKey, now: Timestamp) -> Result<(), StoreError> {
     check_name_unused(tx, key).await?;
-    let sql = "UPDATE tsig_keys SET name = $1, algorithm = $2, secret = $3, scope = $4, resource_id = $5, \
-               updated_at = $6, version = version + 1 WHERE id = $7 AND version = $8";
-    let args = args![
-        key.name.as_str(),
-        key.algorithm.as_str(),
-        encrypt_secret(tx, key)?,
-        key.scope.as_str(),
-        key.resource_id,
-        now,
-        key.id,
-        key.version,
-    ];
-    if tx.run(sql, args).await? == 0 {
-        return Err(tx.stale("tsigkey"));
-    }
-    key.version += 1;
-    key.updated_at = Some(now);
+    let mut stored = encrypted(tx, key)?;
+    table::update(tx, &mut stored, now).await?;
+    key.mark_updated(now);
     Ok(())
 }
 
@@ -208,43 +191,20 @@ pub async fn resource_exists(tx: &mut dyn Tx, scope: TsigScope, id: Uuid) -> Res
     Ok(tx.row(sql, args![id]).await?.is_some())
 }
 
-/// Encrypts the key's secret for storage.
-fn encrypt_secret(tx: &dyn Tx, key: &TsigKey) -> Result<String, StoreError> {
-    tx.vault().seal(&tsig_context(key.id), key.secret.reveal())
+/// Returns the key as it is stored.
+fn encrypted(tx: &dyn Tx, key: &TsigKey) -> Result<TsigKey, StoreError> {
+    let secret = tx.vault().seal(&tsig_context(key.id), key.secret.reveal())?;
+    Ok(TsigKey { secret: TsigSecret::new(secret), ..key.clone() })
 }
 
+/// Decodes a row and decrypts its secret.
 fn read(vault: &Vault, row: Row) -> Result<TsigKey, StoreError> {
-    with_secret(row, |context, stored| vault.open(context, stored))
+    let stored: TsigKey = table::read(row)?;
+    let secret = vault.open(&tsig_context(stored.id), stored.secret.reveal())?;
+    Ok(TsigKey { secret: TsigSecret::new(secret), ..stored })
 }
 
-fn read_or_placeholder(vault: &Vault, row: Row) -> Result<TsigKey, StoreError> {
-    with_secret(row, |context, stored| Ok(vault.open_or_stand_in(context, stored)))
-}
-
-fn with_secret(
-    mut row: Row,
-    open: impl FnOnce(&str, &str) -> Result<String, StoreError>,
-) -> Result<TsigKey, StoreError> {
-    let id = row.id("id")?;
-    let secret = open(&tsig_context(id), &row.text("secret")?)?;
-    Ok(TsigKey {
-        id,
-        name: row.text("name")?,
-        algorithm: row.parsed("algorithm", TsigAlgorithm::from_text)?,
-        secret: TsigSecret::new(secret),
-        scope: row.parsed("scope", TsigScope::from_text)?,
-        resource_id: row.id("resource_id")?,
-        version: row.number("version")?,
-        created_at: row.time("created_at")?,
-        updated_at: row.time_opt("updated_at")?,
-    })
-}
-
-const fn sort(key: NamedSortKey) -> &'static str {
-    match key {
-        NamedSortKey::CreatedAt => "k.created_at",
-        NamedSortKey::Id => "k.id",
-        NamedSortKey::UpdatedAt => "COALESCE(k.updated_at, -1)",
-        NamedSortKey::Name => "k.name",
-    }
+fn decrypted_or_placeholder(vault: &Vault, stored: TsigKey) -> TsigKey {
+    let secret = vault.open_or_stand_in(&tsig_context(stored.id), stored.secret.reveal());
+    TsigKey { secret: TsigSecret::new(secret), ..stored }
 }

@@ -11,11 +11,12 @@ pub(super) mod range;
 
 use uuid::Uuid;
 
-use crate::domain::page::{Direction, PageRequest, Scope};
+use crate::domain::page::{Direction, NamedSortKey, Page, PageRequest, PlainSortKey, Scope};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::row::Row;
 use crate::store::sql::Query;
+use crate::store::table::{self, Table};
 use crate::store::value::Value;
 
 /// The SQL fragments of a paginated query.
@@ -49,20 +50,51 @@ pub(super) fn owned(column: &str, scope: &Scope) -> Query {
 }
 
 impl List {
-    /// Returns the rows of a page and the total number of matches. `scope` is a WHERE clause that selects the rows
-    /// visible to the caller, and `filter` appends the caller's conditions.
-    pub(super) async fn page<K>(
+    /// The list of a table in the order of one of the keys that most lists have.
+    pub(super) fn plain<T: Table>(key: PlainSortKey, former: Query) -> Self {
+        let [id, created_at, updated_at] = T::SORT_KEYS;
+        let sort = match key {
+            PlainSortKey::CreatedAt => created_at,
+            PlainSortKey::Id => id,
+            PlainSortKey::UpdatedAt => updated_at,
+        };
+        Self { columns: T::COLUMNS, from: T::FROM, id, sort, former }
+    }
+
+    /// The list of a table whose rows every caller may see. `name` is the expression that sorts by name.
+    pub(super) fn named<T: Table>(key: NamedSortKey, name: &'static str) -> Self {
+        let by = |key| Self::plain::<T>(key, everything());
+        match key {
+            NamedSortKey::CreatedAt => by(PlainSortKey::CreatedAt),
+            NamedSortKey::Id => by(PlainSortKey::Id),
+            NamedSortKey::UpdatedAt => by(PlainSortKey::UpdatedAt),
+            NamedSortKey::Name => Self { sort: name, ..by(PlainSortKey::Id) },
+        }
+    }
+
+    /// Returns a page with its total. `scope` is a WHERE clause that selects the rows visible to the caller, and
+    /// `filter` appends the caller's conditions.
+    pub(super) async fn items<T: Table<Given: Default>, K: Sync>(
         &self,
         tx: &mut dyn Tx,
         scope: Query,
         page: &PageRequest<K>,
-        filter: impl FnOnce(&mut Query),
-    ) -> Result<(Vec<Row>, u64), StoreError>
-    where
-        K: Sync,
-    {
+        filter: impl FnOnce(&mut Query) -> &mut Query,
+    ) -> Result<Page<T>, StoreError> {
         let mut matching = scope.clone();
         filter(&mut matching);
+        let (rows, total) = self.page(tx, scope, matching, page).await?;
+        Ok(Page { items: rows.into_iter().map(table::read).collect::<Result<_, _>>()?, total: Some(total) })
+    }
+
+    /// Returns the rows of a page and the total number of matches. `matching` is `scope` plus the caller's conditions.
+    async fn page<K: Sync>(
+        &self,
+        tx: &mut dyn Tx,
+        scope: Query,
+        matching: Query,
+        page: &PageRequest<K>,
+    ) -> Result<(Vec<Row>, u64), StoreError> {
         let count = format!("SELECT count(*) AS n FROM {}{}", self.from, matching.sql);
         let matched = matching.args.clone();
         let rows = self.rows(tx, scope, matching, page).await?;
@@ -74,16 +106,13 @@ impl List {
     }
 
     /// Returns the rows of a page without counting. `matching` is `scope` plus the caller's conditions.
-    pub(super) async fn rows<K>(
+    pub(super) async fn rows<K: Sync>(
         &self,
         tx: &mut dyn Tx,
         scope: Query,
         matching: Query,
         page: &PageRequest<K>,
-    ) -> Result<Vec<Row>, StoreError>
-    where
-        K: Sync,
-    {
+    ) -> Result<Vec<Row>, StoreError> {
         let Query { sql, args } = self.query(&scope, matching.clone(), page);
         let rows = tx.rows(sql, args).await?;
         self.checked(tx, scope, matching, page, rows).await
@@ -120,17 +149,14 @@ impl List {
     }
 
     /// Resolves an empty page after a marker: the list has ended, or the marker is deleted or unknown.
-    pub(super) async fn checked<K>(
+    pub(super) async fn checked<K: Sync>(
         &self,
         tx: &mut dyn Tx,
         scope: Query,
         matching: Query,
         page: &PageRequest<K>,
         rows: Vec<Row>,
-    ) -> Result<Vec<Row>, StoreError>
-    where
-        K: Sync,
-    {
+    ) -> Result<Vec<Row>, StoreError> {
         let Some(marker) = page.marker.filter(|_| rows.is_empty()) else { return Ok(rows) };
         if self.key_in(tx, self.from, scope, marker).await?.is_some() {
             return Ok(rows);

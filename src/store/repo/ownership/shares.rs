@@ -11,11 +11,16 @@ use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::list::List;
-use crate::store::row::Row;
 use crate::store::sql::Query;
+use crate::store::table::{self, Table, columns};
 use crate::store::value::args;
 
-const COLUMNS: &str = "s.id, s.zone_id, s.project_id, s.target_project_id, s.created_at, s.updated_at";
+columns! {
+    Share in "shares" as "s";
+    fixed { zone_id, project_id, target_project_id, created_at, updated_at }
+}
+
+const COLUMNS: &str = Share::COLUMNS;
 const FROM: &str = "shares s JOIN zones z ON z.id = s.zone_id";
 /// The unique constraint on zone and target project.
 pub const TAKEN: &str = "shares_zone_id_target_project_id";
@@ -67,7 +72,7 @@ pub async fn get(
     let mut query = visible(zone, scope);
     query.push(" AND s.id = ").bind(id);
     let sql = format!("SELECT {COLUMNS} FROM {FROM}{}", query.sql);
-    tx.row(sql, query.args).await?.map(read).transpose()
+    tx.row(sql, query.args).await?.map(table::read).transpose()
 }
 
 /// Returns a page of the zone's shares visible in `scope`. Fails with [`StoreError::MarkerNotFound`] for an unknown
@@ -80,11 +85,6 @@ pub async fn find(
     page: &PageRequest<PlainSortKey>,
 ) -> Result<Page<Share>, StoreError> {
     let dialect = tx.dialect();
-    let sort = match page.sort_key {
-        PlainSortKey::CreatedAt => "s.created_at",
-        PlainSortKey::Id => "s.id",
-        PlainSortKey::UpdatedAt => "COALESCE(s.updated_at, -1)",
-    };
     let mut former = Query::new(" WHERE s.zone_id = ");
     former.bind(zone);
     if let Scope::Project(project) = scope {
@@ -94,14 +94,9 @@ pub async fn find(
              OR (SELECT z.project_id FROM zones z WHERE z.id = s.zone_id) = {project})"
         ));
     }
-    let list = List { columns: COLUMNS, from: FROM, id: "s.id", sort, former };
-    let (rows, total) = list
-        .page(tx, visible(zone, scope), page, |query| {
-            query.and_text(dialect, "s.target_project_id", target);
-        })
-        .await?;
-    let items = rows.into_iter().map(read).collect::<Result<_, _>>()?;
-    Ok(Page { items, total: Some(total) })
+    let list = List { from: FROM, ..List::plain::<Share>(page.sort_key, former) };
+    list.items(tx, visible(zone, scope), page, |query| query.and_text(dialect, "s.target_project_id", target))
+        .await
 }
 
 /// Deletes a share and returns whether it existed.
@@ -131,15 +126,4 @@ fn visible(zone: ZoneId, scope: &Scope) -> Query {
         }
     }
     query
-}
-
-fn read(mut row: Row) -> Result<Share, StoreError> {
-    Ok(Share {
-        id: row.id("id")?,
-        zone_id: row.id("zone_id")?,
-        project_id: ProjectId::new(row.text("project_id")?),
-        target_project_id: ProjectId::new(row.text("target_project_id")?),
-        created_at: row.time("created_at")?,
-        updated_at: row.time_opt("updated_at")?,
-    })
 }

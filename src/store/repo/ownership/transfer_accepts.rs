@@ -2,31 +2,23 @@
 //!
 //! Invariants: an accept is deleted together with its transfer request.
 
-use crate::domain::ids::{ProjectId, TransferAcceptId};
+use crate::domain::ids::TransferAcceptId;
 use crate::domain::page::{Page, PageRequest, PlainSortKey, Scope};
-use crate::domain::tenancy::ownership_transfer::{TransferAccept, TransferStatus};
+use crate::domain::tenancy::ownership_transfer::TransferAccept;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::list::List;
-use crate::store::row::Row;
 use crate::store::sql::Query;
-use crate::store::value::args;
+use crate::store::table::{self, Table, columns};
 
-const COLUMNS: &str = "a.id, a.request_id, a.zone_id, a.project_id, a.status, a.created_at, a.updated_at";
+columns! {
+    TransferAccept in "zone_transfer_accepts" as "a";
+    fixed { request_id, zone_id, project_id, status, created_at }
+    selected { updated_at }
+}
 
 pub async fn insert(tx: &mut dyn Tx, accept: &TransferAccept) -> Result<(), StoreError> {
-    let sql = "INSERT INTO zone_transfer_accepts (id, request_id, zone_id, project_id, status, created_at) \
-               VALUES ($1, $2, $3, $4, $5, $6)";
-    let args = args![
-        accept.id,
-        accept.request_id,
-        accept.zone_id,
-        &accept.project_id,
-        accept.status.as_str(),
-        accept.created_at,
-    ];
-    tx.run(sql, args).await?;
-    Ok(())
+    table::insert(tx, accept).await
 }
 
 /// Returns an accept if it is visible in `scope`.
@@ -37,8 +29,8 @@ pub async fn get(
 ) -> Result<Option<TransferAccept>, StoreError> {
     let mut query = visible(scope);
     query.push(" AND a.id = ").bind(id);
-    let sql = format!("SELECT {COLUMNS} FROM zone_transfer_accepts a{}", query.sql);
-    tx.row(sql, query.args).await?.map(read).transpose()
+    let sql = format!("SELECT {} FROM zone_transfer_accepts a{}", TransferAccept::COLUMNS, query.sql);
+    tx.row(sql, query.args).await?.map(table::read).transpose()
 }
 
 /// Returns a page of the accepts in `scope`. Fails with [`StoreError::MarkerNotFound`] for an unknown marker.
@@ -49,20 +41,8 @@ pub async fn find(
     page: &PageRequest<PlainSortKey>,
 ) -> Result<Page<TransferAccept>, StoreError> {
     let dialect = tx.dialect();
-    let sort = match page.sort_key {
-        PlainSortKey::CreatedAt => "a.created_at",
-        PlainSortKey::Id => "a.id",
-        PlainSortKey::UpdatedAt => "COALESCE(a.updated_at, -1)",
-    };
-    let list =
-        List { columns: COLUMNS, from: "zone_transfer_accepts a", id: "a.id", sort, former: visible(scope) };
-    let (rows, total) = list
-        .page(tx, visible(scope), page, |query| {
-            query.and_text(dialect, "a.status", status);
-        })
-        .await?;
-    let items = rows.into_iter().map(read).collect::<Result<_, _>>()?;
-    Ok(Page { items, total: Some(total) })
+    let list = List::plain::<TransferAccept>(page.sort_key, visible(scope));
+    list.items(tx, visible(scope), page, |query| query.and_text(dialect, "a.status", status)).await
 }
 
 fn visible(scope: &Scope) -> Query {
@@ -77,16 +57,4 @@ fn visible(scope: &Scope) -> Query {
         }
     }
     query
-}
-
-fn read(mut row: Row) -> Result<TransferAccept, StoreError> {
-    Ok(TransferAccept {
-        id: row.id("id")?,
-        request_id: row.id("request_id")?,
-        zone_id: row.id("zone_id")?,
-        project_id: ProjectId::new(row.text("project_id")?),
-        status: row.parsed("status", TransferStatus::from_text)?,
-        created_at: row.time("created_at")?,
-        updated_at: row.time_opt("updated_at")?,
-    })
 }

@@ -38,6 +38,7 @@ use crate::domain::zone::recordset::Recordset;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::sql::{self, Query};
+use crate::store::table::{self, Table, Versioned, statement};
 use crate::store::value::{Value, args, json};
 
 /// The unique constraint on zone, name and type.
@@ -46,37 +47,17 @@ pub const TAKEN: &str = "recordsets_zone_id_name_key_kind";
 /// Recordsets per bulk insert.
 const BULK_INSERT_ROWS: usize = 4096;
 
-/// The columns produced by [`values`].
-const INSERT_COLUMNS: [&str; 15] = [
-    "id",
-    "zone_id",
-    "project_id",
-    "name",
-    "name_key",
-    "kind",
-    "ttl",
-    "description",
-    "records",
-    "managed",
-    "generation",
-    "change",
-    "version",
-    "created_at",
-    "updated_at",
-];
-
 /// Inserts a recordset. Violates [`TAKEN`] if the zone has one with the same name and type.
 pub async fn insert(tx: &mut dyn Tx, set: &Recordset) -> Result<(), StoreError> {
-    let mut query = Query::new(&sql::insert_into("recordsets", &INSERT_COLUMNS));
-    query.bind_list(values(set)?);
-    tx.run(query.sql, query.args).await.map(drop)
+    table::insert(tx, set).await
 }
 
 /// Inserts recordsets with a deferred statement. The caller must have locked their zones and checked for duplicates.
 pub async fn add(tx: &mut dyn Tx, sets: &[&Recordset]) -> Result<(), StoreError> {
-    let rows: Vec<_> = sets.iter().map(|set| values(set)).collect::<Result<_, _>>()?;
+    let rows: Vec<_> = sets.iter().map(|set| set.values(())).collect::<Result<_, _>>()?;
+    let insert = statement!("INSERT INTO recordsets (", Recordset::INSERT_LIST, ") VALUES");
     // Not `insert_later`, which is row by row on SQLite: the table's triggers add a cost to each statement.
-    for Query { sql, args } in sql::insert_many(&sql::insert_into("recordsets", &INSERT_COLUMNS), rows) {
+    for Query { sql, args } in sql::insert_many(insert, rows) {
         tx.defer(sql, args).await?;
     }
     Ok(())
@@ -88,30 +69,10 @@ pub async fn insert_many(tx: &mut dyn Tx, sets: &[Recordset]) -> Result<(), Stor
         return insert(tx, set).await;
     }
     for sets in sets.chunks(BULK_INSERT_ROWS) {
-        let rows = sets.iter().map(values).collect::<Result<_, _>>()?;
-        tx.insert_all("recordsets", &INSERT_COLUMNS, rows).await?;
+        let rows = sets.iter().map(|set| set.values(())).collect::<Result<_, _>>()?;
+        tx.insert_all("recordsets", Recordset::INSERTED, rows).await?;
     }
     Ok(())
-}
-
-fn values(set: &Recordset) -> Result<Vec<Value>, StoreError> {
-    Ok(args![
-        set.id,
-        set.zone_id,
-        set.project_id.as_ref(),
-        set.name.as_str(),
-        set.name.key(),
-        set.kind,
-        set.ttl,
-        set.description.as_deref(),
-        json(&set.records)?,
-        set.managed,
-        set.generation,
-        set.change.as_str(),
-        set.version,
-        set.created_at,
-        set.updated_at,
-    ])
 }
 
 pub async fn get(tx: &mut dyn Tx, zone: ZoneId, id: RecordsetId) -> Result<Option<Recordset>, StoreError> {
@@ -120,7 +81,7 @@ pub async fn get(tx: &mut dyn Tx, zone: ZoneId, id: RecordsetId) -> Result<Optio
 }
 
 fn get_query(zone: ZoneId, id: RecordsetId) -> (Cow<'static, str>, Vec<Value>) {
-    let sql = format!("SELECT {COLUMNS} FROM {FROM} AND r.id = $1 AND r.zone_id = $2");
+    let sql = statement!("SELECT ", COLUMNS, " FROM ", FROM, " AND r.id = $1 AND r.zone_id = $2");
     (sql.into(), args![id, zone])
 }
 
@@ -130,7 +91,13 @@ pub async fn by_name_type(
     name: &Name,
     kind: RecordType,
 ) -> Result<Option<Recordset>, StoreError> {
-    let sql = format!("SELECT {COLUMNS} FROM {FROM} AND r.zone_id = $1 AND r.name_key = $2 AND r.kind = $3");
+    let sql = statement!(
+        "SELECT ",
+        COLUMNS,
+        " FROM ",
+        FROM,
+        " AND r.zone_id = $1 AND r.name_key = $2 AND r.kind = $3"
+    );
     tx.row(sql, args![zone, name.key(), kind]).await?.map(row::recordset).transpose()
 }
 
@@ -161,23 +128,8 @@ pub async fn page_after(
 /// Saves a recordset with a deferred statement, incrementing its version and setting `updated_at` to `now`. Fails with
 /// [`StoreError::Retry`] if the row changed since it was read.
 pub async fn update(tx: &mut dyn Tx, set: &mut Recordset, now: Timestamp) -> Result<(), StoreError> {
-    let sql = "UPDATE recordsets SET project_id = $1, ttl = $2, description = $3, records = $4, managed = $5, \
-               generation = $6, change = $7, updated_at = $8, version = version + 1 WHERE id = $9 AND version = $10";
-    let args = args![
-        set.project_id.as_ref(),
-        set.ttl,
-        set.description.as_deref(),
-        json(&set.records)?,
-        set.managed,
-        set.generation,
-        set.change.as_str(),
-        now,
-        set.id,
-        set.version,
-    ];
-    tx.defer_checked(sql, args, "recordset").await?;
-    set.version += 1;
-    set.updated_at = Some(now);
+    tx.defer_checked(Recordset::UPDATE, table::update_args(set, now)?, Recordset::NOUN).await?;
+    set.mark_updated(now);
     Ok(())
 }
 

@@ -1,31 +1,33 @@
-//! Decodes recordset rows.
+//! The columns of a recordset.
 
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
-use crate::domain::ids::{ProjectId, ZoneId};
+use crate::domain::ids::ZoneId;
 use crate::domain::zone::Zone;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::status::{Action, Progress, Status};
 use crate::store::error::StoreError;
 use crate::store::row::Row;
+use crate::store::table::{Table, columns, statement};
 
 /// The FROM clause for [`COLUMNS`], excluding deleted zones.
 pub(in crate::store::repo) const FROM: &str =
     "recordsets r JOIN zones z ON z.id = r.zone_id WHERE z.deleted = '0'";
 
-macro_rules! own {
-    () => {
-        "r.id, r.project_id, r.name, r.kind, r.ttl, r.description, r.records, r.managed, r.generation, \
-         r.change, r.version, r.created_at, r.updated_at"
-    };
+columns! {
+    Recordset in "recordsets" as "r", versioned "recordset";
+    fixed { name, kind, version, created_at, updated_at }
+    mutable { project_id, ttl, description, records, managed, generation, change }
+    inserted(set) { zone_id = set.zone_id, name_key = set.name.key() }
+    given { zone_id: ZoneId, zone_name: Name, action: Action, status: Status }
 }
 
 /// The columns that [`recordset`] decodes.
 pub(in crate::store::repo) const COLUMNS: &str =
-    concat!("z.propagated_generation, z.failed_generation, r.zone_id, z.name AS zone_name, ", own!());
+    statement!("z.propagated_generation, z.failed_generation, r.zone_id, z.name AS zone_name, ", OWN_COLUMNS);
 
 /// The columns that [`of_zone`] decodes. They need no join.
-pub(super) const OWN_COLUMNS: &str = own!();
+pub(super) const OWN_COLUMNS: &str = Recordset::COLUMNS;
 
 /// SQL equivalent of the status that [`Progress::of_recordset`] derives.
 pub(super) fn status(propagated: &str, failed: &str) -> String {
@@ -63,7 +65,8 @@ pub(in crate::store::repo) fn recordset(mut row: Row) -> Result<Recordset, Store
         failed: row.generation("failed_generation")?,
         ..Progress::created()
     };
-    let (zone_id, zone_name) = (row.id("zone_id")?, row.name("zone_name")?);
+    let zone_id = row.id("zone_id")?;
+    let zone_name = row.name("zone_name")?;
     read(row, zone_id, zone_name, progress)
 }
 
@@ -73,28 +76,7 @@ pub(super) fn of_zone(row: Row, zone: &Zone) -> Result<Recordset, StoreError> {
 }
 
 fn read(mut row: Row, zone_id: ZoneId, zone_name: Name, progress: Progress) -> Result<Recordset, StoreError> {
-    let mut set = Recordset {
-        id: row.id("id")?,
-        zone_id,
-        zone_name,
-        project_id: row.text_opt("project_id")?.map(ProjectId::new),
-        name: row.name("name")?,
-        kind: row.record_type("kind")?,
-        ttl: row.ttl_opt("ttl")?,
-        description: row.text_opt("description")?,
-        records: row.json("records")?,
-        managed: row.bool("managed")?,
-        generation: row.generation("generation")?,
-        change: row.parsed("change", Action::from_text)?,
-        action: Action::None,
-        status: Status::Active,
-        version: 0,
-        created_at: crate::domain::time::Timestamp::default(),
-        updated_at: None,
-    };
+    let mut set = Recordset::decode(&mut row, (zone_id, zone_name, Action::None, Status::Active))?;
     (set.action, set.status) = progress.of_recordset(set.generation, set.change, !set.records.is_empty());
-    set.version = row.number("version")?;
-    set.created_at = row.time("created_at")?;
-    set.updated_at = row.time_opt("updated_at")?;
     Ok(set)
 }

@@ -10,48 +10,8 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::table::Table;
 use crate::store::value::args;
-
-/// The columns that [`reveal`] overwrites: all except the id.
-const COLUMNS: [&str; 37] = [
-    "shard",
-    "pool_id",
-    "project_id",
-    "name",
-    "name_key",
-    "name_rev",
-    "kind",
-    "email",
-    "description",
-    "ttl",
-    "published_ttl",
-    "refresh",
-    "retry",
-    "expire",
-    "minimum",
-    "serial",
-    "action",
-    "status",
-    "generation",
-    "published_generation",
-    "propagated_generation",
-    "failed_generation",
-    "attributes",
-    "masters",
-    "parent_id",
-    "recordset_count",
-    "record_count",
-    "hard_delete",
-    "version",
-    "created_at",
-    "updated_at",
-    "transferred_at",
-    "published_at",
-    "attempts",
-    "next_attempt_at",
-    "feed_at",
-    "deleted",
-];
 
 /// Inserts a hidden zone. Violates [`super::NAME_TAKEN`] if the pool has a zone with that name.
 pub async fn hide(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) -> Result<(), StoreError> {
@@ -68,8 +28,9 @@ pub async fn hide(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) -> Result<(), St
 /// is not hidden.
 pub async fn reveal(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) -> Result<(), StoreError> {
     let mut query = insert_query(&[zone], now)?;
-    let columns = COLUMNS.map(|column| format!("{column} = excluded.{column}")).join(", ");
-    query.push(" ON CONFLICT (id) DO UPDATE SET ").push(&columns);
+    let columns = Zone::INSERTED.iter().filter(|column| **column != "id").chain(&["feed_at", "deleted"]);
+    let columns: Vec<_> = columns.map(|column| format!("{column} = excluded.{column}")).collect();
+    query.push(" ON CONFLICT (id) DO UPDATE SET ").push(&columns.join(", "));
     query.push(" WHERE zones.deleted <> '0' AND zones.deleted_at IS NULL");
     if tx.run(query.sql, query.args).await? == 0 {
         return Err(tx.stale("zone"));

@@ -35,23 +35,25 @@ pub(crate) use self::find::list;
 pub(super) use self::find::{LISTED, NOT_ACTIVE};
 pub(super) use self::row::zone as read;
 
-use std::borrow::Cow;
-
 use self::row::{COLUMNS, FROM};
 use super::BoundQuery;
 use super::ownership::shares;
+use super::versions::WITHOUT_IXFR;
 use crate::domain::ids::{PoolId, ProjectId, ZoneId};
 use crate::domain::page::Scope;
-use crate::domain::service::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::sql::{Query, statement_chunks};
-use crate::store::value::{Value, args, json};
+use crate::store::table::{Table, statement};
+use crate::store::value::{Value, args};
 
 /// The unique constraint on zone name and pool.
 pub const NAME_TAKEN: &str = "zones_name_key_pool_id_deleted";
+
+/// Selects the zone `$1` unless it is deleted.
+const GET: &str = statement!(Zone::GET, " AND z.deleted = '0'");
 
 /// Maximum zones per INSERT.
 const INSERT_BATCH_SIZE: usize = 16;
@@ -60,6 +62,11 @@ const INSERT_BATCH_SIZE: usize = 16;
 /// It takes no lock, so positions can repeat and can become visible out of order.
 const NEXT_FEED_POSITION: &str =
     "(SELECT CASE WHEN MAX(f.feed_at) >= $1 THEN MAX(f.feed_at) + 1 ELSE $1 END FROM zones f)";
+
+/// Assignments that make recovery due at `$1` if the generation changes to `$2`, unless it is due already.
+const RESCHEDULE: &str = "attempts = CASE WHEN generation <> $2 THEN 0 ELSE attempts END, next_attempt_at = \
+     CASE WHEN generation <> $2 AND (propagated_generation = generation OR next_attempt_at > $1) \
+     THEN $1 ELSE next_attempt_at END, ";
 
 /// Inserts a zone. Violates [`NAME_TAKEN`] if the pool has a zone with that name.
 pub async fn insert(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) -> Result<(), StoreError> {
@@ -80,65 +87,16 @@ pub async fn add(tx: &mut dyn Tx, zones: &[&Zone], now: Timestamp) -> Result<(),
 
 fn insert_query(zones: &[&Zone], now: Timestamp) -> Result<Query, StoreError> {
     let mut query = Query { args: args![now], ..Query::default() };
-    query.push(
-        "INSERT INTO zones (id, shard, pool_id, project_id, name, name_key, name_rev, kind, email, description, \
-         ttl, published_ttl, refresh, retry, expire, minimum, serial, action, status, generation, \
-         published_generation, propagated_generation, failed_generation, attributes, masters, parent_id, \
-         recordset_count, record_count, hard_delete, version, created_at, updated_at, transferred_at, \
-         published_at, attempts, next_attempt_at, feed_at, deleted) VALUES ",
-    );
+    query.push(statement!("INSERT INTO zones (", Zone::INSERT_LIST, ", feed_at, deleted) VALUES "));
     for (at, zone) in zones.iter().enumerate() {
         query.push(if at == 0 { "(" } else { ", (" });
-        for value in values(zone, now)? {
+        for value in zone.values((now,))? {
             query.bind(value).push(", ");
         }
         // Rows of one statement do not see each other, so offset their feed positions.
-        query.push(&format!("{NEXT_FEED_POSITION} + {at}, '0')"));
+        query.push(NEXT_FEED_POSITION).push(&format!(" + {at}, '0')"));
     }
     Ok(query)
-}
-
-/// The column values of a new zone, except for its feed position.
-fn values(zone: &Zone, now: Timestamp) -> Result<Vec<Value>, StoreError> {
-    let progress = &zone.progress;
-    Ok(args![
-        zone.id,
-        Shard::of(zone.id),
-        zone.pool_id,
-        zone.project_id.as_ref(),
-        zone.name.as_str(),
-        zone.name.key(),
-        zone.name.reversed_key(),
-        zone.kind.as_str(),
-        zone.email.as_str(),
-        zone.description.as_deref(),
-        zone.ttl,
-        zone.ttl,
-        zone.timers.refresh,
-        zone.timers.retry,
-        zone.timers.expire,
-        zone.timers.minimum,
-        zone.serial,
-        progress.action.as_str(),
-        progress.status.as_str(),
-        progress.generation,
-        progress.published,
-        progress.propagated,
-        progress.failed,
-        json(&zone.attributes)?,
-        json(&zone.masters)?,
-        zone.parent_id,
-        zone.recordset_count,
-        zone.record_count,
-        zone.hard_delete,
-        zone.version,
-        zone.created_at,
-        zone.updated_at,
-        zone.transferred_at,
-        zone.published_at,
-        0_i64,
-        now,
-    ])
 }
 
 /// Returns a zone if it is owned by or shared with a project in `scope`.
@@ -189,24 +147,19 @@ pub async fn lock_free(tx: &mut dyn Tx, ids: &[ZoneId]) -> Result<Vec<Zone>, Sto
 
 /// Builds the query for [`get_any`]. Decode its row with [`read`].
 pub(super) fn get_query(id: ZoneId) -> BoundQuery {
-    lock_query("", id)
+    (GET.into(), args![id])
 }
 
 /// Like [`get_any`], but locks the zone until the transaction ends.
 pub async fn lock(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<Zone>, StoreError> {
-    let (sql, args) = lock_query(tx.dialect().for_update(), id);
-    tx.row(sql, args).await?.map(read).transpose()
+    let sql = [GET, tx.dialect().for_update()].concat();
+    tx.row(sql, args![id]).await?.map(read).transpose()
 }
 
-/// Builds the query for one zone. `lock` is a locking clause or empty.
-fn lock_query(lock: &str, id: ZoneId) -> (Cow<'static, str>, Vec<Value>) {
-    let sql = format!("SELECT {COLUMNS} FROM {FROM} WHERE z.deleted = '0' AND z.id = $1{lock}");
-    (sql.into(), args![id])
-}
-
-/// Like [`lock_query`], for one or more zones.
+/// Builds the query for one or more zones. `lock` is a locking clause or empty.
 pub(super) fn lock_all_query(lock: &str, ids: &[ZoneId]) -> BoundQuery {
-    let mut query = Query::new(&format!("SELECT {COLUMNS} FROM {FROM} WHERE z.deleted = '0' AND z.id IN "));
+    let mut query =
+        Query::new(statement!("SELECT ", COLUMNS, " FROM ", FROM, " WHERE z.deleted = '0' AND z.id IN "));
     query.bind_set(ids.iter().copied().map(Value::from).collect());
     query.push(lock);
     (query.sql.into(), query.args)
@@ -226,52 +179,26 @@ pub async fn update(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result<
     if !progress.is_unpublished() {
         mark_incomparable(tx, zone).await?;
     }
-    let sql = format!(
-        "UPDATE zones SET \
-         feed_at = CASE WHEN serial <> $2 OR pool_id <> $3 OR (action <> 'DELETE' AND $4) THEN {NEXT_FEED_POSITION} \
-         ELSE feed_at END, \
-         published_ttl = CASE WHEN $5 THEN $6 ELSE published_ttl END, \
-         attempts = CASE WHEN generation <> $7 THEN 0 ELSE attempts END, \
-         next_attempt_at = CASE WHEN generation <> $7 AND (propagated_generation = generation OR next_attempt_at > $1) \
-         THEN $1 ELSE next_attempt_at END, \
-         serial = $2, pool_id = $3, ttl = $6, generation = $7, project_id = $8, email = $9, description = $10, \
-         refresh = $11, retry = $12, expire = $13, minimum = $14, action = $15, status = $16, \
-         published_generation = $17, propagated_generation = $18, failed_generation = $19, attributes = $20, \
-         masters = $21, parent_id = $22, recordset_count = $23, record_count = $24, hard_delete = $25, \
-         transferred_at = $26, published_at = $27, updated_at = $1, version = version + 1 \
-         WHERE id = $28 AND version = $29 AND deleted = '0'"
+    let sql = statement!(
+        "UPDATE zones SET ",
+        Zone::ASSIGNMENTS,
+        RESCHEDULE,
+        "feed_at = CASE WHEN serial <> $3 OR pool_id <> $4 OR (action <> 'DELETE' AND $5) THEN ",
+        NEXT_FEED_POSITION,
+        " ELSE feed_at END, published_ttl = COALESCE($6, published_ttl), updated_at = $1, version = version + 1 \
+         WHERE id = $7 AND version = $8 AND deleted = '0'"
     );
-    let args = args![
+    let published_ttl = (!progress.is_unpublished()).then_some(zone.ttl);
+    let args = zone.changes(args![
         now,
+        progress.generation,
         zone.serial,
         zone.pool_id,
         progress.is_deleting(),
-        !progress.is_unpublished(),
-        zone.ttl,
-        progress.generation,
-        zone.project_id.as_ref(),
-        zone.email.as_str(),
-        zone.description.as_deref(),
-        zone.timers.refresh,
-        zone.timers.retry,
-        zone.timers.expire,
-        zone.timers.minimum,
-        progress.action.as_str(),
-        progress.status.as_str(),
-        progress.published,
-        progress.propagated,
-        progress.failed,
-        json(&zone.attributes)?,
-        json(&zone.masters)?,
-        zone.parent_id,
-        zone.recordset_count,
-        zone.record_count,
-        zone.hard_delete,
-        zone.transferred_at,
-        zone.published_at,
+        published_ttl,
         zone.id,
-        zone.version,
-    ];
+        zone.version
+    ])?;
     if tx.run(sql, args).await? == 0 {
         return Err(tx.stale("zone"));
     }
@@ -310,14 +237,13 @@ pub async fn advance_all(tx: &mut dyn Tx, zones: &mut [Zone], now: Timestamp) ->
     for (args, ids) in groups {
         for chunk in statement_chunks(&ids, ids.len()) {
             let mut query = Query { args: args.clone(), ..Query::default() };
-            query.push(
-                "UPDATE zones SET attempts = CASE WHEN generation <> $2 THEN 0 ELSE attempts END, \
-                 next_attempt_at = CASE WHEN generation <> $2 AND (propagated_generation = generation OR next_attempt_at > $1) \
-                 THEN $1 ELSE next_attempt_at END, \
-                 generation = $2, action = $3, status = $4, propagated_generation = $5, failed_generation = $6, \
+            query.push(statement!(
+                "UPDATE zones SET ",
+                RESCHEDULE,
+                "generation = $2, action = $3, status = $4, propagated_generation = $5, failed_generation = $6, \
                  recordset_count = $7, record_count = $8, updated_at = $1, version = version + 1 \
                  WHERE version = $9 AND deleted = '0' AND id IN ",
-            );
+            ));
             query.bind_list(chunk.iter().copied());
             tx.defer_checked_rows(query.sql, query.args, chunk.len(), "zone").await?;
         }
@@ -333,8 +259,10 @@ pub async fn advance_all(tx: &mut dyn Tx, zones: &mut [Zone], now: Timestamp) ->
 /// unchanged. Fails like [`advance`].
 pub async fn publish(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result<(), StoreError> {
     mark_incomparable(tx, zone).await?;
-    let sql = format!(
-        "UPDATE zones SET feed_at = CASE WHEN serial <> $2 THEN {NEXT_FEED_POSITION} ELSE feed_at END, serial = $2, published_ttl = $6, published_generation = $3, \
+    let sql = statement!(
+        "UPDATE zones SET feed_at = CASE WHEN serial <> $2 THEN ",
+        NEXT_FEED_POSITION,
+        " ELSE feed_at END, serial = $2, published_ttl = $6, published_generation = $3, \
          published_at = $1, updated_at = $1, version = version + 1 WHERE id = $4 AND version = $5 AND deleted = '0'"
     );
     let args = args![now, zone.serial, zone.progress.published, zone.id, zone.version, zone.ttl];
@@ -348,8 +276,12 @@ pub async fn publish(tx: &mut dyn Tx, zone: &mut Zone, now: Timestamp) -> Result
 /// If the published default TTL changes, marks earlier versions as unusable for IXFR.
 async fn mark_incomparable(tx: &mut dyn Tx, zone: &Zone) -> Result<(), StoreError> {
     // The subquery reads the zone once, not once per version.
-    let sql = "UPDATE zone_versions SET generation = -2 - generation WHERE generation >= 0 AND generation < $2 \
-               AND zone_id = (SELECT z.id FROM zones z WHERE z.id = $1 AND z.published_ttl <> $3)";
+    let sql = statement!(
+        "UPDATE zone_versions SET generation = ",
+        WITHOUT_IXFR,
+        " WHERE generation >= 0 AND generation < $2 \
+         AND zone_id = (SELECT z.id FROM zones z WHERE z.id = $1 AND z.published_ttl <> $3)"
+    );
     tx.defer(sql, args![zone.id, zone.progress.generation, zone.ttl]).await
 }
 

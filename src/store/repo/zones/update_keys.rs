@@ -6,8 +6,8 @@
 //! - Secrets are stored encrypted, and errors never contain them.
 
 use crate::domain::dns::name::Name;
-use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigSecret};
-use crate::domain::ids::{ProjectId, UpdateKeyId, ZoneId};
+use crate::domain::dns::tsig_key::TsigSecret;
+use crate::domain::ids::{UpdateKeyId, ZoneId};
 use crate::domain::page::{NamedSortKey, Page, PageRequest};
 use crate::domain::zone::update::key::{Grant, UpdateKey};
 use crate::store::driver::Tx;
@@ -16,9 +16,17 @@ use crate::store::repo::admin::secrets::update_key_context;
 use crate::store::repo::list::List;
 use crate::store::row::Row;
 use crate::store::sql::Query;
-use crate::store::value::{Value, args, json};
+use crate::store::table::{self, Table, columns};
+use crate::store::value::{Value, args};
 
-const COLUMNS: &str = "k.id, k.zone_id, k.project_id, k.name, k.algorithm, k.names, k.types, k.created_at";
+columns! {
+    UpdateKey in "update_keys" as "k";
+    fixed { zone_id, project_id, name, algorithm, created_at }
+    nested grant: Grant { names, types }
+    inserted(key, encrypted: String) { name_key = name_key(&key.name), secret = encrypted }
+}
+
+const COLUMNS: &str = UpdateKey::COLUMNS;
 const FROM: &str = "update_keys k JOIN zones z ON z.id = k.zone_id AND z.project_id = k.project_id \
      AND z.deleted = '0' AND z.action <> 'DELETE'";
 /// The unique constraint on zone and key name.
@@ -26,21 +34,8 @@ pub(crate) const TAKEN: &str = "update_keys_zone_id_name_key";
 
 /// Inserts a key. Violates [`TAKEN`] if the zone has one whose name differs only in case or the final dot.
 pub(crate) async fn insert(tx: &mut dyn Tx, key: &UpdateKey, secret: &TsigSecret) -> Result<(), StoreError> {
-    let sql = "INSERT INTO update_keys (id, zone_id, project_id, name, name_key, algorithm, secret, names, types, \
-               created_at) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)";
-    let args = args![
-        key.id,
-        key.zone_id,
-        &key.project_id,
-        key.name.as_str(),
-        name_key(&key.name),
-        key.algorithm.as_str(),
-        tx.vault().seal(&update_key_context(key.id), secret.reveal())?,
-        json(&key.grant.names)?,
-        json(&key.grant.types)?,
-        key.created_at,
-    ];
-    tx.run(sql, args).await.map(drop)
+    let encrypted = tx.vault().seal(&update_key_context(key.id), secret.reveal())?;
+    tx.run(UpdateKey::INSERT, key.values((encrypted,))?).await.map(drop)
 }
 
 pub(crate) async fn count(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError> {
@@ -55,7 +50,7 @@ pub(crate) async fn get_all(
 ) -> Result<Vec<UpdateKey>, StoreError> {
     let mut query = Query::new(&format!("SELECT {COLUMNS} FROM {FROM} WHERE k.zone_id = "));
     query.bind(zone).push(" AND k.id IN ").bind_set(ids.into_iter().map(Value::from).collect());
-    tx.rows(query.sql, query.args).await?.iter_mut().map(read).collect()
+    tx.rows(query.sql, query.args).await?.into_iter().map(table::read).collect()
 }
 
 /// Returns a key with its secret.
@@ -105,13 +100,9 @@ pub(crate) async fn find(
     let mut of_zone = Query::new(" WHERE k.zone_id = ");
     of_zone.bind(zone);
     let list = List { columns: COLUMNS, from: FROM, id: "k.id", sort, former: of_zone.clone() };
-    let (dialect, name) = (tx.dialect(), name.map(name_key));
-    let (mut rows, total) = list
-        .page(tx, of_zone, page, |query| {
-            query.and_text(dialect, "k.name_key", name.as_deref());
-        })
-        .await?;
-    Ok(Page { items: rows.iter_mut().map(read).collect::<Result<_, _>>()?, total: Some(total) })
+    let dialect = tx.dialect();
+    let name = name.map(name_key);
+    list.items(tx, of_zone, page, |query| query.and_text(dialect, "k.name_key", name.as_deref())).await
 }
 
 pub(crate) async fn delete(tx: &mut dyn Tx, id: UpdateKeyId) -> Result<(), StoreError> {
@@ -127,19 +118,7 @@ fn name_key(name: &str) -> String {
 }
 
 fn read_with_secret(tx: &dyn Tx, mut row: Row) -> Result<(UpdateKey, TsigSecret), StoreError> {
-    let key = read(&mut row)?;
+    let key = UpdateKey::decode(&mut row, ())?;
     let secret = tx.vault().open(&update_key_context(key.id), &row.text("secret")?)?;
     Ok((key, TsigSecret::new(secret)))
-}
-
-fn read(row: &mut Row) -> Result<UpdateKey, StoreError> {
-    Ok(UpdateKey {
-        id: row.id("id")?,
-        zone_id: row.id("zone_id")?,
-        project_id: ProjectId::new(row.text("project_id")?),
-        name: row.text("name")?,
-        algorithm: row.parsed("algorithm", TsigAlgorithm::from_text)?,
-        grant: Grant { names: row.json("names")?, types: row.json("types")? },
-        created_at: row.time("created_at")?,
-    })
 }
