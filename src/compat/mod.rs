@@ -6,3 +6,4 @@
 
 pub(crate) mod names;
 pub(crate) mod paths;
+pub(crate) mod store;

@@ -12,7 +12,7 @@ use ordain::domain::ids::ProjectId;
 use ordain::domain::tenancy::quota::{QuotaRules, Quotas};
 use ordain::domain::zone::recordset::RecordsetChanges;
 use ordain::domain::zone::{Zone, ZoneChanges};
-use ordain::store::repo::zones::{self, Wish};
+use ordain::store::repo::zones::{self, CreateRequest};
 use ordain::store::{Mode, Store, StoreError};
 use ordain::transport::{
     Chaos, ChaosPlan, InProcess, OnceKey, RetryPolicy, Transport, run_paused, run_threaded,
@@ -173,8 +173,8 @@ fn only_conflicting_zone_creations_block() {
         let look = async |project: &str, zone: &str, rules: QuotaRules| {
             let mut tx = store.begin(Mode::Write).await.unwrap();
             let (project, name) = (&ProjectId::new(project), &name(zone));
-            let wish = Wish { project, names: &[name], pool: None, rules };
-            zones::plots(&mut *tx, wish, true).await.unwrap();
+            let request = CreateRequest { project, names: &[name], pool: None, rules };
+            zones::load_create_contexts(&mut *tx, request, true).await.unwrap();
             tx
         };
         let counted = QuotaRules { defaults: Quotas::default(), per_project: true };

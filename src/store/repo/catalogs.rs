@@ -132,7 +132,7 @@ async fn apply(
     let removed = surplus.values().map(|set| entry(set, false));
     let entries: Vec<_> = removed.chain(new.iter().map(|set| entry(set, true))).collect();
     for set in surplus.values() {
-        recordsets::take_away(tx, set).await?;
+        recordsets::delete_deferred(tx, set).await?;
     }
     recordsets::insert_many(tx, &new).await?;
     journal::append(tx, catalog.id, &entries, now).await?;

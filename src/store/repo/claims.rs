@@ -3,6 +3,8 @@
 //! Invariants: a zone has at most one claim. Each new claim has a greater fencing token, so work that is still running
 //! under an older claim can be detected.
 
+#[doc(hidden)]
+pub use crate::compat::store::claims::*;
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
@@ -73,7 +75,7 @@ pub async fn holder(tx: &mut dyn Tx, zone: ZoneId, now: Timestamp) -> Result<Opt
 
 /// Claims a zone until `expires`, overriding any existing claim, and returns the fencing token. Fails with
 /// [`StoreError::Reference`] if the zone does not exist.
-pub async fn seize(
+pub async fn take_over(
     tx: &mut dyn Tx,
     zone: ZoneId,
     worker: InstanceId,

@@ -6,6 +6,8 @@
 
 use std::time::Duration;
 
+#[doc(hidden)]
+pub use crate::compat::store::pool_work::*;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::store::driver::Tx;
@@ -13,7 +15,7 @@ use crate::store::error::StoreError;
 use crate::store::value::args;
 
 /// How long after its last transaction the process that changed a pool keeps the rollout, before a producer takes over.
-pub const LEFT_TO_ONE: Duration = Duration::from_secs(15);
+pub const TAKEOVER_DELAY: Duration = Duration::from_secs(15);
 
 /// An unfinished rollout.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,12 +32,12 @@ pub async fn begin(tx: &mut dyn Tx, pool: PoolId, version: u64, now: Timestamp) 
     let sql = "INSERT INTO pool_work (pool_id, version, after_zone, due_at) VALUES ($1, $2, NULL, $3) \
                ON CONFLICT (pool_id) DO UPDATE SET version = excluded.version, after_zone = NULL, \
                due_at = excluded.due_at";
-    tx.run(sql, args![pool, version, now.plus(LEFT_TO_ONE)]).await?;
+    tx.run(sql, args![pool, version, now.plus(TAKEOVER_DELAY)]).await?;
     Ok(())
 }
 
 /// True if the rollout of this pool version is unfinished.
-pub async fn is_left(tx: &mut dyn Tx, pool: PoolId, version: u64) -> Result<bool, StoreError> {
+pub async fn is_unfinished(tx: &mut dyn Tx, pool: PoolId, version: u64) -> Result<bool, StoreError> {
     let sql = "SELECT 1 AS n FROM pool_work WHERE pool_id = $1 AND version = $2";
     Ok(tx.row(sql, args![pool, version]).await?.is_some())
 }

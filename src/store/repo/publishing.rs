@@ -5,6 +5,8 @@
 use std::collections::HashMap;
 
 use super::{identity, recordsets, serial_checks, zones};
+#[doc(hidden)]
+pub use crate::compat::store::publishing::*;
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
@@ -18,7 +20,7 @@ use crate::store::value::Value;
 
 /// The publish context of a zone.
 #[derive(Debug)]
-pub struct Sight {
+pub struct PublishContext {
     pub zone: Zone,
     /// The worker that has an unexpired claim on the zone.
     pub holder: Option<InstanceId>,
@@ -37,23 +39,27 @@ pub(crate) struct Signing {
 /// The publish contexts of locked zones.
 #[derive(Debug)]
 pub(crate) struct Loaded {
-    pub(crate) zones: Vec<(Sight, Signing, SerialCheck)>,
+    pub(crate) zones: Vec<(PublishContext, Signing, SerialCheck)>,
     /// The database was restored and that has not been recorded yet, so nothing may be published.
     pub(crate) is_restored: bool,
 }
 
 /// Locks a zone and loads its publish context. Returns `None` if the zone does not exist.
-pub async fn sight(tx: &mut dyn Tx, zone: ZoneId, now: Timestamp) -> Result<Option<Sight>, StoreError> {
-    Ok(load(tx, &[zone], false, now).await?.zones.pop().map(|(sight, ..)| sight))
+pub async fn load_context(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    now: Timestamp,
+) -> Result<Option<PublishContext>, StoreError> {
+    Ok(load(tx, &[zone], false, now).await?.zones.pop().map(|(context, ..)| context))
 }
 
-/// Like [`sight`] for several zones. Skips zones that are missing or locked by another transaction.
-pub async fn free_sights(
+/// Like [`load_context`] for several zones. Skips zones that are missing or locked by another transaction.
+pub async fn try_load_contexts(
     tx: &mut dyn Tx,
     zones: &[ZoneId],
     now: Timestamp,
-) -> Result<Vec<Sight>, StoreError> {
-    Ok(load(tx, zones, true, now).await?.zones.into_iter().map(|(sight, ..)| sight).collect())
+) -> Result<Vec<PublishContext>, StoreError> {
+    Ok(load(tx, zones, true, now).await?.zones.into_iter().map(|(context, ..)| context).collect())
 }
 
 /// Locks zones and loads their publish contexts.
@@ -89,17 +95,17 @@ pub(crate) async fn load(
     let is_restored = identity::read(results.next().unwrap_or_default())?.is_restored();
     let related = related.into_iter().map(|mut row| Ok((row.id("seen_id")?, row)));
     let mut related = related.collect::<Result<HashMap<ZoneId, Row>, StoreError>>()?;
-    let sight = |row| {
+    let context = |row| {
         let zone = zones::read(row)?;
         let mut related = related.remove(&zone.id).ok_or_else(|| StoreError::corrupt("id", "no row"))?;
         let signing = Signing { own: related.bool("signed")?, parent: related.bool("parent_signed")? };
         let check = serial_checks::read(&zone, &mut related)?;
-        Ok((Sight::read(zone, related)?, signing, check))
+        Ok((PublishContext::read(zone, related)?, signing, check))
     };
-    Ok(Loaded { zones: locked.into_iter().map(sight).collect::<Result<_, StoreError>>()?, is_restored })
+    Ok(Loaded { zones: locked.into_iter().map(context).collect::<Result<_, StoreError>>()?, is_restored })
 }
 
-impl Sight {
+impl PublishContext {
     fn read(zone: Zone, mut related: Row) -> Result<Self, StoreError> {
         let holder = related.id_opt("worker")?;
         let pool = match related.time_opt("pool_created_at")? {

@@ -8,6 +8,8 @@
 use std::ops::RangeInclusive;
 
 use super::shards;
+#[doc(hidden)]
+pub use crate::compat::store::refreshes::*;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
 use crate::domain::service::shard::Shard;
@@ -85,7 +87,7 @@ pub async fn hold(tx: &mut dyn Tx, zones: &[ZoneId], until: Timestamp) -> Result
 
 /// Moves the due time of a running refresh from `held` to `until`. Returns false if it has been changed in the
 /// meantime.
-pub async fn hold_on(
+pub async fn extend_lease(
     tx: &mut dyn Tx,
     zone: ZoneId,
     held: Timestamp,

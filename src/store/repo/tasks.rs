@@ -8,6 +8,8 @@
 use std::time::Duration;
 
 use super::list::{List, owned};
+#[doc(hidden)]
+pub use crate::compat::store::tasks::*;
 use crate::domain::ids::TaskId;
 use crate::domain::page::{Page, PageRequest, PlainSortKey, Scope, TaskFilter};
 use crate::domain::time::Timestamp;
@@ -130,13 +132,18 @@ pub async fn hold(
 }
 
 /// Extends a lease. Returns false if the fencing token `hold` is no longer current.
-pub async fn hold_on(tx: &mut dyn Tx, id: TaskId, hold: u64, until: Timestamp) -> Result<bool, StoreError> {
+pub async fn extend_lease(
+    tx: &mut dyn Tx,
+    id: TaskId,
+    hold: u64,
+    until: Timestamp,
+) -> Result<bool, StoreError> {
     let sql = "UPDATE tasks SET expires_at = $1 WHERE id = $2 AND fence = $3 AND status = 'PENDING'";
     Ok(tx.run(sql, args![until, id, hold]).await? > 0)
 }
 
 /// Saves progress and extends the lease. Returns false if the lease was lost, in which case the caller must not commit.
-pub async fn proceed(
+pub async fn save_progress(
     tx: &mut dyn Tx,
     id: TaskId,
     hold: u64,

@@ -2,14 +2,16 @@
 
 use super::Bench;
 use super::fixtures::{at, name, pool, set, ttl, zone};
+#[doc(hidden)]
+pub use crate::compat::store::suite::batches::*;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::domain::pool::Pool;
 use crate::domain::tenancy::quota::{QuotaRules, Quotas, Resource};
 use crate::domain::zone::Zone;
 use crate::store::repo::admin::quotas;
-use crate::store::repo::publishing::{self, Sight};
-use crate::store::repo::recordsets::{self, Ground, Subject};
+use crate::store::repo::publishing::{self, PublishContext};
+use crate::store::repo::recordsets::{self, ChangeContext, Subject};
 use crate::store::repo::{claims, idempotency, pools, versions, zones};
 use crate::store::value::args;
 use crate::store::{Mode, Must, Store, StoreError, Tx};
@@ -51,7 +53,7 @@ pub async fn statements_keep_their_order(bench: Bench) {
 }
 
 /// Order is preserved across a long run of deferred statements, even at the start of a transaction.
-pub async fn many_statements_are_done_though_nobody_waits(bench: Bench) {
+pub async fn deferred_statements_are_all_executed(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
     let add =
@@ -73,7 +75,7 @@ pub async fn many_statements_are_done_though_nobody_waits(bench: Bench) {
 }
 
 /// A statement that changes too few rows rolls back the transaction with its `otherwise` error.
-pub async fn what_must_change_a_row_undoes_all_if_it_does_not(bench: Bench) {
+pub async fn checked_statement_that_changes_no_row_rolls_back(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
     for (commit_directly, exists) in [(true, false), (false, false), (true, true), (false, true)] {
@@ -99,7 +101,7 @@ pub async fn what_must_change_a_row_undoes_all_if_it_does_not(bench: Bench) {
 }
 
 /// A constraint violation in a deferred statement fails the commit and rolls everything back.
-pub async fn a_failure_nobody_waited_for_undoes_all(bench: Bench) {
+pub async fn failed_deferred_statement_rolls_back(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
     let outcomes = ["first", "second"].map(|reply| [("key".to_owned(), reply.to_owned())]);
@@ -123,7 +125,7 @@ pub async fn a_failure_nobody_waited_for_undoes_all(bench: Bench) {
 }
 
 /// Mismatched arguments roll back the whole transaction, including the surrounding statements.
-pub async fn a_value_that_does_not_fit_undoes_all(bench: Bench) {
+pub async fn invalid_deferred_argument_rolls_back(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
     let result: Result<(), StoreError> = bench
@@ -142,7 +144,7 @@ pub async fn a_value_that_does_not_fit_undoes_all(bench: Bench) {
 }
 
 /// Deferred statements are discarded when their transaction is rolled back or dropped.
-pub async fn what_waits_goes_with_its_transaction(bench: Bench) {
+pub async fn rollback_discards_deferred_statements(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
     let mut tx = bench.store.begin(Mode::Write).await.unwrap();
@@ -159,7 +161,7 @@ pub async fn what_waits_goes_with_its_transaction(bench: Bench) {
 }
 
 /// A read transaction rejects deferred writes.
-pub async fn a_reader_writes_nothing_later(bench: Bench) {
+pub async fn reader_cannot_defer_writes(bench: Bench) {
     let zone = zone("example.org.");
     create(&bench.store, &zone).await;
     let result = bench
@@ -179,12 +181,16 @@ fn rules() -> QuotaRules {
     QuotaRules { defaults: Quotas::default(), per_project: true }
 }
 
-async fn ground(tx: &mut dyn Tx, zone: ZoneId, subject: Subject<'_>) -> Result<Option<Ground>, StoreError> {
-    recordsets::ground(tx, zone, subject, rules()).await
+async fn change_context(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    subject: Subject<'_>,
+) -> Result<Option<ChangeContext>, StoreError> {
+    recordsets::load_change_context(tx, zone, subject, rules()).await
 }
 
 /// The change context contains the zone, the types at the name and the quotas.
-pub async fn the_ground_of_a_change(bench: Bench) {
+pub async fn change_context_is_loaded(bench: Bench) {
     let (zone, child) = (&zone("example.org."), &zone("a.example.org."));
     let sets = &[
         set(zone, "www.example.org.", RecordType::A, &["192.0.2.1"]),
@@ -194,7 +200,7 @@ pub async fn the_ground_of_a_change(bench: Bench) {
     create(&bench.store, zone).await;
     bench.write(|tx| Box::pin(recordsets::insert_many(tx, sets))).await;
     let www = &name("www.example.org.");
-    let mut found = bench.write(|tx| Box::pin(ground(tx, zone.id, Subject::New(www)))).await.unwrap();
+    let mut found = bench.write(|tx| Box::pin(change_context(tx, zone.id, Subject::New(www)))).await.unwrap();
     found.kinds.sort_by_key(ToString::to_string);
     assert_eq!(found.kinds, [RecordType::A, RecordType::Txt]);
     assert_eq!((found.zone.id, found.set, found.has_children), (zone.id, None, false));
@@ -210,14 +216,14 @@ pub async fn the_ground_of_a_change(bench: Bench) {
         })
         .await;
     let id = sets[2].id;
-    let found = bench.write(|tx| Box::pin(ground(tx, zone.id, Subject::Old(id)))).await.unwrap();
+    let found = bench.write(|tx| Box::pin(change_context(tx, zone.id, Subject::Old(id)))).await.unwrap();
     assert_eq!((found.kinds, found.has_children), (vec![RecordType::Mx], true));
     assert_eq!(found.set.unwrap().id, id);
     assert_eq!(found.quotas, Some(Quotas { zone_records: 7, ..Quotas::default() }));
-    let elsewhere = bench.write(|tx| Box::pin(ground(tx, child.id, Subject::Old(id)))).await.unwrap();
+    let elsewhere = bench.write(|tx| Box::pin(change_context(tx, child.id, Subject::Old(id)))).await.unwrap();
     assert_eq!((elsewhere.set, elsewhere.kinds), (None, vec![]));
     let unknown = ZoneId::random();
-    assert!(bench.write(|tx| Box::pin(ground(tx, unknown, Subject::New(www)))).await.is_none());
+    assert!(bench.write(|tx| Box::pin(change_context(tx, unknown, Subject::New(www)))).await.is_none());
 }
 
 /// `zones::advance` saves progress and counters, and rejects a stale version.
@@ -255,7 +261,7 @@ pub async fn an_advance_is_written(bench: Bench) {
 }
 
 /// `zones::advance_all` is atomic and saves each zone's own values.
-pub async fn zones_come_further_together(bench: Bench) {
+pub async fn zones_advance_in_one_batch(bench: Bench) {
     let all: Vec<Zone> = (0..7).map(|n| zone(&format!("z{n}.example."))).collect();
     for zone in &all {
         create(&bench.store, zone).await;
@@ -292,7 +298,7 @@ pub async fn zones_come_further_together(bench: Bench) {
 }
 
 /// Loading publish contexts in a batch gives the same result as loading each alone.
-pub async fn several_publishers_sights_are_one_look(bench: Bench) {
+pub async fn publish_contexts_are_loaded_in_one_batch(bench: Bench) {
     let (one, other) = (&zone("example.org."), &zone("example.net."));
     let worker = InstanceId::random();
     for zone in [one, other] {
@@ -305,15 +311,17 @@ pub async fn several_publishers_sights_are_one_look(bench: Bench) {
         .write(|tx| Box::pin(async move { claims::hold(tx, &[other.id], worker, at(1), at(9)).await }))
         .await;
     let ids = &[one.id, ZoneId::random(), other.id];
-    let mut all = bench.write(|tx| Box::pin(publishing::free_sights(tx, ids, at(5)))).await;
-    all.sort_by_key(|sight| sight.holder.is_some());
-    let seen: Vec<_> = all.iter().map(|sight| (sight.zone.id, sight.holder)).collect();
+    let mut all = bench.write(|tx| Box::pin(publishing::try_load_contexts(tx, ids, at(5)))).await;
+    all.sort_by_key(|context| context.holder.is_some());
+    let seen: Vec<_> = all.iter().map(|context| (context.zone.id, context.holder)).collect();
     assert_eq!(seen, [(one.id, None), (other.id, Some(worker))]);
-    for sight in &all {
-        assert_eq!(sight.soa.as_ref().map(|soa| soa.zone_id), Some(sight.zone.id));
+    for context in &all {
+        assert_eq!(context.soa.as_ref().map(|soa| soa.zone_id), Some(context.zone.id));
     }
     let unknown_ids = &[ZoneId::random()];
-    assert!(bench.write(|tx| Box::pin(publishing::free_sights(tx, unknown_ids, at(5)))).await.is_empty());
+    assert!(
+        bench.write(|tx| Box::pin(publishing::try_load_contexts(tx, unknown_ids, at(5)))).await.is_empty()
+    );
 }
 
 /// Publishing a new default TTL invalidates older versions and advances the change feed.
@@ -354,13 +362,13 @@ pub async fn a_publish_is_written(bench: Bench) {
 }
 
 /// The publish context contains the zone, claim, pool and SOA. Claiming an already claimed zone is a conflict.
-pub async fn the_sight_of_a_publisher(bench: Bench) {
+pub async fn publish_context_is_loaded(bench: Bench) {
     let one = &zone("example.org.");
     create(&bench.store, one).await;
     let soa = &set(one, "EXAMPLE.org.", RecordType::Soa, &["ns1.example.org. a.example.org. 1 2 3 4 5"]);
     let (id, me, other) = (one.id, InstanceId::random(), InstanceId::random());
-    let load = |now| bench.write(move |tx| Box::pin(publishing::sight(tx, id, at(now))));
-    let Sight { zone, holder, pool: no_pool, soa: none } = load(5).await.unwrap();
+    let load = |now| bench.write(move |tx| Box::pin(publishing::load_context(tx, id, at(now))));
+    let PublishContext { zone, holder, pool: no_pool, soa: none } = load(5).await.unwrap();
     assert_eq!((zone.id, holder, no_pool, none), (id, None, None, None));
 
     let definition = &Pool { id: one.pool_id, ..pool("default") };
@@ -386,11 +394,11 @@ pub async fn the_sight_of_a_publisher(bench: Bench) {
     let fence = bench.write(|tx| Box::pin(claims::take(tx, id, me, at(11), at(20)))).await;
     assert_eq!(fence, Some(3));
     let unknown = ZoneId::random();
-    assert!(bench.write(move |tx| Box::pin(publishing::sight(tx, unknown, at(1)))).await.is_none());
+    assert!(bench.write(move |tx| Box::pin(publishing::load_context(tx, unknown, at(1)))).await.is_none());
 }
 
 /// Zones inserted in one batch get distinct, ordered feed positions.
-pub async fn zones_that_come_together_are_in_the_feed_one_by_one(bench: Bench) {
+pub async fn zones_of_one_insert_get_distinct_feed_positions(bench: Bench) {
     let before = zone("example.org.");
     create(&bench.store, &before).await;
     let new: &Vec<Zone> = &(0..21).map(|n| zone(&format!("z{n}.example."))).collect();

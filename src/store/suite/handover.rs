@@ -2,6 +2,8 @@
 
 use super::Bench;
 use super::fixtures::{at, first, name, of, project, set, zone};
+#[doc(hidden)]
+pub use crate::compat::store::suite::handover::*;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ShareId, TransferAcceptId, TransferRequestId};
 use crate::domain::page::{PlainSortKey, Scope};
@@ -19,7 +21,7 @@ async fn insert(bench: &Bench, zone: &Zone, now: Timestamp) {
 }
 
 /// A share is visible to its creator, its target and the zone's owner.
-pub async fn who_sees_a_share(bench: Bench) {
+pub async fn share_visibility_follows_the_scope(bench: Bench) {
     let zone = zone("example.org.");
     insert(&bench, &zone, at(1)).await;
     let (two, three) = (ShareId::random(), ShareId::random());
@@ -70,7 +72,7 @@ fn request(zone: &Zone, target: Option<&str>, micros: i64) -> TransferRequest {
 }
 
 /// Transfer requests round-trip. A zone has one active request, and a completed one does not block the next.
-pub async fn a_zone_has_one_active_offer(bench: Bench) {
+pub async fn zone_has_one_active_transfer_request(bench: Bench) {
     let (zone, other) = (zone("a.example."), zone("b.example."));
     insert(&bench, &zone, at(1)).await;
     insert(&bench, &other, at(1)).await;
@@ -111,7 +113,7 @@ pub async fn a_zone_has_one_active_offer(bench: Bench) {
 }
 
 /// An accept is visible to the accepting project and is deleted with its request.
-pub async fn an_acceptance_goes_with_its_offer(bench: Bench) {
+pub async fn accept_is_deleted_with_its_request(bench: Bench) {
     let zone = zone("a.example.");
     insert(&bench, &zone, at(1)).await;
     let request = &request(&zone, None, 1);
@@ -139,15 +141,15 @@ pub async fn an_acceptance_goes_with_its_offer(bench: Bench) {
     assert!(get(of("p2")).await.is_none());
 }
 
-/// `recordsets::give_all` reassigns every recordset of a zone.
-pub async fn recordsets_change_hands(bench: Bench) {
+/// `recordsets::reassign_all` reassigns every recordset of a zone.
+pub async fn recordsets_are_reassigned(bench: Bench) {
     let zone = zone("a.example.");
     insert(&bench, &zone, at(1)).await;
     let sets = ["www.a.example.", "a.example."].map(|text| set(&zone, text, RecordType::A, &["192.0.2.1"]));
     let sets = &sets;
     bench.write(|tx| Box::pin(recordsets::insert_many(tx, sets))).await;
     let new = &project("p2");
-    assert_eq!(bench.write(|tx| Box::pin(recordsets::give_all(tx, zone.id, new))).await, 2);
+    assert_eq!(bench.write(|tx| Box::pin(recordsets::reassign_all(tx, zone.id, new))).await, 2);
     let owner = &name("www.a.example.");
     let given = bench.read(|tx| Box::pin(recordsets::by_name_type(tx, zone.id, owner, RecordType::A))).await;
     let given = given.unwrap();

@@ -2,6 +2,8 @@
 
 use super::Bench;
 use super::fixtures::{at, line, ttl, zone};
+#[doc(hidden)]
+pub use crate::compat::store::suite::journal::*;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::Zone;
@@ -54,7 +56,7 @@ async fn version(bench: &Bench, zone: ZoneId, serial: u32) -> Option<Generation>
 }
 
 /// Entries round-trip in insertion order.
-pub async fn lines_keep_their_order(bench: Bench) {
+pub async fn entries_keep_their_order(bench: Bench) {
     let (zone, lines) = zone_with_journal(&bench).await;
     assert_eq!(since(&bench, zone.id, 1).await, lines);
     let full = &[JournalEntry {
@@ -68,7 +70,7 @@ pub async fn lines_keep_their_order(bench: Bench) {
 }
 
 /// Adding entries for several zones in one batch is equivalent to appending them individually.
-pub async fn lines_of_many_zones_are_added_at_once(bench: Bench) {
+pub async fn entries_of_many_zones_are_added_in_one_batch(bench: Bench) {
     let (one, lines) = zone_with_journal(&bench).await;
     let other = zone("example.net.");
     let (one, other) = (&one, &other);
@@ -94,7 +96,7 @@ pub async fn lines_of_many_zones_are_added_at_once(bench: Bench) {
 }
 
 /// A generation range excludes its start, includes its end and respects the limit.
-pub async fn generations_are_cut_out(bench: Bench) {
+pub async fn entries_are_selected_by_generation(bench: Bench) {
     let (zone, lines) = zone_with_journal(&bench).await;
     for (after, upto, limit, expected) in [
         (1, 3, 9, &lines[..3]),
@@ -110,7 +112,7 @@ pub async fn generations_are_cut_out(bench: Bench) {
 }
 
 /// A version is found only while all later journal entries exist.
-pub async fn trimming_forgets_versions_it_breaks(bench: Bench) {
+pub async fn trimming_deletes_unreachable_versions(bench: Bench) {
     let (zone, lines) = zone_with_journal(&bench).await;
     assert_eq!(version(&bench, zone.id, 102).await, Some(generation(2)));
     assert_eq!(version(&bench, zone.id, 999).await, None);
@@ -124,7 +126,7 @@ pub async fn trimming_forgets_versions_it_breaks(bench: Bench) {
 }
 
 /// `journal::horizon` returns the cutoff time that retains the newest entries.
-pub async fn the_newest_lines_have_a_horizon(bench: Bench) {
+pub async fn horizon_keeps_the_newest_entries(bench: Bench) {
     let (zone, _) = zone_with_journal(&bench).await;
     let full: Vec<_> = (10..14).map(|n| line(n, "w.example.org.", &[], &["192.0.2.1"])).collect();
     for (n, line) in (50..).zip(&full) {
@@ -136,7 +138,7 @@ pub async fn the_newest_lines_have_a_horizon(bench: Bench) {
 }
 
 /// Unpublished entries are never trimmed, however old.
-pub async fn unpublished_lines_are_not_trimmed(bench: Bench) {
+pub async fn unpublished_entries_are_not_trimmed(bench: Bench) {
     let (zone, lines) = zone_with_journal(&bench).await;
     let trimmable = bench.read(|tx| Box::pin(journal::trimmable(tx, at(1000), 10))).await;
     assert_eq!(trimmable, [(zone.id, generation(3))]);
@@ -146,7 +148,7 @@ pub async fn unpublished_lines_are_not_trimmed(bench: Bench) {
 }
 
 /// Publishing a new default TTL invalidates older versions, because the journal does not record inherited TTLs.
-pub async fn another_default_ttl_forgets_versions(bench: Bench) {
+pub async fn new_default_ttl_ends_ixfr_from_older_versions(bench: Bench) {
     let (zone, _) = zone_with_journal(&bench).await;
     let change = async |seconds: i64, published: Option<u32>| {
         bench
@@ -174,7 +176,7 @@ pub async fn another_default_ttl_forgets_versions(bench: Bench) {
 }
 
 /// A serial that masters reused for another generation is ambiguous and is no longer found.
-pub async fn a_serial_of_two_versions_leads_nowhere(bench: Bench) {
+pub async fn ambiguous_serial_is_not_found(bench: Bench) {
     let (zone, _) = zone_with_journal(&bench).await;
     let record = async |number: u64| {
         let (serial, generation) = (Serial::new(102), generation(number));

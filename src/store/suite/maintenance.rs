@@ -7,6 +7,8 @@ use uuid::Uuid;
 
 use super::Bench;
 use super::fixtures::{at, first, line, name, project, set, zone};
+#[doc(hidden)]
+pub use crate::compat::store::suite::maintenance::*;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{InstanceId, NameserverId, PoolId, ServiceStatusId, ZoneId};
@@ -49,7 +51,7 @@ async fn update(bench: &Bench, id: ZoneId, now: Timestamp, change: fn(&mut Zone)
 }
 
 /// Zones lag until their latest change is propagated. They are returned when due, for the requested shards only.
-pub async fn lagging_zones_come_longest_due_first(bench: Bench) {
+pub async fn lagging_zones_are_ordered_by_due_time(bench: Bench) {
     let (a, b, mut done) = (zone("a.example."), zone("b.example."), zone("c.example."));
     done.progress.propagated = done.progress.generation;
     for (zone, now) in [(&a, 20), (&b, 10), (&done, 5)] {
@@ -87,7 +89,7 @@ async fn feed(bench: &Bench, after: i64) -> Vec<Published> {
 }
 
 /// The feed reports new serials, deletions and pool moves, once per zone, and no other changes.
-pub async fn the_feed_tells_what_dns_shows(bench: Bench) {
+pub async fn feed_reports_published_changes(bench: Bench) {
     let (a, b) = (zone("a.example."), zone("b.example."));
     insert(&bench, &a, at(10)).await;
     insert(&bench, &b, at(20)).await;
@@ -123,7 +125,7 @@ pub async fn the_feed_tells_what_dns_shows(bench: Bench) {
 }
 
 /// Paging skips no zone when clock skew has given several zones the same feed position.
-pub async fn zones_at_one_position_are_all_told(bench: Bench) {
+pub async fn feed_returns_all_zones_at_one_position(bench: Bench) {
     let zones: Vec<_> = ["a.example.", "b.example.", "c.example."].map(zone).into_iter().collect();
     for zone in &zones {
         insert(&bench, zone, at(10)).await;
@@ -143,7 +145,7 @@ pub async fn zones_at_one_position_are_all_told(bench: Bench) {
 }
 
 /// Feed positions increase even if a writer's clock is behind or stalled.
-pub async fn the_feed_outlives_clocks_that_go_back(bench: Bench) {
+pub async fn feed_advances_when_the_clock_goes_back(bench: Bench) {
     let (a, b, c) = (zone("a.example."), zone("b.example."), zone("c.example."));
     for (zone, now) in [(&a, 1000), (&b, 5), (&c, 1000)] {
         insert(&bench, zone, at(now)).await;
@@ -156,7 +158,7 @@ pub async fn the_feed_outlives_clocks_that_go_back(bench: Bench) {
 }
 
 /// Purging removes a deleted zone with all its rows, and its children move to the grandparent.
-pub async fn purging_takes_everything_along(bench: Bench) {
+pub async fn purge_deletes_dependent_rows(bench: Bench) {
     let top = zone("example.");
     let gone = Zone { parent_id: Some(top.id), ..zone("b.example.") };
     let child = Zone { parent_id: Some(gone.id), ..zone("a.b.example.") };
@@ -293,7 +295,7 @@ pub async fn older_tokens_are_fenced(bench: Bench) {
 }
 
 /// Only one transaction commits per idempotency key, and its reply is stored until it expires.
-pub async fn an_outcome_is_kept_once(bench: Bench) {
+pub async fn reply_is_stored_once_per_key(bench: Bench) {
     let settle = async |key: &'static str, reply: &'static str| {
         bench.write(|tx| Box::pin(idempotency::settle(tx, key, reply, at(5)))).await
     };
@@ -313,7 +315,7 @@ pub async fn an_outcome_is_kept_once(bench: Bench) {
 }
 
 /// The outbox is FIFO and is bounded in size and age.
-pub async fn notifications_wait_in_order(bench: Bench) {
+pub async fn outbox_keeps_its_order(bench: Bench) {
     let waiting =
         |body: &str, zone| Waiting { id: (), zone, priority: "info".to_owned(), body: body.to_owned() };
     let zone = Some(ZoneId::random());
@@ -348,7 +350,7 @@ pub async fn notifications_wait_in_order(bench: Bench) {
 }
 
 /// The outbox limit applies per priority, even if their ids are interleaved.
-pub async fn notifications_of_a_priority_leave_room_to_others(bench: Bench) {
+pub async fn outbox_limit_applies_per_priority(bench: Bench) {
     let limit = &Limit::new(3);
     let put = async |priority: &'static str| {
         let one = move || Waiting { id: (), zone: None, priority: priority.to_owned(), body: String::new() };
@@ -392,7 +394,7 @@ pub async fn a_zone_is_claimed_by_one_worker(bench: Bench) {
     assert_eq!(take(a, 40, 50).await, Some(4));
     let holder = async |now| bench.read(|tx| Box::pin(claims::holder(tx, zone.id, at(now)))).await;
     assert_eq!((holder(49).await, holder(50).await), (Some(a), None));
-    assert_eq!(bench.write(|tx| Box::pin(claims::seize(tx, zone.id, b, at(60)))).await, 5);
+    assert_eq!(bench.write(|tx| Box::pin(claims::take_over(tx, zone.id, b, at(60)))).await, 5);
     assert_eq!((holder(50).await, take(a, 50, 70).await), (Some(b), None));
     let missing = ZoneId::random();
     let refused = bench.store.transact(|tx| Box::pin(claims::take(tx, missing, a, at(1), at(2)))).await;
@@ -400,7 +402,7 @@ pub async fn a_zone_is_claimed_by_one_worker(bench: Bench) {
 }
 
 /// Only the latest poll result of each name server is stored.
-pub async fn newest_observations_count(bench: Bench) {
+pub async fn newest_nameserver_state_wins(bench: Bench) {
     let zone = zone("example.org.");
     insert(&bench, &zone, at(1)).await;
     let id = |n: u128| NameserverId::from(Uuid::from_u128(n));
@@ -416,7 +418,7 @@ pub async fn newest_observations_count(bench: Bench) {
 }
 
 /// A zone is shared with each project at most once. Targets are listed oldest first.
-pub async fn shares_are_once_per_project(bench: Bench) {
+pub async fn share_is_unique_per_project(bench: Bench) {
     let zone = zone("example.org.");
     insert(&bench, &zone, at(1)).await;
     let share = async |target: &str, micros| {

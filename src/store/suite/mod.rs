@@ -158,52 +158,62 @@ impl Bench {
 macro_rules! store_suite {
     ($name:ident, $rig:expr) => {
         $crate::store_suite!(@points $name, $rig;
-            types: values_come_back_as_they_went_in, arguments_go_by_number, wrong_types_are_told_not_guessed,
+            types: values_round_trip, arguments_are_bound_by_number, wrong_column_types_are_errors,
                 migrating_again_changes_nothing;
-            transactions: a_commit_is_seen_by_later_readers,
-                the_next_may_write_before_a_commit_is_kept, a_turn_ends_with_its_work, an_error_rolls_back,
+            transactions: a_commit_is_seen_by_later_readers, next_writer_starts_before_a_commit_is_durable,
+                batch_guard_is_released_when_the_work_ends, an_error_rolls_back,
                 a_dropped_transaction_leaves_no_trace, a_dropped_statement_leaves_no_trace,
                 a_failed_transaction_cannot_be_committed, a_reader_sees_one_state, a_reader_cannot_write,
-                a_taken_key_is_named, a_missing_reference_is_told, concurrent_writers_lose_nothing,
-                a_collision_runs_the_whole_again, collisions_without_end_are_given_up,
-                what_was_committed_outlives_the_store;
-            batches: statements_keep_their_order, many_statements_are_done_though_nobody_waits,
-                what_must_change_a_row_undoes_all_if_it_does_not, a_failure_nobody_waited_for_undoes_all,
-                a_value_that_does_not_fit_undoes_all, what_waits_goes_with_its_transaction, a_reader_writes_nothing_later,
-                the_ground_of_a_change, an_advance_is_written, zones_come_further_together, several_publishers_sights_are_one_look, a_publish_is_written, the_sight_of_a_publisher,
-                zones_that_come_together_are_in_the_feed_one_by_one;
-            zones: every_field_comes_back, a_name_is_taken_once_per_pool_without_case, who_sees_a_zone,
+                unique_violation_names_its_constraint, foreign_key_violation_is_reported,
+                concurrent_writers_lose_nothing, conflict_retries_the_transaction, retries_are_limited,
+                commits_survive_reopening;
+            batches: statements_keep_their_order, deferred_statements_are_all_executed,
+                checked_statement_that_changes_no_row_rolls_back, failed_deferred_statement_rolls_back,
+                invalid_deferred_argument_rolls_back, rollback_discards_deferred_statements,
+                reader_cannot_defer_writes, change_context_is_loaded, an_advance_is_written,
+                zones_advance_in_one_batch, publish_contexts_are_loaded_in_one_batch, a_publish_is_written,
+                publish_context_is_loaded, zones_of_one_insert_get_distinct_feed_positions;
+            zones: zone_round_trips, name_is_unique_per_pool_ignoring_case, zone_visibility_follows_the_scope,
                 an_update_writes_every_field_and_the_next_version, an_outdated_zone_is_not_written,
-                a_gone_zone_frees_its_name, zones_are_counted_per_project_and_pool, filters_select,
-                only_the_star_is_a_wildcard, a_filter_may_be_too_much, a_shared_zone_is_listed_once;
-            tree: ancestors_are_nearest_first, descendants_end_at_label_borders, descendants_are_found_beyond_a_batch,
-                children_are_counted_and_moved;
-            order: zones_page_in_a_total_order, recordsets_page_in_a_total_order, rows_never_updated_come_first,
-                an_unknown_marker_is_told, a_marker_need_not_match_the_filter, a_deleted_marker_keeps_its_position;
-            recordsets: every_field_of_a_set_comes_back, a_name_and_type_are_taken_once_per_zone,
-                status_follows_the_zone, filters_select_sets, data_is_found_once_per_set, owners_list_their_sets,
-                sets_are_located, an_outdated_set_is_not_written, types_at_a_name, going_through_a_zone_misses_nothing,
-                generated_sets_stay_the_same_row, many_sets_are_written_at_once, a_ptr_is_of_one_floating_ip;
-            journal: lines_keep_their_order, lines_of_many_zones_are_added_at_once, generations_are_cut_out, trimming_forgets_versions_it_breaks,
-                unpublished_lines_are_not_trimmed, the_newest_lines_have_a_horizon, another_default_ttl_forgets_versions,
-                a_serial_of_two_versions_leads_nowhere;
-            transfer: changes_after_the_publish_are_undone, a_past_state_comes_by_pages, a_publish_shows_them, the_default_ttl_is_that_of_the_publish,
-                the_soa_comes_apart, small_zones_come_together, a_transfer_is_of_one_state, names_find_their_zones;
-            pools: a_pool_comes_back, unchanged_parts_keep_their_ids, the_version_grows_only_with_changes,
-                pool_names_are_taken_once, a_removed_pool_takes_its_parts_along, another_ns_set_is_work, other_targets_are_work;
-            upkeep: lagging_zones_come_longest_due_first, the_feed_tells_what_dns_shows, the_feed_outlives_clocks_that_go_back,
-                zones_at_one_position_are_all_told,
-                purging_takes_everything_along, quotas_fall_back_to_defaults, statuses_follow_heartbeats,
-                older_tokens_are_fenced, an_outcome_is_kept_once, notifications_wait_in_order, notifications_of_a_priority_leave_room_to_others, a_zone_is_claimed_by_one_worker,
-                newest_observations_count, shares_are_once_per_project;
-            refreshes: a_refresh_is_asked_for_once, what_is_due_comes_longest_due_first,
-                a_due_time_is_moved_by_who_set_it, a_zone_from_elsewhere_is_withheld_until_it_came,
+                deleted_zone_releases_its_name, zones_are_counted_per_project_and_pool, filters_select,
+                only_the_star_is_a_wildcard, oversized_filters_are_handled, a_shared_zone_is_listed_once;
+            tree: ancestors_are_nearest_first, descendants_match_whole_labels,
+                descendants_are_found_beyond_a_batch, children_are_counted_and_moved;
+            order: zones_page_in_a_total_order, recordsets_page_in_a_total_order,
+                rows_never_updated_come_first, unknown_marker_is_an_error, a_marker_need_not_match_the_filter,
+                a_deleted_marker_keeps_its_position;
+            recordsets: recordset_round_trips, name_and_type_are_unique_per_zone, status_follows_the_zone,
+                filters_select_sets, data_is_found_once_per_set, owners_list_their_sets, sets_are_located,
+                an_outdated_set_is_not_written, types_at_a_name,
+                paging_through_a_zone_returns_every_recordset, generated_sets_stay_the_same_row,
+                many_sets_are_written_at_once, ptr_belongs_to_one_floating_ip;
+            journal: entries_keep_their_order, entries_of_many_zones_are_added_in_one_batch,
+                entries_are_selected_by_generation, trimming_deletes_unreachable_versions,
+                unpublished_entries_are_not_trimmed, horizon_keeps_the_newest_entries,
+                new_default_ttl_ends_ixfr_from_older_versions, ambiguous_serial_is_not_found;
+            transfer: changes_after_the_publish_are_undone, past_state_is_paginated,
+                publishing_makes_changes_visible, the_default_ttl_is_that_of_the_publish,
+                soa_is_returned_separately, small_zones_are_loaded_in_one_batch, transfer_reads_one_snapshot,
+                names_find_their_zones;
+            pools: pool_round_trips, unchanged_parts_keep_their_ids, the_version_grows_only_with_changes,
+                pool_names_are_unique, deleting_a_pool_deletes_its_parts, new_ns_set_starts_a_rollout,
+                new_targets_start_a_rollout;
+            upkeep: lagging_zones_are_ordered_by_due_time, feed_reports_published_changes,
+                feed_advances_when_the_clock_goes_back, feed_returns_all_zones_at_one_position,
+                purge_deletes_dependent_rows, quotas_fall_back_to_defaults, statuses_follow_heartbeats,
+                older_tokens_are_fenced, reply_is_stored_once_per_key, outbox_keeps_its_order,
+                outbox_limit_applies_per_priority, a_zone_is_claimed_by_one_worker,
+                newest_nameserver_state_wins, share_is_unique_per_project;
+            refreshes: refresh_is_scheduled_once, refreshes_are_ordered_by_due_time,
+                only_the_lease_holder_moves_the_due_time, secondary_zone_is_withheld_until_transferred,
                 text_size_counts_one_zone;
-            names: tlds_are_kept, patterns_are_kept, tsig_keys_are_kept, a_plot_has_all_that_a_new_zone_is_decided_on;
-            tasks: jobs_are_seen_by_their_project, a_job_is_held_by_one, a_hidden_zone_is_shown_whole_or_not_at_all,
-                pools_come_by_pages;
-            handover: who_sees_a_share, a_zone_has_one_active_offer, an_acceptance_goes_with_its_offer, recordsets_change_hands;
-            secrets: a_static_token_is_found_by_its_hash, secrets_are_sealed_and_keys_exchanged;
+            names: tlds_are_stored, blacklist_patterns_are_stored, tsig_keys_are_stored,
+                create_context_is_loaded;
+            tasks: jobs_are_seen_by_their_project, job_has_one_lease_holder,
+                hidden_zone_is_revealed_atomically, pools_are_paginated;
+            handover: share_visibility_follows_the_scope, zone_has_one_active_transfer_request,
+                accept_is_deleted_with_its_request, recordsets_are_reassigned;
+            secrets: a_static_token_is_found_by_its_hash, secrets_are_encrypted_and_keys_rotated;
         );
     };
     (@points $name:ident, $rig:expr; $($group:ident: $($point:ident),+;)+) => {

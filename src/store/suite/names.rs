@@ -4,6 +4,8 @@ use uuid::Uuid;
 
 use super::Bench;
 use super::fixtures::{at, first, name, pool, project, zone};
+#[doc(hidden)]
+pub use crate::compat::store::suite::names::*;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigKey, TsigScope, TsigSecret};
@@ -16,7 +18,7 @@ use crate::domain::zone::Zone;
 use crate::store::StoreError;
 use crate::store::repo::admin::tlds::Verdict;
 use crate::store::repo::admin::{blacklists, quotas, tlds, tsig_keys};
-use crate::store::repo::zones::{Plot, Wish};
+use crate::store::repo::zones::{CreateContext, CreateRequest};
 use crate::store::repo::{pools, zones};
 
 fn tld(text: &str, micros: i64) -> Tld {
@@ -31,21 +33,23 @@ fn tld(text: &str, micros: i64) -> Tld {
 }
 
 /// Loads the create context for a zone of project `p1`.
-async fn plot(bench: &Bench, name: &Name, rules: QuotaRules) -> Plot {
+async fn create_context(bench: &Bench, name: &Name, rules: QuotaRules) -> CreateContext {
     let project = &project("p1");
     let unrelated = &self::name("apart.test.");
-    let wish = Wish { project, names: &[name, unrelated], pool: Some(PoolId::DEFAULT), rules };
-    let [held, other] = bench.write(|tx| Box::pin(zones::plots(tx, wish, true))).await.try_into().unwrap();
+    let request = CreateRequest { project, names: &[name, unrelated], pool: Some(PoolId::DEFAULT), rules };
+    let [held, other] =
+        bench.write(|tx| Box::pin(zones::load_create_contexts(tx, request, true))).await.try_into().unwrap();
     let around = &other.around;
     assert!([&around.same, &around.above, &around.below].iter().all(|zones| zones.is_empty()));
-    let alone = Wish { pool: None, names: &[name], ..wish };
-    let [seen] = bench.read(|tx| Box::pin(zones::plots(tx, alone, false))).await.try_into().unwrap();
+    let alone = CreateRequest { pool: None, names: &[name], ..request };
+    let [seen] =
+        bench.read(|tx| Box::pin(zones::load_create_contexts(tx, alone, false))).await.try_into().unwrap();
     assert_eq!((seen.count, &seen.blacklist, seen.tld), (held.count, &held.blacklist, held.tld));
     held
 }
 
 /// The create context contains everything needed to validate a new zone.
-pub async fn a_plot_has_all_that_a_new_zone_is_decided_on(bench: Bench) {
+pub async fn create_context_is_loaded(bench: Bench) {
     let existing = &["a.example.", "example.", "b.a.example."].map(zone);
     let gone = &Zone { serial: Serial::new(7), ..zone("b.example.") };
     for one in existing.iter().chain([gone]) {
@@ -54,7 +58,7 @@ pub async fn a_plot_has_all_that_a_new_zone_is_decided_on(bench: Bench) {
     bench.write(|tx| Box::pin(zones::mark_gone(tx, gone, at(2)))).await;
     let defaults = Quotas { zones: 2, ..Quotas::default() };
     let rules = QuotaRules { defaults, per_project: true };
-    let found = plot(&bench, &name("A.example."), rules).await;
+    let found = create_context(&bench, &name("A.example."), rules).await;
     let names = |zones: &[Zone]| zones.iter().map(|zone| zone.name.to_string()).collect::<Vec<_>>();
     let around = &found.around;
     assert_eq!(
@@ -66,19 +70,19 @@ pub async fn a_plot_has_all_that_a_new_zone_is_decided_on(bench: Bench) {
         (defaults, 2, None),
         "the count is capped at the quota"
     );
-    assert_eq!(plot(&bench, &name("b.example."), rules).await.last, Some(gone.serial));
+    assert_eq!(create_context(&bench, &name("b.example."), rules).await.last, Some(gone.serial));
     let p1 = &project("p1");
     for (own, count) in [(10, 3), (1, 1), (-1, 0), (i64::MAX, 0)] {
         bench.write(|tx| Box::pin(quotas::set(tx, p1, Resource::Zones, own))).await;
-        let found = plot(&bench, &name("example."), rules).await;
+        let found = create_context(&bench, &name("example."), rules).await;
         assert_eq!((found.quotas.zones, found.count), (own, count));
         let same_for_all = QuotaRules { per_project: false, ..rules };
-        assert_eq!(plot(&bench, &name("example."), same_for_all).await.count, 2);
+        assert_eq!(create_context(&bench, &name("example."), same_for_all).await.count, 2);
     }
 }
 
 /// TLDs round-trip, are unique ignoring case, and are listed in order.
-pub async fn tlds_are_kept(bench: Bench) {
+pub async fn tlds_are_stored(bench: Bench) {
     let (org, com) = (&tld("org", 1), &tld("co.uk", 2));
     for one in [org, com] {
         bench.write(|tx| Box::pin(tlds::insert(tx, one))).await;
@@ -110,7 +114,7 @@ pub async fn tlds_are_kept(bench: Bench) {
         })
         .await;
     assert!(outdated.unwrap_err().is_retry());
-    let verdict = async |text: &str| plot(&bench, &name(text), QuotaRules::UNLIMITED).await.tld;
+    let verdict = async |text: &str| create_context(&bench, &name(text), QuotaRules::UNLIMITED).await.tld;
     assert_eq!(verdict("a.NET.").await, Verdict::Admissible);
     assert_eq!(verdict("co.uk.").await, Verdict::IsATld);
     assert_eq!(verdict("a.org.").await, Verdict::NotBelowATld);
@@ -122,7 +126,7 @@ pub async fn tlds_are_kept(bench: Bench) {
 }
 
 /// Blacklist patterns round-trip, are unique, and are listed in order.
-pub async fn patterns_are_kept(bench: Bench) {
+pub async fn blacklist_patterns_are_stored(bench: Bench) {
     let entry = |pattern: &str, micros| Blacklist {
         id: BlacklistId::random(),
         pattern: pattern.into(),
@@ -139,7 +143,7 @@ pub async fn patterns_are_kept(bench: Bench) {
     let taken: Result<(), StoreError> =
         bench.store.transact(|tx| Box::pin(blacklists::insert(tx, same))).await;
     assert!(taken.unwrap_err().is_unique(blacklists::TAKEN));
-    assert_eq!(plot(&bench, &name("example."), QuotaRules::UNLIMITED).await.blacklist, ["a", "b*"]);
+    assert_eq!(create_context(&bench, &name("example."), QuotaRules::UNLIMITED).await.blacklist, ["a", "b*"]);
     let page = &first(1, NamedSortKey::CreatedAt);
     let found = bench.read(|tx| Box::pin(blacklists::find(tx, None, page))).await;
     assert_eq!((found.items, found.total), (vec![b.clone()], Some(2)));
@@ -155,7 +159,7 @@ pub async fn patterns_are_kept(bench: Bench) {
 }
 
 /// TSIG keys round-trip with their secret and scope, and are unique by name.
-pub async fn tsig_keys_are_kept(bench: Bench) {
+pub async fn tsig_keys_are_stored(bench: Bench) {
     let pool = &pool("one");
     bench.write(|tx| Box::pin(pools::put(tx, pool, at(1)))).await;
     let key = |text: &str, algorithm, micros| TsigKey {

@@ -6,6 +6,8 @@ use uuid::Uuid;
 
 use super::Bench;
 use super::fixtures::{at, first, of, project, set, ttl, zone};
+#[doc(hidden)]
+pub use crate::compat::store::suite::order::*;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
 use crate::domain::page::{
@@ -200,7 +202,7 @@ pub async fn rows_never_updated_come_first(bench: Bench) {
 }
 
 /// An unknown or invisible marker fails with `MarkerNotFound`.
-pub async fn an_unknown_marker_is_told(bench: Bench) {
+pub async fn unknown_marker_is_an_error(bench: Bench) {
     let all = zones_to_sort(&bench).await;
     let foreign = all.iter().find(|z| z.project_id == Some(project("p2"))).unwrap();
     for marker in [Uuid::new_v4(), foreign.id.uuid()] {

@@ -2,11 +2,13 @@
 
 use super::Bench;
 use super::fixtures::{at, name, pool};
+#[doc(hidden)]
+pub use crate::compat::store::suite::pools::*;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::{AlsoNotifyId, NameserverId, NsRecordId, PoolId, TargetId, TsigKeyId, ZoneId};
 use crate::domain::pool::{NsRecord, Pool};
 use crate::domain::time::Timestamp;
-use crate::store::repo::pool_work::{self, LEFT_TO_ONE, Work};
+use crate::store::repo::pool_work::{self, TAKEOVER_DELAY, Work};
 use crate::store::repo::{pools, zones};
 
 async fn put(bench: &Bench, pool: &Pool, now: Timestamp) -> Pool {
@@ -18,7 +20,7 @@ async fn get(bench: &Bench, id: PoolId) -> Option<Pool> {
 }
 
 /// A pool round-trips by id, by name and in the list.
-pub async fn a_pool_comes_back(bench: Bench) {
+pub async fn pool_round_trips(bench: Bench) {
     let (mut one, other) = (pool("one"), pool("other"));
     one.nameservers[0].tsigkey_id = Some(TsigKeyId::random());
     one.targets[1].tsigkey_id = Some(TsigKeyId::random());
@@ -102,7 +104,7 @@ pub async fn the_version_grows_only_with_changes(bench: Bench) {
 }
 
 /// Pool names are unique.
-pub async fn pool_names_are_taken_once(bench: Bench) {
+pub async fn pool_names_are_unique(bench: Bench) {
     put(&bench, &pool("one"), at(1)).await;
     let same = &pool("one");
     let refused = bench.store.transact(|tx| Box::pin(pools::put(tx, same, at(2)))).await;
@@ -110,7 +112,7 @@ pub async fn pool_names_are_taken_once(bench: Bench) {
 }
 
 /// Deleting a pool also deletes its parts, so it can be created again.
-pub async fn a_removed_pool_takes_its_parts_along(bench: Bench) {
+pub async fn deleting_a_pool_deletes_its_parts(bench: Bench) {
     let one = pool("one");
     put(&bench, &one, at(1)).await;
     assert!(bench.write(|tx| Box::pin(pools::delete(tx, one.id))).await);
@@ -120,7 +122,7 @@ pub async fn a_removed_pool_takes_its_parts_along(bench: Bench) {
 }
 
 /// Adding a target starts a rollout, but removing one does not.
-pub async fn other_targets_are_work(bench: Bench) {
+pub async fn new_targets_start_a_rollout(bench: Bench) {
     let due = async || bench.read(|tx| Box::pin(pool_work::due(tx, at(i64::MAX)))).await;
     let old = put(&bench, &pool("one"), at(1)).await;
     let mut fewer = old.clone();
@@ -131,13 +133,14 @@ pub async fn other_targets_are_work(bench: Bench) {
     new.targets.clone_from(&old.targets);
     let new = put(&bench, &new, at(3)).await;
     assert_eq!(due().await, Some(Work { pool: new.id, version: new.version, after: None }));
-    let is_left = async |version| bench.read(|tx| Box::pin(pool_work::is_left(tx, new.id, version))).await;
-    assert_eq!((is_left(new.version).await, is_left(fewer.version).await), (true, false));
-    assert_eq!(bench.write(|tx| Box::pin(zones::doubt(tx, &[]))).await, 0);
+    let is_unfinished =
+        async |version| bench.read(|tx| Box::pin(pool_work::is_unfinished(tx, new.id, version))).await;
+    assert_eq!((is_unfinished(new.version).await, is_unfinished(fewer.version).await), (true, false));
+    assert_eq!(bench.write(|tx| Box::pin(zones::mark_pending(tx, &[]))).await, 0);
 }
 
 /// Changing the NS set starts a rollout, which stays pending until it is ended.
-pub async fn another_ns_set_is_work(bench: Bench) {
+pub async fn new_ns_set_starts_a_rollout(bench: Bench) {
     let due = async |now| bench.read(|tx| Box::pin(pool_work::due(tx, now))).await;
     let old = put(&bench, &pool("one"), at(1)).await;
     assert_eq!(due(at(i64::MAX)).await, None, "a new pool has no zones");
@@ -145,7 +148,7 @@ pub async fn another_ns_set_is_work(bench: Bench) {
     new.ns_records[0].hostname = name("else.example.org.");
     let new = put(&bench, &new, at(10)).await;
     let work = Work { pool: new.id, version: new.version, after: None };
-    let later = at(10).plus(LEFT_TO_ONE);
+    let later = at(10).plus(TAKEOVER_DELAY);
     assert_eq!(
         due(Timestamp::from_micros(later.micros() - 1)).await,
         None,

@@ -2,6 +2,8 @@
 
 use super::Bench;
 use super::fixtures::{at, first, name, of, project, rrset, set, ttl, zone};
+#[doc(hidden)]
+pub use crate::compat::store::suite::recordsets::*;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{FloatingIpId, RecordsetId, ZoneId};
 use crate::domain::page::{Page, PageRequest, RecordsetFilter, RecordsetSortKey, Scope};
@@ -66,7 +68,7 @@ fn initials(sets: &[Recordset]) -> String {
 }
 
 /// Every field of a recordset round-trips, and the zone name is filled in.
-pub async fn every_field_of_a_set_comes_back(bench: Bench) {
+pub async fn recordset_round_trips(bench: Bench) {
     let zone = zone("Example.org.");
     let full = Recordset {
         ttl: Some(ttl(0)),
@@ -102,7 +104,7 @@ pub async fn every_field_of_a_set_comes_back(bench: Bench) {
 }
 
 /// Name and type are unique within a zone, ignoring case.
-pub async fn a_name_and_type_are_taken_once_per_zone(bench: Bench) {
+pub async fn name_and_type_are_unique_per_zone(bench: Bench) {
     let zone = zone("example.org.");
     let one = set(&zone, "www.example.org.", RecordType::A, &["192.0.2.1"]);
     let other_type = set(&zone, "www.example.org.", RecordType::Aaaa, &["2001:db8::1"]);
@@ -275,7 +277,7 @@ pub async fn types_at_a_name(bench: Bench) {
 }
 
 /// Iterating over a zone returns each recordset once, for any page size.
-pub async fn going_through_a_zone_misses_nothing(bench: Bench) {
+pub async fn paging_through_a_zone_returns_every_recordset(bench: Bench) {
     let (zone, other) = (&zone("example.org."), &zone("example.net."));
     let sets: Vec<_> = (0..10)
         .flat_map(|n| {
@@ -361,7 +363,7 @@ pub async fn many_sets_are_written_at_once(bench: Bench) {
 }
 
 /// A floating IP's PTR recordset is found by name and by project until it is deleted.
-pub async fn a_ptr_is_of_one_floating_ip(bench: Bench) {
+pub async fn ptr_belongs_to_one_floating_ip(bench: Bench) {
     let zone = zone("113.0.203.in-addr.arpa.");
     let named = |last: u8| {
         let set =

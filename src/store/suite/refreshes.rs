@@ -2,6 +2,8 @@
 
 use super::Bench;
 use super::fixtures::{at, set, zone};
+#[doc(hidden)]
+pub use crate::compat::store::suite::refreshes::*;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::service::shard::Shard;
@@ -32,7 +34,7 @@ async fn due(bench: &Bench, now: i64, limit: u32) -> Vec<ZoneId> {
 }
 
 /// Requesting another refresh moves the due time and preserves the `forced` flag.
-pub async fn a_refresh_is_asked_for_once(bench: Bench) {
+pub async fn refresh_is_scheduled_once(bench: Bench) {
     let zone = secondary(&bench, "a.example.").await.id;
     assert_eq!(get(&bench, zone).await, None);
     let plain = Refresh { due_at: at(10), forced: false, attempts: 0, checked_at: None, expired: false };
@@ -50,7 +52,7 @@ pub async fn a_refresh_is_asked_for_once(bench: Bench) {
 }
 
 /// Due zones are limited to the given shards, exclude zones being deleted, and come most overdue first.
-pub async fn what_is_due_comes_longest_due_first(bench: Bench) {
+pub async fn refreshes_are_ordered_by_due_time(bench: Bench) {
     let (a, b) = (secondary(&bench, "a.example.").await, secondary(&bench, "b.example.").await);
     let mut leaving = secondary(&bench, "c.example.").await;
     request_refresh(&bench, a.id, false, at(20)).await;
@@ -80,7 +82,7 @@ pub async fn what_is_due_comes_longest_due_first(bench: Bench) {
 }
 
 /// A running refresh can extend its due time only if no other process has changed it.
-pub async fn a_due_time_is_moved_by_who_set_it(bench: Bench) {
+pub async fn only_the_lease_holder_moves_the_due_time(bench: Bench) {
     let (a, b) = (secondary(&bench, "a.example.").await.id, secondary(&bench, "b.example.").await.id);
     request_refresh(&bench, a, false, at(10)).await;
     request_refresh(&bench, b, false, at(10)).await;
@@ -88,7 +90,7 @@ pub async fn a_due_time_is_moved_by_who_set_it(bench: Bench) {
     bench.write(|tx| Box::pin(async move { refreshes::hold(tx, &[], at(99)).await })).await;
     assert_eq!(due(&bench, 49, 10).await, []);
     let extend = async |held: i64, until: i64| {
-        bench.write(|tx| Box::pin(refreshes::hold_on(tx, a, at(held), at(until)))).await
+        bench.write(|tx| Box::pin(refreshes::extend_lease(tx, a, at(held), at(until)))).await
     };
     assert!(extend(50, 60).await);
     assert!(!extend(50, 70).await);
@@ -99,7 +101,7 @@ pub async fn a_due_time_is_moved_by_who_set_it(bench: Bench) {
 }
 
 /// A secondary zone is not served before its first transfer or after it expires. The feed reports both transitions.
-pub async fn a_zone_from_elsewhere_is_withheld_until_it_came(bench: Bench) {
+pub async fn secondary_zone_is_withheld_until_transferred(bench: Bench) {
     let zone = secondary(&bench, "a.example.").await;
     let (id, soa) = (zone.id, set(&zone, "a.example.", RecordType::Soa, &["ns.a. b.c. 1 2 3 4 5"]));
     let soa = &soa;
@@ -128,7 +130,7 @@ pub async fn a_zone_from_elsewhere_is_withheld_until_it_came(bench: Bench) {
                 let mut zone = zones::lock(tx, id).await?.unwrap();
                 zone.transferred_at = Some(at(3));
                 zones::update(tx, &mut zone, at(3)).await?;
-                zones::tell_feed(tx, id, at(3)).await
+                zones::append_to_feed(tx, id, at(3)).await
             })
         })
         .await;
@@ -146,7 +148,7 @@ pub async fn a_zone_from_elsewhere_is_withheld_until_it_came(bench: Bench) {
                     expired: true,
                 };
                 refreshes::put(tx, id, &expired).await?;
-                zones::tell_feed(tx, id, at(9)).await
+                zones::append_to_feed(tx, id, at(9)).await
             })
         })
         .await;

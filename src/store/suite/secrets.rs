@@ -2,6 +2,8 @@
 
 use super::Bench;
 use super::fixtures::{at, pool};
+#[doc(hidden)]
+pub use crate::compat::store::suite::secrets::*;
 use crate::domain::auth::static_token::{StaticToken, TokenHash};
 use crate::domain::ids::{ProjectId, StaticTokenId, TsigKeyId};
 use crate::store::repo::admin::{secrets, static_tokens, tsig_keys};
@@ -52,7 +54,7 @@ async fn stored(store: &Store) -> Vec<String> {
 }
 
 /// Plaintext secrets stay readable, can be encrypted later and survive key rotation, without changing the pool version.
-pub async fn secrets_are_sealed_and_keys_exchanged(bench: Bench) {
+pub async fn secrets_are_encrypted_and_keys_rotated(bench: Bench) {
     let mut one = pool("one");
     one.targets[0].options.insert("api_token".to_owned(), "hunter2".to_owned());
     let (written, key) = (&one, TsigKeyId::random());

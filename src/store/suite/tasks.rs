@@ -2,6 +2,8 @@
 
 use super::Bench;
 use super::fixtures::{at, first, of, pool, project, set, zone};
+#[doc(hidden)]
+pub use crate::compat::store::suite::tasks::*;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{TaskId, ZoneId};
 use crate::domain::page::{NamedSortKey, PlainSortKey, Scope, TaskFilter};
@@ -61,7 +63,7 @@ pub async fn jobs_are_seen_by_their_project(bench: Bench) {
 }
 
 /// A pending job has one lease at a time. Only the latest lease can finish it, and only once.
-pub async fn a_job_is_held_by_one(bench: Bench) {
+pub async fn job_has_one_lease_holder(bench: Bench) {
     let (job, later) = (&task(TaskKind::Import, "p1", 5), &task(TaskKind::Export, "p1", 9));
     for one in [job, later] {
         bench.write(|tx| Box::pin(tasks::insert(tx, one, "what"))).await;
@@ -108,24 +110,25 @@ pub async fn a_job_is_held_by_one(bench: Bench) {
 
 /// A hidden zone is invisible and does not reserve its name until it is revealed. A superseded lease cannot save
 /// progress.
-pub async fn a_hidden_zone_is_shown_whole_or_not_at_all(bench: Bench) {
+pub async fn hidden_zone_is_revealed_atomically(bench: Bench) {
     let job = &task(TaskKind::Import, "p1", 1);
     bench.write(|tx| Box::pin(tasks::insert(tx, job, "what"))).await;
     let hold = async |now, until| {
         bench.write(|tx| Box::pin(tasks::hold(tx, job.id, at(now), at(until)))).await.unwrap()
     };
-    let proceed = async |number, progress| {
-        bench.write(|tx| Box::pin(tasks::proceed(tx, job.id, number, progress, at(100)))).await
+    let save_progress = async |number, progress| {
+        bench.write(|tx| Box::pin(tasks::save_progress(tx, job.id, number, progress, at(100)))).await
     };
-    assert_eq!((hold(10, 20).await.progress, proceed(1, 7).await), (0, true));
+    assert_eq!((hold(10, 20).await.progress, save_progress(1, 7).await), (0, true));
     let second = hold(100, 110).await;
     assert_eq!((second.hold, second.progress), (2, 7));
-    assert!(!proceed(1, 9).await, "the lease is superseded");
-    let hold_on =
-        async |number, until| bench.write(|tx| Box::pin(tasks::hold_on(tx, job.id, number, at(until)))).await;
-    assert_eq!((hold_on(1, 500).await, hold_on(2, 50).await), (false, true));
+    assert!(!save_progress(1, 9).await, "the lease is superseded");
+    let extend_lease = async |number, until| {
+        bench.write(|tx| Box::pin(tasks::extend_lease(tx, job.id, number, at(until)))).await
+    };
+    assert_eq!((extend_lease(1, 500).await, extend_lease(2, 50).await), (false, true));
     assert_eq!(bench.read(|tx| Box::pin(tasks::free(tx, at(50), 10))).await, [job.id]);
-    assert!(proceed(2, 8).await);
+    assert!(save_progress(2, 8).await);
 
     let (shown, abandoned) = (&zone("one.example."), &zone("two.example."));
     let www = &set(shown, "www.one.example.", RecordType::A, &["192.0.2.1"]);
@@ -169,7 +172,7 @@ pub async fn a_hidden_zone_is_shown_whole_or_not_at_all(bench: Bench) {
 }
 
 /// Pools are paginated with all their parts.
-pub async fn pools_come_by_pages(bench: Bench) {
+pub async fn pools_are_paginated(bench: Bench) {
     let mut all = Vec::new();
     for (text, micros) in [("b", 1), ("c", 2), ("a", 3)] {
         let one = pool(text);

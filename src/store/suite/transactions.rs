@@ -7,6 +7,8 @@ use futures::FutureExt as _;
 
 use super::Bench;
 use super::fixtures::{at, set, zone};
+#[doc(hidden)]
+pub use crate::compat::store::suite::transactions::*;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::Zone;
@@ -29,7 +31,7 @@ pub async fn a_commit_is_seen_by_later_readers(bench: Bench) {
 }
 
 /// The next writer can proceed, and sees a commit, before that commit is durable.
-pub async fn the_next_may_write_before_a_commit_is_kept(bench: Bench) {
+pub async fn next_writer_starts_before_a_commit_is_durable(bench: Bench) {
     let (one, other) = (zone("example.org."), zone("example.net."));
     let mut tx = bench.store.begin(Mode::Write).await.unwrap();
     zones::insert(&mut *tx, &one, at(1)).await.unwrap();
@@ -40,7 +42,7 @@ pub async fn the_next_may_write_before_a_commit_is_kept(bench: Bench) {
 }
 
 /// `transact_within` drops its guard on both success and failure.
-pub async fn a_turn_ends_with_its_work(bench: Bench) {
+pub async fn batch_guard_is_released_when_the_work_ends(bench: Bench) {
     let (zone, guard) = (&zone("example.org."), Arc::new(()));
     for is_duplicate in [false, true] {
         let done =
@@ -120,7 +122,7 @@ pub async fn a_reader_cannot_write(bench: Bench) {
 }
 
 /// A unique violation reports the engine-independent constraint name.
-pub async fn a_taken_key_is_named(bench: Bench) {
+pub async fn unique_violation_names_its_constraint(bench: Bench) {
     let (one, other) = (zone("example.org."), zone("EXAMPLE.org."));
     create(&bench.store, &one).await.unwrap();
     let taken = create(&bench.store, &other).await.unwrap_err();
@@ -130,7 +132,7 @@ pub async fn a_taken_key_is_named(bench: Bench) {
 }
 
 /// A foreign key violation is reported as `StoreError::Reference`.
-pub async fn a_missing_reference_is_told(bench: Bench) {
+pub async fn foreign_key_violation_is_reported(bench: Bench) {
     let orphan = &set(&zone("example.org."), "www.example.org.", RecordType::A, &["192.0.2.1"]);
     let refused = bench.store.transact(|tx| Box::pin(recordsets::insert(tx, orphan))).await;
     assert_eq!(refused, Err(StoreError::Reference));
@@ -162,7 +164,7 @@ pub async fn concurrent_writers_lose_nothing(bench: Bench) {
 }
 
 /// A conflict rolls back the attempt and reruns the closure.
-pub async fn a_collision_runs_the_whole_again(bench: Bench) {
+pub async fn conflict_retries_the_transaction(bench: Bench) {
     let (one, attempts) = (&zone("example.org."), &AtomicU32::new(0));
     bench
         .write(|tx| {
@@ -179,7 +181,7 @@ pub async fn a_collision_runs_the_whole_again(bench: Bench) {
 }
 
 /// A persistent conflict is eventually returned to the caller.
-pub async fn collisions_without_end_are_given_up(bench: Bench) {
+pub async fn retries_are_limited(bench: Bench) {
     let missing = &zone("example.org.");
     let refused = bench
         .store
@@ -189,7 +191,7 @@ pub async fn collisions_without_end_are_given_up(bench: Bench) {
 }
 
 /// A reopened database contains exactly the committed data.
-pub async fn what_was_committed_outlives_the_store(bench: Bench) {
+pub async fn commits_survive_reopening(bench: Bench) {
     let (one, other) = (zone("example.org."), zone("example.net."));
     create(&bench.store, &one).await.unwrap();
     let mut tx = bench.store.begin(Mode::Write).await.unwrap();

@@ -2,6 +2,8 @@
 
 use super::Bench;
 use super::fixtures::{at, line, name, set, ttl, zone};
+#[doc(hidden)]
+pub use crate::compat::store::suite::transfer::*;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{PoolId, ZoneId};
@@ -132,7 +134,7 @@ pub async fn changes_after_the_publish_are_undone(bench: Bench) {
 }
 
 /// A past generation can be read in separate transactions with any page size, until the journal is trimmed.
-pub async fn a_past_state_comes_by_pages(bench: Bench) {
+pub async fn past_state_is_paginated(bench: Bench) {
     let zone = created(&bench).await;
     let at_first = zone.progress.generation;
     bench.write(|tx| Box::pin(versions::record(tx, zone.id, zone.serial, at_first, at(1)))).await;
@@ -185,7 +187,7 @@ pub async fn a_past_state_comes_by_pages(bench: Bench) {
 }
 
 /// Published changes appear in transfers, and later ones do not.
-pub async fn a_publish_shows_them(bench: Bench) {
+pub async fn publishing_makes_changes_visible(bench: Bench) {
     let zone = created(&bench).await;
     many_changes(&bench, &zone).await;
     publish(&bench, &zone).await;
@@ -231,7 +233,7 @@ pub async fn the_default_ttl_is_that_of_the_publish(bench: Bench) {
 }
 
 /// The SOA is in the transfer header, not in its pages. A missing or deleted zone has no transfer.
-pub async fn the_soa_comes_apart(bench: Bench) {
+pub async fn soa_is_returned_separately(bench: Bench) {
     let zone = created(&bench).await;
     let transfer = bench.read(|tx| Box::pin(published::open(tx, zone.id))).await.unwrap();
     let soa = transfer.soa.as_ref().map(to_text);
@@ -243,7 +245,7 @@ pub async fn the_soa_comes_apart(bench: Bench) {
 }
 
 /// A transfer does not see concurrent writes and publishes.
-pub async fn a_transfer_is_of_one_state(bench: Bench) {
+pub async fn transfer_reads_one_snapshot(bench: Bench) {
     let zone = created(&bench).await;
     let mut tx = bench.store.begin(Mode::Read).await.unwrap();
     let mut transfer = published::open(&mut *tx, zone.id).await.unwrap().unwrap();
@@ -275,7 +277,7 @@ pub async fn names_find_their_zones(bench: Bench) {
 }
 
 /// Small, fully published zones are loaded in a batch, each completely or not at all.
-pub async fn small_zones_come_together(bench: Bench) {
+pub async fn small_zones_are_loaded_in_one_batch(bench: Bench) {
     let (mut zones_made, mut sets) = (Vec::new(), Vec::new());
     for n in 0..10 {
         let mut made = Zone { recordset_count: 3, ..zone(&format!("z{n}.example.")) };

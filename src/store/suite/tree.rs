@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use super::Bench;
 use super::fixtures::{at, name, zone};
+#[doc(hidden)]
+pub use crate::compat::store::suite::tree::*;
 use crate::domain::ids::PoolId;
 use crate::domain::zone::Zone;
 use crate::store::repo::zones;
@@ -40,7 +42,7 @@ pub async fn ancestors_are_nearest_first(bench: Bench) {
 }
 
 /// Descendants are matched at label boundaries only.
-pub async fn descendants_end_at_label_borders(bench: Bench) {
+pub async fn descendants_match_whole_labels(bench: Bench) {
     let all = ["example.org.", "a.example.org.", "B.a.Example.ORG.", "notexample.org.", "dot\\.example.org."];
     insert(&bench, &all.map(zone)).await;
     for (above, expected) in [

@@ -3,6 +3,8 @@
 use uuid::Uuid;
 
 use super::Bench;
+#[doc(hidden)]
+pub use crate::compat::store::suite::types::*;
 use crate::store::value::args;
 use crate::store::{Row, Store, StoreError, Value};
 
@@ -20,7 +22,7 @@ async fn stored(bench: &Bench, number: i64, text: Option<&str>) -> Row {
 }
 
 /// Extreme integers, special characters, ids and NULL round-trip.
-pub async fn values_come_back_as_they_went_in(bench: Bench) {
+pub async fn values_round_trip(bench: Bench) {
     for number in [0, -1, 1, i64::MIN, i64::MAX] {
         let mut row = stored(&bench, number, None).await;
         assert_eq!(row.int("progress").unwrap(), number);
@@ -32,14 +34,14 @@ pub async fn values_come_back_as_they_went_in(bench: Bench) {
 }
 
 /// `$n` refers to the n-th argument, regardless of where and how often it appears.
-pub async fn arguments_go_by_number(bench: Bench) {
+pub async fn arguments_are_bound_by_number(bench: Bench) {
     let mut row = stored(&bench, 42, Some("both")).await;
     assert_eq!((row.text("body").unwrap(), row.text("project_id").unwrap()), ("both".into(), "both".into()));
     assert_eq!((row.int("progress").unwrap(), row.int("created_at").unwrap()), (42, 42));
 }
 
 /// A getter fails with `Corrupt` on a wrong type, a missing column or an unexpected NULL.
-pub async fn wrong_types_are_told_not_guessed(bench: Bench) {
+pub async fn wrong_column_types_are_errors(bench: Bench) {
     let mut row = stored(&bench, 5, None).await;
     for error in [
         row.text("progress").unwrap_err(),

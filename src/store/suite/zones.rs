@@ -6,6 +6,8 @@ use uuid::Uuid;
 
 use super::Bench;
 use super::fixtures::{at, first, name, of, project, ttl, zone};
+#[doc(hidden)]
+pub use crate::compat::store::suite::zones::*;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::{PoolId, ZoneId};
@@ -80,7 +82,7 @@ fn full() -> Zone {
 }
 
 /// Every field of a zone round-trips.
-pub async fn every_field_comes_back(bench: Bench) {
+pub async fn zone_round_trips(bench: Bench) {
     for one in [full(), zone("plain.example.org.")] {
         insert(&bench, &[&one]).await;
         assert_eq!(get(&bench, one.id, Scope::AllProjects).await.as_ref(), Some(&one));
@@ -90,7 +92,7 @@ pub async fn every_field_comes_back(bench: Bench) {
 }
 
 /// Zone names are unique per pool, ignoring case.
-pub async fn a_name_is_taken_once_per_pool_without_case(bench: Bench) {
+pub async fn name_is_unique_per_pool_ignoring_case(bench: Bench) {
     let one = zone("example.org.");
     insert(&bench, &[&one]).await;
     let same = &zone("Example.ORG.");
@@ -103,7 +105,7 @@ pub async fn a_name_is_taken_once_per_pool_without_case(bench: Bench) {
 }
 
 /// A zone is visible to its owner, its share targets and all-projects callers. `shared` reflects any share.
-pub async fn who_sees_a_zone(bench: Bench) {
+pub async fn zone_visibility_follows_the_scope(bench: Bench) {
     let (one, unowned) = (zone("example.org."), Zone { project_id: None, ..zone("example.net.") });
     insert(&bench, &[&one, &unowned]).await;
     assert_eq!(get(&bench, one.id, of("p1")).await.map(|z| z.shared), Some(false));
@@ -149,7 +151,7 @@ pub async fn an_outdated_zone_is_not_written(bench: Bench) {
 }
 
 /// A deleted zone is invisible, and its name can be reused.
-pub async fn a_gone_zone_frees_its_name(bench: Bench) {
+pub async fn deleted_zone_releases_its_name(bench: Bench) {
     let mut one = zone("example.org.");
     one.progress = one.progress.deleting();
     insert(&bench, &[&one]).await;
@@ -260,7 +262,7 @@ pub async fn only_the_star_is_a_wildcard(bench: Bench) {
 }
 
 /// An oversized filter matches nothing or fails with `StoreError::Argument`, never with another error.
-pub async fn a_filter_may_be_too_much(bench: Bench) {
+pub async fn oversized_filters_are_handled(bench: Bench) {
     insert(&bench, &[&zone("a.example.")]).await;
     let (scope, page) = (&of("p1"), &first(100, ZoneSortKey::Name));
     for text in ["a".repeat(60_000), format!("*{}", "a".repeat(60_000)), "*a".repeat(30_000), "a\0".into()] {

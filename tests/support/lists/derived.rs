@@ -85,11 +85,11 @@ async fn every_kind_of_write_keeps_them_right() {
         one.progress.status = status;
         write!(tx, zones::advance(tx, &mut one, at(now)));
     }
-    write!(tx, recordsets::take_away(tx, &sets[0]));
+    write!(tx, recordsets::delete_deferred(tx, &sets[0]));
 
     one.project_id = Some(project("p2"));
     write!(tx, zones::update(tx, &mut one, at(10)));
-    write!(tx, recordsets::give_all(tx, one.id, &project("p2")));
+    write!(tx, recordsets::reassign_all(tx, one.id, &project("p2")));
 
     write!(tx, zones::hide(tx, &imported, at(11)));
     write!(tx, recordsets::insert_many(tx, &sets_of(&imported)));

@@ -132,15 +132,15 @@ impl Registration {
 async fn commit(tx: &mut dyn Tx, version: &Version, now: Timestamp) -> Result<(), StoreError> {
     let Version { zone: read, serial, soa, changes, is_whole, signed, .. } = version;
     let mut loaded = publishing::load(tx, &[read.id], false, now).await?;
-    let Some((sight, _, check)) = loaded.zones.pop() else { return Ok(()) };
+    let Some((context, _, check)) = loaded.zones.pop() else { return Ok(()) };
     // The database may have gone back in time since the zone was read, or a name server was found to be ahead.
     if loaded.is_restored
         || !check.allows(*serial)
-        || sight.zone.progress.generation < read.progress.generation
+        || context.zone.progress.generation < read.progress.generation
     {
         return Ok(());
     }
-    if sight.zone.progress.published != read.progress.published || sight.zone.progress.is_deleting() {
+    if context.zone.progress.published != read.progress.published || context.zone.progress.is_deleting() {
         return Ok(());
     }
     let Some(old) = dnssec::get(tx, read.id).await? else { return Ok(()) };
@@ -152,9 +152,9 @@ async fn commit(tx: &mut dyn Tx, version: &Version, now: Timestamp) -> Result<()
         owners::apply(tx, read.id, generation, changes).await?;
     }
     // The zone may have changed since it was read. Those changes stay unpublished.
-    let progress = Progress { generation, ..sight.zone.progress };
-    let mut zone = Zone { serial: *serial, ttl: read.ttl, progress, ..sight.zone };
-    write_version(tx, &mut zone, sight.soa, soa.clone(), now).await?;
+    let progress = Progress { generation, ..context.zone.progress };
+    let mut zone = Zone { serial: *serial, ttl: read.ttl, progress, ..context.zone };
+    write_version(tx, &mut zone, context.soa, soa.clone(), now).await?;
     // The owner may have deleted or added NS records of its own for a hosted child.
     for name in &version.cuts {
         delegations::update_parents(tx, name, now).await?;

@@ -109,7 +109,7 @@ impl CentralService {
         }
         zone.project_id = Some(owner.clone());
         zones::update(tx, &mut zone, now).await?;
-        recordsets::give_all(tx, zone.id, owner).await?;
+        recordsets::reassign_all(tx, zone.id, owner).await?;
         // A zone cannot be shared with its owner.
         shares::delete_with(tx, zone.id, owner).await?;
         request.status = TransferStatus::Complete;

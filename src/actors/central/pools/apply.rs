@@ -173,7 +173,7 @@ async fn apply_one(
     let fence = Fence { resource: UPDATE_FENCE, token: options.token };
     let visits = visit == Visit::Always
         || old.is_none()
-        || store.read(|tx| Box::pin(pool_work::is_left(tx, pool.id, pool.version))).await?;
+        || store.read(|tx| Box::pin(pool_work::is_unfinished(tx, pool.id, pool.version))).await?;
     let zones = if visits {
         sync_ns_records(store, clock, &pool, fence, None, usize::MAX).await?
     } else {
@@ -382,9 +382,9 @@ async fn sync_batch(
     fence: Fence,
 ) -> Result<Vec<ZoneId>, PoolUpdateError> {
     fence.claim(tx).await?;
-    if pool_work::is_left(tx, pool.id, pool.version).await? {
+    if pool_work::is_unfinished(tx, pool.id, pool.version).await? {
         // The pool may have new name servers, which lack these zones or hold copies from elsewhere.
-        zones::doubt(tx, batch).await?;
+        zones::mark_pending(tx, batch).await?;
     }
     let mut changed = Vec::new();
     for id in batch {
@@ -402,7 +402,8 @@ async fn sync_batch(
     }
     match batch.last() {
         Some(last) => {
-            let due_at = if fence.resource == UPDATE_FENCE { now.plus(pool_work::LEFT_TO_ONE) } else { now };
+            let due_at =
+                if fence.resource == UPDATE_FENCE { now.plus(pool_work::TAKEOVER_DELAY) } else { now };
             pool_work::advance(tx, pool.id, pool.version, *last, due_at).await?;
         }
         None => pool_work::end(tx, pool.id, pool.version).await?,

@@ -27,7 +27,7 @@ use crate::actors::central::{CentralService, refusals};
 use crate::domain::ids::{RecordsetId, ZoneId};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::status::Status;
-use crate::store::repo::recordsets::{self, Ground, Subject};
+use crate::store::repo::recordsets::{self, ChangeContext, Subject};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Message as _};
 
@@ -56,7 +56,7 @@ impl Change {
     }
 
     /// Lookup key of the affected owner name; empty if the recordset does not exist.
-    fn name_key(&self, context: &Ground) -> String {
+    fn name_key(&self, context: &ChangeContext) -> String {
         match self {
             Self::Create(_, m) => m.name.key(),
             Self::Update(_) | Self::Delete(_) => {
@@ -197,8 +197,8 @@ impl CentralService {
         let changes: Vec<_> = jobs.iter().map(|job| (job.change.zone(), job.change.subject())).collect();
         let rules = self.config.quota_rules();
         let contexts = match wait_for_locks {
-            true => recordsets::grounds(tx, &changes, rules).await?,
-            false => recordsets::free_grounds(tx, &changes, rules).await?,
+            true => recordsets::load_change_contexts(tx, &changes, rules).await?,
+            false => recordsets::try_load_change_contexts(tx, &changes, rules).await?,
         };
         let mut done = Vec::with_capacity(jobs.len());
         let mut outcomes = Outcomes::default();
@@ -238,8 +238,14 @@ impl CentralService {
     }
 
     /// Locks the zone and loads the state that a change is validated against. `None` if the zone is missing.
-    async fn load_context(&self, tx: &mut dyn Tx, job: &Job) -> Result<Option<Ground>, StoreError> {
-        recordsets::ground(tx, job.change.zone(), job.change.subject(), self.config.quota_rules()).await
+    async fn load_context(&self, tx: &mut dyn Tx, job: &Job) -> Result<Option<ChangeContext>, StoreError> {
+        recordsets::load_change_context(
+            tx,
+            job.change.zone(),
+            job.change.subject(),
+            self.config.quota_rules(),
+        )
+        .await
     }
 
     /// Applies a change. The caller must save `writer`.
@@ -247,11 +253,11 @@ impl CentralService {
         &self,
         tx: &mut dyn Tx,
         job: &Job,
-        context: Ground,
+        context: ChangeContext,
         writer: &mut ZoneWriter,
     ) -> Result<Recordset, CentralError> {
         let Job { cx, change, lag, .. } = job;
-        let context = Ground { zone: visible(tx, cx, context.zone).await?, ..context };
+        let context = ChangeContext { zone: visible(tx, cx, context.zone).await?, ..context };
         let changed = match change {
             Change::Create(id, m) => self.create_recordset_in(tx, cx, context, *id, m, writer).await,
             Change::Update(m) => self.update_recordset_in(tx, cx, context, m, writer).await,

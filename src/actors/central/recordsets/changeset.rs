@@ -29,7 +29,7 @@ use crate::domain::zone::record_rules::{Held, check_records};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules::{PlacementError, check_creatable, check_owner, is_glue};
 use crate::store::Tx;
-use crate::store::repo::recordsets::{self, Place, Spread};
+use crate::store::repo::recordsets::{self, ChangesetContext, Place};
 use crate::transport::{Cx, Fault, FaultCode};
 
 /// Where the items of a change set come from.
@@ -47,7 +47,7 @@ pub(crate) struct Changeset<'a> {
     pub(crate) cx: &'a Cx,
     pub(crate) source: Source,
     pub(crate) items: &'a [Item],
-    pub(crate) existing: &'a Spread,
+    pub(crate) existing: &'a ChangesetContext,
 }
 
 /// A recordset before and after an item. At least one side is set.
@@ -83,7 +83,7 @@ impl CentralService {
             }
         }
         let rules = self.config.quota_rules();
-        let existing = recordsets::spread(tx, &zone, names.into_iter(), &ids, rules).await?;
+        let existing = recordsets::load_changeset_context(tx, &zone, names.into_iter(), &ids, rules).await?;
         let changeset = Changeset { cx, source: Source::Client, items: &m.items, existing: &existing };
         self.change_in(tx, zone, &changeset, m.dry_run, lag).await
     }
@@ -232,7 +232,7 @@ impl CentralService {
     fn check_result<'i>(
         &self,
         zone: &Zone,
-        existing: &Spread,
+        existing: &ChangesetContext,
         transitions: &[Transition<'i>],
         errors: &mut Vec<ItemError<'i>>,
     ) {
@@ -283,7 +283,11 @@ impl CentralService {
 }
 
 /// The NS records at the name of a child zone, after the transitions.
-fn delegation<'a>(existing: &'a Spread, transitions: &'a [Transition<'_>], child: &Name) -> &'a [String] {
+fn delegation<'a>(
+    existing: &'a ChangesetContext,
+    transitions: &'a [Transition<'_>],
+    child: &Name,
+) -> &'a [String] {
     let is_it = |set: &Recordset| set.kind == RecordType::Ns && set.name == *child;
     let changed =
         transitions.iter().find(|Transition { before, after, .. }| before.iter().chain(after).any(is_it));

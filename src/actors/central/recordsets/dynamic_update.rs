@@ -24,7 +24,7 @@ use crate::domain::violation::PathElement;
 use crate::domain::zone::changeset::{Effect, Effected, Item, Subject};
 use crate::domain::zone::update::key::UpdateKey;
 use crate::domain::zone::update::{Rules, UpdateError};
-use crate::store::repo::recordsets::{self, Place, Spread};
+use crate::store::repo::recordsets::{self, ChangesetContext, Place};
 use crate::store::repo::zones::{self, update_keys};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
@@ -118,7 +118,8 @@ impl CentralService {
         let keys = update_keys::get_all(tx, id, key_ids).await?;
         let names: Vec<_> = jobs.iter().flat_map(|job| job.message.update.names()).collect();
         let existing =
-            recordsets::spread(tx, &zone, names.into_iter(), &[], self.config.quota_rules()).await?;
+            recordsets::load_changeset_context(tx, &zone, names.into_iter(), &[], self.config.quota_rules())
+                .await?;
         let mut batch = Batch { central: self, writer: ZoneWriter::new(zone), existing };
         let mut done = Vec::with_capacity(jobs.len());
         for job in jobs {
@@ -137,7 +138,7 @@ impl CentralService {
 struct Batch<'a> {
     central: &'a CentralService,
     writer: ZoneWriter,
-    existing: Spread,
+    existing: ChangesetContext,
 }
 
 impl Batch<'_> {

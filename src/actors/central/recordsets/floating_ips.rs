@@ -30,7 +30,7 @@ use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
 use crate::store::repo::recordsets::managed::{self, ManagedPtr};
-use crate::store::repo::recordsets::{self, Ground, Subject};
+use crate::store::repo::recordsets::{self, ChangeContext, Subject};
 use crate::store::repo::zones;
 use crate::transport::{Cx, Fault, Handle};
 
@@ -148,7 +148,9 @@ impl CentralService {
         let name = ptr_name(&m.ip)?;
         let mut touched = Vec::new();
         let zone_id = self.reverse_zone(tx, cx, &m.ip, &mut touched).await?;
-        let context = recordsets::ground(tx, zone_id, Subject::New(&name), self.config.quota_rules()).await?;
+        let context =
+            recordsets::load_change_context(tx, zone_id, Subject::New(&name), self.config.quota_rules())
+                .await?;
         let mut context = context.ok_or_else(refusals::zone_not_found)?;
         let zone = &context.zone;
         writable(zone)?;
@@ -285,8 +287,9 @@ impl CentralService {
     /// Removes the record if it still belongs to the same floating IP. Returns whether it did.
     async fn remove_in(&self, tx: &mut dyn Tx, cx: &Cx, seen: &ManagedPtr) -> Result<bool, CentralError> {
         let subject = Subject::Old(seen.set.id);
-        let context = recordsets::ground(tx, seen.set.zone_id, subject, self.config.quota_rules()).await?;
-        let Some(Ground { zone, set: Some(set), .. }) = context else { return Ok(false) };
+        let context =
+            recordsets::load_change_context(tx, seen.set.zone_id, subject, self.config.quota_rules()).await?;
+        let Some(ChangeContext { zone, set: Some(set), .. }) = context else { return Ok(false) };
         let record = managed::at(tx, std::slice::from_ref(&set.name)).await?;
         let is_same = |record: &ManagedPtr| {
             record.set.id == seen.set.id

@@ -8,7 +8,7 @@ use crate::domain::zone::Zone;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules::{Placement, PlacementError, is_glue};
 use crate::store::Tx;
-use crate::store::repo::recordsets::{self, Ground};
+use crate::store::repo::recordsets::{self, ChangeContext};
 use crate::store::repo::zones;
 use crate::transport::Fault;
 
@@ -20,10 +20,10 @@ impl CentralService {
     pub(super) async fn check_placement(
         &self,
         tx: &mut dyn Tx,
-        context: &Ground,
+        context: &ChangeContext,
         set: &Recordset,
     ) -> Result<(), CentralError> {
-        let Ground { zone, kinds, has_children, .. } = context;
+        let ChangeContext { zone, kinds, has_children, .. } = context;
         let is_new = context.set.is_none();
         // A set does not conflict with itself. Duplicates, except of CNAME, get a separate error.
         let conflicts = |other: &RecordType| *other != set.kind || (is_new && set.kind == RecordType::Cname);

@@ -19,7 +19,7 @@ use crate::domain::zone::delta::{self, JournalEntry};
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::recordset::Recordset;
 use crate::store::Tx;
-use crate::store::repo::recordsets::{self, Place, Spread};
+use crate::store::repo::recordsets::{self, ChangesetContext, Place};
 use crate::store::repo::{history, journal};
 use crate::transport::Cx;
 
@@ -43,7 +43,8 @@ impl CentralService {
         let max_recordsets = self.config.max_rollback_recordsets;
         let differences = differences(tx, zone.id, target_generation, max_recordsets).await?;
         let names = differences.iter().map(|entry| &entry.name);
-        let existing = recordsets::spread(tx, &zone, names, &[], self.config.quota_rules()).await?;
+        let existing =
+            recordsets::load_changeset_context(tx, &zone, names, &[], self.config.quota_rules()).await?;
         let managed: HashSet<&Place> =
             existing.rows.iter().filter(|(_, set)| set.managed).map(|(place, _)| place).collect();
         let may_touch = cx.caller.flags.edit_managed_records;
@@ -87,7 +88,7 @@ const fn item(step: Step, subject: Subject) -> Item {
 }
 
 /// Empty recordsets, which the journal omits, that would cause a CNAME conflict with restored ones.
-fn conflicting(existing: &Spread, wanted: &[JournalEntry]) -> Vec<Subject> {
+fn conflicting(existing: &ChangesetContext, wanted: &[JournalEntry]) -> Vec<Subject> {
     let places: HashSet<Place> = wanted.iter().map(|entry| Place::of(&entry.name, entry.kind)).collect();
     let restore = || wanted.iter().filter(|entry| entry.before.is_some());
     let names: HashSet<String> = restore().map(|entry| entry.name.key()).collect();

@@ -19,7 +19,7 @@ use crate::domain::sink::{self, Claim, MAX_RECORDSET_RECORDS, Record, Resource, 
 use crate::domain::time::Timestamp;
 use crate::domain::zone::ZoneKind;
 use crate::domain::zone::recordset::Recordset;
-use crate::store::repo::recordsets::{self, Ground, managed, sink as resources};
+use crate::store::repo::recordsets::{self, ChangeContext, managed, sink as resources};
 use crate::store::repo::zones;
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
@@ -195,7 +195,7 @@ impl ZoneEdit<'_> {
         let zone = self.writer.zone().clone();
         let kinds = recordsets::kinds_at(tx, zone.id, &new.name).await?;
         let context =
-            Ground { zone, set: old.cloned(), kinds, has_children: self.has_children, quotas: None };
+            ChangeContext { zone, set: old.cloned(), kinds, has_children: self.has_children, quotas: None };
         match self.central.check_placement(tx, &context, new).await {
             Ok(()) => Ok(None),
             Err(CentralError::Refused(fault)) => Ok(Some(fault.message.unwrap_or_else(|| fault.kind.into()))),

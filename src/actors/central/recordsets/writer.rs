@@ -173,7 +173,7 @@ impl ChangeWriter<'_> {
             return Ok(edit::deleted(old, self.now));
         }
         self.flush_if_buffered(tx, &old).await?;
-        recordsets::take_away(tx, &old).await?;
+        recordsets::delete_deferred(tx, &old).await?;
         let set = edit::deleted(old, self.now);
         self.emit(tx, Event::RecordsetDeleted(&set)).await?;
         Ok(set)

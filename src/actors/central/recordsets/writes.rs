@@ -15,7 +15,7 @@ use crate::domain::zone::edit::{self, Counts};
 use crate::domain::zone::recordset::{Recordset, RecordsetChanges};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
-use crate::store::repo::recordsets::Ground;
+use crate::store::repo::recordsets::ChangeContext;
 use crate::transport::{Cx, Fault};
 
 impl CentralService {
@@ -23,7 +23,7 @@ impl CentralService {
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
-        context: Ground,
+        context: ChangeContext,
         id: RecordsetId,
         m: &CreateRecordset,
         writer: &mut ZoneWriter,
@@ -54,7 +54,7 @@ impl CentralService {
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
-        context: Ground,
+        context: ChangeContext,
         m: &UpdateRecordset,
         writer: &mut ZoneWriter,
     ) -> Result<Recordset, CentralError> {
@@ -79,7 +79,7 @@ impl CentralService {
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
-        context: Ground,
+        context: ChangeContext,
         writer: &mut ZoneWriter,
     ) -> Result<Recordset, CentralError> {
         let old = context.set.ok_or_else(refusals::recordset_not_found)?;
@@ -119,7 +119,7 @@ pub(super) fn check_quotas(quotas: Option<Quotas>, wanted: &[(Resource, u64)]) -
     if over.is_empty() { Ok(()) } else { Err(refusals::over_quota(&over)) }
 }
 
-fn check_record_quotas(context: &Ground, set: &Recordset) -> Result<(), Fault> {
+fn check_record_quotas(context: &ChangeContext, set: &Recordset) -> Result<(), Fault> {
     let counts = Counts::of(&context.zone).with(context.set.as_ref(), Some(set));
     let wanted =
         [(Resource::ZoneRecords, counts.records), (Resource::RecordsetRecords, set.records.len() as u64)];

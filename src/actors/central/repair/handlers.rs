@@ -89,7 +89,7 @@ async fn repair(tx: &mut dyn Tx, m: &RepairZones, now: Timestamp) -> Result<Vec<
         examine(tx, &mut zone, check, &audited.answers, now).await?;
         repaired.push(zone.id);
     }
-    zones::doubt(tx, &repaired).await?;
+    zones::mark_pending(tx, &repaired).await?;
     Ok(repaired)
 }
 

@@ -41,9 +41,15 @@ impl Handle<FinishIxfr> for CentralService {
                     return Ok(RefreshOutcome::Unchanged);
                 };
                 let names: Vec<&Name> = m.changes.iter().map(|(name, ..)| name).chain([&zone.name]).collect();
-                let rows = recordsets::spread(tx, &zone, names.into_iter(), &[], self.config.quota_rules())
-                    .await?
-                    .rows;
+                let rows = recordsets::load_changeset_context(
+                    tx,
+                    &zone,
+                    names.into_iter(),
+                    &[],
+                    self.config.quota_rules(),
+                )
+                .await?
+                .rows;
                 let (content, replacement) =
                     apply(&zone, size, rows, m).map_err(|why| Fault::conflict("ixfr_mismatch", why))?;
                 // A newer version also completes a forced refresh.

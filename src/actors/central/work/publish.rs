@@ -35,7 +35,7 @@ use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::serial_check::SerialCheck;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::catalogs::{self, Membership};
-use crate::store::repo::publishing::{self, Loaded, Sight, Signing};
+use crate::store::repo::publishing::{self, Loaded, PublishContext, Signing};
 use crate::store::repo::{claims, journal, pools, recordsets, versions, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
@@ -136,25 +136,25 @@ impl ZoneWork {
         may_sign: bool,
     ) -> Result<(Published, Remaining), StoreError> {
         let now = self.clock.now();
-        let Loaded { zones: sights, is_restored } = match &m.selection {
+        let Loaded { zones: contexts, is_restored } = match &m.selection {
             Selection::Unlocked(ids) => publishing::load(tx, ids, true, now).await?,
             Selection::One(id) | Selection::TakeOver(id) => publishing::load(tx, &[*id], false, now).await?,
         };
-        let (mut zones, mut used) = (Vec::with_capacity(sights.len()), UsedPools::new());
+        let (mut zones, mut used) = (Vec::with_capacity(contexts.len()), UsedPools::new());
         let (mut remaining, mut follow_ups) = (Remaining { is_restored, ..Remaining::default() }, Vec::new());
-        for (mut sight, Signing { own, parent }, mut check) in sights {
+        for (mut context, Signing { own, parent }, mut check) in contexts {
             if is_restored {
-                zones.push((sight.zone.id, ZoneState::TooSoon(Duration::ZERO)));
+                zones.push((context.zone.id, ZoneState::TooSoon(Duration::ZERO)));
                 continue;
             }
-            if check.is_due && sight.zone.kind == ZoneKind::Catalog {
-                check = serials::renew_restored_catalog(tx, &mut sight.zone, check, now).await?;
+            if check.is_due && context.zone.kind == ZoneKind::Catalog {
+                check = serials::renew_restored_catalog(tx, &mut context.zone, check, now).await?;
             }
-            let Zone { id, parent_id, progress, kind, .. } = sight.zone;
+            let Zone { id, parent_id, progress, kind, .. } = context.zone;
             let keeps_version = own && !may_sign && progress.published > progress.propagated;
             let asks_first = check.is_due && kind == ZoneKind::Primary;
             let conditions = Conditions { is_signed: own, keeps_version: keeps_version || asks_first, check };
-            let Some(state) = self.evaluate(tx, m, sight, conditions, &mut used, now).await? else {
+            let Some(state) = self.evaluate(tx, m, context, conditions, &mut used, now).await? else {
                 remaining.to_sign.push(id);
                 continue;
             };
@@ -171,7 +171,7 @@ impl ZoneWork {
         let until = now.plus(m.claim_for);
         match m.selection {
             _ if claimed.is_empty() => {}
-            Selection::TakeOver(id) => claims::seize(tx, id, m.worker, until).await.map(drop)?,
+            Selection::TakeOver(id) => claims::take_over(tx, id, m.worker, until).await.map(drop)?,
             _ => claims::hold(tx, &claimed, m.worker, now, until).await?,
         }
         let mut reply = Published { zones, pools: Vec::new(), catalogs: Vec::new(), follow_ups };
@@ -194,12 +194,12 @@ impl ZoneWork {
         &self,
         tx: &mut dyn Tx,
         m: &PublishZones,
-        sight: Sight,
+        context: PublishContext,
         Conditions { is_signed, keeps_version, check }: Conditions,
         used: &mut UsedPools,
         now: Timestamp,
     ) -> Result<Option<ZoneState>, StoreError> {
-        let Sight { mut zone, holder, pool: version, soa } = sight;
+        let PublishContext { mut zone, holder, pool: version, soa } = context;
         if zone.progress.propagated == zone.progress.generation || awaits_first_transfer(&zone) {
             return Ok(Some(ZoneState::Settled));
         }

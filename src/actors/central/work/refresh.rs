@@ -79,7 +79,7 @@ impl Handle<BeginRefresh> for ZoneWork {
 impl Handle<ExtendRefresh> for ZoneWork {
     async fn handle(&self, _cx: &Cx, m: ExtendRefresh) -> Result<Option<Timestamp>, Fault> {
         let until = self.clock.now().plus(REFRESH_HOLD);
-        let extended = self.store.transact(|tx| Box::pin(refreshes::hold_on(tx, m.zone, m.held, until)));
+        let extended = self.store.transact(|tx| Box::pin(refreshes::extend_lease(tx, m.zone, m.held, until)));
         Ok(extended.await.map_err(fault)?.then_some(until))
     }
 }

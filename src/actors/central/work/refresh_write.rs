@@ -87,7 +87,7 @@ impl Finish<'_> {
         }
         zones::update(tx, &mut zone, now).await?;
         if before.transferred_at.is_none() || stored.expired || (changed && zone.serial == before.serial) {
-            zones::tell_feed(tx, id, now).await?;
+            zones::append_to_feed(tx, id, now).await?;
         }
         clear_problem(tx, id).await?;
         let next = checked_state(now, due::refresh(zone.timers, min_interval));
@@ -158,7 +158,7 @@ impl Finish<'_> {
                 tracing::error!(zone = %zone.name, "secondary zone expired: no master confirmed its serial within the SOA expire time");
                 zone.progress = zone.progress.expired();
                 zones::advance(tx, &mut zone, now).await?;
-                zones::tell_feed(tx, id, now).await?;
+                zones::append_to_feed(tx, id, now).await?;
                 Ok(RefreshOutcome::AvailabilityChanged)
             })
         });
@@ -189,7 +189,7 @@ impl Finish<'_> {
         }
         zone.progress = zone.progress.heard_of_again();
         zones::advance(tx, &mut zone, now).await?;
-        zones::tell_feed(tx, zone.id, now).await?;
+        zones::append_to_feed(tx, zone.id, now).await?;
         Ok(RefreshOutcome::AvailabilityChanged)
     }
 }
@@ -251,7 +251,7 @@ async fn replace(
         return Ok(false);
     }
     for row in &difference.gone {
-        recordsets::take_away(tx, row).await?;
+        recordsets::delete_deferred(tx, row).await?;
     }
     for mut row in difference.changed {
         recordsets::update(tx, &mut row, now).await?;

@@ -218,7 +218,7 @@ impl CentralService {
             self.store
                 .transact(|tx| {
                     Box::pin(async {
-                        if !tasks::proceed(tx, held.task.id, held.hold, progress, until).await? {
+                        if !tasks::save_progress(tx, held.task.id, held.hold, progress, until).await? {
                             return Err(taken_over().into());
                         }
                         if done == 0 {

@@ -313,7 +313,7 @@ impl CentralService {
             tokio::time::sleep(CLAIM_TTL / 3).await;
             let until = self.clock.now().plus(CLAIM_TTL);
             let renew =
-                self.store.transact(|tx| Box::pin(tasks::hold_on(tx, held.task.id, held.hold, until)));
+                self.store.transact(|tx| Box::pin(tasks::extend_lease(tx, held.task.id, held.hold, until)));
             match renew.await {
                 Ok(true) => {}
                 Ok(false) => return taken_over(),

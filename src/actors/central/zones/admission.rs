@@ -19,7 +19,7 @@ use crate::domain::tenancy::blacklist;
 use crate::domain::tenancy::quota::{QuotaRules, Quotas, Resource};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::admin::{quotas, tlds, tsig_keys};
-use crate::store::repo::zones::{Around, Plot};
+use crate::store::repo::zones::{Around, CreateContext};
 use crate::store::repo::{pools, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::Fault;
@@ -79,8 +79,9 @@ pub(crate) async fn admit(
     take_locks: bool,
 ) -> Result<Admitted, CentralError> {
     let mut found = load_admission_data(tx, limits, project, &[&request.name], take_locks).await?;
-    let plot = found.pop().ok_or_else(|| StoreError::corrupt("zone", "admission query returned no row"))?;
-    decide(tx, limits, privileges, project, request, plot).await
+    let context =
+        found.pop().ok_or_else(|| StoreError::corrupt("zone", "admission query returned no row"))?;
+    decide(tx, limits, privileges, project, request, context).await
 }
 
 /// Loads the admission data for `names`, which must be distinct and not nested.
@@ -90,9 +91,9 @@ pub(crate) async fn load_admission_data(
     project: &ProjectId,
     names: &[&Name],
     take_locks: bool,
-) -> Result<Vec<Plot>, StoreError> {
-    let wish = zones::Wish { project, names, pool: limits.only_pool(), rules: limits.quotas };
-    zones::plots(tx, wish, take_locks).await
+) -> Result<Vec<CreateContext>, StoreError> {
+    let request = zones::CreateRequest { project, names, pool: limits.only_pool(), rules: limits.quotas };
+    zones::load_create_contexts(tx, request, take_locks).await
 }
 
 /// Runs all checks on the data from [`load_admission_data`].
@@ -102,23 +103,23 @@ pub(crate) async fn decide(
     privileges: Privileges,
     project: &ProjectId,
     request: &CreateZone,
-    plot: Plot,
+    context: CreateContext,
 ) -> Result<Admitted, CentralError> {
     let name = &request.name;
-    check_zone_quota(&plot.quotas, plot.count, generated(request.kind))?;
-    admissible_name(limits, privileges, name, &plot)?;
+    check_zone_quota(&context.quotas, context.count, generated(request.kind))?;
+    admissible_name(limits, privileges, name, &context)?;
     admissible_ttl(limits.min_ttl, privileges.low_ttl, request.ttl)?;
-    no_conflict(project, &plot.around)?;
-    let pool = choose(plot.pools, limits, privileges, &request.attributes)?;
+    no_conflict(project, &context.around)?;
+    let pool = choose(context.pools, limits, privileges, &request.attributes)?;
     if pool.id != limits.default_pool && !tsig_keys::pool_has_one(tx, pool.id).await? {
         return Err(refusals::pool_without_key().into());
     }
-    let (parent, children) = neighbours(pool.id, plot.around)?;
+    let (parent, children) = neighbours(pool.id, context.around)?;
     if pool.ns_records.is_empty() {
         return Err(refusals::no_servers().into());
     }
     let last = match limits.only_pool() {
-        Some(_) => plot.last,
+        Some(_) => context.last,
         None => zones::last_serial(tx, name).await?,
     };
     Ok(Admitted { pool, parent, children, last })
@@ -211,19 +212,24 @@ fn check_zone_quota(quotas: &Quotas, zones: u64, recordsets: u64) -> Result<(), 
     if over.is_empty() { Ok(()) } else { Err(refusals::over_quota(&over)) }
 }
 
-fn admissible_name(limits: &Limits, privileges: Privileges, name: &Name, plot: &Plot) -> Result<(), Fault> {
+fn admissible_name(
+    limits: &Limits,
+    privileges: Privileges,
+    name: &Name,
+    context: &CreateContext,
+) -> Result<(), Fault> {
     if name.as_str().len() > limits.max_name_length {
         return Err(refusals::zone_name("Name too long"));
     }
     if name.label_count() < 2 {
         return Err(refusals::zone_name("More than one label is required"));
     }
-    match plot.tld {
+    match context.tld {
         tlds::Verdict::Admissible => {}
         tlds::Verdict::NotBelowATld => return Err(refusals::zone_name("Invalid TLD")),
         tlds::Verdict::IsATld => return Err(refusals::zone_name("Zone name cannot be the same as a TLD")),
     }
-    if !privileges.blacklisted_names && blacklist::matches(&plot.blacklist, name) {
+    if !privileges.blacklisted_names && blacklist::matches(&context.blacklist, name) {
         return Err(refusals::zone_name("Blacklisted zone name"));
     }
     Ok(())

@@ -20,7 +20,7 @@ use crate::store::value::args;
 
 /// The context of one recordset change.
 #[derive(Debug)]
-pub struct Ground {
+pub struct ChangeContext {
     pub zone: Zone,
     /// The recordset to change, if it exists.
     pub set: Option<Recordset>,
@@ -46,32 +46,33 @@ const QUOTAS_AND_CHILDREN: &str = "UNION ALL SELECT 'limit', q.resource, q.hard_
      UNION ALL SELECT 'child', '', 1 WHERE EXISTS (SELECT 1 FROM zones c WHERE c.parent_id = $1 AND c.deleted = '0')";
 
 /// Locks a zone and loads the context of one change. Returns `None` if the zone does not exist.
-pub async fn ground(
+pub async fn load_change_context(
     tx: &mut dyn Tx,
     zone: ZoneId,
     subject: Subject<'_>,
     rules: QuotaRules,
-) -> Result<Option<Ground>, StoreError> {
-    Ok(grounds(tx, &[(zone, subject)], rules).await?.pop().flatten())
+) -> Result<Option<ChangeContext>, StoreError> {
+    Ok(load_change_contexts(tx, &[(zone, subject)], rules).await?.pop().flatten())
 }
 
-/// Like [`ground`], for several changes to one zone. Each context shows the state before any of the changes.
-pub async fn grounds(
+/// Like [`load_change_context`], for several changes to one zone. Each context shows the state before any
+/// of the changes.
+pub async fn load_change_contexts(
     tx: &mut dyn Tx,
     changes: &[(ZoneId, Subject<'_>)],
     rules: QuotaRules,
-) -> Result<Vec<Option<Ground>>, StoreError> {
+) -> Result<Vec<Option<ChangeContext>>, StoreError> {
     let lock = tx.dialect().for_update();
     load(tx, lock, changes, rules).await
 }
 
-/// Like [`grounds`], for changes to any zones. Does not wait for locks: a zone locked by another transaction also
-/// yields `None`.
-pub async fn free_grounds(
+/// Like [`load_change_contexts`], for changes to any zones. Does not wait for locks: a zone locked by
+/// another transaction also yields `None`.
+pub async fn try_load_change_contexts(
     tx: &mut dyn Tx,
     changes: &[(ZoneId, Subject<'_>)],
     rules: QuotaRules,
-) -> Result<Vec<Option<Ground>>, StoreError> {
+) -> Result<Vec<Option<ChangeContext>>, StoreError> {
     let lock = tx.dialect().for_update_if_free();
     load(tx, lock, changes, rules).await
 }
@@ -81,7 +82,7 @@ async fn load(
     lock: &str,
     changes: &[(ZoneId, Subject<'_>)],
     rules: QuotaRules,
-) -> Result<Vec<Option<Ground>>, StoreError> {
+) -> Result<Vec<Option<ChangeContext>>, StoreError> {
     let ids: BTreeSet<ZoneId> = changes.iter().map(|(zone, _)| *zone).collect();
     let ids: Vec<ZoneId> = ids.into_iter().collect();
     let (mut all, mut counts) = (Vec::new(), Vec::with_capacity(changes.len()));
@@ -99,7 +100,7 @@ async fn load(
     let ground = |((zone, _), (at, count)): (&(ZoneId, _), (usize, usize))| {
         let Some(zone) = locked.get(zone).cloned() else { return Ok(None) };
         let set = if count > 1 { rows_at(at + 1).next() } else { None };
-        Ground::read(zone, set, rows_at(at), rules).map(Some)
+        ChangeContext::read(zone, set, rows_at(at), rules).map(Some)
     };
     changes.iter().zip(counts).map(ground).collect()
 }
@@ -124,7 +125,7 @@ fn queries(zone: ZoneId, subject: Subject<'_>) -> Vec<BoundQuery> {
     }
 }
 
-impl Ground {
+impl ChangeContext {
     fn read(
         zone: Zone,
         set: Option<Row>,

@@ -22,7 +22,7 @@ const BATCH_SIZE: usize = 1000;
 
 /// The context of a changeset.
 #[derive(Debug)]
-pub struct Spread {
+pub struct ChangesetContext {
     /// All recordsets at the affected names, and at the names of the child zones that contain them.
     pub rows: HashMap<Place, Recordset>,
     /// The keys of the requested ids that exist.
@@ -34,13 +34,13 @@ pub struct Spread {
 }
 
 /// Loads the recordsets at `names` and at the names of `ids`. The caller must have locked the zone.
-pub async fn spread(
+pub async fn load_changeset_context(
     tx: &mut dyn Tx,
     zone: &Zone,
     names: impl Iterator<Item = &Name>,
     ids: &[RecordsetId],
     rules: QuotaRules,
-) -> Result<Spread, StoreError> {
+) -> Result<ChangesetContext, StoreError> {
     let mut places = HashMap::new();
     let mut keys: Vec<String> = names.map(Name::key).collect();
     for ids in ids.chunks(BATCH_SIZE) {
@@ -79,7 +79,7 @@ pub async fn spread(
         Some(owner) => Some(quotas::effective(tx, owner, rules).await?),
         None => None,
     };
-    Ok(Spread { rows, places, children, quotas })
+    Ok(ChangesetContext { rows, places, children, quotas })
 }
 
 async fn children(tx: &mut dyn Tx, zone: ZoneId) -> Result<Vec<Name>, StoreError> {

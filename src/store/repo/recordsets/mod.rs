@@ -16,8 +16,10 @@ mod past;
 mod row;
 pub(crate) mod sink;
 
-pub use self::change_context::{Ground, Subject, free_grounds, ground, grounds};
-pub use self::changeset_context::{Spread, spread};
+pub use self::change_context::{
+    ChangeContext, Subject, load_change_context, load_change_contexts, try_load_change_contexts,
+};
+pub use self::changeset_context::{ChangesetContext, load_changeset_context};
 pub(crate) use self::find::Listing;
 pub use self::find::{Within, find, find_in_zone};
 pub use self::generated::{Generated, generated, set_generated, set_generated_over};
@@ -29,6 +31,8 @@ pub(super) use self::row::{COLUMNS, FROM, recordset as read};
 use std::borrow::Cow;
 
 use self::row::OWN_COLUMNS;
+#[doc(hidden)]
+pub use crate::compat::store::recordsets::*;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
@@ -148,7 +152,7 @@ pub async fn delete(tx: &mut dyn Tx, id: RecordsetId) -> Result<bool, StoreError
 }
 
 /// Like [`delete`], with a deferred statement. The caller must have locked the zone and read the recordset.
-pub async fn take_away(tx: &mut dyn Tx, set: &Recordset) -> Result<(), StoreError> {
+pub async fn delete_deferred(tx: &mut dyn Tx, set: &Recordset) -> Result<(), StoreError> {
     let sql = "DELETE FROM recordsets WHERE id = $1 AND version = $2";
     tx.defer_checked(sql, args![set.id, set.version], "recordset").await
 }
@@ -172,7 +176,7 @@ pub async fn count_of_project(tx: &mut dyn Tx, zone: ZoneId, project: &ProjectId
 }
 
 /// Reassigns all recordsets of a zone to a project.
-pub async fn give_all(tx: &mut dyn Tx, zone: ZoneId, project: &ProjectId) -> Result<u64, StoreError> {
+pub async fn reassign_all(tx: &mut dyn Tx, zone: ZoneId, project: &ProjectId) -> Result<u64, StoreError> {
     let sql = "UPDATE recordsets SET project_id = $1, version = version + 1 WHERE zone_id = $2";
     tx.run(sql, args![project, zone]).await
 }

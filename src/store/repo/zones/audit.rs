@@ -44,11 +44,12 @@ pub(crate) async fn last_published(tx: &mut dyn Tx, limit: u32) -> Result<Vec<Zo
     tx.rows(sql, args![limit]).await?.into_iter().map(|mut row| row.id("id")).collect()
 }
 
-/// Like [`super::doubt`], but also ends the backoff of zones that are PENDING or in ERROR. Returns the number of zones.
+/// Like [`super::mark_pending`], but also ends the backoff of zones that are PENDING or in ERROR. Returns
+/// the number of zones.
 pub(crate) async fn propagate_again(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<u64, StoreError> {
     let mut query = Query::new(
         "UPDATE zones SET attempts = 0, next_attempt_at = 0 WHERE deleted = '0' AND status <> 'ACTIVE' AND id IN ",
     );
     query.bind_list(zones.iter().copied());
-    Ok(tx.run(query.sql, query.args).await? + super::doubt(tx, zones).await?)
+    Ok(tx.run(query.sql, query.args).await? + super::mark_pending(tx, zones).await?)
 }

@@ -17,7 +17,7 @@ use crate::store::repo::pools;
 
 /// The zones that a project wants to create.
 #[derive(Debug, Clone, Copy)]
-pub struct Wish<'a> {
+pub struct CreateRequest<'a> {
     pub project: &'a ProjectId,
     /// Distinct names, none of which is below another.
     pub names: &'a [&'a Name],
@@ -28,7 +28,7 @@ pub struct Wish<'a> {
 
 /// The context for creating one zone.
 #[derive(Debug)]
-pub struct Plot {
+pub struct CreateContext {
     pub quotas: Quotas,
     /// The project's zone count, capped at its quota.
     pub count: u64,
@@ -45,8 +45,12 @@ pub struct Plot {
 
 /// Loads the create context for each name. With `take_locks`, the result stays valid until the transaction ends, and
 /// the call can fail with a lock timeout.
-pub async fn plots(tx: &mut dyn Tx, request: Wish<'_>, take_locks: bool) -> Result<Vec<Plot>, StoreError> {
-    let Wish { project, names, pool, rules } = request;
+pub async fn load_create_contexts(
+    tx: &mut dyn Tx,
+    request: CreateRequest<'_>,
+    take_locks: bool,
+) -> Result<Vec<CreateContext>, StoreError> {
+    let CreateRequest { project, names, pool, rules } = request;
     let quotas = quotas::effective(tx, project, rules).await?;
     // An unlimited or unreachable quota needs no count and no project lock, so zones can be created concurrently.
     let limit = u32::try_from(quotas.zones).ok();
@@ -76,7 +80,7 @@ pub async fn plots(tx: &mut dyn Tx, request: Wish<'_>, take_locks: bool) -> Resu
     };
     let serials = names.iter().map(last).collect::<Result<Vec<_>, _>>()?;
     let around = Around::read(tx, names, &mut results).await?;
-    let plots = verdicts.into_iter().zip(serials).zip(around).map(|((tld, last), around)| Plot {
+    let contexts = verdicts.into_iter().zip(serials).zip(around).map(|((tld, last), around)| CreateContext {
         quotas,
         count,
         tld,
@@ -85,5 +89,5 @@ pub async fn plots(tx: &mut dyn Tx, request: Wish<'_>, take_locks: bool) -> Resu
         pools: pools.clone(),
         last,
     });
-    Ok(plots.collect())
+    Ok(contexts.collect())
 }

@@ -132,7 +132,7 @@ pub(crate) async fn feed_page(
 }
 
 /// Adds a feed entry for a zone that was withheld or released without a new serial.
-pub async fn tell_feed(tx: &mut dyn Tx, zone: ZoneId, now: Timestamp) -> Result<(), StoreError> {
+pub async fn append_to_feed(tx: &mut dyn Tx, zone: ZoneId, now: Timestamp) -> Result<(), StoreError> {
     let sql = format!("UPDATE zones SET feed_at = {NEXT_FEED_POSITION} WHERE id = $2");
     tx.run(sql, args![now, zone]).await?;
     Ok(())
@@ -214,7 +214,7 @@ pub async fn in_pool(
 }
 
 /// Sets ACTIVE zones back to PENDING, so that their latest change is propagated again. Returns the number changed.
-pub async fn doubt(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<u64, StoreError> {
+pub async fn mark_pending(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<u64, StoreError> {
     let mut query = Query::new(
         "UPDATE zones SET propagated_generation = generation - 1, action = 'UPDATE', status = 'PENDING', attempts = 0, \
          next_attempt_at = 0, version = version + 1 WHERE deleted = '0' AND status = 'ACTIVE' AND id IN ",

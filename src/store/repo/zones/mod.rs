@@ -17,15 +17,15 @@ mod tree;
 pub(crate) mod update_keys;
 
 pub(crate) use self::audit::{audit_page, last_published, propagate_again};
-pub use self::create_context::{Plot, Wish, plots};
+pub use self::create_context::{CreateContext, CreateRequest, load_create_contexts};
 pub(crate) use self::feed::feed_end;
 pub use self::find::find;
 pub use self::hidden::{discard, hide, reveal};
 pub use self::locks::{hold_for_create, hold_for_delete, hold_key_names, hold_pools};
 pub(crate) use self::maintenance::feed_page;
 pub use self::maintenance::{
-    Lagging, Published, doubt, empty, in_pool, in_shards, lagging, published_after, purge, purgeable,
-    schedule, tell_feed,
+    Lagging, Published, append_to_feed, empty, in_pool, in_shards, lagging, mark_pending, published_after,
+    purge, purgeable, schedule,
 };
 pub use self::tree::{
     Around, ancestors, by_name, children_count, children_of_project, descendants, last_serial, reparent,
@@ -39,6 +39,8 @@ use self::row::{COLUMNS, FROM};
 use super::BoundQuery;
 use super::ownership::shares;
 use super::versions::WITHOUT_IXFR;
+#[doc(hidden)]
+pub use crate::compat::store::zones::*;
 use crate::domain::ids::{PoolId, ProjectId, ZoneId};
 use crate::domain::page::Scope;
 use crate::domain::time::Timestamp;
