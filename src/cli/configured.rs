@@ -6,7 +6,7 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_pars
 use ordain::config::designate::{Files, Input, Loaded, Needs};
 use ordain::config::load::{ConfigError, Sources};
 use ordain::config::{Config, DatabaseUrl, Settings, ValidationError};
-use ordain::deployment::ServiceKind;
+use ordain::deployment::ServiceName;
 use ordain::store::Store;
 
 /// Location of the configuration.
@@ -44,10 +44,14 @@ impl Configured {
         Ok(settings)
     }
 
-    /// Loads the configuration for the services with these names, and returns its warnings.
-    pub(super) fn of_services(&self, names: &[&str]) -> Result<(Settings, Vec<String>), ConfigError> {
-        let needs_database = names.iter().any(|name| name.parse().is_ok_and(ServiceKind::needs_database));
-        self.read(Needs::of_services(names), needs_database)
+    /// Loads the configuration for these services, and returns its warnings.
+    pub(super) fn of_services(
+        &self,
+        services: &[ServiceName],
+    ) -> Result<(Settings, Vec<String>), ConfigError> {
+        let needs_database = services.iter().any(|service| service.needs_database());
+        let names: Vec<_> = services.iter().map(|service| service.as_str()).collect();
+        self.read(Needs::of_services(&names), needs_database)
     }
 
     fn read(&self, needs: Needs, with_database: bool) -> Result<(Settings, Vec<String>), ConfigError> {

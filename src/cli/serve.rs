@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use clap::Args;
 use ordain::actors::sink::Handlers;
-use ordain::deployment::{Dependencies, Deployment, ServiceKind, Services, SinkOptions, check_files};
+use ordain::deployment::{
+    Dependencies, Deployment, ServiceKind, ServiceName, Services, SinkOptions, check_files,
+};
 use ordain::telemetry;
 
 use super::stop::{SignalAction, Signals};
@@ -18,36 +20,41 @@ pub(super) struct Serve {
     /// Services to run in this process: api, central, mdns, worker, producer, sink. Defaults to all, the sink only if a
     /// notification handler is enabled.
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = service_name)]
-    services: Vec<&'static str>,
+    services: Vec<ServiceName>,
 }
 
-const SINK: &str = "sink";
 /// Interval at which the service manager learns what start-up is waiting for.
 const STATUS_INTERVAL: Duration = Duration::from_secs(2);
 
-pub(super) fn service_name(name: &str) -> Result<&'static str, String> {
-    let known = [ServiceKind::ALL.map(ServiceKind::as_str).as_slice(), &[SINK]].concat();
-    let found = known.iter().copied().find(|known| *known == name);
-    found.ok_or_else(|| format!("unknown service {name}; known: {}", known.join(", ")))
+pub(super) fn service_name(name: &str) -> Result<ServiceName, String> {
+    let found = ServiceName::ALL.iter().copied().find(|service| service.as_str() == name);
+    found.ok_or_else(|| {
+        let known: Vec<_> = ServiceName::ALL.iter().map(|service| service.as_str()).collect();
+        format!("unknown service {name}; known: {}", known.join(", "))
+    })
 }
 
 impl Serve {
-    pub(super) fn one(service: &'static str, from: Configured) -> Self {
+    pub(super) fn one(service: ServiceName, from: Configured) -> Self {
         Self { from, services: vec![service] }
     }
 
     pub(super) fn run(self) -> anyhow::Result<()> {
         let all = self.services.is_empty();
-        let names = if all { ServiceKind::ALL.map(ServiceKind::as_str).to_vec() } else { self.services };
+        let names = if all {
+            ServiceName::ALL.iter().copied().filter(|name| *name != ServiceName::Sink).collect()
+        } else {
+            self.services
+        };
         let (settings, warnings) = self.from.of_services(&names)?;
         let _logging = telemetry::init(&settings.log)?;
         for warning in warnings {
             tracing::warn!(warning, "Designate option not applied as written");
         }
-        let kinds: Vec<ServiceKind> = names.iter().filter_map(|name| name.parse().ok()).collect();
+        let kinds: Vec<ServiceKind> = names.iter().filter_map(|name| name.as_str().parse().ok()).collect();
         check_files(&settings).map_err(super::InvalidConfigFile)?;
         let mut services = Services::new(&kinds);
-        if names.contains(&SINK) || (all && !settings.sink.handlers.is_empty()) {
+        if names.contains(&ServiceName::Sink) || (all && !settings.sink.handlers.is_empty()) {
             let sink = SinkOptions::new(Handlers::standard());
             sink.planner(&settings).map_err(super::InvalidConfigFile)?;
             services = services.with_sink(sink);

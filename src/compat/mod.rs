@@ -4,6 +4,8 @@
 //! This module may import any other. No other module uses it, except to re-export from it at the released path:
 //! `#[doc(hidden)] pub use crate::compat::area::*;`. Released methods are `impl` blocks here and need no re-export.
 
+mod deployment;
 pub(crate) mod names;
 pub(crate) mod paths;
 pub(crate) mod store;
+pub(crate) mod uncalled;

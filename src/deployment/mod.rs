@@ -1,8 +1,8 @@
 //! The composition root: wires up the concrete types and defines the start-up and shutdown order.
 //!
 //! Invariants:
-//! - A deployment is ready when [`Deployment::start`] returns. After [`Deployment::launch`] it waits for unavailable
-//!   dependencies in any order and reports them in its health.
+//! - After [`Deployment::launch_with`] a deployment waits for unavailable dependencies in any order and reports them in
+//!   its health, until [`Deployment::ready`] returns.
 //! - A service opens only what it needs: the API and the producer need no database, and only the producer needs a
 //!   coordinator.
 //! - There is no global state, so one process can run several deployments.
@@ -18,6 +18,7 @@ mod notifications;
 pub mod operator;
 pub mod policy;
 mod pools;
+mod service_list;
 mod services;
 pub mod singleton;
 mod stale_sessions;
@@ -28,7 +29,6 @@ mod token_floor;
 pub mod verify;
 
 use std::net::SocketAddr;
-use std::str::FromStr;
 use std::sync::Arc;
 
 use std::time::Duration;
@@ -40,6 +40,7 @@ use tokio_util::task::AbortOnDropHandle;
 pub use self::connect::open_store;
 pub use self::error::StartError;
 pub use self::pools::{read as read_pools, read_with as read_pools_with};
+pub use self::service_list::{ServiceKind, ServiceName, Services, UnknownService};
 use self::services::Assembly;
 #[doc(hidden)]
 pub use self::services::central::local_central;
@@ -57,84 +58,8 @@ use crate::http::Api;
 use crate::store::Store;
 use crate::transport::Transport;
 
-/// How long [`Deployment::launch`] waits for readiness before it opens the API listener anyway.
+/// How long [`Deployment::launch_with`] waits for readiness before it opens the API listener anyway.
 const API_LISTEN_DELAY: Duration = Duration::from_secs(2);
-
-/// A service that a process can run. [`Services::with_sink`] adds the sink.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum ServiceKind {
-    /// The REST API.
-    Api,
-    /// Business rules and database writes.
-    Central,
-    /// The built-in name server.
-    Mdns,
-    /// Propagation of zones to name servers.
-    Worker,
-    /// Periodic tasks.
-    Producer,
-}
-
-impl ServiceKind {
-    /// All services except the sink.
-    pub const ALL: [Self; 5] = [Self::Api, Self::Central, Self::Mdns, Self::Worker, Self::Producer];
-
-    /// True for the services that open the database. A process without any of them ignores `[database]`.
-    #[must_use]
-    pub const fn needs_database(self) -> bool {
-        matches!(self, Self::Central | Self::Mdns)
-    }
-
-    /// Returns the name used on the command line and in service statuses.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Api => "api",
-            Self::Central => "central",
-            Self::Mdns => "mdns",
-            Self::Worker => "worker",
-            Self::Producer => "producer",
-        }
-    }
-}
-
-/// The services of one process.
-#[derive(Debug, Clone)]
-pub struct Services {
-    kinds: Vec<ServiceKind>,
-    sink: Option<SinkOptions>,
-}
-
-impl Services {
-    /// These services, without the sink.
-    #[must_use]
-    pub fn new(kinds: &[ServiceKind]) -> Self {
-        Self { kinds: kinds.to_vec(), sink: None }
-    }
-
-    /// Adds the sink.
-    #[must_use]
-    pub fn with_sink(self, options: SinkOptions) -> Self {
-        Self { sink: Some(options), ..self }
-    }
-}
-
-/// Error returned when parsing an unknown service name.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("unknown service {name}; known: api, central, mdns, worker, producer")]
-pub struct UnknownService {
-    /// The rejected name.
-    pub name: String,
-}
-
-impl FromStr for ServiceKind {
-    type Err = UnknownService;
-
-    fn from_str(name: &str) -> Result<Self, Self::Err> {
-        let found = Self::ALL.into_iter().find(|kind| kind.as_str() == name);
-        found.ok_or_else(|| UnknownService { name: name.to_owned() })
-    }
-}
 
 /// External dependencies of a deployment, which tests can replace.
 #[derive(Debug, Clone)]
@@ -181,50 +106,25 @@ pub struct Deployment {
     starting: Option<AbortOnDropHandle<Result<(), StartError>>>,
     api: Option<Arc<Api>>,
     api_addresses: Vec<SocketAddr>,
-    health_addresses: Vec<SocketAddr>,
+    pub(crate) health_addresses: Vec<SocketAddr>,
 }
 
 impl Deployment {
-    /// Starts `services` and waits until all are ready. Must be called inside an actix system.
-    ///
-    /// # Errors
-    /// See [`Self::launch`] and [`Self::ready`].
-    pub async fn start(
-        config: Config,
-        services: &[ServiceKind],
-        dependencies: Dependencies,
-    ) -> Result<Self, StartError> {
-        let mut deployment = Self::launch(config, services, dependencies).await?;
-        deployment.ready().await?;
-        Ok(deployment)
-    }
-
     /// Starts `services` and waits for unavailable dependencies in the background. Meanwhile the API listens, rejects
     /// requests it cannot serve and reports what is unavailable. Must be called inside an actix system.
     ///
     /// # Errors
     /// Local problems that a retry cannot fix, such as an invalid file or an address that cannot be bound.
-    pub async fn launch(
-        config: Config,
-        services: &[ServiceKind],
-        dependencies: Dependencies,
-    ) -> Result<Self, StartError> {
-        Self::launch_with(config.into(), &Services::new(services), dependencies).await
-    }
-
-    /// Like [`Self::launch`], with the complete configuration and optionally the sink.
-    ///
-    /// # Errors
-    /// See [`Self::launch`].
     pub async fn launch_with(
         config: Settings,
         services: &Services,
         dependencies: Dependencies,
     ) -> Result<Self, StartError> {
-        let (sink, services) = (services.sink.clone(), &services.kinds);
+        let sink = services.sink.clone();
+        let services = &services.names;
         let mut config = config;
         if !services.iter().any(|service| service.needs_database()) {
-            config.database = Config::default().database;
+            config.database = Settings::default().config.database;
         }
         check_files_with(&config, &dependencies.backends)?;
         log_policy_warnings(&config)?;
@@ -241,13 +141,12 @@ impl Deployment {
         for service in services {
             let _registered = assembly.health().condition(service.as_str());
         }
-        let _registered = sink.as_ref().map(|_| assembly.health().condition("sink"));
         let listener =
-            services.contains(&ServiceKind::Api).then(|| assembly.health().condition("api listener"));
+            services.contains(&ServiceName::Api).then(|| assembly.health().condition("api listener"));
         let health_addresses = assembly.serve_health()?;
-        let api = services.contains(&ServiceKind::Api).then(|| assembly.make_api()).transpose()?;
-        let (others, shared) =
-            (Arc::clone(&assembly).start(services.clone(), api.clone()), Arc::clone(&assembly));
+        let api = services.contains(&ServiceName::Api).then(|| assembly.make_api()).transpose()?;
+        let others = Arc::clone(&assembly).start(services.clone(), api.clone());
+        let shared = Arc::clone(&assembly);
         let starting = assembly.runtime().spawn(async move {
             let Some(sink) = sink else { return others.await };
             // In order: the other services record first whether central is local.
@@ -291,12 +190,6 @@ impl Deployment {
     #[must_use]
     pub fn api_address(&self) -> Option<SocketAddr> {
         self.api_addresses.first().copied()
-    }
-
-    /// Returns the first address of the dedicated health check listener, if any.
-    #[must_use]
-    pub fn health_address(&self) -> Option<SocketAddr> {
-        self.health_addresses.first().copied()
     }
 
     /// Returns the name server's first listen address, once it is listening.

@@ -23,7 +23,7 @@ use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::answer::{Answer, OutcomeReceiver};
-use super::fault::{Fault, FaultCode};
+use super::fault::Fault;
 use super::layers::meter::{Meter, Reading};
 use super::payload::{Parcel, Payload};
 use super::routes::Rerun;
@@ -280,14 +280,6 @@ pub struct Refused {
     pub fault: Fault,
     /// The message, which can be offered to another instance.
     pub parcel: Parcel,
-}
-
-impl Refused {
-    /// True if the instance was overloaded, so that another one might accept the message.
-    #[must_use]
-    pub fn is_overload(&self) -> bool {
-        self.fault.code == FaultCode::Overloaded
-    }
 }
 
 /// The result of a drain.

@@ -6,6 +6,7 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};
+use ordain::deployment::ServiceName;
 
 use super::Configured;
 use super::serve::{Serve, service_name};
@@ -29,11 +30,12 @@ pub(super) fn run(program: &OsStr) -> Option<anyhow::Result<()>> {
     }
 }
 
-fn serve(name: &'static str) -> anyhow::Result<()> {
+fn serve(service: ServiceName) -> anyhow::Result<()> {
+    let name = service.as_str();
     let matches = Service::command().display_name(format!("designate-{name} (Ordain)")).get_matches();
     let Service { from, log_file } = Service::from_arg_matches(&matches)?;
     if !log_file.is_empty() {
         super::warn("--log-file and --log-dir have no effect: the log goes to standard error");
     }
-    Serve::one(name, from.with_designate_defaults()).run()
+    Serve::one(service, from.with_designate_defaults()).run()
 }

@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::startup_retry::retry_with_backoff;
 use super::{
-    Dependencies, ServiceKind, StartError, connect, health_probe, pools, singleton, telemetry, token_floor,
+    Dependencies, ServiceName, StartError, connect, health_probe, pools, singleton, telemetry, token_floor,
 };
 use crate::actors::lifecycle::{Ended, Lifecycle, Tier};
 use crate::config::{CoordinatorKind, Settings};
@@ -133,19 +133,18 @@ impl Assembly {
     /// Starts each service as soon as its dependencies are available.
     pub(super) async fn start(
         self: Arc<Self>,
-        services: Vec<ServiceKind>,
+        services: Vec<ServiceName>,
         front: Option<Arc<Api>>,
     ) -> Result<(), StartError> {
         let condition_for =
-            |kind: ServiceKind| services.contains(&kind).then(|| self.health.condition(kind.as_str()));
-        let (central, mdns, worker) = (
-            condition_for(ServiceKind::Central),
-            condition_for(ServiceKind::Mdns),
-            condition_for(ServiceKind::Worker),
-        );
-        let (producer, api) = (condition_for(ServiceKind::Producer), condition_for(ServiceKind::Api));
+            |kind: ServiceName| services.contains(&kind).then(|| self.health.condition(kind.as_str()));
+        let central = condition_for(ServiceName::Central);
+        let mdns = condition_for(ServiceName::Mdns);
+        let worker = condition_for(ServiceName::Worker);
+        let producer = condition_for(ServiceName::Producer);
+        let api = condition_for(ServiceName::Api);
         if central.is_none() {
-            self.state.lock().central = Some(self.health.condition(ServiceKind::Central.as_str()));
+            self.state.lock().central = Some(self.health.condition(ServiceName::Central.as_str()));
             self.central_reachable.cancel();
         }
         let coordinator = &self.config.coordinator;

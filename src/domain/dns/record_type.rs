@@ -9,6 +9,9 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+#[doc(hidden)]
+pub use crate::compat::uncalled::is_other_type;
+
 /// A string that is not a record type.
 #[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]
 #[error("'{text}' is not a record type")]
@@ -89,7 +92,7 @@ record_types! {
 
 /// The mnemonics of the registered types that are represented as `Other`.
 #[rustfmt::skip]
-const MNEMONICS: &[(u16, &str)] = &[
+pub(crate) const MNEMONICS: &[(u16, &str)] = &[
     (3, "MD"), (4, "MF"), (7, "MB"), (8, "MG"), (9, "MR"), (10, "NULL"), (11, "WKS"), (13, "HINFO"),
     (14, "MINFO"), (17, "RP"), (18, "AFSDB"), (19, "X25"), (20, "ISDN"), (21, "RT"), (22, "NSAP"),
     (23, "NSAP-PTR"), (24, "SIG"), (25, "KEY"), (26, "PX"), (27, "GPOS"), (29, "LOC"), (30, "NXT"),
@@ -101,12 +104,6 @@ const MNEMONICS: &[(u16, &str)] = &[
     (108, "EUI48"), (109, "EUI64"), (249, "TKEY"), (250, "TSIG"), (256, "URI"), (258, "AVC"), (259, "DOA"),
     (260, "AMTRELAY"), (261, "RESINFO"), (262, "WALLET"), (32768, "TA"), (32769, "DLV"),
 ];
-
-/// Returns true if `text` is the mnemonic of a type that is represented as `Other`, ignoring case.
-#[must_use]
-pub fn is_other_type(text: &str) -> bool {
-    MNEMONICS.iter().any(|(_, name)| name.eq_ignore_ascii_case(text))
-}
 
 impl RecordType {
     pub const DHCID: Self = Self::Other(49);
