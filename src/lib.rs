@@ -41,6 +41,7 @@ mod sync;
 pub mod telemetry;
 #[cfg(feature = "testing")]
 pub mod testing;
+mod tls;
 pub mod transport;
 
 #[doc(hidden)]

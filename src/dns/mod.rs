@@ -5,6 +5,7 @@
 
 pub mod authority;
 pub mod client;
+mod cursor;
 #[cfg(feature = "testing")]
 pub mod fake_server;
 pub mod server;

@@ -16,7 +16,6 @@ use actix_service::{IntoServiceFactory as _, ServiceFactoryExt as _, fn_service,
 use actix_web::App;
 use actix_web::dev::{AppConfig, Server};
 use actix_web::middleware::from_fn;
-use rustls::ServerConfig;
 use rustls::server::ResolvesServerCert;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -38,7 +37,7 @@ impl ApiServer {
         drain: Duration,
         certificate: Arc<dyn ResolvesServerCert>,
     ) -> io::Result<Self> {
-        let acceptor = acceptor(certificate)?;
+        let acceptor = TlsAcceptor::from(crate::tls::server(certificate, &[b"http/1.1", b"http/1.0"])?);
         let (keep_alive, client_timeout) = (api.settings.keep_alive, api.settings.client_timeout);
         let connections = Arc::new(Connections::new(keep_alive + client_timeout, Arc::clone(&api.counters)));
         let mut server = Server::build()
@@ -73,16 +72,6 @@ impl ApiServer {
         }
         Ok(Self { server: server.run(), connections, addresses: bound })
     }
-}
-
-fn acceptor(certificate: Arc<dyn ResolvesServerCert>) -> io::Result<TlsAcceptor> {
-    let mut config = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(io::Error::other)?
-        .with_no_client_auth()
-        .with_cert_resolver(certificate);
-    config.alpn_protocols = vec![b"http/1.1".to_vec(), b"http/1.0".to_vec()];
-    Ok(Arc::new(config).into())
 }
 
 fn listen(address: SocketAddr) -> io::Result<std::net::TcpListener> {

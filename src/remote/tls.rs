@@ -13,6 +13,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 
 use super::http::TrustError;
+use crate::tls;
 
 /// The files of a TLS client.
 #[derive(Debug, Clone, Copy)]
@@ -29,10 +30,11 @@ pub(crate) struct ClientTls<'a> {
 impl ClientTls<'_> {
     pub(crate) fn load(self) -> Result<ClientConfig, TrustError> {
         let source = self.authorities.unwrap_or(Path::new("the system store"));
-        let (mut roots, mut listed) = (RootCertStore::empty(), Vec::new());
+        let mut roots = RootCertStore::empty();
+        let mut listed = Vec::new();
         match self.authorities {
             // An empty system store is not an error: plain HTTP still works, and HTTPS fails at connection time.
-            None => drop(roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs)),
+            None => roots = tls::system_roots(),
             Some(path) => {
                 listed = certificates(path)?;
                 for certificate in &listed {
@@ -40,11 +42,10 @@ impl ClientTls<'_> {
                 }
             }
         }
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
-        let builder = builder.with_safe_default_protocol_versions().map_err(|e| unusable(source, &e))?;
+        let builder = tls::client(rustls::DEFAULT_VERSIONS).map_err(|e| unusable(source, &e))?;
         let builder = if self.pinned && !listed.is_empty() {
-            let standard = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
+            let standard =
+                WebPkiServerVerifier::builder_with_provider(Arc::new(roots), tls::provider()).build();
             let verifier = Pinning { listed, standard: standard.map_err(|e| unusable(source, &e))? };
             builder.dangerous().with_custom_certificate_verifier(Arc::new(verifier))
         } else {
@@ -59,8 +60,7 @@ impl ClientTls<'_> {
 }
 
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TrustError> {
-    let found: Vec<_> =
-        CertificateDer::pem_file_iter(path).and_then(Iterator::collect).map_err(|e| unusable(path, &e))?;
+    let found = tls::certificates(path).map_err(|e| unusable(path, &e))?;
     if found.is_empty() { Err(unusable(path, &"no certificates found")) } else { Ok(found) }
 }
 

@@ -6,42 +6,29 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
+use ipnet::IpNet;
 use serde_json::Value;
 
 use super::setting::{Setting, expected};
 
 /// A CIDR block. A bare address is a block with a full-length prefix.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Network {
-    address: IpAddr,
-    prefix: u8,
-}
+pub struct Network(IpNet);
 
 impl Network {
     /// The IPv4 and IPv6 loopback blocks.
     #[must_use]
     pub fn loopback() -> Vec<Self> {
         vec![
-            Self { address: IpAddr::V4(Ipv4Addr::new(127, 0, 0, 0)), prefix: 8 },
-            Self { address: IpAddr::V6(Ipv6Addr::LOCALHOST), prefix: 128 },
+            Self(IpNet::new_assert(Ipv4Addr::new(127, 0, 0, 0).into(), 8)),
+            Self(IpAddr::V6(Ipv6Addr::LOCALHOST).into()),
         ]
     }
 
     /// Returns true if the block contains the address. IPv4-mapped IPv6 addresses are treated as IPv4.
     #[must_use]
     pub fn contains(&self, address: IpAddr) -> bool {
-        let prefix = u32::from(self.prefix);
-        match (self.address, address.to_canonical()) {
-            (IpAddr::V4(net), IpAddr::V4(ip)) => {
-                let mask = u32::MAX.checked_shl(32 - prefix).unwrap_or(0);
-                (net.to_bits() ^ ip.to_bits()) & mask == 0
-            }
-            (IpAddr::V6(net), IpAddr::V6(ip)) => {
-                let mask = u128::MAX.checked_shl(128 - prefix).unwrap_or(0);
-                (net.to_bits() ^ ip.to_bits()) & mask == 0
-            }
-            _ => false,
-        }
+        self.0.contains(&address.to_canonical())
     }
 }
 
@@ -54,20 +41,18 @@ impl FromStr for Network {
     type Err = NotANetwork;
 
     fn from_str(text: &str) -> Result<Self, NotANetwork> {
-        let (address, prefix) = match text.split_once('/') {
-            Some((address, prefix)) => (address, Some(prefix)),
-            None => (text, None),
+        // Not `IpNet::from_str`, which accepts leading zeros in an IPv4 address.
+        let Some((address, prefix)) = text.split_once('/') else {
+            return text.parse::<IpAddr>().map(|address| Self(address.into())).map_err(|_| NotANetwork);
         };
-        let address: IpAddr = address.parse().map_err(|_| NotANetwork)?;
-        let full = if address.is_ipv4() { 32 } else { 128 };
-        let prefix = prefix.map_or(Ok(full), str::parse).map_err(|_| NotANetwork)?;
-        if prefix > full { Err(NotANetwork) } else { Ok(Self { address, prefix }) }
+        let parts = address.parse().ok().zip(prefix.parse().ok());
+        parts.and_then(|(address, prefix)| IpNet::new(address, prefix).ok()).map(Self).ok_or(NotANetwork)
     }
 }
 
 impl fmt::Display for Network {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.address, self.prefix)
+        write!(f, "{}", self.0)
     }
 }
 
@@ -105,7 +90,16 @@ mod tests {
 
     #[test]
     fn rejects_invalid_blocks() {
-        for text in ["", "192.0.2.0/33", "::/129", "192.0.2/24", "192.0.2.0/", "192.0.2.0/-1", "host/8"] {
+        for text in [
+            "",
+            "192.0.2.0/33",
+            "::/129",
+            "192.0.2/24",
+            "192.0.2.0/",
+            "192.0.2.0/-1",
+            "192.0.02.0/24",
+            "host/8",
+        ] {
             assert!(text.parse::<Network>().is_err(), "{text}");
         }
     }

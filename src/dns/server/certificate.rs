@@ -8,12 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
 use crate::health::Condition;
+use crate::tls;
 
 const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -76,14 +77,12 @@ fn read(prefix: &str, cert_file: &Path, key_file: &Path) -> io::Result<Certified
     let invalid = |key: &str, file: &Path, why: &dyn std::fmt::Display| {
         io::Error::other(format!("{prefix}{key} {}: {why}", file.display()))
     };
-    let chain: Vec<_> = CertificateDer::pem_file_iter(cert_file)
-        .and_then(Iterator::collect)
-        .map_err(|error| invalid("cert_file", cert_file, &error))?;
+    let chain = tls::certificates(cert_file).map_err(|error| invalid("cert_file", cert_file, &error))?;
     if chain.is_empty() {
         return Err(invalid("cert_file", cert_file, &"contains no PEM certificate"));
     }
     let key =
         PrivateKeyDer::from_pem_file(key_file).map_err(|error| invalid("key_file", key_file, &error))?;
-    CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider())
+    CertifiedKey::from_der(chain, key, &tls::provider())
         .map_err(|error| invalid("key_file", key_file, &format!("cannot be used with cert_file: {error}")))
 }

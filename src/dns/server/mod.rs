@@ -26,7 +26,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustls::ServerConfig;
 use rustls::server::ResolvesServerCert;
 use socket2::SockRef;
 use thiserror::Error;
@@ -155,18 +154,12 @@ impl Server {
         let admission = tcp::Admission::new(limits.connections);
         for &address in listen {
             let failed = |source| BindError { address, protocol: "TLS", source };
-            let mut config =
-                ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-                    .with_safe_default_protocol_versions()
-                    .map_err(|error| failed(io::Error::other(error)))?
-                    .with_no_client_auth()
-                    .with_cert_resolver(Arc::clone(certificate));
-            config.alpn_protocols = vec![ALPN_DOT.to_vec()];
+            let config = crate::tls::server(Arc::clone(certificate), &[ALPN_DOT]).map_err(failed)?;
             let listener = listen_tcp(address, only_v6(address, listen)).map_err(failed)?;
             server.addresses.push(listener.local_addr().map_err(failed)?);
             let acceptor = tcp::Acceptor {
                 listener,
-                tls: Some(Arc::new(config).into()),
+                tls: Some(config.into()),
                 responder: Arc::clone(responder),
                 admission: Arc::clone(&admission),
                 limits,

@@ -6,7 +6,7 @@
 use thiserror::Error;
 
 use super::algorithm::Mac;
-use crate::domain::dns::name::MAX_WIRE;
+use crate::dns::cursor::Cursor;
 
 const TSIG: u16 = 250;
 const CLASS_ANY: u16 = 255;
@@ -53,20 +53,15 @@ impl<'m> Signature<'m> {
         let mut count = || cursor.u16().ok_or(Malformed);
         let (questions, answers, authorities, additionals) = (count()?, count()?, count()?, count()?);
         for _ in 0..questions {
-            cursor.skip_name().and_then(|()| cursor.take(4)).ok_or(Malformed)?;
+            cursor.skip_name().and_then(|_| cursor.take(4)).ok_or(Malformed)?;
         }
         let others = u32::from(answers) + u32::from(authorities);
         let records = others + u32::from(additionals);
         for number in 1..=records {
             let start = cursor.at;
-            cursor.skip_name().ok_or(Malformed)?;
-            let kind = cursor.u16().ok_or(Malformed)?;
-            if kind != TSIG {
-                cursor.skip_rest().ok_or(Malformed)?;
-            } else if number == records && number > others {
-                return Self::read(message, start).map(Some).ok_or(Malformed);
-            } else {
-                return Err(Malformed);
+            if cursor.record().ok_or(Malformed)?.kind == TSIG {
+                let is_last_additional = number == records && number > others;
+                return Self::read(message, start).filter(|_| is_last_additional).map(Some).ok_or(Malformed);
             }
         }
         Ok(None)
@@ -74,30 +69,29 @@ impl<'m> Signature<'m> {
 
     fn read(message: &'m [u8], start: usize) -> Option<Self> {
         let mut cursor = Cursor { message, at: start };
-        let key = cursor.name(true)?;
-        let (_, class, ttl) = (cursor.u16()?, cursor.u16()?, cursor.u32()?);
-        let length = usize::from(cursor.u16()?);
-        let end = cursor.at.checked_add(length)?;
-        let algorithm = cursor.name(false)?;
-        let time = u64::from(cursor.u16()?) << 32 | u64::from(cursor.u32()?);
-        let fudge = cursor.u16()?;
-        let size = usize::from(cursor.u16()?);
-        let code = cursor.take(size)?;
-        let (original_id, error) = (cursor.u16()?, cursor.u16()?);
-        let size = usize::from(cursor.u16()?);
-        let other = cursor.take(size)?;
-        (cursor.at == end && class == CLASS_ANY && ttl == 0).then_some(Self {
+        let mut key = Vec::new();
+        cursor.append_name(&mut key).ok()?;
+        cursor.at = start;
+        let record = cursor.record().filter(|record| record.class == CLASS_ANY && record.ttl == 0)?;
+        // A pointer in the first name of the data has nothing to lead back to, so that name must be uncompressed.
+        let mut data = Cursor { message: record.data, at: 0 };
+        let mut algorithm = Vec::new();
+        data.append_name(&mut algorithm).ok()?;
+        key.make_ascii_lowercase();
+        algorithm.make_ascii_lowercase();
+        let signature = Self {
             message,
             start,
-            key,
-            algorithm,
-            time,
-            fudge,
-            code,
-            original_id,
-            error,
-            other,
-        })
+            key: key.into(),
+            algorithm: algorithm.into(),
+            time: u64::from(data.u16()?) << 32 | u64::from(data.u32()?),
+            fudge: data.u16()?,
+            code: data.sized()?,
+            original_id: data.u16()?,
+            error: data.u16()?,
+            other: data.sized()?,
+        };
+        (data.at == record.data.len()).then_some(signature)
     }
 
     /// Octets of the message without the signature.
@@ -124,82 +118,5 @@ impl<'m> Signature<'m> {
     /// True if `now` is within the fudge of the signing time.
     pub(super) fn is_timely(&self, now: u64) -> bool {
         now.abs_diff(self.time) <= u64::from(self.fudge)
-    }
-}
-
-struct Cursor<'m> {
-    message: &'m [u8],
-    at: usize,
-}
-
-impl<'m> Cursor<'m> {
-    fn take(&mut self, length: usize) -> Option<&'m [u8]> {
-        let taken = self.message.get(self.at..self.at.checked_add(length)?)?;
-        self.at += length;
-        Some(taken)
-    }
-
-    fn u8(&mut self) -> Option<u8> {
-        self.take(1)?.first().copied()
-    }
-
-    fn u16(&mut self) -> Option<u16> {
-        Some(u16::from_be_bytes(self.take(2)?.try_into().ok()?))
-    }
-
-    fn u32(&mut self) -> Option<u32> {
-        Some(u32::from_be_bytes(self.take(4)?.try_into().ok()?))
-    }
-
-    fn skip_name(&mut self) -> Option<()> {
-        loop {
-            match self.u8()? {
-                0 => return Some(()),
-                length @ 1..=63 => drop(self.take(usize::from(length))?),
-                0xc0.. => return self.u8().map(drop),
-                _ => return None,
-            }
-        }
-    }
-
-    /// Steps over class, TTL and data.
-    fn skip_rest(&mut self) -> Option<()> {
-        self.take(6)?;
-        let length = self.u16()?;
-        self.take(usize::from(length)).map(drop)
-    }
-
-    /// A name, in lower-case wire form. Pointers lead backwards only.
-    fn name(&mut self, may_point: bool) -> Option<Box<[u8]>> {
-        let mut name = Vec::new();
-        let (mut from, mut earliest, mut after) = (self.at, self.at, None);
-        loop {
-            let length = *self.message.get(from)?;
-            match length {
-                0..=63 => {
-                    let end = from + 1 + usize::from(length);
-                    name.extend_from_slice(self.message.get(from..end)?);
-                    if name.len() > MAX_WIRE {
-                        return None;
-                    }
-                    from = end;
-                    if length == 0 {
-                        self.at = after.unwrap_or(from);
-                        name.make_ascii_lowercase();
-                        return Some(name.into());
-                    }
-                }
-                0xc0.. if may_point => {
-                    let low = *self.message.get(from + 1)?;
-                    let target = usize::from(u16::from_be_bytes([length & 0x3f, low]));
-                    if target >= earliest {
-                        return None;
-                    }
-                    after = after.or(Some(from + 2));
-                    (from, earliest) = (target, target);
-                }
-                _ => return None,
-            }
-        }
     }
 }

@@ -3,6 +3,7 @@
 //! Invariants: a `Request` has exactly one question; every record of the message was walked to its end; at most one
 //! OPT record, owned by the root (RFC 6891, section 6.1.1); a TSIG record is the last one (RFC 8945, section 5.1).
 
+use crate::dns::cursor::{Cursor, Record};
 use crate::dns::tsig::Scope;
 use crate::domain::dns::serial::Serial;
 
@@ -200,43 +201,10 @@ impl<'a> Request<'a> {
     }
 }
 
-struct Cursor<'a> {
-    message: &'a [u8],
-    at: usize,
-}
-
-/// A record whose extent is known.
-struct Record<'a> {
-    owner_is_root: bool,
-    kind: u16,
-    class: u16,
-    ttl: u32,
-    data: &'a [u8],
-}
-
 impl<'a> Cursor<'a> {
-    fn take(&mut self, length: usize) -> Option<&'a [u8]> {
-        let taken = self.message.get(self.at..self.at.checked_add(length)?)?;
-        self.at += length;
-        Some(taken)
-    }
-
-    fn u8(&mut self) -> Option<u8> {
-        self.take(1)?.first().copied()
-    }
-
-    fn u16(&mut self) -> Option<u16> {
-        Some(u16::from_be_bytes(self.take(2)?.try_into().ok()?))
-    }
-
-    fn u32(&mut self) -> Option<u32> {
-        Some(u32::from_be_bytes(self.take(4)?.try_into().ok()?))
-    }
-
     /// The code and data of an EDNS option.
     fn option(&mut self) -> Option<(u16, &'a [u8])> {
-        let (code, length) = (self.u16()?, self.u16()?);
-        Some((code, self.take(usize::from(length))?))
+        Some((self.u16()?, self.sized()?))
     }
 
     /// The first name of a message has nothing before it to point at, so it is uncompressed.
@@ -244,28 +212,9 @@ impl<'a> Cursor<'a> {
         let start = self.at;
         let name = QName::read(self.message.get(start..)?)?;
         self.at += name.len();
-        let (kind, class) = (self.u16()?, self.u16()?);
+        let kind = self.u16()?;
+        let class = self.u16()?;
         Some(Question { name, kind, class, octets: self.message.get(start..self.at)? })
-    }
-
-    /// Steps over a name, compressed or not; true if it is the root, spelt out.
-    fn skip_name(&mut self) -> Option<bool> {
-        let start = self.at;
-        loop {
-            match self.u8()? {
-                0 => return Some(self.at == start + 1),
-                length @ 1..=63 => self.take(usize::from(length)).map(|_| ())?,
-                0xc0.. => return self.u8().map(|_| false),
-                _ => return None,
-            }
-        }
-    }
-
-    fn record(&mut self) -> Option<Record<'a>> {
-        let owner_is_root = self.skip_name()?;
-        let (kind, class, ttl, length) = (self.u16()?, self.u16()?, self.u32()?, self.u16()?);
-        let data = self.take(usize::from(length))?;
-        Some(Record { owner_is_root, kind, class, ttl, data })
     }
 
     /// Reads a record of a section that must not contain TSIG.

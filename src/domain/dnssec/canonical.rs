@@ -2,11 +2,11 @@
 
 use std::fmt::Write as _;
 
+use data_encoding::{BASE32_DNSSEC, HEXUPPER};
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 
 use crate::domain::dns::name::Name;
 
-const BASE32_HEX: &[u8; 32] = b"0123456789abcdefghijklmnopqrstuv";
 const HASH_LABEL_LENGTH: u8 = 32;
 const MAX_NAME_OCTETS: usize = 255;
 
@@ -86,10 +86,7 @@ pub(crate) fn hashed_owner(name: &Name, apex: &Name) -> Option<Name> {
 
 pub(crate) fn owner_of_hash(hash: &[u8], apex: &Name) -> Option<Name> {
     let mut wire = vec![HASH_LABEL_LENGTH];
-    for group in hash.chunks(5) {
-        let bits = group.iter().fold(0_u64, |bits, octet| bits << 8 | u64::from(*octet));
-        wire.extend((0..8).rev().filter_map(|at| BASE32_HEX.get((bits >> (5 * at)) as usize & 31)));
-    }
+    wire.extend(BASE32_DNSSEC.encode(hash).bytes());
     wire.extend(name_wire(apex));
     Name::from_wire(&wire).ok().map(|(name, _)| name)
 }
@@ -105,6 +102,5 @@ pub(crate) fn hash_of_owner(owner: &Name) -> Vec<u8> {
 
 /// Appends octets as upper-case hexadecimal digits.
 pub(crate) fn push_hex(text: &mut String, octets: &[u8]) {
-    let digits = octets.iter().flat_map(|octet| [octet >> 4, octet & 15]);
-    text.extend(digits.map(|digit| char::from(if digit < 10 { b'0' + digit } else { b'A' + digit - 10 })));
+    HEXUPPER.encode_append(octets, text);
 }

@@ -4,13 +4,13 @@
 //! - Layer 5: deployment, migration, main, testing
 //! - Layer 4: http, actors, dns (server side)
 //! - Layer 3: store, transport, remote, dns::client, dns::tsig
-//! - Layer 2: domain, clock, telemetry, health, config
+//! - Layer 2: domain, clock, telemetry, health, config, tls
 //! - Layer 1: coordinator (a separate crate)
 
 /// The actors that are services. Each one's `api` module is its contract; the rest is private.
 const SERVICES: [&str; 6] = ["api", "central", "worker", "producer", "mdns", "sink"];
 /// The parts of `dns` that actors may use: protocol code that is independent of serving stored zones.
-const DNS_BELOW: [&str; 3] = ["client", "fake_server", "tsig"];
+const DNS_BELOW: [&str; 4] = ["client", "cursor", "fake_server", "tsig"];
 
 /// The layer of a module path, or `None` for an item at the crate root.
 fn layer(path: &[String]) -> Option<u8> {
@@ -20,7 +20,7 @@ fn layer(path: &[String]) -> Option<u8> {
         "dns" if path.get(1).is_some_and(|part| DNS_BELOW.contains(&part.as_str())) => 3,
         "http" | "actors" | "dns" => 4,
         "store" | "transport" | "remote" => 3,
-        "domain" | "clock" | "telemetry" | "health" | "config" | "sync" => 2,
+        "domain" | "clock" | "telemetry" | "health" | "config" | "sync" | "tls" => 2,
         "coordinator!" => 1,
         _ => return None,
     })

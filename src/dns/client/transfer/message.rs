@@ -4,7 +4,8 @@
 //! or of a record.
 
 use super::TransferError;
-use crate::domain::dns::name::{MAX_WIRE, Name};
+use crate::dns::cursor::Cursor;
+use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
@@ -18,8 +19,7 @@ const META: std::ops::RangeInclusive<u16> = 128..=255;
 /// A message whose header has been parsed.
 #[derive(Debug)]
 pub(crate) struct Incoming<'m> {
-    message: &'m [u8],
-    at: usize,
+    cursor: Cursor<'m>,
     /// The unread records of the answer section.
     pub(crate) answers: u16,
     /// The size of the authority section.
@@ -82,12 +82,19 @@ const fn parts(kind: u16) -> &'static [Part] {
 impl<'m> Incoming<'m> {
     /// Reads the header and the questions.
     pub(crate) fn read(message: &'m [u8]) -> Result<Self, TransferError> {
-        let mut incoming =
-            Self { message, at: 0, answers: 0, authorities: 0, id: 0, flags: 0, questions: Vec::new() };
+        let mut incoming = Self {
+            cursor: Cursor { message, at: 0 },
+            answers: 0,
+            authorities: 0,
+            id: 0,
+            flags: 0,
+            questions: Vec::new(),
+        };
         incoming.id = incoming.u16()?;
         incoming.flags = incoming.u16()?;
         let questions = incoming.u16()?;
-        (incoming.answers, incoming.authorities) = (incoming.u16()?, incoming.u16()?);
+        incoming.answers = incoming.u16()?;
+        incoming.authorities = incoming.u16()?;
         let _additionals = incoming.u16()?;
         for _ in 0..questions {
             let name = incoming.name()?;
@@ -114,10 +121,11 @@ impl<'m> Incoming<'m> {
     /// Reads the next record up to its data. Unless that is empty, [`Self::data`] must follow.
     pub(crate) fn head(&mut self) -> Result<RecordHead, TransferError> {
         let name = self.name()?;
-        let (kind, class) = (self.u16()?, self.u16()?);
+        let kind = self.u16()?;
+        let class = self.u16()?;
         let ttl = u32::from(self.u16()?) << 16 | u32::from(self.u16()?);
         let length = usize::from(self.u16()?);
-        if self.at + length > self.message.len() {
+        if self.cursor.at + length > self.cursor.message.len() {
             return Err(malformed("a record is longer than the message"));
         }
         Ok(RecordHead { name, kind, class, ttl, length })
@@ -125,24 +133,25 @@ impl<'m> Incoming<'m> {
 
     /// Reads the data of the record whose head was read last.
     pub(crate) fn data(&mut self, head: &RecordHead) -> Result<RData, TransferError> {
-        let (kind, length, end) = (head.kind, head.length, self.at + head.length);
+        let kind = head.kind;
+        let end = self.cursor.at + head.length;
         if kind == 0 || kind == OPT || META.contains(&kind) {
             return Err(malformed("a record has a meta-type"));
         }
-        let mut data = Vec::with_capacity(length);
+        let mut data = Vec::with_capacity(head.length);
         for part in parts(kind) {
             match *part {
-                Part::Name => self.plain_name(&mut data)?,
+                Part::Name => self.cursor.append_name(&mut data).map_err(malformed)?,
                 Part::Octets(count) => data.extend(self.take(count)?),
                 Part::Text => {
                     let count = *self.take(1)?.first().ok_or(malformed("a string is missing"))?;
                     data.push(count);
                     data.extend(self.take(usize::from(count))?);
                 }
-                Part::Rest => data.extend(self.take(end.saturating_sub(self.at))?),
+                Part::Rest => data.extend(self.take(end.saturating_sub(self.cursor.at))?),
             }
         }
-        if self.at != end {
+        if self.cursor.at != end {
             return Err(malformed("a record's data does not match its length"));
         }
         RData::from_wire(RecordType::from_number(kind), &data)
@@ -150,57 +159,17 @@ impl<'m> Incoming<'m> {
     }
 
     fn take(&mut self, count: usize) -> Result<&'m [u8], TransferError> {
-        let end = self.at.checked_add(count);
-        let taken = end.and_then(|end| self.message.get(self.at..end));
-        let taken = taken.ok_or(malformed("it ends early"))?;
-        self.at += count;
-        Ok(taken)
+        self.cursor.take(count).ok_or(malformed("it ends early"))
     }
 
     fn u16(&mut self) -> Result<u16, TransferError> {
-        let octets = self.take(2)?.try_into().map_err(|_| malformed("it ends early"))?;
-        Ok(u16::from_be_bytes(octets))
+        self.cursor.u16().ok_or(malformed("it ends early"))
     }
 
     fn name(&mut self) -> Result<Name, TransferError> {
         let mut wire = Vec::new();
-        self.plain_name(&mut wire)?;
+        self.cursor.append_name(&mut wire).map_err(malformed)?;
         let (name, _) = Name::from_wire(&wire).map_err(|_| malformed("a name is invalid"))?;
         Ok(name)
-    }
-
-    /// Reads a name and appends it without compression.
-    fn plain_name(&mut self, out: &mut Vec<u8>) -> Result<(), TransferError> {
-        let begun = out.len();
-        let (mut from, mut earliest, mut after) = (self.at, self.at, None);
-        loop {
-            let length = *self.message.get(from).ok_or(malformed("a name ends early"))?;
-            match length {
-                0 => {
-                    out.push(0);
-                    self.at = after.unwrap_or(from + 1);
-                    return Ok(());
-                }
-                1..=63 => {
-                    let label = self.message.get(from..from + 1 + usize::from(length));
-                    out.extend(label.ok_or(malformed("a name ends early"))?);
-                    // Room for the root must be left.
-                    if out.len() - begun >= MAX_WIRE {
-                        return Err(malformed("a name is longer than 255 octets"));
-                    }
-                    from += 1 + usize::from(length);
-                }
-                0xc0.. => {
-                    let low = *self.message.get(from + 1).ok_or(malformed("a name ends early"))?;
-                    let target = usize::from(length & 0x3f) << 8 | usize::from(low);
-                    if target >= earliest {
-                        return Err(malformed("a name does not point backwards"));
-                    }
-                    after = after.or(Some(from + 2));
-                    (from, earliest) = (target, target);
-                }
-                _ => return Err(malformed("a label is of an unknown kind")),
-            }
-        }
     }
 }

@@ -6,12 +6,13 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::RootCertStore;
+use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
+
+use crate::tls;
 
 /// The ALPN id of DNS over TLS.
 pub(crate) const ALPN_DOT: &[u8] = b"dot";
@@ -28,10 +29,7 @@ impl TlsClient {
     /// # Errors
     /// If the file is unreadable or has no valid certificate.
     pub fn trusting(ca_file: &Path) -> io::Result<Self> {
-        let mut roots = RootCertStore::empty();
-        for certificate in CertificateDer::pem_file_iter(ca_file).map_err(io::Error::other)? {
-            roots.add(certificate.map_err(io::Error::other)?).map_err(io::Error::other)?;
-        }
+        let roots = tls::file_roots(ca_file)?;
         if roots.is_empty() {
             return Err(io::Error::other("contains no PEM certificate"));
         }
@@ -40,17 +38,11 @@ impl TlsClient {
 
     /// Runs the handshake with a master whose certificate must be for `host`, a name or an address.
     pub(super) async fn connect(&self, host: &str, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
-        let roots = self.roots.get_or_init(|| {
-            let mut roots = RootCertStore::empty();
-            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-            Arc::new(roots)
-        });
-        let mut config =
-            ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-                .with_protocol_versions(&[&rustls::version::TLS13])
-                .map_err(io::Error::other)?
-                .with_root_certificates(Arc::clone(roots))
-                .with_no_client_auth();
+        let roots = self.roots.get_or_init(|| Arc::new(tls::system_roots()));
+        let mut config = tls::client(&[&rustls::version::TLS13])
+            .map_err(io::Error::other)?
+            .with_root_certificates(Arc::clone(roots))
+            .with_no_client_auth();
         config.alpn_protocols = vec![ALPN_DOT.to_vec()];
         let name = ServerName::try_from(host.trim_end_matches('.').to_owned()).map_err(io::Error::other)?;
         let stream = TlsConnector::from(Arc::new(config)).connect(name, stream).await?;

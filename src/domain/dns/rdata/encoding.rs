@@ -2,77 +2,29 @@
 
 use std::fmt::{self, Write};
 
-const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 
 /// Decodes an even number of hexadecimal digits of either case.
 pub(super) fn decode_hex(text: &str) -> Option<Vec<u8>> {
-    let (pairs, rest) = text.as_bytes().as_chunks::<2>();
-    let digit = |b: u8| char::from(b).to_digit(16).and_then(|d| u8::try_from(d).ok());
-    if !rest.is_empty() {
-        return None;
-    }
-    pairs.iter().map(|[high, low]| Some(digit(*high)? << 4 | digit(*low)?)).collect()
+    HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()
 }
 
 /// Writes octets as lower-case hexadecimal digits.
 pub(super) fn write_hex(f: &mut impl Write, octets: &[u8]) -> fmt::Result {
-    octets.iter().try_for_each(|octet| write!(f, "{octet:02x}"))
+    HEXLOWER.encode_write(octets, f)
 }
 
 /// Decodes padded base64; unused bits of the last group must be zero.
 pub(super) fn decode_base64(text: &str) -> Option<Vec<u8>> {
-    let (groups, rest) = text.as_bytes().as_chunks::<4>();
-    if !rest.is_empty() {
-        return None;
-    }
-    let mut out = Vec::with_capacity(groups.len() * 3);
-    for (index, group) in groups.iter().enumerate() {
-        let padding = match group {
-            [_, _, b'=', b'='] => 2,
-            [_, _, _, b'='] => 1,
-            _ => 0,
-        };
-        if padding > 0 && index + 1 != groups.len() {
-            return None;
-        }
-        let mut bits = 0_u32;
-        for octet in group.iter().take(4 - padding) {
-            bits = bits << 6 | sextet(*octet)?;
-        }
-        bits <<= 6 * padding;
-        let [_, octets @ ..] = bits.to_be_bytes();
-        let (data, unused) = octets.split_at_checked(3 - padding)?;
-        if unused.iter().any(|b| *b != 0) {
-            return None;
-        }
-        out.extend(data);
-    }
-    Some(out)
+    // data-encoding would accept padding in the middle.
+    STANDARD.decode(text).ok()
 }
 
 /// Writes octets as padded base64.
 pub(super) fn write_base64(f: &mut impl Write, octets: &[u8]) -> fmt::Result {
-    for group in octets.chunks(3) {
-        let bits = group.iter().chain([0, 0].iter()).take(3).fold(0_u32, |bits, b| bits << 8 | u32::from(*b));
-        for position in 0..4 {
-            let index = bits >> (18 - 6 * position) & 63;
-            let letter = usize::try_from(index).ok().and_then(|i| ALPHABET.get(i)).copied().unwrap_or(b'=');
-            f.write_char(if position <= group.len() { char::from(letter) } else { '=' })?;
-        }
-    }
-    Ok(())
-}
-
-fn sextet(octet: u8) -> Option<u32> {
-    let value = match octet {
-        b'A'..=b'Z' => octet - b'A',
-        b'a'..=b'z' => octet - b'a' + 26,
-        b'0'..=b'9' => octet - b'0' + 52,
-        b'+' => 62,
-        b'/' => 63,
-        _ => return None,
-    };
-    Some(u32::from(value))
+    f.write_str(&STANDARD.encode(octets))
 }
 
 #[cfg(test)]

@@ -7,33 +7,32 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use rustls::{DigitallySignedStruct, RootCertStore, SignatureScheme};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::url::{Target, Trust};
 use crate::store::error::StoreError;
+use crate::tls;
 
 /// Builds the TLS connector, or returns `None` if TLS is disabled.
 pub(super) fn connector(target: &Target) -> Result<Option<MakeRustlsConnect>, StoreError> {
-    let provider = Arc::new(ring::default_provider());
-    let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
-    let builder = builder.with_safe_default_protocol_versions().map_err(|e| unusable(&e))?;
+    let builder = tls::client(rustls::DEFAULT_VERSIONS).map_err(|e| unusable(&e))?;
     let builder = match &target.trust {
         Trust::NoTls => return Ok(None),
-        Trust::AnyCertificate => {
-            builder.dangerous().with_custom_certificate_verifier(Arc::new(Unverified { provider }))
-        }
+        Trust::AnyCertificate => builder
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(Unverified { provider: tls::provider() })),
         Trust::System => builder.with_root_certificates(system()?),
         Trust::File(path) => builder.with_root_certificates(file(path)?),
     };
     let config = match &target.identity {
         None => builder.with_no_client_auth(),
         Some((cert, key)) => {
-            let chain = CertificateDer::pem_file_iter(cert).and_then(Iterator::collect);
-            let chain = chain.map_err(|e| unusable(&format!("sslcert {}: {e}", cert.display())))?;
+            let chain =
+                tls::certificates(cert).map_err(|e| unusable(&format!("sslcert {}: {e}", cert.display())))?;
             let key = PrivateKeyDer::from_pem_file(key)
                 .map_err(|e| unusable(&format!("sslkey {}: {e}", key.display())))?;
             builder
@@ -45,8 +44,7 @@ pub(super) fn connector(target: &Target) -> Result<Option<MakeRustlsConnect>, St
 }
 
 fn system() -> Result<RootCertStore, StoreError> {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    let roots = tls::system_roots();
     if roots.is_empty() {
         return Err(unusable(&"no system root certificates found; set sslrootcert"));
     }
@@ -54,13 +52,7 @@ fn system() -> Result<RootCertStore, StoreError> {
 }
 
 fn file(path: &Path) -> Result<RootCertStore, StoreError> {
-    let mut roots = RootCertStore::empty();
-    let certificates =
-        CertificateDer::pem_file_iter(path).map_err(|e| unusable(&format!("sslrootcert: {e}")))?;
-    for certificate in certificates {
-        let certificate = certificate.map_err(|e| unusable(&format!("sslrootcert: {e}")))?;
-        roots.add(certificate).map_err(|e| unusable(&format!("sslrootcert: {e}")))?;
-    }
+    let roots = tls::file_roots(path).map_err(|e| unusable(&format!("sslrootcert: {e}")))?;
     if roots.is_empty() {
         return Err(unusable(&format!("sslrootcert: no certificate found in {}", path.display())));
     }
