@@ -5,7 +5,7 @@
 #   previous.sh folder           print the folder under target/ that caches what is built from it
 #   previous.sh cargo COMMAND…   run a cargo command on its source
 #
-# ORDAIN_RELEASE=0.2.0 selects that release instead.
+# ORDAIN_RELEASE=0.2.0 selects that release instead; $ORDAIN_TEST_PREVIOUS does not apply to it.
 # The release shares this checkout's target folder, so dependencies are compiled only once.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -48,7 +48,7 @@ case ${1:-binary} in
     folder) echo "$folder" ;;
     cargo) release_cargo "${@:2}" ;;
     binary)
-        if [ -n "${ORDAIN_TEST_PREVIOUS:-}" ]; then
+        if [ "$release" = 0.1.0 ] && [ -n "${ORDAIN_TEST_PREVIOUS:-}" ]; then
             [ -x "$ORDAIN_TEST_PREVIOUS" ] || { echo "ORDAIN_TEST_PREVIOUS is not an executable: $ORDAIN_TEST_PREVIOUS" >&2; exit 1; }
             echo "$ORDAIN_TEST_PREVIOUS"
             exit

@@ -1,5 +1,6 @@
 //! Reads the fixtures and compares current answers with recorded ones.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -13,27 +14,47 @@ use crate::support::part::{Part, ask, program};
 /// Upper bound on every wait.
 pub(crate) const LIMIT: Duration = Duration::from_secs(180);
 
-fn path(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/0.1.0").join(name)
+/// A release with fixtures.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Release(pub(crate) &'static str);
+
+pub(crate) const V0_1: Release = Release("0.1.0");
+pub(crate) const V0_2: Release = Release("0.2.0");
+pub(crate) const RELEASES: [Release; 2] = [V0_1, V0_2];
+
+impl Release {
+    fn path(self, name: &str) -> PathBuf {
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures").join(self.0).join(name)
+    }
+
+    /// A text fixture.
+    pub(crate) fn text(self, name: &str) -> String {
+        let text = std::fs::read_to_string(self.path(name)).unwrap();
+        assert!(!text.is_empty(), "{name} is empty");
+        text
+    }
+
+    /// A fixture with one JSON value per line.
+    pub(crate) fn json_lines(self, name: &str) -> Vec<Value> {
+        self.text(name).lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    }
+
+    /// A temporary folder with the content of an archive.
+    pub(crate) fn unpack(self, name: &str) -> tempfile::TempDir {
+        let folder = tempfile::tempdir().unwrap();
+        output(Command::new("tar").arg("-xmzf").arg(self.path(name)).arg("-C").arg(folder.path()));
+        folder
+    }
 }
 
-/// A text fixture.
-pub(crate) fn text(name: &str) -> String {
-    let text = std::fs::read_to_string(path(name)).unwrap();
-    assert!(!text.is_empty(), "{name} is empty");
-    text
-}
-
-/// A fixture with one JSON value per line.
-pub(crate) fn json_lines(name: &str) -> Vec<Value> {
-    text(name).lines().map(|line| serde_json::from_str(line).unwrap()).collect()
-}
-
-/// A temporary folder with the content of an archive.
-pub(crate) fn unpack(name: &str) -> tempfile::TempDir {
-    let folder = tempfile::tempdir().unwrap();
-    output(Command::new("tar").arg("-xmzf").arg(path(name)).arg("-C").arg(folder.path()));
-    folder
+/// The distinct lines of a text fixture in all releases.
+pub(crate) fn released_lines(name: &str) -> BTreeSet<String> {
+    RELEASES
+        .map(|release| release.text(name))
+        .iter()
+        .flat_map(|text| text.lines())
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Standard output of a command that must succeed.

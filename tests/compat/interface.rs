@@ -1,4 +1,4 @@
-//! Commands, flags, config keys, routes and migrations of the release still exist. Only names are compared.
+//! Commands, flags, config keys, routes and migrations of the releases still exist. Only names are compared.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -6,13 +6,13 @@ use std::path::Path;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use crate::fixture::{self, ordain, output};
+use crate::fixture::{self, V0_2, ordain, output, released_lines};
 use crate::support::part::{Part, ask};
 use crate::support::ports::free_port;
 
 #[test]
 fn released_migrations_are_unchanged() {
-    for line in fixture::text("migrations.txt").lines() {
+    for line in &released_lines("migrations.txt") {
         let (checksum, path) = line.split_once("  ").unwrap();
         let content = std::fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).unwrap();
         assert_eq!(format!("{:x}", Sha256::digest(content)), checksum, "{path} was edited: add a migration");
@@ -21,7 +21,7 @@ fn released_migrations_are_unchanged() {
 
 #[test]
 fn released_commands_and_flags_exist() {
-    for line in fixture::text("commands.txt").lines() {
+    for line in &released_lines("commands.txt") {
         let (flags, command): (Vec<_>, Vec<_>) =
             line.split(' ').skip(1).partition(|word| word.starts_with('-'));
         let help = output(ordain(&command).arg("--help"));
@@ -57,7 +57,7 @@ fn released_config_keys_exist() {
         ordain(&["config", "show", "--config"]).arg(file).output().unwrap().status.success()
     };
     assert!(is_accepted("api.rate_limit = 1") && !is_accepted("api.no_such_key = 1"));
-    for line in fixture::text("config-keys.txt").lines() {
+    for line in &released_lines("config-keys.txt") {
         let (key, _) = line.split_once(" = ").unwrap();
         // A key that has become an alias is missing from the sample.
         assert!(current.contains(key) || is_accepted(line), "{key} is no longer accepted");
@@ -71,7 +71,7 @@ async fn released_routes_exist() {
         "api.listen = [\"{api}\"]\ndatabase.url = \"sqlite:{0}/ordain.db\"\n\
          coordinator.state_path = \"{0}/coordinator\"\n{1}",
         folder.path().display(),
-        fixture::text("ordain.toml")
+        V0_2.text("ordain.toml")
     );
     let mut server = Part::start(folder.path(), "api", "api,central", &settings);
     fixture::until_serving(&mut server, api).await;
@@ -85,7 +85,7 @@ async fn released_routes_exist() {
             methods.as_object().unwrap().keys().map(|method| format!("{method} {}", segments.join("/"))),
         );
     }
-    let released = fixture::text("routes.txt");
-    let missing: Vec<_> = released.lines().filter(|route| !current.contains(*route)).collect();
+    let released = released_lines("routes.txt");
+    let missing: Vec<_> = released.difference(&current).collect();
     assert!(missing.is_empty(), "routes were removed: {missing:?}");
 }

@@ -9,7 +9,7 @@ use refinery::Target;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
-use crate::fixture::{self, ordain, output};
+use crate::fixture::{V0_1, ordain, output};
 use crate::support::part::{Part, program};
 use crate::support::ports::free_port;
 
@@ -29,7 +29,7 @@ pub(crate) struct Database(tempfile::TempDir);
 impl Database {
     /// The fixture, migrated to `version`.
     pub(crate) fn released(version: u32) -> Self {
-        Self(fixture::unpack("sqlite.tar.gz")).migrated_to(version)
+        Self(V0_1.unpack("sqlite.tar.gz")).migrated_to(version)
     }
 
     fn empty(version: u32) -> Self {
@@ -124,7 +124,7 @@ impl Database {
         let settings = format!(
             "api.listen = [\"{api}\"]\ndatabase.url = \"{url}\"\ncoordinator.state_path = \"{}/coordinator\"\n{}",
             folder.display(),
-            fixture::text("ordain.toml")
+            V0_1.text("ordain.toml")
         );
         Part::start(folder, "ordain", "api,central", &settings).until_ready();
     }
@@ -281,7 +281,7 @@ mod postgres {
         let (source, url) =
             (Database::released(Store::latest_version()), Postgres::shared().database().await);
         source.execute("DELETE FROM service_statuses");
-        connect(&url).await.batch_execute(&fixture::text("postgres.sql")).await.unwrap();
+        connect(&url).await.batch_execute(&V0_1.text("postgres.sql")).await.unwrap();
         let error = error_of(&mut source.command(&["copy", "--to", &url]));
         assert!(error.contains("it is not empty"), "{error}");
         let version = number(&connect(&url).await, "SELECT count(*) FROM refinery_schema_history").await;

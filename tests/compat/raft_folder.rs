@@ -1,4 +1,4 @@
-//! The release's Raft folder (a snapshot plus log entries, left by SIGKILL) and its cluster backup can be read.
+//! Each release's Raft folder, as left by SIGKILL, and its cluster backup can be read.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use coordinator::cluster::{
 use coordinator::{Coordinator as _, LockName, Terms, Token};
 use serde_json::{Value, json};
 
-use crate::fixture::{self, LIMIT, differences, eventually};
+use crate::fixture::{LIMIT, RELEASES, Release, V0_1, V0_2, differences, eventually};
 
 /// The fixture's node is the only member, and the address it has stored is not ours to contact.
 #[derive(Debug)]
@@ -25,13 +25,13 @@ impl Link for NoNetwork {
 }
 
 /// `cluster status` of the release, just before it was killed.
-pub(crate) fn recorded() -> Value {
-    fixture::json_lines("raft.jsonl").remove(0)
+pub(crate) fn recorded(release: Release) -> Value {
+    release.json_lines("raft.jsonl").remove(0)
 }
 
 /// Opens a copy of the fixture's folder, and waits until the node leads and has applied its log.
-pub(crate) async fn open(folder: &Path) -> (Arc<Node>, Status) {
-    let me: Peer = serde_json::from_value(recorded()["peer"].take()).unwrap();
+pub(crate) async fn open(release: Release, folder: &Path) -> (Arc<Node>, Status) {
+    let me: Peer = serde_json::from_value(recorded(release)["peer"].take()).unwrap();
     let disk = Arc::new(Folder::open(folder.join("coordinator")).unwrap());
     let node = Node::open(disk, me, Arc::new(NoNetwork), Timing::default()).await.unwrap();
     eventually(async || {
@@ -50,19 +50,25 @@ async fn next_token(node: &Arc<Node>, lock: &'static str) -> Token {
 }
 
 /// No token that the release issued is greater.
-fn token_ceiling() -> Token {
-    let recorded = recorded();
+fn token_ceiling(release: Release) -> Token {
+    let recorded = recorded(release);
     let incarnation = serde_json::from_value(recorded["incarnation"].clone()).unwrap();
     Token::new(incarnation, serde_json::from_value(recorded["index"].clone()).unwrap())
 }
 
 #[tokio::test]
 async fn raft_folder_opens_with_its_members_sessions_and_shards() {
-    let (folder, recorded) = (fixture::unpack("raft.tar.gz"), recorded());
+    let recorded = recorded(V0_1);
     let snapshot = recorded["snapshot"].as_u64().unwrap();
     assert!(snapshot < recorded["last_log"].as_u64().unwrap(), "the fixture has entries after its snapshot");
+    assert_folder_opens(V0_1).await;
+    assert_folder_opens(V0_2).await;
+}
 
-    let (node, status) = open(folder.path()).await;
+async fn assert_folder_opens(release: Release) {
+    let folder = release.unpack("raft.tar.gz");
+    let recorded = recorded(release);
+    let (node, status) = open(release, folder.path()).await;
     let current = json!(status);
     for field in ["node", "cluster", "snapshot", "incarnation", "sessions", "locks", "groups"] {
         assert_eq!(differences(field, &recorded[field], &current[field]), [""; 0]);
@@ -74,22 +80,28 @@ async fn raft_folder_opens_with_its_members_sessions_and_shards() {
     for field in ["term", "last_log", "index"] {
         assert!(current[field].as_u64().unwrap() >= recorded[field].as_u64().unwrap(), "{field}: {current}");
     }
-    assert!(next_token(&node, "after").await > token_ceiling());
+    assert!(next_token(&node, "after").await > token_ceiling(release));
     node.stop().await;
 }
 
 #[tokio::test]
 async fn cluster_backup_can_be_restored() {
-    let folder = fixture::unpack("raft.tar.gz");
+    for release in RELEASES {
+        assert_backup_is_restored(release).await;
+    }
+}
+
+async fn assert_backup_is_restored(release: Release) {
+    let folder = release.unpack("raft.tar.gz");
     let backup = std::fs::read(folder.path().join("backup")).unwrap();
     let disk = Arc::new(Folder::open(folder.path().join("empty")).unwrap());
     let me = Peer { name: "new".to_owned(), address: "new.invalid:9005".to_owned() };
     let node = Node::open(disk, me, Arc::new(NoNetwork), Timing::default()).await.unwrap();
     node.operate(Operation::Init { peers: Vec::new() }).await.unwrap();
-    assert!(next_token(&node, "before").await < token_ceiling());
+    assert!(next_token(&node, "before").await < token_ceiling(release));
 
     let restored = node.operate(Operation::Restore { backup, floor: None }).await;
     assert!(matches!(restored, Ok(Operated::Restored(_))), "{restored:?}");
-    assert!(next_token(&node, "after").await > token_ceiling());
+    assert!(next_token(&node, "after").await > token_ceiling(release));
     node.stop().await;
 }

@@ -1,24 +1,29 @@
-//! Databases written by the release give the answers that the release gave, and work continues on them.
+//! Databases written by a release give the answers that it gave, and work continues on them.
 //!
 //! Each is first served without worker and producer, as when it was recorded, so that its pending changes stay
 //! pending. Then all services start and must finish what the release left.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::fixture::{self, differences, dig, eventually, ordain, output};
+use crate::fixture::{self, Release, V0_1, V0_2, differences, dig, eventually, ordain, output};
 use crate::raft_folder;
+use crate::support::events::instance_deleted;
 use crate::support::neutron::Neutron;
 use crate::support::part::{Part, ask};
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 
 const GREATEST_FENCE: &str = "SELECT MAX(token) FROM fences";
+/// As in the pool file of 0.2.0.
+const CATALOG_KEY: &str = "hmac-sha256:catalog.example.net:Y2F0YWxvZy1zZWNyZXQtb2YtdGhlLWZpeHR1cmU=";
 
 /// The current binary on a copy of a fixture.
 struct Upgraded {
+    release: Release,
     folder: PathBuf,
     settings: String,
     api: SocketAddr,
@@ -30,21 +35,22 @@ struct Upgraded {
 }
 
 impl Upgraded {
-    fn new(folder: &Path, record: &str, database: &str) -> Self {
-        let mut answers = fixture::json_lines(record);
+    fn new(release: Release, folder: &Path, record: &str, database: &str) -> Self {
+        let mut answers = release.json_lines(record);
         let facts = answers.remove(0);
         let mut neutron = Neutron::start(folder);
         let ip = |field: &str| facts["floating_ip"][field].as_str().unwrap();
         neutron.has(&[("R1", &[(ip("id"), ip("floating_ip_address"), ip("project_id"))])]);
-        let (api, dns) = (free_port(), free_port());
+        let api = free_port();
+        let dns = free_port();
         let settings = format!(
             "api.listen = [\"{api}\"]\nmdns.listen = [\"{dns}\"]\ndatabase.url = \"{database}\"\n\
              coordinator.state_path = \"{}/coordinator\"\nneutron.endpoints = [\"R1|{}\"]\n{}",
             folder.display(),
             neutron.url("R1"),
-            fixture::text("ordain.toml")
+            release.text("ordain.toml")
         );
-        Self { folder: folder.to_owned(), settings, api, dns, facts, answers, _neutron: neutron }
+        Self { release, folder: folder.to_owned(), settings, api, dns, facts, answers, _neutron: neutron }
     }
 
     fn request(&self, caller: &str, method: &str, path: &str, body: &str) -> (u16, Value) {
@@ -99,7 +105,7 @@ impl Upgraded {
         }
 
         let file = self.folder.join("pools.yaml");
-        let pools = fixture::text("pools.yaml").replace("DNS_PORT", &self.dns.port().to_string());
+        let pools = self.release.text("pools.yaml").replace("DNS_PORT", &self.dns.port().to_string());
         std::fs::write(&file, pools).unwrap();
         output(ordain(&["pool", "update", "--config"]).arg(server.config()).arg("--file").arg(file));
         stop(server);
@@ -140,7 +146,58 @@ impl Upgraded {
         );
         self.until_all_active().await;
         assert!(serves("gone.example.org.", "A") && !serves("set1.example.org.", "TXT"));
+
+        if self.release != V0_1 {
+            self.assert_signing_and_updates_continue().await;
+            self.assert_catalog_gets_new_member().await;
+            stop(server);
+            return self.assert_sink_knows_its_resource();
+        }
         stop(server);
+    }
+
+    /// The stored update key authorizes a change, which the stored zone key signs.
+    async fn assert_signing_and_updates_continue(&self) {
+        let fact = |name: &str| self.facts[name].as_str().unwrap();
+        let update = "zone signed.example.net.\nupdate add _acme-new.signed.example.net. 60 TXT new\nsend";
+        let file = self.folder.join("update");
+        std::fs::write(&file, format!("server {} {}\n{update}\n", self.dns.ip(), self.dns.port())).unwrap();
+        output(Command::new("nsupdate").args(["-v", "-y", fact("update_key")]).arg(file));
+
+        let query = json!(["www.signed.example.net.", "A", "+dnssec"]);
+        let recorded = self.answers.iter().find(|answer| answer["dig"] == query).unwrap();
+        let released_tag = key_tag(&strings(&recorded["lines"])).unwrap();
+        eventually(async || {
+            let lines = dig(self.dns, &["_acme-new.signed.example.net.", "TXT", "+dnssec"]);
+            if key_tag(&lines).as_ref() == Some(&released_tag) { Ok(()) } else { Err(format!("{lines:?}")) }
+        })
+        .await;
+    }
+
+    async fn assert_catalog_gets_new_member(&self) {
+        let zones = self.list("/v2/zones?name=gold.example.net.", "zones");
+        let attributes = json!({"pool_id": zones[0]["pool_id"]});
+        let zone =
+            json!({"name": "gold2.example.net.", "email": "dns@example.net", "attributes": attributes});
+        self.write("admin", "/v2/zones", &zone);
+        eventually(async || {
+            let lines = dig(self.dns, &["-y", CATALOG_KEY, "catalog.example.net.", "AXFR"]);
+            let members =
+                lines.iter().filter(|line| line.contains(".zones.catalog.") && line.contains(" TYPE12 "));
+            if members.count() == 2 { Ok(()) } else { Err(format!("{lines:?}")) }
+        })
+        .await;
+    }
+
+    /// A deletion names only the instance, so its record can be found only through the stored resource.
+    fn assert_sink_knows_its_resource(&self) {
+        let config = self.folder.join("sink.toml");
+        std::fs::write(&config, format!("{}{}", self.facts["sink_handler"].as_str().unwrap(), self.settings))
+            .unwrap();
+        let event = self.folder.join("event.json");
+        std::fs::write(&event, instance_deleted("vm1").to_string()).unwrap();
+        let report = output(ordain(&["sink", "test", "--config"]).arg(config).arg(event));
+        assert!(report.contains("web.vm.example.net. A 10.0.0.7"), "{report}");
     }
 
     async fn until_all_active(&self) {
@@ -156,6 +213,13 @@ impl Upgraded {
     }
 }
 
+/// The key tag of the first RRSIG record in the output of [`dig`], in hex.
+fn key_tag(lines: &[impl AsRef<str>]) -> Option<String> {
+    let (_, data) = lines.iter().find_map(|line| line.as_ref().split_once(" TYPE46 \\# "))?;
+    let hex: String = data.split(' ').skip(1).collect();
+    Some(hex[32..36].to_owned())
+}
+
 fn strings(list: &Value) -> Vec<&str> {
     list.as_array().unwrap().iter().map(|item| item.as_str().unwrap()).collect()
 }
@@ -167,9 +231,19 @@ fn stop(mut server: Part) {
 
 #[tokio::test]
 async fn sqlite_folder_opens_with_all_its_content() {
-    let folder = fixture::unpack("sqlite.tar.gz");
+    assert_sqlite_folder_opens(V0_1).await;
+}
+
+#[tokio::test]
+async fn sqlite_folder_opens_with_all_its_content_from_0_2_0() {
+    assert_sqlite_folder_opens(V0_2).await;
+}
+
+async fn assert_sqlite_folder_opens(release: Release) {
+    let folder = release.unpack("sqlite.tar.gz");
     let file = folder.path().join("ordain.db");
-    let upgraded = Upgraded::new(folder.path(), "sqlite.jsonl", &format!("sqlite:{}", file.display()));
+    let upgraded =
+        Upgraded::new(release, folder.path(), "sqlite.jsonl", &format!("sqlite:{}", file.display()));
     let reserved = coordinator::last_token(&folder.path().join("coordinator/tokens")).unwrap().unwrap();
     assert!(reserved.as_i64() >= upgraded.greatest_released_fence());
 
@@ -183,14 +257,23 @@ async fn sqlite_folder_opens_with_all_its_content() {
 
 #[tokio::test]
 async fn postgres_dump_and_raft_folder_open_with_all_their_content() {
+    assert_postgres_dump_opens(V0_1).await;
+}
+
+#[tokio::test]
+async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_2_0() {
+    assert_postgres_dump_opens(V0_2).await;
+}
+
+async fn assert_postgres_dump_opens(release: Release) {
     let url = Postgres::shared().database().await;
     let (database, connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls).await.unwrap();
     tokio::spawn(connection);
-    database.batch_execute(&fixture::text("postgres.sql")).await.unwrap();
+    database.batch_execute(&release.text("postgres.sql")).await.unwrap();
     // The dump clears it.
     database.batch_execute("RESET search_path").await.unwrap();
-    let folder = fixture::unpack("raft.tar.gz");
-    let upgraded = Upgraded::new(folder.path(), "postgres.jsonl", &url);
+    let folder = release.unpack("raft.tar.gz");
+    let upgraded = Upgraded::new(release, folder.path(), "postgres.jsonl", &url);
 
     upgraded.assert_recorded_answers().await;
     // The killed producer's lease outlasts this test: its shards are free only if the file `seats` is read.
@@ -204,7 +287,8 @@ async fn postgres_dump_and_raft_folder_open_with_all_their_content() {
     let fence: i64 = database.query_one(GREATEST_FENCE, &[]).await.unwrap().get(0);
     assert!(fence > upgraded.greatest_released_fence());
     // A cluster that had lost its log would also get above the database's tokens, but by a new incarnation.
-    let ((node, status), recorded) = (raft_folder::open(folder.path()).await, raft_folder::recorded());
+    let (node, status) = raft_folder::open(release, folder.path()).await;
+    let recorded = raft_folder::recorded(release);
     assert_eq!(
         json!([status.cluster, status.incarnation]),
         json!([recorded["cluster"], recorded["incarnation"]])

@@ -29,6 +29,7 @@ pub(crate) mod postgres;
 pub(crate) mod proxy;
 pub(crate) mod rabbitmq;
 pub(crate) mod region;
+pub(crate) mod releases;
 pub(crate) mod server;
 pub(crate) mod signals;
 pub(crate) mod update;

@@ -1,4 +1,4 @@
-//! A split deployment of the release is replaced process by process while a client writes.
+//! A split deployment of a release is replaced process by process while a client writes.
 //!
 //! There are two each of api, central, mdns and worker, and three producers with Raft. One of each kind is replaced
 //! first, so that both builds call each other over RabbitMQ and share PostgreSQL and the Raft cluster.
@@ -11,11 +11,12 @@ use std::process::Command;
 use serde_json::Value;
 
 use super::writer::{Acknowledged, WRITES_PER_ZONE, Writer};
-use crate::fixture::{dig, eventually};
+use crate::fixture::{Release, V0_1, V0_2, dig, eventually};
 use crate::support::part::{Part, Surroundings, ask, program};
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
+use crate::support::releases;
 
 /// Service and instance number, in the order of replacement.
 const PROCESSES: [(&str, usize); 11] = [
@@ -151,9 +152,16 @@ impl Fleet {
 
 #[tokio::test]
 async fn rolling_upgrade_under_writes_loses_nothing() {
-    let previous = std::env::var("ORDAIN_TEST_PREVIOUS").unwrap_or_else(|_| {
-        panic!("set ORDAIN_TEST_PREVIOUS to the released binary: scripts/lib/previous.sh prints its path")
-    });
+    upgrade_under_writes(V0_1).await;
+}
+
+#[tokio::test]
+async fn rolling_upgrade_under_writes_loses_nothing_from_0_2_0() {
+    upgrade_under_writes(V0_2).await;
+}
+
+async fn upgrade_under_writes(release: Release) {
+    let previous = releases::binary(release.0);
     let folder = tempfile::tempdir().unwrap();
     let mut fleet = Fleet::start(folder.path(), &previous).await;
     let cluster = fleet.until_cluster_is_whole(&previous).await;
