@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::files::{head, import};
 use crate::http::{Client, Load, repeat_with};
-use crate::support::server::LIMIT;
+use crate::support::wait::LIMIT;
 
 const SPAN: Duration = Duration::from_secs(3);
 const CLIENTS: usize = 16;

@@ -12,7 +12,8 @@ use crate::http::Client;
 use crate::support::bind::{Bind, pool_of};
 use crate::support::dns::answer;
 use crate::support::nameserver::{self, NameServer, Product};
-use crate::support::server::{LIMIT, Server};
+use crate::support::server::Server;
+use crate::support::wait::LIMIT;
 use crate::table::Table;
 
 const ZONES: usize = 50;

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::support::bind::Bind;
 use crate::support::dns::answer;
-use crate::support::server::LIMIT;
+use crate::support::wait::LIMIT;
 use crate::table::Table;
 use crate::{changes, seed};
 

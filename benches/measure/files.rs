@@ -4,7 +4,7 @@ use serde_json::Value;
 use tokio::time::{Duration, Instant, sleep};
 
 use crate::http::Client;
-use crate::support::server::LIMIT;
+use crate::support::wait::LIMIT;
 
 /// The first lines of a zone file.
 pub(crate) fn head(name: &str) -> String {

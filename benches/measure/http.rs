@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 
 use crate::steal::Ticks;
-use crate::support::server::LIMIT;
+use crate::support::wait::LIMIT;
 
 /// One connection, reopened if the server closes it after a response.
 #[derive(Debug)]

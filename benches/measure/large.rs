@@ -11,7 +11,8 @@ use crate::changes::{UNLIMITED, serve, until_active, until_answered};
 use crate::files::{complete, file, import};
 use crate::http::Client;
 use crate::support::bind::Bind;
-use crate::support::server::{LIMIT, Server};
+use crate::support::server::Server;
+use crate::support::wait::LIMIT;
 use crate::table::{Table, millis};
 
 const ORIGIN: &str = "large.example.";

@@ -12,7 +12,8 @@ use crate::seasoned::seasoned;
 use crate::support::mariadb::{DESIGNATE_SCHEMA, MariaDb};
 use crate::support::part::program;
 use crate::support::ports::free_port;
-use crate::support::server::{LIMIT, Server, configure_on};
+use crate::support::server::{Server, configure_on};
+use crate::support::wait::LIMIT;
 use crate::table::Table;
 
 const RECORDS_PER_ZONE: usize = 10;

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
-use crate::support::server::LIMIT;
+use crate::support::wait::LIMIT;
 
 /// Where Debian's packages install the SQL schemas.
 const SCHEMAS: &str = "/usr/share";

@@ -6,7 +6,7 @@ use crate::support::ports::free_port;
 use crate::support::proxy::Wire;
 use crate::support::rabbitmq::{Rabbit, certificates};
 use crate::support::works::{
-    LIMIT, NO_HEARTBEAT, Node, Note, Once, Twice, at, channel, config, immediately, patient, run,
+    NO_HEARTBEAT, Node, Note, Once, Twice, at, channel, config, immediately, patient, run,
 };
 use futures::StreamExt as _;
 use lapin::BasicProperties;
@@ -19,6 +19,8 @@ use ordain::config::{AmqpConfig, BrokerUrl};
 use ordain::domain::ids::InstanceId;
 use ordain::transport::{Cx, Drained, Fault};
 use tokio::time::{Instant, timeout};
+
+use crate::support::wait::LIMIT;
 
 #[test]
 fn broker_crash_fails_calls_fast_and_services_recover() {

@@ -19,7 +19,7 @@ use ordain::transport::{
 };
 use tokio::time::{Instant, timeout};
 
-const LIMIT: Duration = Duration::from_secs(120);
+use crate::support::wait::LIMIT;
 
 fn rounds() -> u64 {
     std::env::var("ORDAIN_TEST_ROUNDS").ok().and_then(|rounds| rounds.parse().ok()).unwrap_or(10)

@@ -1,7 +1,5 @@
 //! Requests and replies above the broker's limit of 16 MiB for one message.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use ordain::config::{BrokerUrl, Config};
 use ordain::transport::{
@@ -10,8 +8,7 @@ use ordain::transport::{
 use serde::{Deserialize, Serialize};
 
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
-
-const LIMIT: Duration = Duration::from_secs(120);
+use crate::support::wait::LIMIT;
 
 #[derive(Debug)]
 struct Mirror;

@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-const LIMIT: Duration = Duration::from_secs(180);
+use crate::support::wait::LIMIT;
 
 /// The messages an instance received: the name and, if present, the TTL.
 type Told = watch::Sender<Vec<(String, Option<u32>)>>;

@@ -10,9 +10,9 @@ use ordain::transport::{
     Amqp, Cx, Fault, Host, HostConfig, Mixed, Place, QueueLimits, Service, ServiceRef, Serving, Transport,
     run_threaded,
 };
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::timeout;
 
-const LIMIT: Duration = Duration::from_secs(60);
+use crate::support::wait::{LIMIT, until_async};
 
 fn patient() -> Cx {
     Cx::system(LIMIT)
@@ -41,14 +41,6 @@ impl Process {
         let inbox = Host::start(Arc::clone(&state), probe::routes(), config, &Place::current().unwrap());
         let serving = self.transport.serve(Probe::endpoint(), inbox).await.unwrap();
         (state, serving)
-    }
-}
-
-async fn until<F: Future<Output = bool>>(what: &str, mut look: impl FnMut() -> F) {
-    let deadline = Instant::now() + LIMIT;
-    while !look().await {
-        assert!(Instant::now() < deadline, "timed out waiting for {what}");
-        sleep(Duration::from_millis(5)).await;
     }
 }
 
@@ -115,7 +107,7 @@ fn prefers_local_instances_and_reaches_remote_ones() {
 
         // Without the broker, calls and fanouts still reach local instances but not remote ones.
         broker.kill();
-        until("the loss to be noticed", || async { !here.amqp.is_connected() }).await;
+        until_async("the loss to be noticed", || async { !here.amqp.is_connected() }).await;
         assert_eq!(here.probe().call(&patient(), Echo("here".into())).await, Ok("here".into()));
         let noted = near.noted_now().len();
         here.probe().fanout(&patient(), Nudge(700)).await.unwrap();
@@ -127,7 +119,7 @@ fn prefers_local_instances_and_reaches_remote_ones() {
         // When the local instance leaves, calls go to the remote one.
         broker.start_again();
         drop(near_mount);
-        until("the remote instance to serve", || async {
+        until_async("the remote instance to serve", || async {
             let brief = Cx::system(Duration::from_secs(5));
             here.probe().call(&brief, Echo("other".into())).await == Ok("other".into())
         })

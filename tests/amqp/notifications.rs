@@ -20,7 +20,7 @@ use ordain::transport::run_threaded;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-const LIMIT: Duration = Duration::from_secs(120);
+use crate::support::wait::LIMIT;
 
 fn config(folder: &Path, broker: &Rabbit) -> Config {
     let mut config = Config::default();

@@ -1,7 +1,6 @@
 //! A sink process on a real broker: its queues, dead letters, and outages of central and of a broker address.
 
 use std::path::Path;
-use std::time::Duration;
 
 use lapin::options::{
     BasicGetOptions, BasicPublishOptions, ExchangeDeclareOptions, QueueBindOptions, QueueDeclareOptions,
@@ -10,14 +9,14 @@ use lapin::options::{
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties, ExchangeKind};
 use serde_json::{Value, json};
-use tokio::time::{sleep, timeout};
 
 use crate::support::events::{enveloped, instance_created, instance_deleted};
 use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::proxy::Wire;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
-use crate::support::server::{LIMIT, Server, run};
+use crate::support::server::{Server, run};
+use crate::support::wait::until_async;
 
 /// The other five services, and a publisher whose exchange and topic are both named `name`.
 struct Cloud {
@@ -33,15 +32,6 @@ fn transport(name: &str) -> String {
         "transport.kind = 'amqp'\ntransport.amqp.urls = ['{}']\ntransport.amqp.exchange_prefix = '{name}'\n",
         Rabbit::shared().url()
     )
-}
-
-async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let waiting = async {
-        while !condition().await {
-            sleep(Duration::from_millis(20)).await;
-        }
-    };
-    timeout(LIMIT, waiting).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"));
 }
 
 impl Cloud {
@@ -124,7 +114,7 @@ impl Cloud {
     async fn until_hosts(&self, hosts: &[&str]) {
         let path = format!("/v2/zones/{}/recordsets?type=A&sort_key=name", self.zone);
         let expected: Vec<Value> = hosts.iter().map(|host| json!(format!("{host}.vm.example."))).collect();
-        until(&format!("the hosts {hosts:?}"), async || {
+        until_async(&format!("the hosts {hosts:?}"), async || {
             let (_, page) = self.server.request("GET", &path, None);
             page["recordsets"]
                 .as_array()
@@ -171,7 +161,7 @@ async fn a_pool_gets_copies_and_rejected_events_become_dead_letters() {
         cloud.publish(body).await;
     }
     cloud.publish(json!({"event_type": "compute.instance.update"})).await;
-    until("two dead letters", async || sink.log().matches("dead-lettered").count() == 2).await;
+    until_async("two dead letters", async || sink.log().matches("dead-lettered").count() == 2).await;
     cloud.publish(instance_created("2", "b", &["10.0.0.2"])).await;
     cloud.until_hosts(&["b"]).await;
     for (body, reason) in rejected {
@@ -201,7 +191,8 @@ async fn events_survive_the_loss_of_central_a_sink_and_a_broker_address() {
     cloud.publish(instance_created("1", "a", &["10.0.0.1"])).await;
     sink.until_wants(|wants| wants.contains("sink queues"));
     sink.kill();
-    until("the event to return to its queue", async || cloud.ready_messages(&cloud.queue()).await == 1).await;
+    until_async("the event to return to its queue", async || cloud.ready_messages(&cloud.queue()).await == 1)
+        .await;
     sink.start_again();
     cloud.server.start_again();
     cloud.until_hosts(&["a"]).await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::support::proxy::Wire;
 use crate::support::rabbitmq::Rabbit;
 use crate::support::works::{
-    LIMIT, NO_HEARTBEAT, Node, Note, Once, Twice, at, by_deadline, channel, config, immediately, patient, run,
+    NO_HEARTBEAT, Node, Note, Once, Twice, at, by_deadline, channel, config, immediately, patient, run,
 };
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -18,6 +18,8 @@ use ordain::config::{AmqpConfig, BrokerUrl};
 use ordain::domain::ids::InstanceId;
 use ordain::transport::{Cx, Fault, FaultCode, HostConfig};
 use tokio::time::timeout;
+
+use crate::support::wait::LIMIT;
 
 fn through(wire: &Wire, like: &AmqpConfig) -> AmqpConfig {
     AmqpConfig { urls: vec![BrokerUrl::parse(&at(wire.address())).unwrap()], ..like.clone() }

@@ -10,8 +10,9 @@ use crate::nameservers::deployment::Deployment;
 use crate::support::dnssec::{ORIGIN, change_and_verify, output, transfer, verify};
 use crate::support::nameserver::{NameServer, Product};
 use crate::support::ports::free_port;
-use crate::support::server::{LIMIT, Server, run};
+use crate::support::server::{Server, run};
 use crate::support::update::create_zone;
+use crate::support::wait::LIMIT;
 
 fn with_bind() -> Deployment {
     Deployment::start(|mdns| vec![NameServer::start(Product::Bind, mdns)])

@@ -13,7 +13,7 @@ use ordain::domain::ids::{TargetId, ZoneId};
 use ordain::domain::pool::Target;
 use tokio::time::{Instant, timeout};
 
-const LIMIT: Duration = Duration::from_secs(20);
+use crate::support::wait::LIMIT;
 
 fn at(server: &Bind) -> HostPort {
     HostPort::new("127.0.0.1", server.dns().port())

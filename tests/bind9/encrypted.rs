@@ -11,7 +11,8 @@ use tokio::time::Instant;
 
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::certificates;
-use crate::support::server::{LIMIT, Server, run};
+use crate::support::server::{Server, run};
+use crate::support::wait::LIMIT;
 
 /// Returns the response code, flags and records of an answer, or kdig's error.
 fn kdig(at: SocketAddr, options: &[&str]) -> Result<Vec<String>, String> {

@@ -8,13 +8,13 @@ use serde_json::json;
 
 use crate::nameservers::deployment::Deployment;
 use crate::secondary::{create, until_serial};
-use crate::support::asking::until;
 use crate::support::bind::Bind;
 use crate::support::nameserver::{NameServer, Product};
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::certificates;
 use crate::support::server::{Server, run};
 use crate::support::update::create_zone;
+use crate::support::wait::until;
 
 /// Adds statements to the configuration of a running BIND, and one line to its options.
 fn reconfigure(bind: &Bind, statements: &str, option: &str) {

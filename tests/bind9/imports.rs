@@ -236,7 +236,7 @@ fn import_transfer_and_export_equal_named_compilezone() {
         let exports = "/v2/zones/tasks/exports";
         let export = finished(exports, server.expect(202, "POST", &format!("{path}/tasks/export"), None));
         let file = format!("{exports}/{}/export", export["id"].as_str().unwrap());
-        let file = crate::support::part::ask(server.api(), "GET", &file, &[], "").unwrap().body;
+        let file = crate::support::http::ask(server.api(), "GET", &file, &[], "").unwrap().body;
         assert_same(&compiled(folder, &zone, &file), &expected, &context);
 
         // A client can send back whatever it has read.

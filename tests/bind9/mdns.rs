@@ -23,7 +23,8 @@ use ordain::domain::ids::{PoolId, ZoneId};
 use ordain::domain::zone::generation::Generation;
 use tokio::time::timeout;
 
-const LIMIT: Duration = Duration::from_secs(20);
+use crate::support::wait::LIMIT;
+
 const ORIGIN: &str = "Example.org.";
 
 /// Every record type, plus the cases that affect answers: wildcards, CNAMEs, zone cuts, empty non-terminals, mixed

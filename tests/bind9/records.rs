@@ -26,7 +26,8 @@ use ordain::domain::zone::generation::Generation;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 
-const LIMIT: Duration = Duration::from_secs(60);
+use crate::support::wait::LIMIT;
+
 const ORIGIN: &str = "records.example.";
 
 /// Valid boundary values of each record type.

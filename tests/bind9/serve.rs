@@ -7,12 +7,14 @@ use std::time::Duration;
 use crate::support::bind::{Bind, pool_of};
 use crate::support::dns::answer;
 use crate::support::ports::free_port;
-use crate::support::server::{LIMIT, Server};
+use crate::support::server::Server;
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::RecordType;
 use ordain::domain::dns::host_port::HostPort;
 use serde_json::json;
 use tokio::time::Instant;
+
+use crate::support::wait::LIMIT;
 
 const ZONES: usize = 50;
 

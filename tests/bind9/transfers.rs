@@ -29,7 +29,8 @@ use ordain::store::repo::{journal, recordsets, versions, zones};
 use ordain::store::{Store, StoreError};
 use tokio::time::timeout;
 
-const LIMIT: Duration = Duration::from_secs(60);
+use crate::support::wait::LIMIT;
+
 const ORIGIN: &str = "example.org.";
 const SECRET: &str = "YSBzaGFyZWQgc2VjcmV0IG9mIDMyIG9jdGV0cy4uLi4=";
 

@@ -163,7 +163,7 @@ fn rejected_updates_change_nothing() {
     assert_eq!(fixture.update(&acme, good), "NOERROR");
     for reason in ["is not among the key's names", "www.example.org. A: Quota exceeded for recordset_records"]
     {
-        crate::support::asking::until(reason, || server.log().contains(reason));
+        crate::support::wait::until(reason, || server.log().contains(reason));
     }
 }
 
@@ -193,7 +193,7 @@ fn key_opens_only_its_zone_and_only_while_it_exists() {
     server.expect(204, "DELETE", &format!("{zone}/update_keys/{id}"), None);
     assert!(fixture.update(&key, "del a.b.example.org.").contains("NOTAUTH"));
     assert_eq!(fixture.records().len(), 1);
-    crate::support::asking::until("mdns to drop the key", || {
+    crate::support::wait::until("mdns to drop the key", || {
         fixture.dig(&key, "example.org AXFR").contains("BADKEY")
     });
 }

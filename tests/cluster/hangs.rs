@@ -8,15 +8,17 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::{self, ScopedJoinHandle};
 use std::time::Duration;
 
-use crate::support::part::{Answer, Part, ask};
+use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::proxy::Wire;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
-use crate::support::server::LIMIT;
 use crate::support::signals;
 use serde_json::json;
 use tokio::time::Instant;
+
+use crate::support::http::{Answer, ask};
+use crate::support::wait::LIMIT;
 
 /// The deadline of a request.
 const DEADLINE: Duration = Duration::from_secs(3);

@@ -7,13 +7,15 @@ use std::thread;
 use std::time::Duration;
 
 use crate::support::haproxy::Haproxy;
-use crate::support::part::{Part, ask};
+use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
-use crate::support::server::LIMIT;
 use serde_json::json;
 use tokio::time::Instant;
+
+use crate::support::http::ask;
+use crate::support::wait::LIMIT;
 
 /// Interval between polls of a log.
 const PAUSE: Duration = Duration::from_millis(2);

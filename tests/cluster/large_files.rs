@@ -2,16 +2,19 @@
 
 use std::time::Duration;
 
-use crate::support::part::{Part, ask};
+use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
-use crate::support::server::{LIMIT, Server, plain};
+use crate::support::server::Server;
 use ordain::store::{Mode, Store};
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpSocket;
 use tokio::time::{Instant, sleep, timeout};
+
+use crate::support::http::{ask, plain};
+use crate::support::wait::LIMIT;
 
 const IMPORTS: &str = "/v2/zones/tasks/imports";
 const QUOTAS: &str = "[central.quotas]\nzone_recordsets = -1\nzone_records = -1\napi_export_size = -1\n";

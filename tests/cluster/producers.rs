@@ -7,11 +7,13 @@ use std::time::Duration;
 use crate::support::part::{Part, Surroundings, program};
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
-use crate::support::server::{LIMIT, run};
+use crate::support::server::run;
 use ordain::store::Store;
 use ordain::store::repo::fences;
 use serde_json::Value;
 use tokio::time::Instant;
+
+use crate::support::wait::LIMIT;
 
 /// Lease TTL: short because tests wait for expiry, but long enough for renewal on a busy machine.
 const TTL: &str = "4s";

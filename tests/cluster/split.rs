@@ -2,18 +2,20 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
-use std::time::Duration;
 
 use crate::support::dns::answer;
-use crate::support::part::{Part, ask};
+use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::rabbitmq::Rabbit;
-use crate::support::server::{LIMIT, run};
+use crate::support::server::run;
 use hickory_proto::rr::RecordType;
 use ordain::domain::dns::host_port::HostPort;
 use serde_json::{Value, json};
 use tokio::time::Instant;
+
+use crate::support::http::ask;
+use crate::support::wait::{LIMIT, until_some};
 
 /// Settings shared by all processes.
 fn common(database: &str, broker: &str) -> String {
@@ -34,17 +36,6 @@ fn pools(folder: &Path, dns: SocketAddr) -> String {
     format!("pools.file = \"{}\"\n", file.display())
 }
 
-fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + LIMIT;
-    loop {
-        if let Some(found) = look() {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "timed out waiting for {what}");
-        std::thread::sleep(Duration::from_millis(10));
-    }
-}
-
 fn create(api: SocketAddr, name: &str) -> Option<String> {
     let zone = json!({"name": name, "email": "admin@example.org"}).to_string();
     let created = ask(api, "POST", "/v2/zones", &[], &zone).unwrap();
@@ -57,7 +48,7 @@ fn create(api: SocketAddr, name: &str) -> Option<String> {
 }
 
 fn until_active(api: SocketAddr, zone: &str) {
-    until(&format!("{zone} to be ACTIVE"), || {
+    until_some(&format!("{zone} to be ACTIVE"), || {
         let shown = ask(api, "GET", zone, &[], "").unwrap();
         (shown.json()["status"] == "ACTIVE").then_some(())
     });
@@ -96,7 +87,7 @@ async fn services_wait_for_dependencies_in_any_start_order() {
         });
     }
     let asked = Instant::now();
-    until("the API to listen", || ask(api, "GET", "/healthcheck/live", &[], "").map(|live| live.status))
+    until_some("the API to listen", || ask(api, "GET", "/healthcheck/live", &[], "").map(|live| live.status))
         .eq(&200)
         .then_some(())
         .unwrap();
@@ -118,7 +109,7 @@ async fn services_wait_for_dependencies_in_any_start_order() {
     for part in on_database.iter_mut().chain(&mut callers) {
         part.until_ready();
     }
-    let zone = until("a zone to be accepted", || create(api, "example.org."));
+    let zone = until_some("a zone to be accepted", || create(api, "example.org."));
     until_active(second_api, &zone);
     let at = HostPort::new(dns.ip().to_string(), dns.port());
     answer(&at, "example.org.", RecordType::SOA, false).await.unwrap();
@@ -146,7 +137,7 @@ async fn services_wait_for_dependencies_in_any_start_order() {
     for part in on_database.iter_mut().chain(&mut callers) {
         part.until_ready();
     }
-    let zone = until("a zone to be accepted", || create(second_api, "example.net."));
+    let zone = until_some("a zone to be accepted", || create(second_api, "example.net."));
     until_active(api, &zone);
     for mut part in on_database.into_iter().chain(callers) {
         part.terminate();
@@ -226,7 +217,7 @@ fn health_details_appear_only_on_health_listener() {
     );
     let mut part = Part::start(folder, "api", "api", &settings);
     part.until_wants(|wants| wants.contains(&format!("broker: {broker}")));
-    until("the API to listen", || ask(api, "GET", "/healthcheck/live", &[], ""));
+    until_some("the API to listen", || ask(api, "GET", "/healthcheck/live", &[], ""));
     let get = |at, path, accept| {
         let answer = ask(at, "GET", path, &[("Accept", accept)], "").unwrap();
         (answer.status, if accept == "application/json" { answer.json() } else { Value::from(answer.body) })

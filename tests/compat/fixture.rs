@@ -4,15 +4,12 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use serde_json::{Value, json};
-use tokio::time::Instant;
 
-use crate::support::part::{Part, ask, program};
-
-/// Upper bound on every wait.
-pub(crate) const LIMIT: Duration = Duration::from_secs(180);
+use crate::support::http::ask;
+use crate::support::part::{Part, program};
+use crate::support::wait::eventually;
 
 /// A release with fixtures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,15 +77,6 @@ pub(crate) fn dig(server: SocketAddr, arguments: &[&str]) -> Vec<String> {
     let mut lines: Vec<String> = output(&mut command).lines().map(normalize).collect();
     lines.sort();
     lines
-}
-
-/// Polls until `check` succeeds, and fails with its last error after [`LIMIT`].
-pub(crate) async fn eventually(mut check: impl AsyncFnMut() -> Result<(), String>) {
-    let deadline = Instant::now() + LIMIT;
-    while let Err(reason) = check().await {
-        assert!(Instant::now() < deadline, "timed out: {reason}");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
 }
 
 /// Waits until a process is healthy and its API listens. The health listener can report OK before that.

@@ -7,7 +7,8 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use crate::fixture::{self, V0_2, ordain, output, released_lines};
-use crate::support::part::{Part, ask};
+use crate::support::http::ask;
+use crate::support::part::Part;
 use crate::support::ports::free_port;
 
 #[test]

@@ -235,8 +235,8 @@ mod postgres {
     use tokio_postgres::Client;
 
     use super::*;
-    use crate::fixture::eventually;
     use crate::support::postgres::Postgres;
+    use crate::support::wait::eventually;
 
     mod embedded {
         refinery::embed_migrations!("migrations/postgres");

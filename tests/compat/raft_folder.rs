@@ -11,7 +11,8 @@ use coordinator::cluster::{
 use coordinator::{Coordinator as _, LockName, Terms, Token};
 use serde_json::{Value, json};
 
-use crate::fixture::{LIMIT, RELEASES, Release, V0_1, V0_2, differences, eventually};
+use crate::fixture::{RELEASES, Release, V0_1, V0_2, differences};
+use crate::support::wait::{LIMIT, eventually};
 
 /// The fixture's node is the only member, and the address it has stored is not ours to contact.
 #[derive(Debug)]

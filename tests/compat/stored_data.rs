@@ -9,13 +9,15 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::fixture::{self, Release, V0_1, V0_2, differences, dig, eventually, ordain, output};
+use crate::fixture::{self, Release, V0_1, V0_2, differences, dig, ordain, output};
 use crate::raft_folder;
 use crate::support::events::instance_deleted;
+use crate::support::http::ask;
 use crate::support::neutron::Neutron;
-use crate::support::part::{Part, ask};
+use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
+use crate::support::wait::eventually;
 
 const GREATEST_FENCE: &str = "SELECT MAX(token) FROM fences";
 /// As in the pool file of 0.2.0.

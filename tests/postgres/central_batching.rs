@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use crate::support::central::{LIMIT, member, new_set, new_zone, refused_as, rig, stored};
+use crate::support::central::{member, new_set, new_zone, refused_as, rig, stored};
 use crate::support::postgres::Postgres;
 use futures::future::BoxFuture;
 use ordain::actors::central::api::recordsets::{DeleteRecordset, GetRecordset, UpdateRecordset};
@@ -21,6 +21,8 @@ use ordain::store::driver::{Driver, SqliteDriver, Tx};
 use ordain::store::repo::ownership::shares;
 use ordain::store::{Connections, Mode, Store, StoreError};
 use ordain::transport::{Cx, InProcess, OnceKey, run_paused, run_threaded};
+
+use crate::support::wait::LIMIT;
 
 /// A driver that counts transactions of one mode and reports itself as remote.
 #[derive(Debug)]

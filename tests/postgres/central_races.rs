@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::support::central::{LIMIT, Rig, member, name, new_set, new_zone, refused_as, rig, stored};
+use crate::support::central::{Rig, member, name, new_set, new_zone, refused_as, rig, stored};
 use crate::support::postgres::Postgres;
 use ordain::actors::central::api::recordsets::{DeleteRecordset, UpdateRecordset};
 use ordain::actors::central::api::zones::{DeleteZone, UpdateZone};
@@ -17,6 +17,8 @@ use ordain::store::{Mode, Store, StoreError};
 use ordain::transport::{
     Chaos, ChaosPlan, InProcess, OnceKey, RetryPolicy, Transport, run_paused, run_threaded,
 };
+
+use crate::support::wait::LIMIT;
 
 async fn on_postgres(postgres: &Postgres, config: CentralConfig) -> Rig {
     let store = Store::open(&postgres.database().await).await.unwrap();

@@ -16,7 +16,8 @@ use tokio_postgres::Client;
 use crate::lists::derived::assert_derived;
 use crate::lists::sample::Sample;
 use crate::support::filled;
-use crate::support::part::{Part, ask};
+use crate::support::http::ask;
+use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 

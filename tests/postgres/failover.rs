@@ -13,7 +13,8 @@ use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::proxy::Wire;
-use crate::support::server::{LIMIT, Server, run};
+use crate::support::server::{Server, run};
+use crate::support::wait::LIMIT;
 
 fn address(server: &Postgres) -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], server.port()))
@@ -71,7 +72,7 @@ async fn switch_over_gives_503_and_heals() {
         }
     }
     let health =
-        |server: &Server| crate::support::part::ask(server.api(), "GET", "/healthcheck", &[], "").unwrap();
+        |server: &Server| crate::support::http::ask(server.api(), "GET", "/healthcheck", &[], "").unwrap();
     let deadline = Instant::now() + LIMIT;
     while health(&servers[0].0).status != 503 {
         assert!(Instant::now() < deadline, "the health check stays fine on a standby");

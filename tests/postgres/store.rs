@@ -14,6 +14,8 @@ use ordain::store::suite::fixtures::zone;
 use ordain::store::suite::{Bench, Rig};
 use ordain::store::{Connections, Mode, Store, StoreError};
 
+use crate::support::wait::until_async;
+
 async fn open(url: &str) -> Store {
     Store::open(url).await.unwrap()
 }
@@ -54,16 +56,6 @@ async fn exists(store: &Store, zone: &Zone) -> Result<bool, StoreError> {
 
 async fn run(store: &Store, sql: &'static str) -> Result<u64, StoreError> {
     store.transact(|tx| tx.execute(sql.into(), Vec::new())).await
-}
-
-/// Polls until `holds` is true, and panics with `what` after 60 s.
-async fn until<F: Future<Output = bool>>(what: &str, mut holds: impl FnMut() -> F) {
-    let looking = async {
-        while !holds().await {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    assert!(tokio::time::timeout(Duration::from_secs(60), looking).await.is_ok(), "{what}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -146,7 +138,7 @@ async fn idle_transaction_is_terminated() {
     let mut tx = store.begin(Mode::Write).await.unwrap();
     zones::insert(&mut *tx, &one, at(1)).await.unwrap();
     let idle = "SELECT count(*) FROM pg_stat_activity WHERE datname = $1 AND state = 'idle in transaction'";
-    until("the idle transaction was not terminated", || async {
+    until_async("the idle transaction was not terminated", || async {
         watch.query_one(idle, &[&name]).await.unwrap().get::<_, i64>(0) == 0
     })
     .await;
@@ -231,7 +223,7 @@ async fn fast_growing_table_is_analysed_before_autovacuum() {
     let store = migrated(&url, Connections::default()).await;
     let watcher = postgres.client(url.split(['/', '?']).nth(3).unwrap()).await;
     let mut made = 0;
-    until("the store did not run ANALYZE on zones", || {
+    until_async("the store did not run ANALYZE on zones", || {
         made += 1;
         let new = zone(&format!("z{made}.example."));
         let (store, watcher) = (&store, &watcher);
@@ -303,7 +295,7 @@ async fn restart_under_load_loses_no_writes() {
     let counts = Arc::new((AtomicUsize::new(0), AtomicUsize::new(0)));
     let more = async |count: &AtomicUsize, what: &str| {
         let seen = count.load(Ordering::SeqCst);
-        until(what, || async { count.load(Ordering::SeqCst) >= seen + 20 }).await;
+        until_async(what, || async { count.load(Ordering::SeqCst) >= seen + 20 }).await;
     };
     let writers: Vec<_> = (0..4)
         .map(|writer| {
@@ -334,14 +326,14 @@ async fn restart_under_load_loses_no_writes() {
     let postgres = Arc::new(postgres);
     for end in [Postgres::stop, Postgres::kill] {
         let probe = zone("probe.example.");
-        until("the database is not serving", || async { exists(&store, &probe).await.is_ok() }).await;
+        until_async("the database is not serving", || async { exists(&store, &probe).await.is_ok() }).await;
         more(&counts.0, "no writes before the restart").await;
         let server = Arc::clone(&postgres);
         tokio::task::spawn_blocking(move || end(&server)).await.unwrap();
         more(&counts.1, "no writes failed during the outage").await;
         let server = Arc::clone(&postgres);
         tokio::task::spawn_blocking(move || server.start_again()).await.unwrap();
-        until("the store did not reconnect", || async { exists(&store, &probe).await.is_ok() }).await;
+        until_async("the store did not reconnect", || async { exists(&store, &probe).await.is_ok() }).await;
     }
     more(&counts.0, "no writes after the restart").await;
     stop.store(true, Ordering::SeqCst);
@@ -437,7 +429,7 @@ async fn small_reads_share_connection_and_reconnect() {
         |found: &Result<bool, StoreError>| matches!(found, Err(StoreError::Unavailable { .. }));
     assert!(gone.iter().all(is_unavailable), "{gone:?}");
     postgres.start_again();
-    until("reads did not resume", async || read_by_id(&store, &zones[0]).await == Ok(true)).await;
+    until_async("reads did not resume", async || read_by_id(&store, &zones[0]).await == Ok(true)).await;
     assert_eq!(all().await, vec![Ok(true); zones.len()]);
 }
 

@@ -8,10 +8,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::support::part::{Part, ask};
+use crate::support::http::ask;
+use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::certificates;
-use crate::support::server::{LIMIT, run};
+use crate::support::server::run;
+use crate::support::wait::LIMIT;
 
 fn settings(folder: &Path, api: std::net::SocketAddr) -> String {
     let folder = folder.display();

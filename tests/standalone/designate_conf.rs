@@ -14,7 +14,8 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use serde_json::json;
 
 use crate::support::events::{enveloped, instance_created};
-use crate::support::part::{Part, Surroundings, ask, program};
+use crate::support::http::ask;
+use crate::support::part::{Part, Surroundings, program};
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::certificates;
 

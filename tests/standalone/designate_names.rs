@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::support::part::{ask, program};
+use crate::support::http::ask;
+use crate::support::part::program;
 use crate::support::ports::free_port;
-use crate::support::server::LIMIT;
+use crate::support::wait::LIMIT;
 
 const DEFAULT: &str = "794ccc2c-d751-44fe-b57f-8894c9f5c842";
 const POOLS: &str = "

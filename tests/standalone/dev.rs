@@ -71,7 +71,7 @@ mod latency {
             create(&server, &name);
             while answer(&server.dns(), &name, RecordType::SOA, false).await.is_err() {
                 assert!(
-                    posted.elapsed() < crate::support::server::LIMIT,
+                    posted.elapsed() < crate::support::wait::LIMIT,
                     "{name} is never answered\n{}",
                     server.log()
                 );
@@ -105,7 +105,7 @@ async fn acknowledged_changes_survive_crash() {
         let started = Instant::now();
         let wanted = Ok(vec![format!("192.0.2.{number}")]);
         while answer(&server.dns(), name, RecordType::A, false).await != wanted {
-            assert!(started.elapsed() < crate::support::server::LIMIT, "{name} is lost\n{}", server.log());
+            assert!(started.elapsed() < crate::support::wait::LIMIT, "{name} is lost\n{}", server.log());
         }
     }
     server.until_status(&zone, "ACTIVE");
@@ -139,7 +139,7 @@ fn expect_refusals(server: &mut Server, kept: &str) {
     let asked = Instant::now();
     while server.request("GET", "/healthcheck", None).0 != 503 {
         assert!(
-            asked.elapsed() < crate::support::server::LIMIT,
+            asked.elapsed() < crate::support::wait::LIMIT,
             "the health check still passes\n{}",
             server.log()
         );

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::support::asking::{ask, until};
+use crate::support::asking::ask;
 use crate::support::dns;
 use crate::support::neutron::Neutron;
 use crate::support::ports::free_port;
@@ -20,6 +20,8 @@ use ordain::domain::zone::floating_ip::{FloatingIp, Ptr};
 use ordain::testing::{Failure, Spec, World, run};
 use ordain::transport::{Cx, Fault, OnceKey};
 use serde_json::{Value, json};
+
+use crate::support::wait::until;
 
 const MANAGED: &str = "00000000-0000-0000-0000-000000000000";
 

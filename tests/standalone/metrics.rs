@@ -9,8 +9,9 @@ use serde_json::json;
 
 use crate::support::collector::Collector;
 use crate::support::dns;
+use crate::support::http::ask;
 use crate::support::metrics::{Scrape, shipped_names};
-use crate::support::part::{Part, ask};
+use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::server::Server;

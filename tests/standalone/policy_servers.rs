@@ -7,9 +7,10 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use crate::support::keystone::send;
 use crate::support::server::Server;
 use serde_json::{Value, json};
+
+use crate::support::http::send;
 
 /// A policy server that allows paths containing `/yes`, denies `/no` and fails otherwise. It runs until the test
 /// process exits.

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use crate::support::part::{Part, Surroundings};
 use crate::support::ports::free_port;
-use crate::support::server::LIMIT;
+use crate::support::wait::LIMIT;
 
 /// Starts a process, and returns it with the socket that it notifies.
 fn start(folder: &Path, settings: &str) -> (Part, UnixDatagram) {

@@ -5,9 +5,10 @@ use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
-use crate::support::keystone::{Answer, send};
 use crate::support::server::{Server, run};
 use serde_json::json;
+
+use crate::support::http::{Answer, send};
 
 fn list(server: &Server, headers: &[(&str, &str)]) -> Answer {
     send(server.api(), "GET", "/v2/zones", headers, None)

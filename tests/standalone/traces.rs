@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use crate::support::collector::Collector;
+use crate::support::http::ask;
 use crate::support::metrics::Scrape;
-use crate::support::part::ask;
 use crate::support::ports::free_port;
 use crate::support::server::{Server, configure, run};
 use crate::support::signals::signal;

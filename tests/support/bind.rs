@@ -13,11 +13,11 @@ use std::thread;
 use std::time::Duration;
 
 use super::ports::free_port;
+use super::wait::LIMIT;
 
 /// Name of the control key; its algorithm is hmac-sha256.
 pub(crate) const KEY_NAME: &str = "ordain";
 
-const LIMIT: Duration = Duration::from_secs(30);
 const START_TRIES: usize = 5;
 
 /// A BIND 9 server private to one test.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use ordain::actors::central::CentralService;
 use ordain::actors::central::api::recordsets::CreateRecordset;
@@ -27,7 +26,7 @@ use ordain::transport::{
     TransportExt as _,
 };
 
-pub(crate) const LIMIT: Duration = Duration::from_secs(120);
+use super::wait::LIMIT;
 
 pub(crate) struct Rig {
     pub(crate) central: ServiceRef<Central>,

@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::server::LIMIT;
+use super::wait::LIMIT;
 
 #[derive(Debug)]
 pub(crate) struct Collector {

@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::part::ask;
+use super::http::ask;
 use super::ports::free_port;
-use super::server::LIMIT;
+use super::wait::LIMIT;
 
 #[derive(Debug)]
 pub(crate) struct Haproxy {

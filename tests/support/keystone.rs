@@ -3,7 +3,6 @@
 //! Invariants: a started Keystone answers once `start` returns; it is stopped by its pid when the value is dropped; every
 //! wait is bounded. A test fails if Keystone cannot be installed.
 
-use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -12,13 +11,13 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use super::http::{Answer, send};
 use super::ports::free_port;
 use super::signals;
 
 /// Maximum number of readiness polls during startup.
 const LOOKS: u32 = 6000;
 const PAUSE: Duration = Duration::from_millis(50);
-const LIMIT: Duration = Duration::from_secs(120);
 
 #[derive(Debug)]
 pub(crate) struct Keystone {
@@ -26,25 +25,6 @@ pub(crate) struct Keystone {
     at: SocketAddr,
     lifetime: u32,
     process: Option<Child>,
-}
-
-/// An HTTP response.
-#[derive(Debug)]
-pub(crate) struct Answer {
-    pub(crate) status: u16,
-    pub(crate) head: String,
-    pub(crate) body: String,
-}
-
-impl Answer {
-    pub(crate) fn json(&self) -> Value {
-        serde_json::from_str(&self.body).unwrap_or(Value::Null)
-    }
-
-    pub(crate) fn header(&self, name: &str) -> Option<&str> {
-        let mut pairs = self.head.lines().filter_map(|line| line.split_once(": "));
-        pairs.find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value)
-    }
 }
 
 impl Keystone {
@@ -183,29 +163,4 @@ impl Drop for Keystone {
 /// The scope of a token for a project.
 pub(crate) fn in_project(name: &str) -> Value {
     json!({"project": {"name": name, "domain": {"id": "default"}}})
-}
-
-/// Sends one request on a new connection.
-pub(crate) fn send(
-    at: SocketAddr,
-    method: &str,
-    path: &str,
-    headers: &[(&str, &str)],
-    body: Option<&Value>,
-) -> Answer {
-    let body = body.map(Value::to_string).unwrap_or_default();
-    let mut connection = TcpStream::connect(at).unwrap();
-    connection.set_read_timeout(Some(LIMIT)).unwrap();
-    let mut head = format!("{method} {path} HTTP/1.1\r\nHost: {at}\r\nConnection: close\r\n");
-    for (name, value) in headers {
-        head += &format!("{name}: {value}\r\n");
-    }
-    head += &format!("Content-Type: application/json\r\nContent-Length: {}\r\n\r\n", body.len());
-    connection.write_all((head + &body).as_bytes()).unwrap();
-    let mut answer = Vec::new();
-    connection.read_to_end(&mut answer).unwrap();
-    let answer = String::from_utf8(answer).unwrap();
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-    let status = head.split(' ').nth(1).unwrap().parse().unwrap();
-    Answer { status, head: head.to_owned(), body: body.to_owned() }
 }

@@ -12,7 +12,7 @@ use mysql_async::{Conn, OptsBuilder};
 use tokio::time::{Instant, sleep};
 
 use super::ports::free_port;
-use super::server::LIMIT;
+use super::wait::LIMIT;
 
 /// The columns of Designate's tables that a migration reads.
 pub(crate) const DESIGNATE_SCHEMA: &str = include_str!("designate_schema.sql");

@@ -8,8 +8,8 @@ use std::time::Duration;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::part::ask;
-use super::server::LIMIT;
+use super::http::ask;
+use super::wait::LIMIT;
 
 #[derive(Debug)]
 pub(crate) struct Scrape {

@@ -14,7 +14,7 @@ use ordain::domain::dns::host_port::HostPort;
 use tokio::time::Instant;
 
 use super::ports::free_port;
-use super::server::LIMIT;
+use super::wait::LIMIT;
 
 pub(crate) const CATALOG: &str = "catalog.example.net.";
 

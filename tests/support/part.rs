@@ -4,19 +4,18 @@
 //! Every wait is bounded.
 
 use std::fs::File;
-use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use serde_json::Value;
 use tokio::time::Instant;
 
+use super::http::{Answer, ask};
 use super::ports::free_port;
-use super::server::{LIMIT, plain};
 use super::signals;
+use super::wait::LIMIT;
 
 /// Poll interval.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -42,25 +41,6 @@ pub(crate) struct Surroundings {
     pub(crate) health: Option<SocketAddr>,
     /// The binary to run instead of the one built with the tests.
     pub(crate) program: Option<String>,
-}
-
-/// An HTTP response.
-#[derive(Debug)]
-pub(crate) struct Answer {
-    pub(crate) status: u16,
-    pub(crate) head: String,
-    pub(crate) body: String,
-}
-
-impl Answer {
-    pub(crate) fn json(&self) -> Value {
-        serde_json::from_str(&self.body).unwrap_or(Value::Null)
-    }
-
-    pub(crate) fn header(&self, name: &str) -> Option<&str> {
-        let lines = self.head.lines().filter_map(|line| line.split_once(':'));
-        lines.filter(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim()).next()
-    }
 }
 
 impl Part {
@@ -224,27 +204,4 @@ impl Drop for Part {
 
 fn try_get(at: SocketAddr, path: &str) -> Option<Answer> {
     ask(at, "GET", path, &[], "")
-}
-
-/// Sends one request on a new connection. Returns `None` unless a complete response arrives.
-pub(crate) fn ask(
-    at: SocketAddr,
-    method: &str,
-    path: &str,
-    headers: &[(&str, &str)],
-    body: &str,
-) -> Option<Answer> {
-    let mut connection = TcpStream::connect_timeout(&at, LIMIT).ok()?;
-    connection.set_read_timeout(Some(LIMIT)).ok()?;
-    let headers: String = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
-    let request = format!(
-        "{method} {path} HTTP/1.1\r\nHost: {at}\r\nConnection: close\r\nContent-Type: application/json\r\n{headers}Content-Length: {}\r\n\r\n{body}",
-        body.len()
-    );
-    connection.write_all(request.as_bytes()).ok()?;
-    let mut answer = String::new();
-    connection.read_to_string(&mut answer).ok()?;
-    let (head, body) = answer.split_once("\r\n\r\n")?;
-    let status = head.split(' ').nth(1)?.parse().ok()?;
-    Some(Answer { status, head: head.to_owned(), body: plain(head, body)? })
 }

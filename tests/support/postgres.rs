@@ -8,11 +8,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, OnceLock, mpsc};
 use std::thread;
-use std::time::Duration;
 
 use super::ports::free_port;
+use super::wait::LIMIT;
 
-const LIMIT: Duration = Duration::from_secs(90);
 const START_TRIES: usize = 3;
 
 #[derive(Debug)]

@@ -27,8 +27,9 @@ use serde_json::json;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use super::http::ask;
 use super::netns::{Namespaces, SmallDisk, Way, at};
-use super::part::{Part, Surroundings, ask, program};
+use super::part::{Part, Surroundings, program};
 use super::ports::free_port;
 use super::postgres::Postgres;
 use super::proxy::Wire;

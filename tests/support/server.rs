@@ -3,7 +3,6 @@
 //! Invariants: the server is ready once `start` returns, it is killed by pid on drop, and every wait is bounded.
 
 use std::fs::File;
-use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -14,11 +13,11 @@ use ordain::domain::dns::host_port::HostPort;
 use serde_json::Value;
 use tokio::time::Instant;
 
+use super::http::send;
 use super::part::program;
 use super::ports::free_port;
+use super::wait::LIMIT;
 
-/// Timeout for every wait.
-pub(crate) const LIMIT: Duration = Duration::from_secs(60);
 /// Poll interval.
 const PAUSE: Duration = Duration::from_millis(2);
 
@@ -174,19 +173,8 @@ impl Server {
 
     /// Sends one request. Returns the status and the JSON body, or null if there is no body.
     pub(crate) fn request(&self, method: &str, path: &str, body: Option<&Value>) -> (u16, Value) {
-        let body = body.map(Value::to_string).unwrap_or_default();
-        let mut connection = TcpStream::connect(self.api).unwrap();
-        connection.set_read_timeout(Some(LIMIT)).unwrap();
-        connection.set_nodelay(true).unwrap();
-        let head = format!(
-            "{method} {path} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: {}\r\n\r\n",
-            self.api,
-            body.len()
-        );
-        connection.write_all((head + &body).as_bytes()).unwrap();
-        let mut answer = Vec::new();
-        connection.read_to_end(&mut answer).unwrap();
-        parse(&String::from_utf8(answer).unwrap())
+        let answer = send(self.api, method, path, &[], body);
+        (answer.status, answer.json())
     }
 
     /// Sends a request, asserts its status and returns the body.
@@ -248,28 +236,4 @@ pub(crate) fn run(arguments: &[&str]) -> Result<String, String> {
     let output = Command::new(program()).args(arguments).output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
-}
-
-/// Parses the status and JSON body of a complete HTTP/1.1 response.
-fn parse(answer: &str) -> (u16, Value) {
-    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-    let status = head.split(' ').nth(1).unwrap().parse().unwrap();
-    (status, serde_json::from_str(&plain(head, body).unwrap()).unwrap_or(Value::Null))
-}
-
-/// Decodes a body that may use chunked transfer encoding. Returns `None` if the final chunk is missing.
-pub(crate) fn plain(head: &str, mut body: &str) -> Option<String> {
-    if !head.to_ascii_lowercase().contains("transfer-encoding: chunked") {
-        return Some(body.to_owned());
-    }
-    let mut whole = String::new();
-    loop {
-        let (size, rest) = body.split_once("\r\n")?;
-        let size = usize::from_str_radix(size, 16).ok()?;
-        if size == 0 {
-            return Some(whole);
-        }
-        whole.push_str(rest.get(..size)?);
-        body = rest.get(size..)?.strip_prefix("\r\n")?;
-    }
 }

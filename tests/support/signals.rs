@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::server::LIMIT;
+use super::wait::LIMIT;
 
 /// Sends a signal, given as an option of `kill`. Returns whether the process exists.
 pub(crate) fn signal(signal: &str, pid: u32) -> bool {

@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
 
-use super::server::{LIMIT, Server};
+use super::server::Server;
+use super::wait::LIMIT;
 
 pub(crate) const IN: u16 = 1;
 pub(crate) const NONE: u16 = 254;

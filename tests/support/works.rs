@@ -18,8 +18,8 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 
 use super::rabbitmq::{Rabbit, unique_prefix};
+use super::wait::LIMIT;
 
-pub(crate) const LIMIT: Duration = Duration::from_secs(180);
 /// A heartbeat interval longer than any test, so that a missed heartbeat cannot be what ends a call.
 pub(crate) const NO_HEARTBEAT: Duration = Duration::from_secs(600);
 

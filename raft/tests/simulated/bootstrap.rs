@@ -9,7 +9,9 @@ use coordinator::{
     last_token,
     testing::{LIMIT, Machines},
 };
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
+
+use crate::support::until;
 
 /// Returns once the cluster grants a lock to this node.
 async fn grants(node: &Arc<Node>) {
@@ -28,15 +30,6 @@ async fn grants(node: &Arc<Node>) {
         }
     });
     granted.await.unwrap().unwrap();
-}
-
-async fn until(what: &str, mut is: impl FnMut() -> bool) {
-    let waited = timeout(LIMIT, async {
-        while !is() {
-            sleep(Duration::from_millis(5)).await;
-        }
-    });
-    assert!(waited.await.is_ok(), "{what} took too long");
 }
 
 async fn operate(node: &Arc<Node>, operation: Operation) -> Operated {

@@ -20,8 +20,9 @@ use crate::support::dns::answer;
 use crate::support::nameserver::snippet;
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::certificates;
-use crate::support::server::{LIMIT, Server};
+use crate::support::server::Server;
 use crate::support::update::create_zone;
+use crate::support::wait::LIMIT;
 
 struct Fake {
     driver: &'static str,

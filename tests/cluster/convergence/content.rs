@@ -13,8 +13,9 @@ use serde_json::Value;
 
 use super::draw;
 use super::fleet::Fleet;
-use super::http::{Heard, get, send, until};
+use super::http::{Heard, get, send};
 use super::operator::Zone;
+use crate::support::wait::until_some;
 
 /// Records as (name, TTL, type, data).
 type Content = BTreeSet<(String, Option<u32>, RecordType, String)>;
@@ -36,7 +37,7 @@ fn exported(api: SocketAddr, path: &str) -> String {
     let made = send(api, "POST", &format!("{path}/tasks/export"), &Value::Null);
     let Heard::Done(made) = made else { panic!("{path} is not exported: {made:?}") };
     let path = format!("/v2/zones/tasks/exports/{}", made["id"].as_str().unwrap());
-    until(&path, || (get(api, &path).json()["status"] == "COMPLETE").then_some(()));
+    until_some(&path, || (get(api, &path).json()["status"] == "COMPLETE").then_some(()));
     let file = get(api, &format!("{path}/export"));
     assert_eq!(file.status, 200, "{file:?}");
     file.body

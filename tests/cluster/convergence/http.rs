@@ -3,17 +3,11 @@
 //! Invariants: writes are sent once, reads are retried until they are answered, and every wait is bounded.
 
 use std::net::{SocketAddr, TcpStream};
-use std::thread;
-use std::time::Duration;
 
 use serde_json::Value;
-use tokio::time::Instant;
 
-use crate::support::part::{Answer, ask};
-
-/// Timeout for every wait.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(180);
-const PAUSE: Duration = Duration::from_millis(10);
+use crate::support::http::{Answer, ask};
+use crate::support::wait::until_some;
 
 /// The outcome of a write.
 #[derive(Debug)]
@@ -28,7 +22,7 @@ pub(crate) enum Heard {
 
 /// Waits until the API accepts connections, then sends a write once.
 pub(crate) fn send(api: SocketAddr, method: &str, path: &str, body: &Value) -> Heard {
-    until("the API to listen", || TcpStream::connect(api).ok());
+    until_some("the API to listen", || TcpStream::connect(api).ok());
     let text = if body.is_null() { String::new() } else { body.to_string() };
     match ask(api, method, path, &[], &text) {
         Some(answer) if answer.status < 300 => Heard::Done(answer.json()),
@@ -39,18 +33,5 @@ pub(crate) fn send(api: SocketAddr, method: &str, path: &str, body: &Value) -> H
 
 /// Retries a GET until it gets a response other than 5xx.
 pub(crate) fn get(api: SocketAddr, path: &str) -> Answer {
-    until(path, || ask(api, "GET", path, &[("Accept", "*/*")], "").filter(|answer| answer.status < 500))
-}
-
-/// Polls until the closure returns `Some`.
-#[track_caller]
-pub(crate) fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        if let Some(found) = look() {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "timed out waiting for {what}");
-        thread::sleep(PAUSE);
-    }
+    until_some(path, || ask(api, "GET", path, &[("Accept", "*/*")], "").filter(|answer| answer.status < 500))
 }

@@ -12,7 +12,8 @@ use rand::seq::IndexedRandom as _;
 use serde_json::{Value, json};
 
 use super::draw::{self, Sets};
-use super::http::{Heard, get, send, until};
+use super::http::{Heard, get, send};
+use crate::support::wait::until_some;
 
 const IMPORTS: &str = "/v2/zones/tasks/imports";
 /// Maximum number of zones in use at a time.
@@ -102,7 +103,7 @@ impl Operator {
         let gone = self.zones.iter().position(|zone| zone.states == [None]);
         if let Some(at) = gone.filter(|_| self.random.random_bool(0.5)) {
             let zone = self.zones.swap_remove(at);
-            until(&format!("{} to be gone", zone.name), || {
+            until_some(&format!("{} to be gone", zone.name), || {
                 (get(self.api, &zone.path).status == 404).then_some(())
             });
             return zone.name;
@@ -144,7 +145,7 @@ impl Operator {
     fn see_to_imports(&mut self, wait: bool) {
         for (path, mut zone) in std::mem::take(&mut self.imports) {
             let ended = || Some(get(self.api, &path).json()).filter(|shown| shown["status"] != "PENDING");
-            let Some(shown) = (if wait { Some(until(&path, ended)) } else { ended() }) else {
+            let Some(shown) = (if wait { Some(until_some(&path, ended)) } else { ended() }) else {
                 self.imports.push((path, zone));
                 continue;
             };
@@ -275,7 +276,7 @@ impl Operator {
                     }
                 }
             }
-            let is_there = until(&format!("{} to settle", zone.path), || {
+            let is_there = until_some(&format!("{} to settle", zone.path), || {
                 let shown = get(api, &zone.path);
                 match shown.json()["status"].as_str() {
                     _ if shown.status == 404 => Some(false),
@@ -310,7 +311,7 @@ pub(crate) fn nothing_is_stuck(api: SocketAddr) {
     {
         for status in ["PENDING", "ERROR"] {
             let path = format!("{path}?status={status}&limit=1");
-            until(&path, || (get(api, &path).json()[collection] == json!([])).then_some(()));
+            until_some(&path, || (get(api, &path).json()[collection] == json!([])).then_some(()));
         }
     }
 }

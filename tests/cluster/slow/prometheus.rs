@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::observed::Observed;
+use crate::support::http::ask;
 use crate::support::metrics::{Scrape, shipped, shipped_names, shipped_queries};
-use crate::support::part::ask;
 use crate::support::ports::free_port;
-use crate::support::server::LIMIT;
+use crate::support::wait::LIMIT;
 
 struct Prometheus {
     process: Child,

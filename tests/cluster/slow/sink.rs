@@ -15,7 +15,8 @@ use tokio::time::Instant;
 
 use crate::support::bind::{Bind, pool_of};
 use crate::support::events::{floating_ip_deleted, floating_ip_updated, instance_created, instance_deleted};
-use crate::support::part::{Part, ask};
+use crate::support::http::ask;
+use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};

@@ -11,12 +11,14 @@ use std::process::Command;
 use serde_json::Value;
 
 use super::writer::{Acknowledged, WRITES_PER_ZONE, Writer};
-use crate::fixture::{Release, V0_1, V0_2, dig, eventually};
-use crate::support::part::{Part, Surroundings, ask, program};
+use crate::fixture::{Release, V0_1, V0_2, dig};
+use crate::support::http::ask;
+use crate::support::part::{Part, Surroundings, program};
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
 use crate::support::rabbitmq::{Rabbit, unique_prefix};
 use crate::support::releases;
+use crate::support::wait::eventually;
 
 /// Service and instance number, in the order of replacement.
 const PROCESSES: [(&str, usize); 11] = [

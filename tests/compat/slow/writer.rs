@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 
-use crate::support::part::ask;
+use crate::support::http::ask;
 
 const PAUSE: Duration = Duration::from_millis(40);
 /// Requests per zone: its creation, then its recordsets.

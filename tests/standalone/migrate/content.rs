@@ -9,8 +9,9 @@ use tokio::time::{Instant, sleep};
 
 use super::{Move, SERIAL, assert_lines, call, get, id};
 use crate::support::dns::answer;
-use crate::support::part::ask;
-use crate::support::server::{LIMIT, Server, run};
+use crate::support::http::ask;
+use crate::support::server::{Server, run};
+use crate::support::wait::LIMIT;
 
 /// More than two batches, so that the zone's row is written before its recordsets are read.
 const LARGE_ZONE: &str = "INSERT INTO recordsets (id, zone_id, name, type) \

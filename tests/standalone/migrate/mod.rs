@@ -11,8 +11,9 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use crate::support::http::ask;
 use crate::support::mariadb::{DESIGNATE_SCHEMA, MariaDb};
-use crate::support::part::{ask, program};
+use crate::support::part::program;
 use crate::support::ports::free_port;
 use crate::support::server::{Server, configure_on};
 

@@ -11,7 +11,8 @@ use tokio::time::{Instant, sleep};
 use super::{Move, assert_lines};
 use crate::support::ports::free_port;
 use crate::support::rabbitmq::certificates;
-use crate::support::server::{LIMIT, Server};
+use crate::support::server::Server;
+use crate::support::wait::LIMIT;
 
 const ZONES: &str = "SELECT count(*) FROM zones";
 

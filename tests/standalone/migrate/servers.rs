@@ -1,7 +1,7 @@
 //! Serials on the name servers, and `--verify`. Another Ordain stands in for the name server and for the old mdns.
 
 use super::{Move, SERIAL, assert_lines};
-use crate::support::part::ask;
+use crate::support::http::ask;
 use crate::support::server::Server;
 
 /// Ahead of the database, and of the clock until 2087.

@@ -14,10 +14,11 @@ use tokio::time::{Instant, sleep};
 use crate::support::bind::{Bind, pool_of};
 use crate::support::designate::Designate;
 use crate::support::dns::answer;
+use crate::support::http::ask;
 use crate::support::mariadb::MariaDb;
-use crate::support::part::ask;
 use crate::support::rabbitmq::Rabbit;
-use crate::support::server::{LIMIT, Server, configure, run};
+use crate::support::server::{Server, configure, run};
+use crate::support::wait::LIMIT;
 
 const ALPHA: &str = "11111111111111111111111111111111";
 const BETA: &str = "22222222222222222222222222222222";

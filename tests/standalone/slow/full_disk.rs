@@ -4,8 +4,8 @@ use std::process::Command;
 
 use serde_json::json;
 
+use crate::support::http::ask;
 use crate::support::netns::SmallDisk;
-use crate::support::part::ask;
 use crate::support::server::Server;
 
 const SETTINGS: &str = "health.detailed = true\ncentral.quotas = {zones = -1}\n";

@@ -1,16 +1,13 @@
 //! The `keystone` auth strategy, with a real Keystone and a real server process.
 
 use std::path::Path;
-use std::thread;
-use std::time::{Duration, SystemTime};
 
-use crate::support::keystone::{Answer, Keystone, in_project, send};
+use crate::support::keystone::{Keystone, in_project};
 use crate::support::server::Server;
 use serde_json::{Value, json};
 
-/// Timeout and poll interval for every wait.
-const LIMIT: Duration = Duration::from_secs(180);
-const PAUSE: Duration = Duration::from_millis(100);
+use crate::support::http::{Answer, send};
+use crate::support::wait::until;
 
 /// Starts a server that authenticates requests against this Keystone.
 fn serve(folder: &Path, keystone: &Keystone, more: &str) -> Server {
@@ -39,16 +36,6 @@ fn ask(
 
 fn zones(server: &Server, token: &str, more: &[(&str, &str)]) -> Answer {
     ask(server, "GET", "/v2/zones", token, more, None)
-}
-
-/// Polls until the condition holds.
-fn until(what: &str, mut is: impl FnMut() -> bool) {
-    #[expect(clippy::disallowed_methods, reason = "a real server runs in real time")]
-    let begin = SystemTime::now();
-    while !is() {
-        assert!(begin.elapsed().unwrap() < LIMIT, "timed out waiting until {what}");
-        thread::sleep(PAUSE);
-    }
 }
 
 #[test]
