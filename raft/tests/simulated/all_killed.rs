@@ -39,7 +39,7 @@ async fn restart_all(machines: &mut Machines, power: bool, order: &[usize]) {
 async fn all_killed(count: usize, seed: u64) {
     let timing = Timing { snapshot_after: 20, keep: 5, ..Timing::default() };
     let mut machines = Machines::cluster_with(count, timing).await;
-    let mut chance = StdRng::seed_from_u64(seed);
+    let mut rng = StdRng::seed_from_u64(seed);
     let (holder, other) = (outside(&machines, "holder"), outside(&machines, "other"));
     let group = Group::sharded(GroupName::literal("group"), 64);
     let member = holder.join(&group, Member::new(MemberId::literal("me"), "here")).await.unwrap();
@@ -50,16 +50,16 @@ async fn all_killed(count: usize, seed: u64) {
         let held = take(&holder, &HELD).await;
         assert!(held.token() > last && given.insert(held.token()), "{what}");
         last = held.token();
-        for _ in 0..chance.random_range(0..30) {
+        for _ in 0..rng.random_range(0..30) {
             let lease = take(&other, &FREE).await;
             assert!(lease.token() > last && given.insert(lease.token()), "{what}");
             last = lease.token();
             lease.release().await.unwrap();
         }
         let mut order: Vec<usize> = (0..count).collect();
-        order.rotate_left(chance.random_range(0..count));
+        order.rotate_left(rng.random_range(0..count));
         let began = Instant::now();
-        restart_all(&mut machines, chance.random(), &order).await;
+        restart_all(&mut machines, rng.random(), &order).await;
 
         // Another client soon gets a lock, with a greater token.
         let lease = take(&other, &FREE).await;

@@ -33,7 +33,7 @@ fn spoken(machines: &Machines, number: usize) -> Spoken {
     machines.node(number).spoken()
 }
 
-async fn all_speak(machines: &Machines, wanted: Spoken) {
+async fn until_all_use(machines: &Machines, wanted: Spoken) {
     until("the format upgrade", || machines.up().all(|(_, node)| node.spoken() == wanted)).await;
 }
 
@@ -93,7 +93,7 @@ async fn rolling_upgrade_stays_available_and_writes_only_common_formats() {
         assert!((0..3).all(|n| spoken(&machines, n) == Spoken::default()), "an old node is still a member");
         assert_eq!(machines.net.unreadable(), 0);
     }
-    all_speak(&machines, NEW).await;
+    until_all_use(&machines, NEW).await;
     assert!(token(machines.node(0)).await > last);
 
     // The format switch is in the log and in later snapshots, so it survives restarts.
@@ -103,7 +103,7 @@ async fn rolling_upgrade_stays_available_and_writes_only_common_formats() {
     for number in 0..3 {
         machines.start(number).await;
     }
-    all_speak(&machines, NEW).await;
+    until_all_use(&machines, NEW).await;
     for _ in 0..30 {
         token(machines.node(0)).await;
     }
@@ -112,7 +112,7 @@ async fn rolling_upgrade_stays_available_and_writes_only_common_formats() {
         token(machines.node(0)).await;
     }
     machines.start(1).await;
-    all_speak(&machines, NEW).await;
+    until_all_use(&machines, NEW).await;
     assert_eq!(machines.net.unreadable(), 0);
 }
 
@@ -129,7 +129,7 @@ async fn format_upgrade_waits_for_offline_member() {
     let address = machines.machines.get(2).map(|machine| machine.peer.address.clone()).unwrap();
     machines.net.advertise_versions(&address, FormatVersions::OWN);
     machines.start(2).await;
-    all_speak(&machines, NEW).await;
+    until_all_use(&machines, NEW).await;
     assert_eq!(machines.net.unreadable(), 0);
 }
 
@@ -139,7 +139,7 @@ async fn incompatible_node_cannot_join() {
     for number in 0..3 {
         replace(&mut machines, number, FormatVersions::OWN).await;
     }
-    all_speak(&machines, NEW).await;
+    until_all_use(&machines, NEW).await;
     let leader = machines.led().await;
     let late = machines.add().await;
     let peer = machines.machines.get(late).map(|machine| machine.peer.clone()).unwrap();
@@ -153,7 +153,7 @@ async fn incompatible_node_cannot_join() {
     machines.net.advertise_versions(&peer.address, FormatVersions::OWN);
     let added = machines.node(leader).operate(Operation::Add { peer }).await;
     assert!(matches!(added, Ok(Operated::Added(_))), "{added:?}");
-    all_speak(&machines, NEW).await;
+    until_all_use(&machines, NEW).await;
     assert_eq!(machines.net.unreadable(), 0);
 }
 

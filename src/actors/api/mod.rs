@@ -18,39 +18,39 @@ use crate::transport::{Cx, Fault, Handle};
 /// The actor of one API instance.
 #[derive(Debug)]
 pub struct ApiService {
-    front: Arc<dyn FrontEnd>,
+    front_end: Arc<dyn FrontEnd>,
 }
 
 impl ApiService {
-    /// Creates the actor that controls `front`.
+    /// Creates the actor that controls `front_end`.
     #[must_use]
-    pub const fn new(front: Arc<dyn FrontEnd>) -> Self {
-        Self { front }
+    pub const fn new(front_end: Arc<dyn FrontEnd>) -> Self {
+        Self { front_end }
     }
 
     fn withdraw(&self) {
-        self.front.admit(false);
+        self.front_end.admit(false);
         tracing::info!("API instance withdrawn; draining clients");
     }
 }
 
 impl Handle<Describe> for ApiService {
     async fn handle(&self, _cx: &Cx, _: Describe) -> Result<Traffic, Fault> {
-        Ok(self.front.traffic())
+        Ok(self.front_end.traffic())
     }
 }
 
 impl Handle<Withdraw> for ApiService {
     async fn handle(&self, _cx: &Cx, _: Withdraw) -> Result<Traffic, Fault> {
         self.withdraw();
-        Ok(self.front.traffic())
+        Ok(self.front_end.traffic())
     }
 }
 
 impl Handle<Readmit> for ApiService {
     async fn handle(&self, _cx: &Cx, _: Readmit) -> Result<Traffic, Fault> {
-        self.front.admit(true);
+        self.front_end.admit(true);
         tracing::info!("API instance readmitted");
-        Ok(self.front.traffic())
+        Ok(self.front_end.traffic())
     }
 }

@@ -12,9 +12,9 @@ use crate::transport::{Service, TransportExt};
 
 impl Assembly {
     /// Mounts the API's actor and returns its heartbeat, not yet started.
-    pub(super) async fn api(&self, front: &Arc<Api>) -> Result<Heartbeat, StartError> {
+    pub(super) async fn api(&self, front_end: &Arc<Api>) -> Result<Heartbeat, StartError> {
         let at = api::api::Api::endpoint();
-        let service = Arc::new(ApiService::new(Arc::clone(front) as _));
+        let service = Arc::new(ApiService::new(Arc::clone(front_end) as _));
         self.serve(Tier::Api, at, service, api::api::routes()).await?;
         Ok(self.heartbeat(at).describing(&self.transport.service_ref()))
     }

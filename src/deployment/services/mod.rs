@@ -134,7 +134,7 @@ impl Assembly {
     pub(super) async fn start(
         self: Arc<Self>,
         services: Vec<ServiceName>,
-        front: Option<Arc<Api>>,
+        front_end: Option<Arc<Api>>,
     ) -> Result<(), StartError> {
         let condition_for =
             |kind: ServiceName| services.contains(&kind).then(|| self.health.condition(kind.as_str()));
@@ -192,8 +192,8 @@ impl Assembly {
             Ok(())
         };
         let api_service = async {
-            if let (Some(condition), Some(front)) = (&api, &front) {
-                let heartbeat = self.api(front).await?;
+            if let (Some(condition), Some(front_end)) = (&api, &front_end) {
+                let heartbeat = self.api(front_end).await?;
                 condition.fine();
                 self.central_reachable.cancelled().await;
                 self.start_heartbeat(heartbeat);

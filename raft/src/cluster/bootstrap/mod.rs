@@ -9,7 +9,7 @@ pub(crate) mod record;
 
 use std::collections::BTreeMap;
 
-use self::record::Founding;
+use self::record::PendingBootstrap;
 use super::admin::execute::failed;
 use super::admin::operation::OperateError;
 use super::network::CallError;
@@ -51,7 +51,7 @@ impl Node {
     }
 
     /// Loads the record of an earlier attempt, or creates one for a new cluster.
-    async fn load_or_create_record(&self) -> Result<Founding, OperateError> {
+    async fn load_or_create_record(&self) -> Result<PendingBootstrap, OperateError> {
         let own = self.log.summary().cluster;
         match (self.bootstrap_file.read().await.map_err(failed)?, own) {
             (Some(plan), Some(own)) if plan.cluster == own && self.is_pristine() => Ok(plan),
@@ -61,11 +61,17 @@ impl Node {
                 Err(OperateError::Taken { peer: self.me.clone(), cluster })
             }
             (Some(plan), None) => Ok(plan),
-            (None, None) => Ok(Founding { cluster: ClusterId(rng::uuid()), members: BTreeMap::new() }),
+            (None, None) => {
+                Ok(PendingBootstrap { cluster: ClusterId(rng::uuid()), members: BTreeMap::new() })
+            }
         }
     }
 
-    async fn bootstrap(&self, plan: &mut Founding, peers: Vec<Peer>) -> Result<ClusterId, OperateError> {
+    async fn bootstrap(
+        &self,
+        plan: &mut PendingBootstrap,
+        peers: Vec<Peer>,
+    ) -> Result<ClusterId, OperateError> {
         let cluster = plan.cluster;
         let mut others = BTreeMap::new();
         for peer in peers {
@@ -125,7 +131,7 @@ impl Node {
     }
 
     /// Releases all claims of a failed bootstrap, this node's last. Unreachable nodes are left for the next attempt.
-    async fn abandon(&self, plan: &Founding) {
+    async fn abandon(&self, plan: &PendingBootstrap) {
         if !self.is_pristine() {
             return;
         }

@@ -20,7 +20,8 @@ const NAME: &str = "founding";
 
 /// A bootstrap in progress.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Founding {
+#[serde(rename = "Founding")]
+pub(crate) struct PendingBootstrap {
     pub(crate) cluster: ClusterId,
     /// The other nodes, each of which may have accepted a claim.
     pub(crate) members: BTreeMap<NodeId, Peer>,
@@ -43,7 +44,7 @@ impl BootstrapFile {
         self.exists.load(Ordering::Relaxed)
     }
 
-    pub(crate) async fn read(&self) -> io::Result<Option<Founding>> {
+    pub(crate) async fn read(&self) -> io::Result<Option<PendingBootstrap>> {
         if !self.exists() {
             return Ok(None);
         }
@@ -52,7 +53,7 @@ impl BootstrapFile {
     }
 
     /// Durably replaces the record, or removes it if `None`.
-    pub(crate) async fn save(&self, plan: Option<&Founding>) -> io::Result<()> {
+    pub(crate) async fn save(&self, plan: Option<&PendingBootstrap>) -> io::Result<()> {
         if plan.is_none() && !self.exists() {
             return Ok(());
         }
@@ -68,7 +69,7 @@ impl BootstrapFile {
     }
 }
 
-fn read(disk: &dyn Disk) -> io::Result<Option<Founding>> {
+fn read(disk: &dyn Disk) -> io::Result<Option<PendingBootstrap>> {
     let Some(bytes) = disk.read(NAME)? else { return Ok(None) };
     decode(&bytes).map(Some).map_err(io::Error::other)
 }
