@@ -165,5 +165,5 @@ async fn rolling_api_restart_behind_haproxy_fails_no_request() {
     let set = json!({"name": "late.example.org.", "type": "A", "records": ["192.0.2.1"]}).to_string();
     let late = ask(proxy.address(), "POST", &format!("{zone}/recordsets"), &[], &set).unwrap();
     assert_eq!(late.status, 503, "{late:?}");
-    assert!(late.header("Retry-After").is_some() && asked.elapsed() < LIMIT, "{late:?}");
+    assert!(late.header("Retry-After").is_some() && asked.elapsed() < Duration::from_secs(60), "{late:?}");
 }

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
+use std::time::Duration;
 
 use crate::support::dns::answer;
 use crate::support::part::Part;
@@ -15,7 +16,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::support::http::ask;
-use crate::support::wait::{LIMIT, until_some};
+use crate::support::wait::until_some;
 
 /// Settings shared by all processes.
 fn common(database: &str, broker: &str) -> String {
@@ -92,7 +93,7 @@ async fn services_wait_for_dependencies_in_any_start_order() {
         .then_some(())
         .unwrap();
     assert_eq!(create(api, "early.example."), None);
-    assert!(asked.elapsed() < LIMIT / 2);
+    assert!(asked.elapsed() < Duration::from_secs(30));
 
     // Start the broker first. The APIs then only lack central.
     broker.start_again();
