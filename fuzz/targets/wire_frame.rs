@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
-use ordain::actors::{api, central, mdns, producer, worker};
+use ordain::actors::describe_messages;
 use ordain::transport::{Cx, Message, Parcel, Payload, Visit, Want, frame};
 
 /// Decodes a body as each message type and as its reply.
@@ -34,18 +34,10 @@ impl Visit for Bodies<'_> {
     }
 }
 
-fn describe(visit: &mut Bodies<'_>) {
-    api::api::describe(visit);
-    central::api::describe(visit);
-    mdns::api::describe(visit);
-    producer::api::describe(visit);
-    worker::api::describe(visit);
-}
-
 fuzz_target!(|octets: &[u8]| {
     let octets = Bytes::copy_from_slice(octets);
     if let Ok(parcel) = frame::read_request(&octets) {
-        describe(&mut Bodies { method: parcel.method.as_str(), body: &parcel.body });
+        describe_messages(&mut Bodies { method: parcel.method.as_str(), body: &parcel.body });
         if let Ok(written) = frame::write_request(&parcel, u16::MAX) {
             let again = frame::read_request(&written).expect("encoded data decodes");
             assert_eq!((again.method.as_str(), again.lane), (parcel.method.as_str(), parcel.lane));
@@ -53,7 +45,7 @@ fuzz_target!(|octets: &[u8]| {
         }
     }
     match frame::read_reply(&octets) {
-        Ok(body) => describe(&mut Bodies { method: "", body: &body }),
+        Ok(body) => describe_messages(&mut Bodies { method: "", body: &body }),
         Err(fault) => {
             let again = frame::read_reply(&frame::write_reply("m", &Err(fault.clone())));
             assert_eq!(again.err(), Some(fault));

@@ -13,4 +13,16 @@ pub mod producer;
 #[doc(hidden)]
 pub mod reconcile;
 pub mod sink;
+mod tables;
 pub mod worker;
+
+/// Visits every message type of every service.
+#[doc(hidden)]
+pub fn describe_messages<V: crate::transport::Visit>(visit: &mut V) {
+    api::api::describe_all(visit);
+    central::api::describe_all(visit);
+    mdns::api::describe_all(visit);
+    producer::api::describe_all(visit);
+    sink::api::describe_all(visit);
+    worker::api::describe_all(visit);
+}

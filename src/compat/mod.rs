@@ -5,6 +5,7 @@
 //! `#[doc(hidden)] pub use crate::compat::area::*;`. Released methods are `impl` blocks here and need no re-export.
 
 mod deployment;
+pub(crate) mod messages;
 pub(crate) mod names;
 pub(crate) mod paths;
 pub(crate) mod store;

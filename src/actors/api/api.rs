@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::actors::tables::tables;
 #[doc(hidden)]
 pub use crate::compat::names::Front;
 use crate::rpcs;
@@ -19,6 +20,8 @@ pub struct Api;
 impl Service for Api {
     const NAME: &'static str = "api";
 }
+
+tables!(self);
 
 rpcs! { Api;
     "describe" Describe => Traffic, repeatable;

@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::actors::tables::tables;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::generation::Generation;
 use crate::rpcs;
@@ -17,6 +18,8 @@ pub struct Mdns;
 impl Service for Mdns {
     const NAME: &'static str = "mdns";
 }
+
+tables!(self);
 
 rpcs! { Mdns;
     "zone_published" ZonePublished => (), repeatable, key = zone, schema = 2, older = ZonePublishedV1;

@@ -4,6 +4,7 @@ pub mod cluster;
 
 use serde::{Deserialize, Serialize};
 
+use crate::actors::tables::tables;
 use crate::rpcs;
 use crate::transport::Service;
 
@@ -14,6 +15,8 @@ pub struct Producer;
 impl Service for Producer {
     const NAME: &'static str = "producer";
 }
+
+tables!(self, cluster);
 
 rpcs! { Producer;
     "run_task" RunTask => (), repeatable;

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::actors::central::api::sink::Outcome;
+use crate::actors::tables::tables;
 use crate::domain::dns::name::Name;
 use crate::domain::sink::ResourceState;
 use crate::rpcs;
@@ -15,6 +16,8 @@ pub struct Sink;
 impl Service for Sink {
     const NAME: &'static str = "sink";
 }
+
+tables!(self);
 
 rpcs! { Sink;
     "inject" Inject => Report, repeatable;

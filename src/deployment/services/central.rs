@@ -13,7 +13,7 @@ use crate::deployment::{StartError, open_store, policy};
 use crate::domain::auth::policy::PolicyInForce;
 use crate::store::Store;
 use crate::transport::{
-    Host, HostConfig, InProcess, Place, Routes, Service, ServiceRef, Serving, Transport, TransportExt,
+    Host, HostConfig, InProcess, Place, Service, ServiceRef, Serving, Transport, TransportExt,
 };
 
 impl Assembly {
@@ -38,17 +38,8 @@ impl Assembly {
         .with_searches(self.config.searches)
         .with_work(work.mounted_as(at.instance));
         let service = Arc::new(WithRemotePolicy::from(service));
-        self.mount(Tier::Central, at, service, routes()).await
+        self.mount(Tier::Central, at, service, central::api::all_routes()).await
     }
-}
-
-fn routes() -> Routes<WithRemotePolicy> {
-    central::api::routes()
-        .and(central::api::work::routes())
-        .and(central::api::sink::routes())
-        .and(central::api::added_routes())
-        .and(central::api::audit::routes())
-        .and(central::api::refresh::routes())
 }
 
 /// Runs a central on the configured database for one command. It sends no heartbeats and reaches no worker.
@@ -62,8 +53,12 @@ pub async fn local_central(config: &Config) -> Result<(ServiceRef<Central>, Serv
     let policy = PolicyInForce::new(policy::load(config)?);
     let service =
         CentralService::new(store, Clock::system(), policy, config.central.clone(), transport.service_ref());
-    let inbox =
-        Host::start(Arc::new(WithRemotePolicy::from(service)), routes(), HostConfig::default(), &executor);
+    let inbox = Host::start(
+        Arc::new(WithRemotePolicy::from(service)),
+        central::api::all_routes(),
+        HostConfig::default(),
+        &executor,
+    );
     let serving = transport.serve(Central::endpoint(), inbox).await;
     let serving = serving.map_err(|fault| StartError::Service { service: Central::NAME, fault })?;
     Ok((transport.service_ref(), serving))

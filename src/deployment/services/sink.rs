@@ -52,7 +52,7 @@ impl Assembly {
         ));
         let (at, stats, observed) = (Sink::endpoint(), Arc::clone(&service), Arc::clone(&service));
         self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
-        self.serve(Tier::Producer, at, Arc::clone(&service), sink::api::routes()).await?;
+        self.serve(Tier::Producer, at, Arc::clone(&service), sink::api::all_routes()).await?;
         self.start_heartbeat(self.heartbeat(at).telling(Tell::new(move || stats.stats())));
         if config.handlers.is_empty() {
             tracing::warn!("the sink is idle: no notification handler is enabled");

@@ -35,9 +35,7 @@ impl Assembly {
         // Registered before the mount, so that propagation continues until the worker stops receiving messages.
         let stopped = Arc::clone(&service);
         self.on_shutdown(Tier::Worker, "worker propagations", async move { stopped.stop().await });
-        let routes =
-            worker::api::routes().and(worker::api::dnssec::routes()).and(worker::api::audit::routes());
-        self.mount(Tier::Worker, at, service, routes).await
+        self.mount(Tier::Worker, at, service, worker::api::all_routes()).await
     }
 }
 

@@ -9,7 +9,7 @@ mod trace;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use ordain::actors::{api, central, mdns, producer, worker};
+use ordain::actors::describe_messages;
 use ordain::transport::frame::{FAULT_SCHEMA, HEADER_SCHEMA, Header, SCOPED_HEADER_SCHEMA, ScopedHeader};
 use ordain::transport::{Fault, Visit};
 
@@ -20,31 +20,8 @@ fn traced() -> Shapes {
     shapes.part::<Header<'static>>("frame", "header", HEADER_SCHEMA);
     shapes.part::<ScopedHeader<'static>>("frame", "header", SCOPED_HEADER_SCHEMA);
     shapes.part::<Fault>("frame", "fault", FAULT_SCHEMA);
-    every_table(&mut shapes);
+    describe_messages(&mut shapes);
     shapes
-}
-
-/// Visits the messages of every service. Add new tables here.
-fn every_table<V: Visit>(visit: &mut V) {
-    api::api::describe(visit);
-    central::api::describe(visit);
-    central::api::sink::describe(visit);
-    central::api::work::describe(visit);
-    central::api::audit::describe(visit);
-    central::api::dnssec::describe(visit);
-    central::api::imports::describe(visit);
-    central::api::ixfr::describe(visit);
-    central::api::refresh::describe(visit);
-    central::api::lookups::describe(visit);
-    central::api::propagation::describe(visit);
-    central::api::updates::describe(visit);
-    mdns::api::describe(visit);
-    producer::api::describe(visit);
-    producer::api::cluster::describe(visit);
-    ordain::actors::sink::api::describe(visit);
-    worker::api::describe(visit);
-    worker::api::audit::describe(visit);
-    worker::api::dnssec::describe(visit);
 }
 
 fn golden() -> std::path::PathBuf {
@@ -161,7 +138,7 @@ fn wire_names_are_unique() {
         }
     }
     let mut names = Names::default();
-    every_table(&mut names);
+    describe_messages(&mut names);
     let all = names.0.len();
     names.0.sort_unstable();
     names.0.dedup();
@@ -190,6 +167,6 @@ fn every_table_is_traced() {
     }
     let (mut in_sources, mut traced) = (0, Services::default());
     tables(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src/actors"), &mut in_sources);
-    every_table(&mut traced);
+    describe_messages(&mut traced);
     assert_eq!(traced.0.len(), in_sources, "traced: {:#?}", traced.0);
 }

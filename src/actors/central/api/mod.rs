@@ -36,7 +36,10 @@ pub mod updates;
 pub mod work;
 pub mod zones;
 
-use crate::transport::{Routes, Service, Visit};
+use crate::actors::tables::tables;
+#[doc(hidden)]
+pub use crate::compat::messages::*;
+use crate::transport::Service;
 
 /// Marker type that addresses the central service.
 #[derive(Debug, Clone, Copy)]
@@ -46,67 +49,34 @@ impl Service for Central {
     const NAME: &'static str = "central";
 }
 
-/// Generates `Handlers`, `routes` and `describe` from one list of message modules. [`work`] is mounted separately,
-/// because adding it would add supertraits to the released `Handlers`.
-macro_rules! tables {
-    ($first:ident $($table:ident)+) => {
-        /// Implemented by types that handle all of central's messages.
-        pub trait Handlers: $first::Handlers $(+ $table::Handlers)+ {}
-
-        impl<H: $first::Handlers $(+ $table::Handlers)+> Handlers for H {}
-
-        /// Returns the routes of all messages, for mounting on a transport.
-        #[must_use]
-        pub fn routes<H: Handlers>() -> Routes<H> {
-            $first::routes()$(.and($table::routes()))+
-        }
-
-        /// Visits every message type.
-        pub fn describe<V: Visit>(visit: &mut V) {
-            $first::describe(visit);
-            $($table::describe(visit);)+
-        }
-    };
-}
-
 tables! {
-    zones
-    recordsets
-    status
-    services
-    inbox
-    leases
-    outbox
-    static_tokens
-    blacklists
-    tlds
-    tsig_keys
-    quotas
-    shares
-    transfers
-    pools
-    tasks
-    reports
-    floating_ips
-    changes
-}
-
-/// Returns the routes that were added after the release. They are separate from [`routes`] because they would add
-/// supertraits to the released `Handlers`.
-#[must_use]
-pub fn added_routes<H>() -> Routes<H>
-where
-    H: dnssec::Handlers
-        + imports::Handlers
-        + ixfr::Handlers
-        + lookups::Handlers
-        + propagation::Handlers
-        + updates::Handlers,
-{
-    dnssec::routes()
-        .and(imports::routes())
-        .and(ixfr::routes())
-        .and(lookups::routes())
-        .and(propagation::routes())
-        .and(updates::routes())
+    audit,
+    blacklists,
+    changes,
+    dnssec,
+    floating_ips,
+    imports,
+    inbox,
+    ixfr,
+    leases,
+    lookups,
+    outbox,
+    pools,
+    propagation,
+    quotas,
+    recordsets,
+    refresh,
+    reports,
+    services,
+    shares,
+    sink,
+    static_tokens,
+    status,
+    tasks,
+    tlds,
+    transfers,
+    tsig_keys,
+    updates,
+    work,
+    zones,
 }

@@ -1,6 +1,4 @@
 //! The records of resources that sink handlers manage.
-//!
-//! This table is not part of [`super::Handlers`], whose bounds are released. Mount [`routes`] beside [`super::routes`].
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! The message of the audit. It has a table of its own, because the released `Handlers` cannot gain supertraits.
+//! The message of the audit.
 
 use std::time::Duration;
 

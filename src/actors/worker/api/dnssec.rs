@@ -1,4 +1,4 @@
-//! The message for signed zones. It has a table of its own, because the released `Handlers` cannot gain supertraits.
+//! The message for signed zones.
 
 use serde::{Deserialize, Serialize};
 

@@ -9,6 +9,7 @@ pub mod dnssec;
 
 use serde::{Deserialize, Serialize};
 
+use crate::actors::tables::tables;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::ZoneId;
 use crate::domain::service::shard_lease::ShardLease;
@@ -23,6 +24,8 @@ pub struct Worker;
 impl Service for Worker {
     const NAME: &'static str = "worker";
 }
+
+tables!(self, audit, dnssec);
 
 rpcs! { Worker;
     "publish_zone"   PublishZone   => (),        repeatable, key = zone;
