@@ -8,5 +8,6 @@ mod deployment;
 pub(crate) mod messages;
 pub(crate) mod names;
 pub(crate) mod paths;
+pub(crate) mod policy;
 pub(crate) mod store;
 pub(crate) mod uncalled;

@@ -17,7 +17,8 @@ use super::links;
 use super::middleware::connections::Connection;
 use crate::actors::central::api::Central;
 use crate::domain::auth::credentials::Catalogue;
-use crate::domain::auth::policy::{Decision, Rule, Target};
+use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::{Decision, Target};
 use crate::domain::ids::ProjectId;
 use crate::remote::http::Token;
 use crate::transport::{Cx, Fault, FaultCode, Message, Service};
@@ -69,7 +70,7 @@ impl Ctx {
     pub(super) async fn require_admin(&self) -> Result<(), ApiError> {
         let caller = &self.cx.caller;
         let target = Target::owned_by(caller.project.as_ref());
-        match self.api.policy.decide(Rule::Admin, caller, &target).await? {
+        match self.api.policy.decide_rule(Rule::Admin, caller, &target).await? {
             Decision::Allowed => Ok(()),
             Decision::Forbidden => Err(ApiError::forbidden()),
             // The operation's own policy rule reports a wrong scope.
@@ -81,7 +82,7 @@ impl Ctx {
     pub(super) async fn may(&self, rule: Rule) -> Result<bool, ApiError> {
         let caller = &self.cx.caller;
         let target = Target::owned_by(caller.project.as_ref());
-        Ok(self.api.policy.decide(rule, caller, &target).await? == Decision::Allowed)
+        Ok(self.api.policy.decide_rule(rule, caller, &target).await? == Decision::Allowed)
     }
 
     /// Fails if the identity service reports that the project does not exist.

@@ -22,7 +22,8 @@ use super::http::{Ask, HttpClient, HttpError, TrustError, encoded};
 pub use crate::compat::names::Referee;
 use crate::config::{PolicyConfig, QuestionForm};
 use crate::domain::auth::identity::Identity;
-use crate::domain::auth::policy::{AnyRule, Decision, PolicyInForce, Question, Rule, Target};
+use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::{AnyRule, Decision, PolicyInForce, Question, Target};
 
 /// Must exceed the duration of any operation that relies on a cached result.
 const CACHE_TTL: Duration = Duration::from_secs(10);
@@ -109,39 +110,37 @@ impl PolicyEnforcer {
     ///
     /// # Errors
     /// Returns the remote check to pass to [`Self::ask`] before trying again.
-    pub fn judge(
+    pub(crate) fn judge_rule(
         &self,
         rule: Rule,
         caller: &Identity,
         target: &Target<'_>,
     ) -> Result<Decision, Box<Question>> {
-        self.judge_any(rule.into(), caller, target)
-    }
-
-    /// Like [`Self::judge`], for any built-in rule.
-    pub(crate) fn judge_any(
-        &self,
-        rule: AnyRule,
-        caller: &Identity,
-        target: &Target<'_>,
-    ) -> Result<Decision, Box<Question>> {
-        self.policy.load().judge_any(rule, caller, target, &|question| self.remote.as_ref()?.cached(question))
+        self.policy
+            .load()
+            .judge_rule(rule, caller, target, &|question| self.remote.as_ref()?.cached(question))
     }
 
     /// Evaluates `rule`, running remote checks as needed.
     ///
     /// # Errors
     /// If a remote check fails.
-    pub async fn decide(
+    pub(crate) async fn decide_rule(
         &self,
         rule: Rule,
         caller: &Identity,
         target: &Target<'_>,
     ) -> Result<Decision, NoAnswer> {
-        self.decide_any(rule.into(), caller, target).await
+        for _ in 0..MAX_CHECKS {
+            match self.judge_rule(rule, caller, target) {
+                Ok(decision) => return Ok(decision),
+                Err(question) => self.ask(*question).await?,
+            }
+        }
+        Err(NoAnswer::Open)
     }
 
-    /// Like [`Self::decide`], for any built-in rule.
+    /// Evaluates a rule that was chosen by name, running remote checks as needed.
     ///
     /// # Errors
     /// If a remote check fails.
@@ -151,13 +150,7 @@ impl PolicyEnforcer {
         caller: &Identity,
         target: &Target<'_>,
     ) -> Result<Decision, NoAnswer> {
-        for _ in 0..MAX_CHECKS {
-            match self.judge_any(rule, caller, target) {
-                Ok(decision) => return Ok(decision),
-                Err(question) => self.ask(*question).await?,
-            }
-        }
-        Err(NoAnswer::Open)
+        self.decide_rule(rule.0, caller, target).await
     }
 
     /// Runs a remote check and caches its result for later evaluations.

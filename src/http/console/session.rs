@@ -4,7 +4,7 @@ use actix_web::HttpResponse;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::domain::auth::policy::Rule;
+use crate::domain::auth::policy::rules::Rule;
 use crate::domain::ids::ProjectId;
 use crate::http::context::Ctx;
 use crate::http::error::json;

@@ -10,7 +10,8 @@ use actix_web::http::header::HeaderMap;
 
 use super::query::Query;
 use crate::domain::auth::identity::Identity;
-use crate::domain::auth::policy::{Decision, Rule, Target};
+use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::{Decision, Target};
 use crate::domain::ids::ProjectId;
 use crate::http::error::ApiError;
 use crate::remote::policy::PolicyEnforcer;
@@ -51,7 +52,7 @@ pub(crate) async fn apply(
 }
 
 async fn authorize(rule: Rule, identity: &Identity, policy: &PolicyEnforcer) -> Result<(), ApiError> {
-    match policy.decide(rule, identity, &Target::owned_by(identity.project.as_ref())).await? {
+    match policy.decide_rule(rule, identity, &Target::owned_by(identity.project.as_ref())).await? {
         Decision::Allowed => Ok(()),
         Decision::Forbidden | Decision::WrongScope => Err(ApiError::forbidden()),
     }

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::propagation::{GetActivity, GetPropagationOverview, PoolLag, ServerLag};
 use crate::actors::producer::api::cluster::{GetCluster, RaftMember, ShardOwner};
-use crate::domain::auth::policy::Rule;
+use crate::domain::auth::policy::rules::Rule;
 use crate::domain::ids::{PoolId, ProjectId, ZoneId};
 use crate::domain::service::activity::{ActivityStep, STEP};
 use crate::domain::service::shard::Shard;

@@ -3,7 +3,8 @@
 use crate::actors::central::CentralService;
 use crate::actors::central::api::leases::FindGreatestToken;
 use crate::actors::central::error::CentralError;
-use crate::domain::auth::policy::{Rule, Target};
+use crate::domain::auth::policy::Target;
+use crate::domain::auth::policy::rules::Rule;
 use crate::store::repo::fences;
 use crate::transport::{Cx, Fault, Handle};
 

@@ -7,7 +7,8 @@
 use crate::actors::central::api::quotas::{GetProjectQuotas, ResetQuotas, SetQuotas};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::{Rule, Target};
+use crate::domain::auth::policy::Target;
+use crate::domain::auth::policy::rules::Rule;
 use crate::domain::ids::ProjectId;
 use crate::domain::tenancy::quota::Quotas;
 use crate::store::repo::admin::quotas;

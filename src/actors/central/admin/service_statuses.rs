@@ -9,7 +9,8 @@ use crate::actors::central::api::services::{
 };
 use crate::actors::central::error::CentralError;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::{Rule, Target};
+use crate::domain::auth::policy::Target;
+use crate::domain::auth::policy::rules::Rule;
 use crate::domain::ids::ServiceStatusId;
 use crate::domain::page::Page;
 use crate::domain::service::status::ServiceStatus;

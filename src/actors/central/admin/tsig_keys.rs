@@ -9,7 +9,8 @@ use crate::actors::central::api::tsig_keys::{
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::{Rule, Target};
+use crate::domain::auth::policy::Target;
+use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::tsig_key::TsigKey;
 use crate::domain::ids::TsigKeyId;
 use crate::domain::page::Page;

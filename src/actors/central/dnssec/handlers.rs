@@ -9,7 +9,7 @@ use crate::actors::central::recordsets::writer::author;
 use crate::actors::central::recordsets::writes::writable;
 use crate::actors::central::zones::handlers::lock_visible;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::{AddedRule, Rule};
+use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::dnssec::canonical::fits_nsec3;
 use crate::domain::dnssec::key::Key;
@@ -24,7 +24,7 @@ use crate::transport::{Cx, Fault, Handle};
 impl Handle<GetDnssec> for CentralService {
     async fn handle(&self, cx: &Cx, GetDnssec(id): GetDnssec) -> Result<DnssecStatus, Fault> {
         let zone = &self.visible_zone(cx, id).await?;
-        self.allow_zone(cx, AddedRule::GetZoneDnssec, zone)?;
+        self.allow_zone(cx, Rule::GetZoneDnssec, zone)?;
         Ok(self.store.read(|tx| Box::pin(self.dnssec_status(tx, zone))).await.map_err(CentralError::Store)?)
     }
 }
@@ -44,7 +44,7 @@ impl Handle<ChangeDnssec> for CentralService {
         let status = self.once::<ChangeDnssec, _, _>(cx, |tx| {
             Box::pin(async {
                 let mut zone = lock_visible(tx, cx, m.zone_id).await?;
-                self.allow_zone(cx, AddedRule::UpdateZoneDnssec, &zone)?;
+                self.allow_zone(cx, Rule::UpdateZoneDnssec, &zone)?;
                 if zone.kind != ZoneKind::Primary {
                     return Err(refusals::bad_request("Only PRIMARY zones can be signed").into());
                 }

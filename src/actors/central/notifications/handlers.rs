@@ -11,7 +11,8 @@ use crate::actors::central::api::outbox::{
     EmitExists, EmitFault, ForgetNotifications, Notification, OUTBOX_BUSY, Priority, TakeNotifications,
 };
 use crate::actors::central::error::CentralError;
-use crate::domain::auth::policy::{Rule, Target};
+use crate::domain::auth::policy::Target;
+use crate::domain::auth::policy::rules::Rule;
 use crate::domain::ids::ZoneId;
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;

@@ -5,7 +5,8 @@
 
 use super::remote;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::{AnyRule, Decision, Rule, Target};
+use crate::domain::auth::policy::rules::Rule;
+use crate::domain::auth::policy::{Decision, Target};
 use crate::domain::ids::ProjectId;
 use crate::domain::page::Scope;
 use crate::domain::zone::Zone;
@@ -37,7 +38,7 @@ pub(crate) fn has_direct_access(cx: &Cx, owner: Option<&ProjectId>) -> bool {
 
 impl CentralService {
     /// Fails unless `rule` allows the caller to act on `target`.
-    pub(crate) fn allow(&self, cx: &Cx, rule: impl Into<AnyRule>, target: &Target<'_>) -> Result<(), Fault> {
+    pub(crate) fn allow(&self, cx: &Cx, rule: Rule, target: &Target<'_>) -> Result<(), Fault> {
         match self.evaluate_rule(cx, rule, target)? {
             Decision::Allowed => Ok(()),
             Decision::Forbidden => Err(refusals::forbidden()),
@@ -56,19 +57,12 @@ impl CentralService {
     }
 
     /// Evaluates `rule`. Fails if a policy server must be queried first, which happens outside the transaction.
-    fn evaluate_rule(
-        &self,
-        cx: &Cx,
-        rule: impl Into<AnyRule>,
-        target: &Target<'_>,
-    ) -> Result<Decision, Fault> {
-        self.policy
-            .judge_any(rule.into(), &cx.caller, target)
-            .map_err(|question| remote::pending_query(&question))
+    fn evaluate_rule(&self, cx: &Cx, rule: Rule, target: &Target<'_>) -> Result<Decision, Fault> {
+        self.policy.judge_rule(rule, &cx.caller, target).map_err(|question| remote::pending_query(&question))
     }
 
     /// Like [`Self::allow`], for a zone.
-    pub(crate) fn allow_zone(&self, cx: &Cx, rule: impl Into<AnyRule>, zone: &Zone) -> Result<(), Fault> {
+    pub(crate) fn allow_zone(&self, cx: &Cx, rule: Rule, zone: &Zone) -> Result<(), Fault> {
         let id = zone.id.to_string();
         self.allow(cx, rule, &zone_target(cx, zone, &id))
     }

@@ -6,7 +6,8 @@ use super::apply::{self, Fence, PoolUpdateError};
 use crate::actors::central::CentralService;
 use crate::actors::central::api::pools::ResumePools;
 use crate::actors::central::error::CentralError;
-use crate::domain::auth::policy::{Rule, Target};
+use crate::domain::auth::policy::Target;
+use crate::domain::auth::policy::rules::Rule;
 use crate::store::repo::{fences, pool_work, pools as rows};
 use crate::transport::{Cx, Fault, Handle};
 

@@ -8,7 +8,8 @@ use crate::actors::central::api::recordsets::{
 };
 use crate::actors::central::policy::authorize::{has_direct_access, scope};
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::{Rule, Target};
+use crate::domain::auth::policy::Target;
+use crate::domain::auth::policy::rules::Rule;
 use crate::domain::ids::RecordsetId;
 use crate::domain::page::Page;
 use crate::domain::zone::recordset::Recordset;

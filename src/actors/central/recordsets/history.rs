@@ -4,7 +4,7 @@ use crate::actors::central::api::changes::{ApplyChangeset, FindZoneChanges, Roll
 use crate::actors::central::error::CentralError;
 use crate::actors::central::zones::wakeup::Lag;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
+use crate::domain::auth::policy::rules::Rule;
 use crate::domain::ids::ZoneId;
 use crate::domain::page::Page;
 use crate::domain::zone::changeset::Applied;

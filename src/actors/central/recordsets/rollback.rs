@@ -11,7 +11,7 @@ use crate::actors::central::error::CentralError;
 use crate::actors::central::zones::handlers::lock_visible;
 use crate::actors::central::zones::wakeup::Lag;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
+use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::changeset::{Applied, Item, Step, Subject};

@@ -7,7 +7,7 @@ use crate::actors::central::api::recordsets::{CreateRecordset, UpdateRecordset};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::zones::admission;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::Rule;
+use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::RecordsetId;
 use crate::domain::tenancy::quota::{Quotas, Resource};

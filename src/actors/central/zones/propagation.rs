@@ -10,7 +10,8 @@ use crate::actors::central::api::propagation::{
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::actors::central::repair::serials;
-use crate::domain::auth::policy::{Rule, Target};
+use crate::domain::auth::policy::Target;
+use crate::domain::auth::policy::rules::Rule;
 use crate::domain::pool::{Nameserver, Pool};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::problem::{Problem, Source};

@@ -13,7 +13,7 @@ use crate::actors::central::api::zones::XfrZone;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::{CentralService, NUDGE_TIMEOUT, refusals};
 use crate::actors::worker::api::RefreshZone;
-use crate::domain::auth::policy::Rule;
+use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::{Zone, ZoneChanges, ZoneKind};

@@ -13,7 +13,7 @@ use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::recordsets::writes::writable;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::auth::policy::AddedRule;
+use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name_pattern::may_match_in;
 use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigSecret};
 use crate::domain::ids::UpdateKeyId;
@@ -31,7 +31,7 @@ impl Handle<CreateUpdateKey> for CentralService {
         let created = self.once::<CreateUpdateKey, _, _>(cx, |tx| {
             Box::pin(async {
                 let zone = lock_visible(tx, cx, m.zone_id).await?;
-                self.allow_zone(cx, AddedRule::CreateUpdateKey, &zone)?;
+                self.allow_zone(cx, Rule::CreateUpdateKey, &zone)?;
                 writable(&zone)?;
                 let Some(project_id) = zone.project_id.filter(|_| zone.kind == ZoneKind::Primary) else {
                     return Err(
@@ -75,7 +75,7 @@ impl Handle<CreateUpdateKey> for CentralService {
 impl Handle<GetUpdateKey> for CentralService {
     async fn handle(&self, cx: &Cx, m: GetUpdateKey) -> Result<UpdateKey, Fault> {
         let zone = self.visible_zone(cx, m.zone_id).await?;
-        self.allow_zone(cx, AddedRule::GetUpdateKey, &zone)?;
+        self.allow_zone(cx, Rule::GetUpdateKey, &zone)?;
         let found = self.store.read(|tx| Box::pin(update_keys::get_all(tx, zone.id, [m.id]))).await;
         found.map_err(CentralError::Store)?.pop().ok_or_else(refusals::update_key_not_found)
     }
@@ -84,7 +84,7 @@ impl Handle<GetUpdateKey> for CentralService {
 impl Handle<FindUpdateKeys> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindUpdateKeys) -> Result<Page<UpdateKey>, Fault> {
         let zone = self.visible_zone(cx, m.zone_id).await?;
-        self.allow_zone(cx, AddedRule::FindUpdateKeys, &zone)?;
+        self.allow_zone(cx, Rule::FindUpdateKeys, &zone)?;
         let found =
             self.store.read(|tx| Box::pin(update_keys::find(tx, zone.id, m.name.as_deref(), &m.page)));
         Ok(found.await.map_err(CentralError::Store)?)
@@ -96,7 +96,7 @@ impl Handle<DeleteUpdateKey> for CentralService {
         self.once::<DeleteUpdateKey, _, _>(cx, |tx| {
             Box::pin(async {
                 let zone = lock_visible(tx, cx, m.zone_id).await?;
-                self.allow_zone(cx, AddedRule::DeleteUpdateKey, &zone)?;
+                self.allow_zone(cx, Rule::DeleteUpdateKey, &zone)?;
                 let key = update_keys::get_all(tx, zone.id, [m.id]).await?.pop();
                 let key = key.ok_or_else(refusals::update_key_not_found)?;
                 update_keys::delete(tx, key.id).await?;

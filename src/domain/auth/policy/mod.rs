@@ -3,34 +3,34 @@
 //! Invariants: every `Rule` is defined; a loaded policy has no unknown references or cycles, so checks cannot fail; a
 //! policy is immutable and cheap to share.
 
-mod added;
-mod defaults;
 mod eval;
 mod in_force;
 mod oslo;
 mod parse;
 mod question;
+pub(crate) mod rules;
 mod target;
 
 use std::collections::BTreeMap;
 
-pub(crate) use added::AddedRule;
-pub use added::AnyRule;
-pub use defaults::Rule;
 pub use in_force::PolicyInForce;
 pub use parse::{ParseError, ParseErrorKind};
 pub use question::Question;
+pub use rules::AnyRule;
 pub use target::{Attribute, Target};
 
 use super::identity::{Identity, TokenScope};
-use added::BUILT_IN;
+pub use crate::compat::policy::Rule;
 use eval::EvalContext;
 use parse::Check;
+
+/// The number of rules that precede the operator's own.
+const BUILT_IN: usize = rules::Rule::ALL.len();
 
 /// A complete, compiled set of rules.
 #[derive(Debug, Clone)]
 pub struct Policy {
-    /// The built-in rules in the order of `Rule::ALL` and `AddedRule::ALL`, followed by the operator's own.
+    /// The built-in rules in the order of `Rule::ALL`, followed by the operator's own.
     checks: Vec<Check>,
     /// Rule names and expressions, in the same order.
     texts: Vec<(String, String)>,
@@ -168,7 +168,7 @@ impl Policy {
         V: AsRef<str>,
     {
         let Definitions { names, texts, index, has_own_default } = Definitions::new(defaults, rules);
-        let fallback = has_own_default.then_some(Rule::Default as usize);
+        let fallback = has_own_default.then_some(rules::Rule::Default as usize);
         let references = oslo::References { index: &|name| index.get(name).copied(), fallback };
         let mut warnings = Vec::new();
         let mut warn = |rule: &str, problem| warnings.push(PolicyWarning { rule: rule.to_owned(), problem });
@@ -212,48 +212,25 @@ impl Policy {
     ///
     /// # Errors
     /// Returns the remote check that must be made first if `answers` has no result for it.
-    pub fn judge(
+    pub(crate) fn judge_rule(
         &self,
-        rule: Rule,
+        rule: rules::Rule,
         caller: &Identity,
         target: &Target<'_>,
         answers: &dyn Fn(&Question) -> Option<bool>,
     ) -> Result<Decision, Box<Question>> {
-        self.judge_any(rule.into(), caller, target, answers)
-    }
-
-    /// Like [`Self::judge`], for any built-in rule.
-    pub(crate) fn judge_any(
-        &self,
-        rule: AnyRule,
-        caller: &Identity,
-        target: &Target<'_>,
-        answers: &dyn Fn(&Question) -> Option<bool>,
-    ) -> Result<Decision, Box<Question>> {
-        let wrong_scope = caller.scope != TokenScope::Project && rule.wants_project_scope;
+        let wrong_scope = caller.scope != TokenScope::Project && rule.wants_project_scope();
         if caller.system {
             return Ok(Decision::Allowed);
         }
         if self.enforce_scope && wrong_scope {
             return Ok(Decision::WrongScope);
         }
-        let context = EvalContext { rule: rule.name, caller, target, answers };
-        Ok(match self.checks.get(rule.index) {
+        let context = EvalContext { rule: rule.name(), caller, target, answers };
+        Ok(match self.checks.get(rule as usize) {
             Some(check) if self.evaluate(check, &context)? == Some(true) => Decision::Allowed,
             _ => Decision::Forbidden,
         })
-    }
-
-    /// Like [`Self::judge`], but denies access if a remote check would be needed.
-    #[must_use]
-    pub fn decide(&self, rule: Rule, caller: &Identity, target: &Target<'_>) -> Decision {
-        self.judge(rule, caller, target, &|_| None).unwrap_or(Decision::Forbidden)
-    }
-
-    /// Returns true if `rule` allows `caller` to act on `target`. The system identity is always allowed.
-    #[must_use]
-    pub fn check(&self, rule: Rule, caller: &Identity, target: &Target<'_>) -> bool {
-        self.decide(rule, caller, target) == Decision::Allowed
     }
 }
 
@@ -270,20 +247,18 @@ impl Definitions {
         defaults: Defaults,
         overrides: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<str>)>,
     ) -> Self {
-        let built_in = |rule: &Rule| match defaults.tell_roles_apart {
+        let built_in = |rule: &rules::Rule| match defaults.tell_roles_apart {
             true => rule.default_text().to_owned(),
             false => rule.legacy_text().to_owned(),
         };
-        let mut names: Vec<String> = Rule::ALL.iter().map(|rule| rule.name().to_owned()).collect();
-        let mut texts: Vec<String> = Rule::ALL.iter().map(built_in).collect();
-        names.extend(AddedRule::ALL.iter().map(|rule| rule.name().to_owned()));
-        texts.extend(AddedRule::ALL.iter().map(|rule| rule.default_text().to_owned()));
+        let mut names: Vec<String> = rules::Rule::ALL.iter().map(|rule| rule.name().to_owned()).collect();
+        let mut texts: Vec<String> = rules::Rule::ALL.iter().map(built_in).collect();
         let mut index: BTreeMap<String, usize> =
             names.iter().enumerate().map(|(at, name)| (name.clone(), at)).collect();
         let mut has_own_default = false;
         for (name, text) in overrides {
             let (name, text) = (name.as_ref(), text.as_ref());
-            has_own_default |= name == Rule::Default.name();
+            has_own_default |= name == rules::Rule::Default.name();
             match index.get(name).and_then(|at| texts.get_mut(*at)) {
                 Some(slot) => text.clone_into(slot),
                 None => {

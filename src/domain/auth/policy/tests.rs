@@ -183,6 +183,9 @@ fn rule_names_are_unique_and_round_trip() {
     for rule in Rule::ALL {
         assert_eq!(rule.name().parse::<Rule>().unwrap(), *rule);
     }
+    for rule in rules::Rule::ALL {
+        assert_eq!(rule.name().parse::<rules::Rule>().unwrap(), *rule);
+    }
     assert!("colour_zone".parse::<Rule>().is_err());
 }
 
@@ -192,8 +195,7 @@ fn added_rule_follows_older_rules_unless_overridden() {
     let target = Target { zone_type: Some("PRIMARY"), ..Target::owned_by(Some(&project)) };
     let is_allowed = |overrides: &[(&str, &str)]| {
         let policy = Policy::with_overrides(overrides.iter().copied()).unwrap();
-        policy.judge_any(AddedRule::CreateUpdateKey.into(), &member, &target, &|_| None)
-            == Ok(Decision::Allowed)
+        policy.judge_rule(rules::Rule::CreateUpdateKey, &member, &target, &|_| None) == Ok(Decision::Allowed)
     };
     assert!(is_allowed(&[]));
     assert!(!is_allowed(&[("delete_recordset", "role:admin")]));

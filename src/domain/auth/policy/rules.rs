@@ -41,33 +41,28 @@ macro_rules! rules {
     ($($variant:ident $name:literal = $text:expr;)+) => {
         /// A policy rule that the service checks.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-        #[expect(missing_docs, reason = "variants are named after their rules")]
-        pub enum Rule { $($variant,)+ }
+        pub(crate) enum Rule { $($variant,)+ }
 
         impl Rule {
-            pub const ALL: &'static [Self] = &[$(Self::$variant,)+];
+            pub(crate) const ALL: &'static [Self] = &[$(Self::$variant,)+];
 
             /// The name in policy files.
-            #[must_use]
-            pub const fn name(self) -> &'static str {
+            pub(crate) const fn name(self) -> &'static str {
                 match self { $(Self::$variant => $name,)+ }
             }
 
             /// Returns true if the rule requires a project-scoped token.
-            #[must_use]
-            pub const fn wants_project_scope(self) -> bool {
+            pub(crate) const fn wants_project_scope(self) -> bool {
                 !matches!(self, Self::FindZoneShares | Self::FindZoneTransferRequests)
             }
 
             /// The legacy default, which does not distinguish readers from members of the owning project.
-            #[must_use]
-            pub fn legacy_text(self) -> &'static str {
+            pub(crate) fn legacy_text(self) -> &'static str {
                 legacy(self.default_text())
             }
 
             /// The expression used when no policy file overrides the rule.
-            #[must_use]
-            pub const fn default_text(self) -> &'static str {
+            pub(crate) const fn default_text(self) -> &'static str {
                 match self { $(Self::$variant => $text,)+ }
             }
         }
@@ -83,6 +78,18 @@ macro_rules! rules {
             }
         }
     };
+}
+
+/// A built-in rule that is chosen by name at run time.
+#[derive(Debug, Clone, Copy)]
+pub struct AnyRule(pub(crate) Rule);
+
+impl FromStr for AnyRule {
+    type Err = UnknownRule;
+
+    fn from_str(name: &str) -> Result<Self, UnknownRule> {
+        name.parse().map(Self)
+    }
 }
 
 fn legacy(text: &'static str) -> &'static str {
@@ -109,7 +116,7 @@ fn legacy(text: &'static str) -> &'static str {
     }
 }
 
-/// A name that does not match any [`Rule`].
+/// A name that does not match any built-in rule.
 #[derive(Debug, Clone, thiserror::Error, PartialEq, Eq)]
 #[error("unknown policy rule {name}")]
 pub struct UnknownRule {
@@ -218,4 +225,13 @@ rules! {
     GetQuotas "get_quotas" = QUOTA_READER;
     SetQuota "set_quota" = ADMIN;
     ResetQuotas "reset_quotas" = ADMIN;
+
+    // These defaults refer to general rules, so that a policy file that restricts those restricts these too.
+    CreateUpdateKey "create_update_key" =
+        "rule:update_zone and rule:create_recordset and rule:update_recordset and rule:delete_recordset";
+    FindUpdateKeys "find_update_keys" = "rule:find_zones";
+    GetUpdateKey "get_update_key" = "rule:find_zones";
+    DeleteUpdateKey "delete_update_key" = "rule:update_zone";
+    GetZoneDnssec "get_zone_dnssec" = "rule:get_zone";
+    UpdateZoneDnssec "update_zone_dnssec" = "rule:update_zone";
 }
