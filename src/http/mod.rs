@@ -13,6 +13,7 @@ mod error;
 mod extract;
 mod health;
 mod health_server;
+mod link;
 mod links;
 #[cfg(feature = "testing")]
 mod local;

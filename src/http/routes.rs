@@ -5,11 +5,14 @@
 //! - The first entry that matches a request's path handles it.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::sync::Arc;
 
+use actix_web::dev::Payload;
 use actix_web::guard::fn_guard;
 use actix_web::http::Method;
-use actix_web::{FromRequest, Handler, Responder, Route, web};
+use actix_web::{FromRequest, Handler, HttpRequest, HttpResponse, Responder, Route, web};
+use futures::future::LocalBoxFuture;
 use percent_encoding::percent_decode_str;
 
 use super::openapi::Operation;
@@ -86,7 +89,7 @@ impl Routes {
         A: FromRequest + 'static,
         F::Output: Responder + 'static,
     {
-        let otherwise = Some(web::to(otherwise));
+        let otherwise = Some(route(web::route(), otherwise));
         let entry = RouteEntry { path: path.into(), routes: Vec::new(), otherwise, operations: Vec::new() };
         self.entries.push(entry);
         let last = self.entries.len() - 1;
@@ -145,6 +148,32 @@ impl Routes {
     }
 }
 
+/// A handler with its extractors, as one type.
+type Erased = Rc<dyn Fn(HttpRequest, Payload) -> LocalBoxFuture<'static, HttpResponse>>;
+
+/// Attaches `handler` to a route. actix generates a whole service for each type of handler, so it only gets [`Erased`].
+fn route<F, A>(route: Route, handler: F) -> Route
+where
+    F: Handler<A>,
+    A: FromRequest + 'static,
+    F::Output: Responder + 'static,
+{
+    let erased: Erased = Rc::new(move |request, mut payload| {
+        let handler = handler.clone();
+        Box::pin(async move {
+            match A::from_request(&request, &mut payload).await {
+                Ok(arguments) => handler.call(arguments).await.respond_to(&request).map_into_boxed_body(),
+                Err(error) => HttpResponse::from_error(error),
+            }
+        })
+    });
+    attach(route, erased)
+}
+
+fn attach(route: Route, handler: Erased) -> Route {
+    route.to(move |request: HttpRequest, payload: web::Payload| handler(request, payload.into_inner()))
+}
+
 macro_rules! methods {
     ($($(#[$doc:meta])* $name:ident $method:ident;)+) => {$(
         $(#[$doc])*
@@ -154,7 +183,7 @@ macro_rules! methods {
             A: FromRequest + 'static,
             F::Output: Responder + 'static,
         {
-            self.routes.push(web::$name().to(handler));
+            self.routes.push(route(web::$name(), handler));
             self.described(Method::$method, describe)
         }
     )+};
@@ -186,7 +215,7 @@ impl RouteEntry {
         A: FromRequest + 'static,
         F::Output: Responder + 'static,
     {
-        self.routes.push(web::method(method).to(handler));
+        self.routes.push(route(web::method(method), handler));
         self
     }
 }
@@ -195,7 +224,7 @@ impl RouteEntry {
 mod tests {
     use std::collections::BTreeSet;
 
-    use actix_web::{App, HttpRequest, test};
+    use actix_web::{App, test};
 
     use super::*;
 

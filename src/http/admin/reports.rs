@@ -1,20 +1,20 @@
 //! `/admin/reports`: counts of zones, records and projects.
 
-use crate::http::extract::query::encode_segment;
+use crate::domain::url;
+use crate::http::link::{Link, Links};
 use crate::http::openapi::{Operation, Parameter};
 use crate::http::routes::Routes;
 use schemars::JsonSchema;
 use std::collections::BTreeMap;
-use std::fmt;
 
 use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
-use serde_json::{Map, Value, json as value};
+use serde_json::{Map, Value};
 
 use crate::actors::central::api::reports::{Count, Counted, FindTenants, GetTenant};
 use crate::domain::ids::ProjectId;
 use crate::http::context::Ctx;
-use crate::http::error::{Printed, json};
+use crate::http::error::json;
 use crate::http::v2::{Answer, method_not_allowed, project_in_path};
 use crate::transport::Fault;
 
@@ -44,11 +44,11 @@ pub(super) fn routes(routes: &mut Routes) {
 }
 
 async fn counts(ctx: Ctx) -> Answer {
-    let mut all = Map::new();
+    let mut all = BTreeMap::new();
     for (name, what) in COUNTS.into_iter().filter(|(_, what)| *what != Counted::ZonesDelayedNotify) {
-        all.insert(name.to_owned(), value!(ctx.central(Count { what }).await?));
+        all.insert(name.to_owned(), ctx.central(Count { what }).await?);
     }
-    Ok(respond(&all))
+    Ok(respond(all))
 }
 
 async fn count(ctx: Ctx, request: HttpRequest) -> Answer {
@@ -58,11 +58,11 @@ async fn count(ctx: Ctx, request: HttpRequest) -> Answer {
         return Err(Fault::not_found("report_not_found", message).into());
     };
     let number = ctx.central(Count { what }).await?;
-    Ok(respond(&Map::from_iter([(name.to_owned(), value!(number))])))
+    Ok(respond(BTreeMap::from([(name.to_owned(), number)])))
 }
 
-fn respond(counts: &Map<String, Value>) -> HttpResponse {
-    json(&mut HttpResponse::Ok(), &value!({"counts": [counts]}))
+fn respond(counts: BTreeMap<String, u64>) -> HttpResponse {
+    json(&mut HttpResponse::Ok(), &Counts { counts: vec![counts] })
 }
 
 async fn tenants(ctx: Ctx) -> Answer {
@@ -71,27 +71,22 @@ async fn tenants(ctx: Ctx) -> Answer {
     let tenants = found.iter().map(|(id, zone_count)| Tenant {
         id,
         zone_count: *zone_count,
-        links: Links { own: Printed(Url { base, project: Some(id) }) },
+        links: links(base, Some(id)),
     });
-    let list = Tenants {
-        links: Links { own: Printed(Url { base, project: None }) },
-        metadata: Map::new(),
-        tenants: tenants.collect(),
-    };
+    let list = Tenants { links: links(base, None), metadata: Map::new(), tenants: tenants.collect() };
     Ok(json(&mut HttpResponse::Ok(), &list))
 }
 
 async fn tenant(ctx: Ctx, request: HttpRequest) -> Answer {
     let project = project_in_path(&request)?;
     let zones = ctx.central(GetTenant { project: project.clone() }).await?;
-    let links = Links { own: Printed(Url { base: ctx.api.base_uri(), project: Some(&project) }) };
+    let links = links(ctx.api.base_uri(), Some(&project));
     let zones: Vec<&str> = zones.iter().map(crate::domain::dns::name::Name::as_str).collect();
     Ok(json(&mut HttpResponse::Ok(), &Report { id: &project, zones_count: zones.len(), zones, links }))
 }
 
 /// Counts, keyed by what is counted.
-#[derive(JsonSchema)]
-#[expect(dead_code, reason = "only its schema is used")]
+#[derive(Serialize, JsonSchema)]
 struct Counts {
     counts: Vec<BTreeMap<String, u64>>,
 }
@@ -118,23 +113,7 @@ struct Report<'a> {
     links: Links<'a>,
 }
 
-#[derive(Serialize, JsonSchema)]
-#[schemars(inline)]
-struct Links<'a> {
-    #[serde(rename = "self")]
-    own: Printed<Url<'a>>,
-}
-
-struct Url<'a> {
-    base: &'a str,
-    project: Option<&'a ProjectId>,
-}
-
-impl fmt::Display for Url<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/v2/reports/tenants", self.base)?;
-        let Some(project) = self.project else { return Ok(()) };
-        f.write_str("/")?;
-        encode_segment(project.as_str(), f)
-    }
+fn links(base: &str, project: Option<&ProjectId>) -> Links<'static> {
+    let id = project.map(|project| format!("/{}", url::encode(project.as_str())));
+    Links::own(Link::text(format!("{base}/v2/reports/tenants{}", id.unwrap_or_default())))
 }

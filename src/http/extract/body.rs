@@ -48,6 +48,11 @@ impl Object {
         Self { members: members.iter().map(|(name, value)| (name.clone(), value.clone())).collect() }
     }
 
+    /// The last value of the member `name`.
+    pub(crate) fn get(&self, name: &str) -> Option<&Value> {
+        self.members.iter().rfind(|(known, _)| known == name).map(|(_, value)| value)
+    }
+
     pub(crate) fn members(&self) -> impl Iterator<Item = (&str, &Value)> {
         self.members.iter().map(|(name, value)| (name.as_str(), value))
     }

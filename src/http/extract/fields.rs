@@ -1,17 +1,25 @@
-//! Declares the fields of a request body and which of them the client may set.
+//! The table of a request body's fields, which gives their access, limits, parsers and OpenAPI description.
 //!
 //! Invariants:
 //! - Fields are processed in request order, and unknown fields are rejected.
 //! - A read-only field is accepted only with its current value. An immutable field may also be set while it is null.
 
+use std::borrow::Cow;
 use std::cell::OnceCell;
 
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde::Serialize;
 use serde_json::Value;
 
 use super::body::Object;
+use super::value::{self, bad_value};
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::http::error::ApiError;
 use crate::transport::Fault;
+
+/// Generates a schema and registers the schemas it references.
+pub(crate) type SchemaFn = fn(&mut SchemaGenerator) -> Schema;
+type Setter<T> = fn(&mut T, Input<'_>) -> Result<(), ApiError>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Access {
@@ -21,50 +29,188 @@ pub(crate) enum Access {
     ReadOnly,
 }
 
-/// The fields of one resource type.
-#[derive(Debug)]
-pub(crate) struct FieldSet {
-    /// Resource name used in error messages.
-    pub(crate) resource: &'static str,
-    pub(crate) members: &'static [(&'static str, Access)],
+/// Everything about a field except its parser.
+#[derive(Clone, Copy)]
+pub(crate) struct Spec {
+    pub(crate) name: &'static str,
+    pub(crate) access: Access,
+    /// Whether a create request must have it.
+    pub(crate) required: bool,
+    /// In characters.
+    pub(crate) max_length: Option<usize>,
+    pub(crate) range: Option<(i64, i64)>,
+    /// The schema and description, if the response has no such field to take them from.
+    pub(crate) schema: Option<(SchemaFn, &'static str)>,
+    pub(crate) example: Option<&'static str>,
 }
 
-impl FieldSet {
-    /// Validates `object` and calls `set` for each field to apply. `current` renders the existing resource (null on
-    /// create). It is called at most once, and only if a field has to be compared.
-    pub(crate) fn read<'o>(
-        &self,
-        object: &'o Object,
-        current: impl Fn() -> Value,
-        mut set: impl FnMut(&'o str, &'o Value) -> Result<(), ApiError>,
-    ) -> Result<(), ApiError> {
-        let rendered = OnceCell::new();
-        let stored = |name: &str| rendered.get_or_init(&current).get(name).unwrap_or(&Value::Null);
-        let mut refused = Vec::new();
-        for (name, value) in object.members() {
-            let access = self.members.iter().find(|(known, _)| *known == name).map(|(_, access)| *access);
-            match access {
-                None => refused.push(name),
-                Some(Access::Write) => set(name, value)?,
-                Some(Access::Immutable) if stored(name).is_null() => set(name, value)?,
-                Some(Access::Immutable | Access::ReadOnly) if stored(name) == value => {}
-                Some(Access::Immutable | Access::ReadOnly) => {
-                    refused.push(name);
-                    break;
-                }
-            }
-        }
-        if refused.is_empty() { Ok(()) } else { Err(self.refuse(&refused)) }
+/// Starts the declaration of a writable, optional field.
+pub(crate) const fn field(name: &'static str) -> Spec {
+    Spec {
+        name,
+        access: Access::Write,
+        required: false,
+        max_length: None,
+        range: None,
+        schema: None,
+        example: None,
+    }
+}
+
+impl Spec {
+    pub(crate) const fn access(self, access: Access) -> Self {
+        Self { access, ..self }
     }
 
-    fn refuse(&self, names: &[&str]) -> ApiError {
-        let quoted: Vec<String> = names.iter().map(|name| quoted(name)).collect();
-        ApiError::invalid_object(format!(
-            "Provided object does not match schema. Keys [{}] are not valid for {}",
-            quoted.join(", "),
-            self.resource
-        ))
+    pub(crate) const fn required(self) -> Self {
+        Self { required: true, ..self }
     }
+
+    pub(crate) const fn max(self, characters: usize) -> Self {
+        Self { max_length: Some(characters), ..self }
+    }
+
+    pub(crate) const fn range(self, min: i64, max: i64) -> Self {
+        Self { range: Some((min, max)), ..self }
+    }
+
+    /// Documents the field as a `V`. The description may be empty.
+    pub(crate) const fn typed<V: JsonSchema>(self, description: &'static str) -> Self {
+        Self { schema: Some((SchemaGenerator::subschema_for::<V>, description)), ..self }
+    }
+
+    pub(crate) const fn example(self, example: &'static str) -> Self {
+        Self { example: Some(example), ..self }
+    }
+
+    /// Ends the declaration with the function that parses the value into a `T`.
+    pub(crate) const fn set<T>(self, set: Setter<T>) -> Field<T> {
+        Field { spec: self, set }
+    }
+
+    /// Ends the declaration of a field that the caller parses later, because it depends on others.
+    pub(crate) const fn deferred<T>(self) -> Field<T> {
+        self.set(|_, _| Ok(()))
+    }
+}
+
+/// One row of a [`FieldSet`].
+pub(crate) struct Field<T> {
+    spec: Spec,
+    set: Setter<T>,
+}
+
+/// A field's value in a request. Its methods apply the field's limits.
+#[derive(Clone, Copy)]
+pub(crate) struct Input<'a> {
+    pub(crate) value: &'a Value,
+    pub(crate) spec: &'a Spec,
+}
+
+impl<'a> Input<'a> {
+    pub(crate) fn text(self) -> Result<Cow<'a, str>, ApiError> {
+        value::text(self.value, self.spec.name, self.spec.max_length.unwrap_or(usize::MAX))
+    }
+
+    pub(crate) fn string(self) -> Result<String, ApiError> {
+        self.text().map(Cow::into_owned)
+    }
+
+    pub(crate) fn optional_string(self) -> Result<Option<String>, ApiError> {
+        (!self.value.is_null()).then(|| self.string()).transpose()
+    }
+
+    pub(crate) fn integer(self) -> Result<i64, ApiError> {
+        let name = self.spec.name;
+        match (value::integer(self.value, name)?, self.spec.range) {
+            (number, Some((min, _))) if number < min => {
+                Err(bad_value(format_args!("Value must be >= {min} for field {name}")))
+            }
+            (number, Some((_, max))) if number > max => {
+                Err(bad_value(format_args!("Value too high for {name}")))
+            }
+            (number, _) => Ok(number),
+        }
+    }
+}
+
+/// Stores a successfully parsed value.
+pub(crate) fn put<V>(slot: &mut Option<V>, parsed: Result<V, ApiError>) -> Result<(), ApiError> {
+    parsed.map(|value| *slot = Some(value))
+}
+
+/// The fields of a request body that is parsed into a `T`.
+pub(crate) struct FieldSet<T: 'static> {
+    /// Resource name used in error messages.
+    pub(crate) resource: &'static str,
+    /// The names that a client may only send back unchanged, unless they are in `fields` too.
+    pub(crate) read_only: &'static [&'static str],
+    pub(crate) fields: &'static [Field<T>],
+}
+
+impl<T: Default> FieldSet<T> {
+    /// Parses a body that has no stored resource to compare with.
+    pub(crate) fn read(&self, object: &Object) -> Result<T, ApiError> {
+        self.read_into(T::default(), object, &())
+    }
+
+    /// Parses `object` into `given`. `current` is the existing resource's view, or `()` on create. It is rendered only if
+    /// a field has to be compared.
+    pub(crate) fn read_into(
+        &self,
+        mut given: T,
+        object: &Object,
+        current: &impl Serialize,
+    ) -> Result<T, ApiError> {
+        let rendered = OnceCell::new();
+        let render = || serde_json::to_value(current).unwrap_or_default();
+        let stored = |name: &str| rendered.get_or_init(render).get(name).unwrap_or(&Value::Null);
+        let mut refused = Vec::new();
+        for (name, value) in object.members() {
+            let settable = |field: &&Field<T>| match field.spec.access {
+                Access::Write => true,
+                Access::Immutable => stored(name).is_null(),
+                Access::ReadOnly => false,
+            };
+            if let Some(Field { spec, set }) = self.field(name).filter(settable) {
+                set(&mut given, Input { value, spec })?;
+            } else if !self.has(name) {
+                refused.push(name);
+            } else if stored(name) != value {
+                refused.push(name);
+                break;
+            }
+        }
+        if refused.is_empty() { Ok(given) } else { Err(refuse(self.resource, &refused)) }
+    }
+
+    /// The fields, for the OpenAPI description.
+    pub(crate) fn specs(&self) -> Vec<Spec> {
+        self.fields.iter().map(|field| field.spec).collect()
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.read_only.contains(&name) || self.field(name).is_some()
+    }
+
+    fn field(&self, name: &str) -> Option<&Field<T>> {
+        self.fields.iter().find(|field| field.spec.name == name)
+    }
+
+    /// Builds the error that lists the required fields that `object` lacks.
+    pub(crate) fn missing(&self, object: &Object) -> ApiError {
+        let absent =
+            self.fields.iter().filter(|field| field.spec.required && object.get(field.spec.name).is_none());
+        Fault::violations(absent.map(|field| missing(field.spec.name)).collect()).into()
+    }
+}
+
+fn refuse(resource: &str, names: &[&str]) -> ApiError {
+    let quoted: Vec<String> = names.iter().map(|name| quoted(name)).collect();
+    ApiError::invalid_object(format!(
+        "Provided object does not match schema. Keys [{}] are not valid for {resource}",
+        quoted.join(", "),
+    ))
 }
 
 /// Quotes a string like Python's `repr`.
@@ -87,21 +233,13 @@ fn quoted(text: &str) -> String {
 }
 
 /// Builds the violation for a missing required field.
-pub(crate) fn missing(name: &str) -> Violation {
+fn missing(name: &str) -> Violation {
     Violation {
         path: vec![name_at("records"), PathElement::Index(0), name_at(name)],
         message: format!("'{name}' is a required property"),
         validator: "required".to_owned(),
         validator_value: list(name),
     }
-}
-
-/// Unwraps required fields, or reports all that are missing.
-pub(crate) fn required<T, const N: usize>(members: [(&str, Option<T>); N]) -> Result<[T; N], ApiError> {
-    let absent: Vec<Violation> =
-        members.iter().filter(|(_, value)| value.is_none()).map(|(name, _)| missing(name)).collect();
-    let values: Vec<T> = members.into_iter().filter_map(|(_, value)| value).collect();
-    values.try_into().map_err(|_| Fault::violations(absent).into())
 }
 
 pub(crate) fn name_at(name: &str) -> PathElement {
@@ -118,31 +256,33 @@ mod tests {
 
     use super::*;
 
-    const FIELDS: FieldSet = FieldSet {
+    const FIELDS: FieldSet<Vec<String>> = FieldSet {
         resource: "thing",
-        members: &[
-            ("name", Access::Immutable),
-            ("size", Access::Write),
-            ("status", Access::ReadOnly),
-            ("updated_at", Access::ReadOnly),
-        ],
+        read_only: &["status", "updated_at"],
+        fields: &[field("name").access(Access::Immutable).set(note), field("size").range(1, 9).set(note)],
     };
+
+    fn note(set: &mut Vec<String>, input: Input<'_>) -> Result<(), ApiError> {
+        if input.spec.range.is_some() {
+            input.integer()?;
+        }
+        set.push(input.spec.name.to_owned());
+        Ok(())
+    }
 
     /// Returns the names of the fields set, or the error message.
     fn read(body: &str, current: &Value) -> Result<Vec<String>, String> {
         let object = Object::parse(body.as_bytes()).unwrap();
-        let mut set = Vec::new();
-        FIELDS
-            .read(
-                &object,
-                || current.clone(),
-                |name, _| {
-                    set.push(name.to_owned());
-                    Ok(())
-                },
-            )
-            .map_err(|error| error.to_string())?;
-        Ok(set)
+        FIELDS.read_into(Vec::new(), &object, current).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn declared_range_is_enforced() {
+        assert!(read(r#"{"size": 9}"#, &Value::Null).is_ok());
+        assert!(
+            read(r#"{"size": 0}"#, &Value::Null).unwrap_err().ends_with("Value must be >= 1 for field size")
+        );
+        assert!(read(r#"{"size": 10}"#, &Value::Null).unwrap_err().ends_with("Value too high for size"));
     }
 
     fn refused(body: &str, current: &Value) -> String {

@@ -7,8 +7,7 @@ use actix_web::{FromRequest, HttpRequest};
 use uuid::Uuid;
 
 use crate::domain::ids::{
-    BlacklistId, PoolId, RecordsetId, ServiceStatusId, ShareId, TaskId, TldId, TransferAcceptId,
-    TransferRequestId, TsigKeyId, UpdateKeyId, ZoneId,
+    RecordsetId, ServiceStatusId, ShareId, TaskId, TransferAcceptId, TransferRequestId, UpdateKeyId, ZoneId,
 };
 use crate::http::error::ApiError;
 use crate::transport::Fault;
@@ -22,7 +21,7 @@ pub(crate) fn uuid(text: &str) -> Option<Uuid> {
     Some(digits).filter(|digits| digits.len() == 32).and_then(|digits| Uuid::try_parse(&digits).ok())
 }
 
-fn id<T: From<Uuid>>(request: &HttpRequest, parameter: &str) -> Result<T, ApiError> {
+pub(crate) fn id<T: From<Uuid>>(request: &HttpRequest, parameter: &str) -> Result<T, ApiError> {
     let segment = match parameter {
         "zone_import_id" => "import_id",
         "zone_export_id" => "export_id",
@@ -61,14 +60,6 @@ paths! {
     LoneRecordsetPath { recordset_id: RecordsetId }
     /// `/service_statuses/{service_id}`
     ServicePath { service_id: ServiceStatusId }
-    /// `/tlds/{tld_id}`
-    TldPath { tld_id: TldId }
-    /// `/blacklists/{blacklist_id}`
-    BlacklistPath { blacklist_id: BlacklistId }
-    /// `/tsigkeys/{tsigkey_id}`
-    TsigKeyPath { tsigkey_id: TsigKeyId }
-    /// `/pools/{pool_id}`
-    PoolPath { pool_id: PoolId }
     /// `/zones/tasks/imports/{import_id}`
     ImportPath { import_id: TaskId }
     /// The same path for DELETE, whose error messages use a different parameter name.

@@ -104,11 +104,6 @@ impl fmt::Display for Encoded<'_> {
     }
 }
 
-/// Percent-encodes a path segment.
-pub(crate) fn encode_segment(text: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    write!(f, "{}", url::encode(text))
-}
-
 fn encode(text: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     url::encode(text).try_for_each(|part| f.write_str(if part == "%20" { "+" } else { part }))
 }

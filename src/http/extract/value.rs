@@ -16,6 +16,8 @@ use crate::http::error::ApiError;
 
 /// In characters.
 pub(crate) const MAX_DESCRIPTION: usize = 160;
+/// Maximum length of a project id, in characters.
+pub(crate) const MAX_PROJECT: usize = 36;
 
 /// Builds a field error that names a Python exception class, as Designate does.
 pub(crate) fn rejected(class: &str, detail: impl fmt::Display) -> ApiError {

@@ -9,9 +9,10 @@ use schemars::{Schema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 
 use super::example::example;
-use super::operation::{Answer, Body, BodySchema, Content, Count, Operation, members};
+use super::operation::{Answer, Body, BodySchema, Content, Count, Operation};
 use super::parameters::{Parameter, in_path};
 use super::schemas;
+use crate::http::extract::fields::Spec;
 use crate::http::routes::Routes;
 
 const SCHEMAS: &str = "/components/schemas";
@@ -159,18 +160,11 @@ impl Builder {
             let schema = match sent {
                 BodySchema::Text => json!({"type": "string"}),
                 BodySchema::Of(make) => make(&mut self.generator).to_value(),
-                BodySchema::Members { of, fields, new, required } => {
-                    let whole = of(&mut self.generator);
-                    let mut properties = self.properties(&whole);
-                    let writable: BTreeSet<&str> = members(fields, new).collect();
-                    properties.retain(|name, _| writable.contains(name.as_str()));
-                    let mut schema =
-                        json!({"type": "object", "properties": properties, "additionalProperties": false});
-                    if let (false, Value::Object(schema)) = (required.is_empty(), &mut schema) {
-                        schema.insert("required".to_owned(), json!(required));
-                    }
-                    schema
+                BodySchema::Members { of, fields } => {
+                    let response = of(&mut self.generator);
+                    object(&fields, |spec| Some(with_limits(self.property(&response, spec.name)?, spec)))
                 }
+                BodySchema::Named { name, description, fields } => self.component(name, description, &fields),
             };
             content.insert(media.to_owned(), self.media(&schema));
         }
@@ -186,15 +180,23 @@ impl Builder {
         }
     }
 
-    /// Returns the properties of a schema, following a `$ref`.
-    fn properties(&self, schema: &Schema) -> Map<String, Value> {
-        let own = schema
-            .get("$ref")
-            .and_then(Value::as_str)
-            .and_then(|reference| self.generator.definitions().get(reference.rsplit('/').next()?));
-        let whole = own.unwrap_or(schema.as_value());
-        let properties = whole.get("properties").and_then(Value::as_object);
-        properties.cloned().unwrap_or_default()
+    /// Returns a property of the component that `reference` refers to.
+    fn property(&mut self, reference: &Schema, name: &str) -> Option<&mut Value> {
+        let component = reference.get("$ref")?.as_str()?.rsplit('/').next()?;
+        self.generator.definitions_mut().get_mut(component)?.get_mut("properties")?.get_mut(name)
+    }
+
+    /// Registers a component made of `fields` and returns the reference to it.
+    fn component(&mut self, name: &str, description: &str, fields: &[Spec]) -> Value {
+        let mut schema = object(fields, |spec| {
+            let (make, description) = spec.schema?;
+            let mut schema = make(&mut self.generator).to_value();
+            describe(&mut schema, description);
+            Some(with_limits(&mut schema, spec))
+        });
+        describe(&mut schema, description);
+        self.generator.definitions_mut().insert(name.to_owned(), schema);
+        json!({"$ref": format!("#{SCHEMAS}/{name}")})
     }
 
     fn finish(mut self, paths: &BTreeMap<String, Map<String, Value>>) -> Value {
@@ -245,6 +247,35 @@ impl Builder {
 const DESCRIPTION: &str = "Every response under /v2 and /admin has an X-Openstack-Request-Id header. Request \
 schemas show the canonical types. As in Designate, other scalar types are converted where that \
 is possible (\"300\" becomes 300), and a read-only field is accepted if it has its current value.";
+
+/// Builds the schema of a request body from the fields for which `property` returns a schema.
+fn object(fields: &[Spec], mut property: impl FnMut(&Spec) -> Option<Value>) -> Value {
+    let properties: Map<String, Value> =
+        fields.iter().filter_map(|spec| Some((spec.name.to_owned(), property(spec)?))).collect();
+    let required: Vec<&str> = fields.iter().filter(|spec| spec.required).map(|spec| spec.name).collect();
+    let mut schema = json!({"type": "object", "properties": properties, "additionalProperties": false});
+    extend(&mut schema, "required", (!required.is_empty()).then(|| json!(required)));
+    schema
+}
+
+/// Adds a field's limits and example to its schema, and returns a copy.
+fn with_limits(schema: &mut Value, spec: &Spec) -> Value {
+    extend(schema, "maxLength", spec.max_length.map(Value::from));
+    extend(schema, "minimum", spec.range.map(|(min, _)| min.into()));
+    extend(schema, "maximum", spec.range.map(|(_, max)| max.into()));
+    extend(schema, "examples", spec.example.map(|example| json!([example])));
+    schema.clone()
+}
+
+fn describe(schema: &mut Value, description: &str) {
+    extend(schema, "description", (!description.is_empty()).then(|| description.into()));
+}
+
+fn extend(schema: &mut Value, key: &str, value: Option<Value>) {
+    if let (Value::Object(schema), Some(value)) = (schema, value) {
+        schema.insert(key.to_owned(), value);
+    }
+}
 
 fn list(collection: &str, item: &Value, count: Count) -> Value {
     let mut links = json!({"self": {"type": "string", "format": "uri-reference"}});

@@ -26,6 +26,7 @@ pub(super) use parameters::Parameter;
 pub(super) use schemas::{
     ActionSchema, AnyId, EffectSchema, HealthSchema, Hosts, RecordTypeSchema, StatusSchema, StepSchema,
     TaskStatusSchema, TransferStatusSchema, TsigAlgorithmSchema, TsigScopeSchema, ZoneKindSchema,
+    link_properties,
 };
 
 use super::root::not_allowed;

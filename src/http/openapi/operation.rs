@@ -6,14 +6,11 @@
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 
 use super::parameters::Parameter;
-use crate::http::extract::fields::{Access, FieldSet};
-
-/// Generates a schema and registers the schemas it references.
-type SchemaFn = fn(&mut SchemaGenerator) -> Schema;
+use crate::http::extract::fields::{Access, SchemaFn, Spec};
 
 pub(crate) struct Operation {
-    pub(super) id: &'static str,
-    pub(super) summary: &'static str,
+    pub(super) id: String,
+    pub(super) summary: String,
     pub(super) parameters: Vec<Parameter>,
     pub(super) body: Option<Body>,
     pub(super) answers: Vec<Answer>,
@@ -58,12 +55,16 @@ pub(crate) struct Body {
 
 /// The schema of a request body for one media type.
 pub(super) enum BodySchema {
-    /// The writable fields of `fields`, with their schemas taken from `of`.
+    /// These fields of the response `of`. Their limits are added to the response's schema too.
     Members {
         of: SchemaFn,
-        fields: &'static FieldSet,
-        new: bool,
-        required: &'static [&'static str],
+        fields: Vec<Spec>,
+    },
+    /// A component made of the fields that have their own schema.
+    Named {
+        name: &'static str,
+        description: &'static str,
+        fields: Vec<Spec>,
     },
     /// The schema of a Rust type.
     Of(SchemaFn),
@@ -75,8 +76,15 @@ fn make<T: JsonSchema>(generator: &mut SchemaGenerator) -> Schema {
 }
 
 impl Operation {
-    pub(crate) const fn new(id: &'static str, summary: &'static str) -> Self {
-        Self { id, summary, parameters: Vec::new(), body: None, answers: Vec::new(), failures: Vec::new() }
+    pub(crate) fn new(id: &str, summary: &str) -> Self {
+        Self {
+            id: id.to_owned(),
+            summary: summary.to_owned(),
+            parameters: Vec::new(),
+            body: None,
+            answers: Vec::new(),
+            failures: Vec::new(),
+        }
     }
 
     /// Adds a JSON response of type `T`.
@@ -175,14 +183,25 @@ impl Operation {
 }
 
 impl Body {
-    /// A create body: the writable and immutable fields, with their schemas taken from `T`.
-    pub(crate) fn new<T: JsonSchema>(fields: &'static FieldSet, required: &'static [&'static str]) -> Self {
-        Self::json(BodySchema::Members { of: make::<T>, fields, new: true, required })
+    /// A create body: the writable and immutable fields, with their schemas taken from the response `V`.
+    pub(crate) fn create<V: JsonSchema>(fields: Vec<Spec>) -> Self {
+        Self::members(make::<V>, fields, true)
     }
 
-    /// An update body: the writable fields only.
-    pub(crate) fn changes<T: JsonSchema>(fields: &'static FieldSet) -> Self {
-        Self::json(BodySchema::Members { of: make::<T>, fields, new: false, required: &[] })
+    /// An update body: the writable fields only, none of them required.
+    pub(crate) fn changes<V: JsonSchema>(fields: Vec<Spec>) -> Self {
+        Self::members(make::<V>, fields, false)
+    }
+
+    /// A body whose fields have their own schemas, as a component called `name`.
+    pub(crate) fn named(name: &'static str, description: &'static str, fields: Vec<Spec>) -> Self {
+        Self::json(BodySchema::Named { name, description, fields })
+    }
+
+    fn members(of: SchemaFn, mut fields: Vec<Spec>, is_new: bool) -> Self {
+        fields.retain(|spec| spec.access == Access::Write || (is_new && spec.access == Access::Immutable));
+        fields.iter_mut().for_each(|spec| spec.required &= is_new);
+        Self::json(BodySchema::Members { of, fields })
     }
 
     /// A JSON body of type `T`.
@@ -204,10 +223,4 @@ impl Body {
     fn json(sent: BodySchema) -> Self {
         Self { content: vec![("application/json", sent)], required: true }
     }
-}
-
-/// Returns the fields that a client may set on create (`new`) or on update.
-pub(super) fn members(fields: &FieldSet, new: bool) -> impl Iterator<Item = &'static str> {
-    let settable = move |access: Access| access == Access::Write || (new && access == Access::Immutable);
-    fields.members.iter().filter(move |(_, access)| settable(*access)).map(|(name, _)| *name)
 }

@@ -17,7 +17,7 @@ use crate::domain::zone::ZoneKind;
 use crate::domain::zone::changeset::{Effect, Step};
 use crate::domain::zone::status::{Action, Status};
 use crate::domain::zone::task::TaskStatus;
-use crate::http::error::Printed;
+use crate::http::link::Links;
 use crate::http::timestamp::ApiTime;
 
 pub(super) const EXAMPLE_ID: &str = "a86dba58-0043-4cc6-a1bb-69d5e86f3ca3";
@@ -68,8 +68,13 @@ inline! {
         "pattern": r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.000000$",
         "examples": ["2026-11-23T00:43:10.000000"],
     });
-    // `Printed` fields are URLs unless the field overrides its schema.
-    [T] Printed<T> => json_schema!({"type": "string", "format": "uri-reference"});
+    // A view with other links than `self` overrides the properties.
+    [] Links<'_> => json_schema!({"type": "object", "properties": link_properties(&["self"]), "required": ["self"]});
+}
+
+/// The properties of a `links` object with these relations.
+pub(crate) fn link_properties(relations: &[&str]) -> Value {
+    relations.iter().map(|name| (*name, json!({"type": "string", "format": "uri-reference"}))).collect()
 }
 
 // Marker types for `#[schemars(with = "…")]`.

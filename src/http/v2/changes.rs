@@ -15,7 +15,7 @@ use crate::actors::central::api::dnssec::FindDnssecEvents;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dns::ttl::Ttl;
-use crate::domain::ids::{ProjectId, ZoneId};
+use crate::domain::ids::ProjectId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::delta::RrSet;
 use crate::domain::zone::generation::Generation;
@@ -68,7 +68,7 @@ async fn find(ctx: Ctx, path: ZonePath) -> Answer {
     let view = |change| View::of(change, &events);
     let list = List {
         collection: "changes",
-        path: &ListPath(path.zone_id),
+        path: &format!("/v2/zones/{}/changes", path.zone_id),
         items: found.items.iter().map(view).collect(),
         last: last.as_ref().map(|generation| generation as &dyn fmt::Display),
         limit,
@@ -91,14 +91,6 @@ fn since(text: &str) -> Result<Since, ApiError> {
     let at = text.parse::<jiff::Timestamp>().ok().or_else(|| utc().map(|time| time.timestamp()));
     let at = at.map(|at| Since::Time(Timestamp::from_micros(at.as_microsecond())));
     at.ok_or_else(|| ApiError::bad_request("since must be a serial or a time such as 2026-11-23T00:43:10"))
-}
-
-struct ListPath(ZoneId);
-
-impl fmt::Display for ListPath {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "/v2/zones/{}/changes", self.0)
-    }
 }
 
 /// An accepted change to a zone.

@@ -1,6 +1,5 @@
 //! Shared list handling for simple resources: sort keys, filters, pages and links. Unknown parameters are rejected.
 
-use schemars::JsonSchema;
 use std::fmt;
 
 use actix_web::HttpResponse;
@@ -9,7 +8,7 @@ use uuid::Uuid;
 
 use crate::domain::page::{NamedSortKey, Page, PageRequest, PlainSortKey};
 use crate::http::context::Ctx;
-use crate::http::error::{ApiError, Printed};
+use crate::http::error::ApiError;
 use crate::http::extract::paging::{Count, List, check_filters, page};
 
 /// Sort keys for resources with a `name`.
@@ -79,33 +78,5 @@ impl Collection<'_> {
             count: found.total.filter(|_| self.counted).map_or(Count::Absent, Count::Total),
         };
         list.respond(ctx)
-    }
-}
-
-/// The URL of one resource.
-pub(super) struct Url<'a> {
-    pub(super) base: &'a str,
-    /// Path of the resource's collection.
-    pub(super) path: &'static str,
-    pub(super) id: Uuid,
-}
-
-impl fmt::Display for Url<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}/{}", self.base, self.path, self.id)
-    }
-}
-
-/// The link to this resource.
-#[derive(Serialize, JsonSchema)]
-#[schemars(inline)]
-pub(super) struct SelfLink<'a> {
-    #[serde(rename = "self")]
-    own: Printed<Url<'a>>,
-}
-
-impl<'a> SelfLink<'a> {
-    pub(super) const fn new(base: &'a str, path: &'static str, id: Uuid) -> Self {
-        Self { own: Printed(Url { base, path, id }) }
     }
 }

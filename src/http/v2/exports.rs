@@ -4,10 +4,10 @@
 //! - A file is a consistent snapshot of the zone, although it is read in chunks. Only one chunk is buffered.
 //! - If a read fails midway, the connection is aborted so that the client cannot mistake the file for complete.
 
-use crate::http::openapi::{Count, Operation, TaskStatusSchema};
+use crate::http::link::{Link, Links};
+use crate::http::openapi::{Count, Operation, TaskStatusSchema, link_properties};
 use crate::http::routes::Routes;
 use schemars::JsonSchema;
-use std::fmt;
 use std::future::ready;
 use std::rc::Rc;
 
@@ -16,9 +16,8 @@ use bytes::Bytes;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use serde::Serialize;
 
-use super::collection::{Collection, PLAIN, Url, page_request};
+use super::collection::{Collection, PLAIN, page_request};
 use super::imports::{FILTERS, task_filter};
-use super::zones::locate;
 use super::{Answer, get_not_found, method_not_allowed};
 use crate::actors::central::api::tasks::{
     CreateExport, DeleteTask, ExportOf, ExportPart, FindTasks, GetTask, ReadExport,
@@ -27,7 +26,7 @@ use crate::domain::ids::{ProjectId, TaskId, ZoneId};
 use crate::domain::page::{PlainSortKey, TaskFilter};
 use crate::domain::zone::task::{Task, TaskKind};
 use crate::http::context::{Ctx, DnsCtx};
-use crate::http::error::{ApiError, Printed, json};
+use crate::http::error::{ApiError, json};
 use crate::http::extract::path_id::{ExportPath, ZoneExportPath, ZonePath};
 use crate::http::timestamp::ApiTime;
 use crate::transport::RetryPolicy;
@@ -56,9 +55,8 @@ pub(super) fn routes(routes: &mut Routes) {
 
 async fn create(ctx: Ctx, path: ZonePath) -> Answer {
     let task = ctx.central(CreateExport { zone_id: path.zone_id }).await?;
-    let mut response = HttpResponse::Accepted();
-    locate(&mut response, &Url { base: &ctx.base, path: PATH, id: task.id.uuid() });
-    Ok(json(&mut response, &View::of(&task, &ctx.base)))
+    let link = Link::new(&ctx.base, PATH, task.id.uuid());
+    Ok(json(link.locate(&mut HttpResponse::Accepted()), &View::of(&task, &ctx.base)))
 }
 
 async fn find(ctx: Ctx) -> Answer {
@@ -124,30 +122,15 @@ struct View<'a> {
     created_at: ApiTime,
     updated_at: Option<ApiTime>,
     version: u64,
+    #[schemars(extend("properties" = link_properties(&["self", "export"])))]
     links: Links<'a>,
-}
-
-#[derive(Serialize, JsonSchema)]
-#[schemars(inline)]
-struct Links<'a> {
-    #[serde(rename = "self")]
-    own: Printed<Url<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    export: Option<Printed<FileUrl<'a>>>,
-}
-
-struct FileUrl<'a>(Url<'a>);
-
-impl fmt::Display for FileUrl<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/export", self.0)
-    }
 }
 
 impl<'a> View<'a> {
     fn of(task: &'a Task, base: &'a str) -> Self {
-        let url = || Url { base, path: PATH, id: task.id.uuid() };
+        let own = Link::new(base, PATH, task.id.uuid());
         let is_local = task.location.as_deref().is_some_and(|location| location.starts_with("designate://"));
+        let file = is_local.then(|| Link::text(format!("{own}/export")));
         Self {
             id: task.id,
             status: task.status.as_str(),
@@ -158,7 +141,7 @@ impl<'a> View<'a> {
             created_at: ApiTime(task.created_at),
             updated_at: task.updated_at.map(ApiTime),
             version: task.version,
-            links: Links { own: Printed(url()), export: is_local.then(|| Printed(FileUrl(url()))) },
+            links: Links::with(own, "export", file),
         }
     }
 }

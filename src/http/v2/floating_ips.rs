@@ -3,8 +3,6 @@
 //! Neutron, queried with the caller's token, decides which floating IPs exist. If it fails, nothing is shown or
 //! changed.
 
-use std::fmt;
-
 use actix_web::{HttpRequest, HttpResponse};
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -21,8 +19,9 @@ use crate::domain::zone::floating_ip::{Address, FloatingIp, Ptr};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, Printed, json};
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, FieldSet};
-use crate::http::extract::value::{MAX_DESCRIPTION, bad_value, optional_text, optional_ttl, text};
+use crate::http::extract::fields::{FieldSet, field, put};
+use crate::http::extract::value::{MAX_DESCRIPTION, bad_value, optional_ttl};
+use crate::http::link::{Link, Links};
 use crate::http::openapi::{Body, Operation};
 use crate::http::routes::Routes;
 use crate::remote::neutron::{Asker, NeutronError};
@@ -31,16 +30,18 @@ use crate::transport::{Fault, FaultCode};
 const PATH: &str = "/v2/reverse/floatingips";
 const MAX_REGION: usize = 100;
 const MAX_NAME: usize = 255;
-const FIELDS: FieldSet = FieldSet {
+const FIELDS: FieldSet<PtrFields> = FieldSet {
     resource: "floatingip",
-    members: &[
-        ("id", Access::ReadOnly),
-        ("description", Access::Write),
-        ("address", Access::ReadOnly),
-        ("ptrdname", Access::Write),
-        ("ttl", Access::Write),
-        ("action", Access::ReadOnly),
-        ("status", Access::ReadOnly),
+    read_only: &["id", "address", "action", "status"],
+    fields: &[
+        field("description")
+            .max(MAX_DESCRIPTION)
+            .set(|to, input| input.optional_string().map(|text| to.description = text)),
+        field("ptrdname").max(MAX_NAME).set(|to, input| {
+            let name = input.optional_string()?.map(|name| parse_domain(&name, "ptrdname")).transpose();
+            put(&mut to.ptrdname, name.map_err(|error| bad_value(error.explain())))
+        }),
+        field("ttl").set(|to, input| optional_ttl(input.value).map(|ttl| to.ttl = ttl)),
     ],
 };
 
@@ -60,7 +61,7 @@ pub(super) fn routes(routes: &mut Routes) {
         })
         .patch(update, || {
             Operation::new("setFloatingIp", "Sets or removes a floating IP's PTR record")
-                .takes(Body::changes::<View<'_>>(&FIELDS))
+                .takes(Body::changes::<View<'_>>(FIELDS.specs()))
                 .answers::<Option<View<'_>>>(202)
                 .fails(&[504])
         });
@@ -74,7 +75,7 @@ async fn find(ctx: Ctx) -> Answer {
         .central(FindPtrs { seen: seen.clone(), gone: Gone::OthersIn(regions), age: elapsed_ms(started) })
         .await?;
     let floatingips = seen.iter().zip(&ptrs).map(|(ip, ptr)| View::of(ip, ptr.as_ref(), &ctx.base)).collect();
-    let links = Links { own: Printed(Url { base: &ctx.base, ip: None }) };
+    let links = Links::own(Link::text(format!("{}{PATH}", ctx.base)));
     Ok(json(&mut HttpResponse::Ok(), &List { floatingips, links }))
 }
 
@@ -89,7 +90,7 @@ async fn show(ctx: Ctx, request: HttpRequest) -> Answer {
 
 async fn update(ctx: Ctx, request: HttpRequest, object: Object) -> Answer {
     let id = id(&request)?;
-    let PtrFields { ptrdname, ttl, description } = read(&object)?;
+    let PtrFields { ptrdname, ttl, description } = FIELDS.read(&object)?;
     let started = Instant::now();
     let ip = fetch_ip(&ctx, id).await?;
     match ptrdname {
@@ -117,29 +118,6 @@ struct PtrFields {
     ptrdname: Option<Option<Name>>,
     ttl: Option<Ttl>,
     description: Option<String>,
-}
-
-fn read(object: &Object) -> Result<PtrFields, ApiError> {
-    let mut given = PtrFields::default();
-    FIELDS.read(
-        object,
-        || Value::Null,
-        |member, value| {
-            match member {
-                "ptrdname" if value.is_null() => given.ptrdname = Some(None),
-                "ptrdname" => {
-                    let name = text(value, "ptrdname", MAX_NAME)?;
-                    given.ptrdname = Some(Some(
-                        parse_domain(&name, "ptrdname").map_err(|error| bad_value(error.explain()))?,
-                    ));
-                }
-                "ttl" => given.ttl = optional_ttl(value)?,
-                _ => given.description = optional_text(value, "description", MAX_DESCRIPTION)?,
-            }
-            Ok(())
-        },
-    )?;
-    Ok(given)
 }
 
 /// Parses the `region:uuid` path parameter.
@@ -202,13 +180,12 @@ struct List<'a> {
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "FloatingIp")]
 struct View<'a> {
-    #[schemars(with = "String", example = "RegionOne:a86dba58-0043-4cc6-a1bb-69d5e86f3ca3")]
-    id: Printed<Id<'a>>,
-    #[schemars(length(max = 160))]
+    #[schemars(example = "RegionOne:a86dba58-0043-4cc6-a1bb-69d5e86f3ca3")]
+    id: String,
     description: Option<&'a str>,
     #[schemars(with = "String", example = "192.0.2.7")]
     address: Printed<Address>,
-    #[schemars(length(max = 255), example = "www.example.com.")]
+    #[schemars(example = "www.example.com.")]
     ptrdname: Option<&'a str>,
     #[schemars(range(max = 2147483647))]
     ttl: Option<u32>,
@@ -217,44 +194,18 @@ struct View<'a> {
     links: Links<'a>,
 }
 
-#[derive(Serialize, JsonSchema)]
-#[schemars(inline)]
-struct Links<'a> {
-    #[serde(rename = "self")]
-    own: Printed<Url<'a>>,
-}
-
-struct Id<'a>(&'a FloatingIp);
-
-impl fmt::Display for Id<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.0.region, self.0.id)
-    }
-}
-
-struct Url<'a> {
-    base: &'a str,
-    ip: Option<&'a FloatingIp>,
-}
-
-impl fmt::Display for Url<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{PATH}", self.base)?;
-        self.ip.map_or(Ok(()), |ip| write!(f, "/{}", Id(ip)))
-    }
-}
-
 impl<'a> View<'a> {
     fn of(ip: &'a FloatingIp, ptr: Option<&'a Ptr>, base: &'a str) -> Self {
+        let id = format!("{}:{}", ip.region, ip.id);
         Self {
-            id: Printed(Id(ip)),
+            links: Links::own(Link::text(format!("{base}{PATH}/{id}"))),
+            id,
             description: ptr.and_then(|ptr| ptr.description.as_deref()),
             address: Printed(ip.address),
             ptrdname: ptr.map(|ptr| ptr.ptrdname.as_str()),
             ttl: ptr.map(|ptr| ptr.ttl.seconds()),
             action: ptr.map_or("NONE", |ptr| ptr.action.as_str()),
             status: ptr.map_or("INACTIVE", |ptr| ptr.status.as_str()),
-            links: Links { own: Printed(Url { base, ip: Some(ip) }) },
         }
     }
 }

@@ -6,6 +6,7 @@ mod blacklists;
 mod changes;
 mod changesets;
 mod collection;
+mod crud;
 mod exports;
 mod floating_ips;
 mod imports;

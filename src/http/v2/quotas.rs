@@ -5,7 +5,6 @@ use crate::http::routes::Routes;
 use actix_web::{HttpRequest, HttpResponse};
 use schemars::JsonSchema;
 use serde::Serialize;
-use serde_json::Value;
 
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::quotas::{GetProjectQuotas, ResetQuotas, SetQuotas};
@@ -14,22 +13,32 @@ use crate::domain::tenancy::quota::{Quotas, Resource};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, FieldSet};
-use crate::http::extract::value::{bad_value, integer};
+use crate::http::extract::fields::{Field, FieldSet, field};
 use crate::transport::Fault;
 
-/// Valid limits. -1 means unlimited.
-const RANGE: std::ops::RangeInclusive<i64> = -1..=2_147_483_647;
-const FIELDS: FieldSet = FieldSet {
+/// The limits in a body. Unknown fields are reported before invalid values.
+type Limits = Vec<Result<(Resource, i64), ApiError>>;
+
+const FIELDS: FieldSet<Limits> = FieldSet {
     resource: "quota",
-    members: &[
-        ("zones", Access::Write),
-        ("zone_recordsets", Access::Write),
-        ("zone_records", Access::Write),
-        ("recordset_records", Access::Write),
-        ("api_export_size", Access::Write),
+    read_only: &[],
+    fields: &[
+        limit("zones"),
+        limit("zone_recordsets"),
+        limit("zone_records"),
+        limit("recordset_records"),
+        limit("api_export_size"),
     ],
 };
+
+/// Declares the field of one resource. -1 means unlimited.
+const fn limit(name: &'static str) -> Field<Limits> {
+    field(name).range(-1, 2_147_483_647).set(|to, input| {
+        let resource = Resource::ALL.into_iter().find(|resource| resource.as_str() == input.spec.name);
+        to.extend(resource.map(|resource| Ok((resource, input.integer()?))));
+        Ok(())
+    })
+}
 
 pub(super) fn routes(routes: &mut Routes) {
     routes.at("/quotas", method_not_allowed).get(show_own, || {
@@ -40,7 +49,7 @@ pub(super) fn routes(routes: &mut Routes) {
         .get(show, || Operation::new("getQuotas", "Shows a project's quotas").answers::<View>(200))
         .patch(set, || {
             Operation::new("setQuotas", "Sets a project's quotas")
-                .takes(Body::changes::<View>(&FIELDS))
+                .takes(Body::changes::<View>(FIELDS.specs()))
                 .answers::<View>(200)
         })
         .delete(reset, || {
@@ -63,18 +72,7 @@ async fn show(ctx: Ctx, request: HttpRequest) -> Answer {
 
 async fn set(ctx: Ctx, request: HttpRequest, object: Object) -> Answer {
     let project = project(&request)?;
-    let mut limits = Vec::new();
-    FIELDS.read(
-        &object,
-        || Value::Null,
-        |member, value| {
-            let resource = Resource::ALL.into_iter().find(|resource| resource.as_str() == member);
-            limits.extend(resource.map(|resource| (resource, value)));
-            Ok(())
-        },
-    )?;
-    let limits =
-        limits.into_iter().map(|(resource, value)| limit(resource, value)).collect::<Result<_, _>>()?;
+    let limits = FIELDS.read(&object)?.into_iter().collect::<Result<_, _>>()?;
     if ctx.api.settings.verify_quota_projects {
         ctx.expect_project(&project).await?;
     }
@@ -85,18 +83,6 @@ async fn set(ctx: Ctx, request: HttpRequest, object: Object) -> Answer {
 async fn reset(ctx: Ctx, request: HttpRequest) -> Answer {
     ctx.central(ResetQuotas { project: project(&request)? }).await?;
     Ok(HttpResponse::NoContent().finish())
-}
-
-fn limit(resource: Resource, value: &Value) -> Result<(Resource, i64), ApiError> {
-    let field = resource.as_str();
-    let limit = integer(value, field)?;
-    if limit < *RANGE.start() {
-        return Err(bad_value(format_args!("Value must be >= {} for field {field}", RANGE.start())));
-    }
-    if limit > *RANGE.end() {
-        return Err(bad_value(format_args!("Value too high for {field}")));
-    }
-    Ok((resource, limit))
 }
 
 /// Returns the project id in the path. Any string without NUL is accepted.
@@ -112,15 +98,15 @@ pub(crate) fn project(request: &HttpRequest) -> Result<ProjectId, ApiError> {
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "Quotas")]
 pub(crate) struct View {
-    #[schemars(range(min = -1, max = 2147483647), example = 100)]
+    #[schemars(example = 100)]
     zones: i64,
-    #[schemars(range(min = -1, max = 2147483647), example = 100)]
+    #[schemars(example = 100)]
     zone_recordsets: i64,
-    #[schemars(range(min = -1, max = 2147483647), example = 100)]
+    #[schemars(example = 100)]
     zone_records: i64,
-    #[schemars(range(min = -1, max = 2147483647), example = 100)]
+    #[schemars(example = 100)]
     recordset_records: i64,
-    #[schemars(range(min = -1, max = 2147483647), example = 100)]
+    #[schemars(example = 100)]
     api_export_size: i64,
 }
 

@@ -2,26 +2,27 @@
 //!
 //! Responses have exactly Designate's fields, so the internal instance id is not exposed.
 
+use crate::http::link::{Link, Links};
 use crate::http::openapi::{self, HealthSchema, Operation};
 use crate::http::routes::Routes;
 use schemars::JsonSchema;
 use std::collections::BTreeMap;
-use std::fmt;
 
 use actix_web::HttpResponse;
 use serde::Serialize;
 
+use super::collection::{Collection, filter, page_request};
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::services::{FindServiceStatuses, GetServiceStatus};
 use crate::domain::ids::ServiceStatusId;
 use crate::domain::page::{ServiceFilter, ServiceSortKey};
 use crate::domain::service::status::ServiceStatus;
 use crate::http::context::Ctx;
-use crate::http::error::{Printed, json};
-use crate::http::extract::paging::{Count, List, check_filters, page};
+use crate::http::error::json;
 use crate::http::extract::path_id::ServicePath;
 use crate::http::timestamp::ApiTime;
 
+const PATH: &str = "/v2/service_statuses";
 const SORT_KEYS: [(&str, ServiceSortKey); 6] = [
     ("created_at", ServiceSortKey::CreatedAt),
     ("id", ServiceSortKey::Id),
@@ -60,26 +61,16 @@ fn one(id: &'static str, summary: &'static str) -> Operation {
 }
 
 async fn find(ctx: Ctx) -> Answer {
-    let page = page(&ctx.query, &ctx.api.settings, &SORT_KEYS, ServiceSortKey::CreatedAt)?;
-    check_filters(&ctx.query, &FILTERS)?;
+    let page = page_request(&ctx, &SORT_KEYS, ServiceSortKey::CreatedAt, &FILTERS)?;
     let limit = page.limit;
-    let filter = |name| ctx.query.get(name).map(str::to_owned);
     let filter = ServiceFilter {
-        hostname: filter("hostname"),
-        service_name: filter("service_name"),
-        status: filter("status"),
+        hostname: filter(&ctx, "hostname"),
+        service_name: filter(&ctx, "service_name"),
+        status: filter(&ctx, "status"),
     };
     let found = ctx.central(FindServiceStatuses { filter, page }).await?;
-    let last = found.items.last().map(|status| status.id);
-    let list = List {
-        collection: "service_statuses",
-        path: &"/v2/service_statuses",
-        items: found.items.iter().map(|status| StatusView::of(status, &ctx.base)).collect(),
-        last: last.as_ref().map(|id| id as &dyn fmt::Display),
-        limit,
-        count: Count::Absent,
-    };
-    Ok(list.respond(&ctx))
+    let list = Collection { collection: "service_statuses", path: &PATH, counted: false };
+    Ok(list.page(&ctx, limit, &found, |status| status.id.uuid(), |status| StatusView::of(status, &ctx.base)))
 }
 
 async fn show(ctx: Ctx, path: ServicePath) -> Answer {
@@ -115,25 +106,7 @@ impl<'a> StatusView<'a> {
             heartbeated_at: ApiTime(status.heartbeated_at),
             created_at: ApiTime(status.created_at),
             updated_at: status.updated_at.map(ApiTime),
-            links: Links { own: Printed(StatusUrl { base, id: status.id }) },
+            links: Links::own(Link::new(base, PATH, status.id.uuid())),
         }
-    }
-}
-
-#[derive(Serialize, JsonSchema)]
-#[schemars(inline)]
-struct Links<'a> {
-    #[serde(rename = "self")]
-    own: Printed<StatusUrl<'a>>,
-}
-
-struct StatusUrl<'a> {
-    base: &'a str,
-    id: ServiceStatusId,
-}
-
-impl fmt::Display for StatusUrl<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/v2/service_statuses/{}", self.base, self.id)
     }
 }

@@ -1,43 +1,43 @@
 //! `/v2/zones/tasks/transfer_accepts`: accepted zone ownership transfers. Only the create response shows the key.
 
-use crate::http::openapi::{Body, Count, Operation, TransferStatusSchema};
+use crate::http::link::{Link, Links};
+use crate::http::openapi::{Body, Count, Operation, TransferStatusSchema, link_properties};
 use crate::http::routes::Routes;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
 use schemars::JsonSchema;
 use serde::Serialize;
-use serde_json::Value;
+use uuid::Uuid;
 
-use super::collection::{Collection, PLAIN, Url, filter, page_request};
-use super::zones::locate;
-use super::zones::view::ZoneUrl;
+use super::collection::{Collection, PLAIN, filter, page_request};
 use super::{Answer, get_not_found, method_not_allowed, no_such_path};
 use crate::actors::central::api::transfers::{AcceptTransfer, FindTransferAccepts, GetTransferAccept};
 use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
 use crate::domain::page::PlainSortKey;
 use crate::domain::tenancy::ownership_transfer::{TransferAccept, TransferKey};
 use crate::http::context::Ctx;
-use crate::http::error::{Printed, json};
+use crate::http::error::json;
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, FieldSet, missing};
+use crate::http::extract::fields::{FieldSet, field, put};
 use crate::http::extract::path_id::TransferAcceptPath;
-use crate::http::extract::value::{text, uuid};
+use crate::http::extract::value::uuid;
 use crate::http::timestamp::ApiTime;
-use crate::transport::Fault;
 
 const PATH: &str = "/v2/zones/tasks/transfer_accepts";
-const MAX_KEY: usize = 160;
-const FIELDS: FieldSet = FieldSet {
+const FIELDS: FieldSet<(Option<String>, Option<Uuid>)> = FieldSet {
     resource: "transfer_accept",
-    members: &[
-        ("id", Access::ReadOnly),
-        ("zone_transfer_request_id", Access::Write),
-        ("project_id", Access::ReadOnly),
-        ("key", Access::Write),
-        ("status", Access::ReadOnly),
-        ("zone_id", Access::ReadOnly),
-        ("created_at", Access::ReadOnly),
-        ("updated_at", Access::ReadOnly),
+    read_only: &["id", "project_id", "status", "zone_id", "created_at", "updated_at"],
+    fields: &[
+        field("key")
+            .required()
+            .max(160)
+            .typed::<String>("The key of the transfer request.")
+            .example("9Z2R50Y0")
+            .set(|(to, _), input| put(to, input.string())),
+        field("zone_transfer_request_id")
+            .required()
+            .typed::<TransferRequestId>("")
+            .set(|(_, to), input| put(to, uuid(input.value, input.spec.name))),
     ],
 };
 
@@ -54,7 +54,11 @@ pub(super) fn routes(routes: &mut Routes) {
         })
         .post(create, || {
             Operation::new("acceptTransfer", "Accepts a zone transfer request")
-                .takes(Body::of::<Acceptance>())
+                .takes(Body::named(
+                    "Acceptance",
+                    "A request to accept a zone ownership transfer.",
+                    FIELDS.specs(),
+                ))
                 .answers::<View<'_>>(201)
                 .located()
                 .fails(&[404, 409])
@@ -66,39 +70,12 @@ pub(super) fn routes(routes: &mut Routes) {
     routes.at("/zones/{zone_id}/tasks/transfer_accepts", get_not_found).refuse(Method::POST, no_such_path);
 }
 
-/// A request to accept a zone ownership transfer.
-#[derive(JsonSchema)]
-#[schemars(deny_unknown_fields)]
-#[expect(dead_code, reason = "only its schema is used")]
-struct Acceptance {
-    /// The key of the transfer request.
-    #[schemars(length(max = 160), example = "9Z2R50Y0")]
-    key: String,
-    zone_transfer_request_id: TransferRequestId,
-}
-
 async fn create(ctx: Ctx, object: Object) -> Answer {
-    let (mut key, mut request) = (None, None);
-    FIELDS.read(
-        &object,
-        || Value::Null,
-        |member, value| {
-            match member {
-                "key" => key = Some(text(value, "key", MAX_KEY)?.into_owned()),
-                _ => request = Some(TransferRequestId::from(uuid(value, "zone_transfer_request_id")?)),
-            }
-            Ok(())
-        },
-    )?;
-    let (Some(key), Some(request_id)) = (&key, request) else {
-        let absent = [("key", key.is_none()), ("zone_transfer_request_id", request.is_none())];
-        let absent = absent.into_iter().filter(|(_, absent)| *absent).map(|(name, _)| missing(name));
-        return Err(Fault::violations(absent.collect()).into());
-    };
-    let accept = ctx.central(AcceptTransfer { request_id, key: TransferKey::new(key) }).await?;
-    let mut response = HttpResponse::Created();
-    locate(&mut response, &Url { base: &ctx.base, path: PATH, id: accept.id.uuid() });
-    Ok(json(&mut response, &View::of(&accept, Some(key), &ctx.base)))
+    let (Some(key), Some(request)) = FIELDS.read(&object)? else { return Err(FIELDS.missing(&object)) };
+    let accept =
+        ctx.central(AcceptTransfer { request_id: request.into(), key: TransferKey::new(&key) }).await?;
+    let link = Link::new(&ctx.base, PATH, accept.id.uuid());
+    Ok(json(link.locate(&mut HttpResponse::Created()), &View::of(&accept, Some(&key), &ctx.base)))
 }
 
 async fn find(ctx: Ctx) -> Answer {
@@ -127,19 +104,13 @@ struct View<'a> {
     zone_id: ZoneId,
     created_at: ApiTime,
     updated_at: Option<ApiTime>,
+    #[schemars(extend("properties" = link_properties(&["self", "zone"]), "required" = ["self", "zone"]))]
     links: Links<'a>,
-}
-
-#[derive(Serialize, JsonSchema)]
-#[schemars(inline)]
-struct Links<'a> {
-    #[serde(rename = "self")]
-    own: Printed<Url<'a>>,
-    zone: Printed<ZoneUrl<'a>>,
 }
 
 impl<'a> View<'a> {
     fn of(accept: &'a TransferAccept, key: Option<&'a str>, base: &'a str) -> Self {
+        let own = Link::new(base, PATH, accept.id.uuid());
         Self {
             id: accept.id,
             zone_transfer_request_id: accept.request_id,
@@ -149,10 +120,7 @@ impl<'a> View<'a> {
             zone_id: accept.zone_id,
             created_at: ApiTime(accept.created_at),
             updated_at: accept.updated_at.map(ApiTime),
-            links: Links {
-                own: Printed(Url { base, path: PATH, id: accept.id.uuid() }),
-                zone: Printed(ZoneUrl { base, id: accept.zone_id }),
-            },
+            links: Links::with(own, "zone", Some(Link::zone(base, accept.zone_id))),
         }
     }
 }

@@ -2,16 +2,15 @@
 //!
 //! Callers without access to the detailed view see neither the key nor the owning project.
 
+use crate::http::link::{Link, Links};
 use crate::http::openapi::{Body, Count, Operation, TransferStatusSchema};
 use crate::http::routes::Routes;
 use actix_web::HttpResponse;
 use actix_web::http::Method;
 use schemars::JsonSchema;
 use serde::Serialize;
-use serde_json::Value;
 
-use super::collection::{Collection, PLAIN, SelfLink, Url, filter, page_request};
-use super::zones::locate;
+use super::collection::{Collection, PLAIN, filter, page_request};
 use super::{Answer, get_not_found, id_is_missing, method_not_allowed};
 use crate::actors::central::api::transfers::{
     CreateTransferRequest, DeleteTransferRequest, FindTransferRequests, GetTransferRequest, ShownRequest,
@@ -22,34 +21,60 @@ use crate::domain::page::PlainSortKey;
 use crate::http::context::Ctx;
 use crate::http::error::json;
 use crate::http::extract::body::{MaybeObject, Object};
-use crate::http::extract::fields::{Access, FieldSet};
+use crate::http::extract::fields::{Field, FieldSet, field, put};
 use crate::http::extract::path_id::{TransferRequestPath, ZonePath};
-use crate::http::extract::value::{MAX_DESCRIPTION, optional_text};
+use crate::http::extract::value::{MAX_DESCRIPTION, MAX_PROJECT};
 use crate::http::timestamp::ApiTime;
 use crate::transport::Fault;
 
 pub(super) const PATH: &str = "/v2/zones/tasks/transfer_requests";
-const MAX_PROJECT: usize = 36;
 
-const fn fields(target: Access, zone: Access) -> [(&'static str, Access); 10] {
-    [
-        ("id", Access::ReadOnly),
-        ("zone_id", zone),
-        ("project_id", Access::ReadOnly),
-        ("target_project_id", target),
-        ("description", Access::Write),
-        ("key", Access::ReadOnly),
-        ("status", Access::ReadOnly),
-        ("zone_name", Access::ReadOnly),
-        ("created_at", Access::ReadOnly),
-        ("updated_at", Access::ReadOnly),
-    ]
+/// The fields present in a body.
+#[derive(Default)]
+struct Given {
+    target: Option<String>,
+    description: Option<Option<String>>,
 }
 
-const CREATE_FIELDS: FieldSet =
-    FieldSet { resource: "transfer_request", members: &fields(Access::Write, Access::ReadOnly) };
-const UPDATE_FIELDS: FieldSet =
-    FieldSet { resource: "transfer_request", members: &fields(Access::ReadOnly, Access::Write) };
+const READ_ONLY: &[&str] = &[
+    "id",
+    "zone_id",
+    "project_id",
+    "target_project_id",
+    "key",
+    "status",
+    "zone_name",
+    "created_at",
+    "updated_at",
+];
+const DESCRIPTION: Field<Given> = field("description")
+    .max(MAX_DESCRIPTION)
+    .typed::<Option<String>>("")
+    .set(|to, input| put(&mut to.description, input.optional_string()));
+const CREATE_FIELDS: FieldSet<Given> = FieldSet {
+    resource: "transfer_request",
+    read_only: READ_ONLY,
+    fields: &[
+        field("target_project_id")
+            .max(MAX_PROJECT)
+            .typed::<Option<String>>(
+                "The project allowed to accept. If omitted, any project with the key can accept.",
+            )
+            .example("4335d1f0f2a44d5c8dd6bcb3e1e0d3bb")
+            .set(|to, input| input.optional_string().map(|id| to.target = id)),
+        DESCRIPTION,
+    ],
+};
+const UPDATE_FIELDS: FieldSet<Given> = FieldSet {
+    fields: &[
+        DESCRIPTION,
+        field("zone_id").set(|_, _| {
+            Err(Fault::invalid("invalid_operation", "The zone of a transfer request cannot be changed")
+                .into())
+        }),
+    ],
+    ..CREATE_FIELDS
+};
 
 const FILTERS: [&str; 1] = ["status"];
 
@@ -70,61 +95,33 @@ pub(super) fn routes(routes: &mut Routes) {
         })
         .patch(update, || {
             Operation::new("updateTransferRequest", "Updates a transfer request's description")
-                .takes(Body::of::<Changes>())
+                .takes(Body::named(
+                    "TransferRequestChanges",
+                    "The updatable fields of a transfer request.",
+                    UPDATE_FIELDS.specs(),
+                ))
                 .answers::<View<'_>>(200)
         })
         .delete(delete, || Operation::new("deleteTransferRequest", "Deletes a transfer request").done(204));
     routes.at("/zones/{zone_id}/tasks/transfer_requests", get_not_found).post(create, || {
         Operation::new("createTransferRequest", "Creates a request to transfer a zone to another project")
-            .takes(Body::of::<Offer>().optional())
+            .takes(
+                Body::named("NewTransferRequest", "A new zone transfer request.", CREATE_FIELDS.specs())
+                    .optional(),
+            )
             .answers::<View<'_>>(201)
             .located()
             .fails(&[409])
     });
 }
 
-/// A new zone transfer request.
-#[derive(JsonSchema)]
-#[schemars(rename = "NewTransferRequest", deny_unknown_fields)]
-#[expect(dead_code, reason = "only its schema is used")]
-struct Offer {
-    /// The project allowed to accept. If omitted, any project with the key can accept.
-    #[schemars(length(max = 36), example = "4335d1f0f2a44d5c8dd6bcb3e1e0d3bb")]
-    #[serde(skip_serializing_if = "Option::is_none")]
-    target_project_id: Option<String>,
-    #[schemars(length(max = 160))]
-    #[serde(skip_serializing_if = "Option::is_none")]
-    description: Option<String>,
-}
-
-/// The updatable fields of a transfer request.
-#[derive(JsonSchema)]
-#[schemars(rename = "TransferRequestChanges", deny_unknown_fields)]
-#[expect(dead_code, reason = "only its schema is used")]
-struct Changes {
-    #[schemars(length(max = 160))]
-    #[serde(skip_serializing_if = "Option::is_none")]
-    description: Option<String>,
-}
-
 async fn create(ctx: Ctx, path: ZonePath, object: MaybeObject) -> Answer {
-    let (mut target, mut description) = (None, None);
-    CREATE_FIELDS.read(
-        &object.0,
-        || Value::Null,
-        |member, value| {
-            match member {
-                "target_project_id" => target = optional_text(value, member, MAX_PROJECT)?,
-                _ => description = optional_text(value, member, MAX_DESCRIPTION)?,
-            }
-            Ok(())
-        },
-    )?;
-    let target = target.map(ProjectId::new);
+    let given = CREATE_FIELDS.read(&object.0)?;
+    let target = given.target.map(ProjectId::new);
+    let description = given.description.flatten();
     let created = ctx.central(CreateTransferRequest { zone_id: path.zone_id, target, description }).await?;
-    let mut response = HttpResponse::Created();
-    locate(&mut response, &Url { base: &ctx.base, path: PATH, id: created.request.id.uuid() });
-    Ok(json(&mut response, &View::of(&created, &ctx.base)))
+    let link = Link::new(&ctx.base, PATH, created.request.id.uuid());
+    Ok(json(link.locate(&mut HttpResponse::Created()), &View::of(&created, &ctx.base)))
 }
 
 async fn find(ctx: Ctx) -> Answer {
@@ -142,19 +139,8 @@ async fn show(ctx: Ctx, path: TransferRequestPath) -> Answer {
 
 async fn update(ctx: Ctx, path: TransferRequestPath, object: Object) -> Answer {
     let shown = ctx.central(GetTransferRequest { id: path.zone_transfer_request_id }).await?;
-    let mut description = None;
-    let current = || serde_json::to_value(View::of(&shown, "")).unwrap_or_default();
-    UPDATE_FIELDS.read(&object, current, |member, value| {
-        if member == "zone_id" {
-            return Err(Fault::invalid(
-                "invalid_operation",
-                "The zone of a transfer request cannot be changed",
-            )
-            .into());
-        }
-        description = Some(optional_text(value, "description", MAX_DESCRIPTION)?);
-        Ok(())
-    })?;
+    let Given { description, .. } =
+        UPDATE_FIELDS.read_into(Given::default(), &object, &View::of(&shown, ""))?;
     let shown = ctx.central(UpdateTransferRequest { id: shown.request.id, description }).await?;
     Ok(json(&mut HttpResponse::Ok(), &View::of(&shown, &ctx.base)))
 }
@@ -181,7 +167,7 @@ enum View<'a> {
         zone_name: &'a str,
         created_at: ApiTime,
         updated_at: Option<ApiTime>,
-        links: SelfLink<'a>,
+        links: Links<'a>,
     },
     /// The summary view, for all other callers.
     Short {
@@ -191,15 +177,17 @@ enum View<'a> {
         #[schemars(with = "TransferStatusSchema")]
         status: &'static str,
         zone_name: &'a str,
-        links: SelfLink<'a>,
+        links: Links<'a>,
     },
 }
 
 impl<'a> View<'a> {
     fn of(shown: &'a ShownRequest, base: &'a str) -> Self {
         let request = &shown.request;
-        let (description, status) = (request.description.as_deref(), request.status.as_str());
-        let (zone_name, links) = (request.zone_name.as_str(), SelfLink::new(base, PATH, request.id.uuid()));
+        let description = request.description.as_deref();
+        let status = request.status.as_str();
+        let zone_name = request.zone_name.as_str();
+        let links = Links::own(Link::new(base, PATH, request.id.uuid()));
         if !shown.detailed {
             return Self::Short {
                 id: request.id,

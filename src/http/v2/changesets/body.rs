@@ -12,19 +12,49 @@ use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::domain::zone::changeset::{Item, Step, Subject};
 use crate::http::error::ApiError;
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, FieldSet, list, name_at};
+use crate::http::extract::fields::{Field, FieldSet, field, list, name_at, put};
 use crate::http::extract::value::{
     MAX_DESCRIPTION, bad_value, integer, one_of, optional_text, optional_ttl, uuid,
 };
 use crate::http::v2::recordsets::body::{self, NEW_RECORDSET};
 use crate::transport::{Fault, FaultCode};
 
-const CHANGESET: FieldSet = FieldSet {
+/// The serial and the `dry_run` flag of a body.
+type Given = (Option<Serial>, bool);
+
+const MAX_SERIAL: i64 = u32::MAX as i64;
+const DRY_RUN: Field<Given> = field("dry_run")
+    .typed::<Option<bool>>("Validate the request and return the result without applying it.")
+    .set(|(_, to), input| boolean(input.value, "dry_run").map(|flag| *to = flag));
+pub(super) const CHANGESET: FieldSet<Given> = FieldSet {
     resource: "changeset",
-    members: &[("if_serial", Access::Write), ("dry_run", Access::Write), ("changes", Access::Write)],
+    read_only: &[],
+    fields: &[
+        field("if_serial")
+            .range(0, MAX_SERIAL)
+            .typed::<Option<u32>>(
+                "Apply only if the zone has no unpublished changes and its serial equals this value.",
+            )
+            .set(|(to, _), input| match input.value {
+                Value::Null => Ok(()),
+                value => put(to, serial(value, "if_serial")),
+            }),
+        DRY_RUN,
+        field("changes").required().typed::<super::Changes>("").deferred(),
+    ],
 };
-const ROLLBACK: FieldSet =
-    FieldSet { resource: "rollback", members: &[("serial", Access::Write), ("dry_run", Access::Write)] };
+pub(super) const ROLLBACK: FieldSet<Given> = FieldSet {
+    resource: "rollback",
+    read_only: &[],
+    fields: &[
+        field("serial")
+            .required()
+            .range(0, MAX_SERIAL)
+            .typed::<u32>("The earlier serial to restore.")
+            .set(|(to, _), input| put(to, serial(input.value, "serial"))),
+        DRY_RUN,
+    ],
+};
 /// Item fields that are not recordset fields.
 const ITEM_FIELDS: [&str; 3] = ["op", "id", "if_match"];
 /// Recordset fields allowed in an item that refers to its recordset by id.
@@ -43,21 +73,8 @@ pub(crate) fn changeset(
     supported: &[RecordType],
     max_items: usize,
 ) -> Result<ParsedChangeset, ApiError> {
-    let (mut if_serial, mut dry_run, mut changes) = (None, false, &Value::Null);
-    CHANGESET.read(
-        object,
-        || Value::Null,
-        |member, value| {
-            match member {
-                "if_serial" if value.is_null() => {}
-                "if_serial" => if_serial = Some(serial(value, "if_serial")?),
-                "dry_run" => dry_run = boolean(value, "dry_run")?,
-                _ => changes = value,
-            }
-            Ok(())
-        },
-    )?;
-    let given = match changes {
+    let (if_serial, dry_run) = CHANGESET.read(object)?;
+    let given = match object.get("changes").unwrap_or(&Value::Null) {
         Value::Array(given) if !given.is_empty() && given.len() <= max_items => given,
         Value::Array(given) if given.is_empty() => {
             return Err(changes_error("A change set must have at least one item", "minItems", list("1")));
@@ -71,7 +88,8 @@ pub(crate) fn changeset(
         }
         _ => return Err(changes_error("'changes' must be a list", "type", list("list"))),
     };
-    let (mut items, mut violations) = (Vec::with_capacity(given.len()), Vec::new());
+    let mut items = Vec::with_capacity(given.len());
+    let mut violations = Vec::new();
     for (at, value) in (0_u32..).zip(given) {
         match item(at, value, zone_id, supported) {
             Ok(item) => items.push(item),
@@ -83,19 +101,7 @@ pub(crate) fn changeset(
 }
 
 pub(crate) fn rollback(object: &Object, zone_id: ZoneId) -> Result<RollbackZone, ApiError> {
-    let (mut target, mut dry_run) = (None, false);
-    ROLLBACK.read(
-        object,
-        || Value::Null,
-        |member, value| {
-            match member {
-                "serial" => target = Some(serial(value, "serial")?),
-                _ => dry_run = boolean(value, "dry_run")?,
-            }
-            Ok(())
-        },
-    )?;
-    let Some(serial) = target else {
+    let (Some(serial), dry_run) = ROLLBACK.read(object)? else {
         return Err(Fault::violations(vec![Violation {
             path: vec![name_at("serial")],
             message: "'serial' is a required property".to_owned(),
@@ -138,7 +144,7 @@ fn item(at: u32, value: &Value, zone_id: ZoneId, supported: &[RecordType]) -> Re
         return Err(ApiError::bad_request("id is only allowed with replace and delete"));
     }
     if let Some(name) = set_fields.keys().find(|name| !BY_ID_FIELDS.contains(&name.as_str())) {
-        return Err(match NEW_RECORDSET.members.iter().any(|(known, _)| known == name) {
+        return Err(match NEW_RECORDSET.has(name) {
             true => ApiError::bad_request(format!(
                 "{name} is not allowed with id; identify a recordset by id or by name and type"
             )),

@@ -10,24 +10,29 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::recordsets::view::RecordsetView;
-use super::zones::view::ZoneUrl;
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::domain::ids::{RecordsetId, ZoneId};
 use crate::domain::zone::changeset::{Applied, Effected};
 use crate::http::context::Ctx;
-use crate::http::error::{ApiError, Printed, json};
+use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
 use crate::http::extract::path_id::ZonePath;
+use crate::http::link::{Link, Links};
 use crate::http::openapi::{
     ActionSchema, Body, EffectSchema, Operation, Parameter, RecordTypeSchema, StatusSchema, StepSchema,
+    link_properties,
 };
 use crate::http::routes::Routes;
 
 pub(super) fn routes(routes: &mut Routes) {
     routes.at("/zones/{zone_id}/changesets", method_not_allowed).post(create, || {
         Operation::new("createChangeset", "Changes multiple recordsets of a zone atomically")
-            .takes(Body::of::<Order>())
+            .takes(Body::named(
+                "NewChangeset",
+                "Recordset changes that are applied atomically.",
+                body::CHANGESET.specs(),
+            ))
             .answers::<View<'_>>(200)
             .answers::<View<'_>>(202)
             .with(Parameter::EditManagedRecords)
@@ -35,7 +40,11 @@ pub(super) fn routes(routes: &mut Routes) {
     });
     routes.at("/zones/{zone_id}/tasks/rollback", method_not_allowed).post(roll_back, || {
         Operation::new("rollbackZone", "Restores a zone's recordsets to an earlier serial")
-            .takes(Body::of::<Wanted>())
+            .takes(Body::named(
+                "Rollback",
+                "A request to restore a zone's earlier recordsets.",
+                body::ROLLBACK.specs(),
+            ))
             .answers::<View<'_>>(200)
             .answers::<View<'_>>(202)
             .with(Parameter::EditManagedRecords)
@@ -43,21 +52,10 @@ pub(super) fn routes(routes: &mut Routes) {
     });
 }
 
-/// Recordset changes that are applied atomically.
 #[derive(JsonSchema)]
-#[schemars(rename = "NewChangeset", deny_unknown_fields)]
+#[schemars(inline, extend("minItems" = 1))]
 #[expect(dead_code, reason = "only its schema is used")]
-struct Order {
-    /// Apply only if the zone has no unpublished changes and its serial equals this value.
-    #[schemars(range(max = 4294967295u32))]
-    #[serde(skip_serializing_if = "Option::is_none")]
-    if_serial: Option<u32>,
-    /// Validate the request and return the result without applying it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    dry_run: Option<bool>,
-    #[schemars(length(min = 1))]
-    changes: Vec<Change>,
-}
+struct Changes(Vec<Change>);
 
 /// An operation on one recordset, identified by name and type or, for `replace` and `delete`, by ID.
 #[derive(JsonSchema)]
@@ -89,19 +87,6 @@ struct Change {
     /// Apply only if the recordset has this version.
     #[serde(skip_serializing_if = "Option::is_none")]
     if_match: Option<u64>,
-}
-
-/// A request to restore a zone's earlier recordsets.
-#[derive(JsonSchema)]
-#[schemars(rename = "Rollback", deny_unknown_fields)]
-#[expect(dead_code, reason = "only its schema is used")]
-struct Wanted {
-    /// The earlier serial to restore.
-    #[schemars(range(max = 4294967295u32))]
-    serial: u32,
-    /// Validate the request and return the result without applying it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    dry_run: Option<bool>,
 }
 
 /// Rejects body fields sent as query parameters. Ignoring `?dry_run=true` would apply a change by accident.
@@ -161,6 +146,7 @@ struct View<'a> {
     /// True if this was a dry run and nothing was applied.
     dry_run: bool,
     changes: Vec<Changed<'a>>,
+    #[schemars(extend("properties" = link_properties(&["zone"]), "required" = ["zone"]))]
     links: Links<'a>,
 }
 
@@ -173,12 +159,6 @@ struct Changed<'a> {
     #[schemars(with = "EffectSchema")]
     result: &'static str,
     recordset: RecordsetView<'a>,
-}
-
-#[derive(Serialize, JsonSchema)]
-#[schemars(inline)]
-struct Links<'a> {
-    zone: Printed<ZoneUrl<'a>>,
 }
 
 impl<'a> View<'a> {
@@ -197,7 +177,7 @@ impl<'a> View<'a> {
             action: zone.progress.action.as_str(),
             dry_run: *dry_run,
             changes: effects.iter().map(changed).collect(),
-            links: Links { zone: Printed(ZoneUrl { base, id: zone.id }) },
+            links: Links::only("zone", Link::zone(base, zone.id)),
         }
     }
 }

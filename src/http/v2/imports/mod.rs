@@ -3,7 +3,8 @@
 mod json_body;
 mod upload;
 
-use crate::http::openapi::{Body, Count, Operation, Parameter, TaskStatusSchema};
+use crate::http::link::{Link, Links};
+use crate::http::openapi::{Body, Count, Operation, Parameter, TaskStatusSchema, link_properties};
 use crate::http::routes::Routes;
 use schemars::JsonSchema;
 use std::collections::BTreeMap;
@@ -13,10 +14,8 @@ use actix_web::http::Method;
 use serde::Serialize;
 
 use self::upload::Upload;
-use super::collection::{Collection, PLAIN, Url, filter, page_request};
+use super::collection::{Collection, PLAIN, filter, page_request};
 use super::zones::body;
-use super::zones::locate;
-use super::zones::view::ZoneUrl;
 use super::{Answer, get_not_found, method_not_allowed, no_such_path};
 use crate::actors::central::api::imports::{FindImports, GetImport, ImportTask};
 use crate::actors::central::api::tasks::DeleteTask;
@@ -27,7 +26,7 @@ use crate::domain::ids::{ProjectId, TaskId, ZoneId};
 use crate::domain::page::{PlainSortKey, TaskFilter};
 use crate::domain::zone::task::{Task, TaskKind, TaskStatus};
 use crate::http::context::Ctx;
-use crate::http::error::{ApiError, Printed, json};
+use crate::http::error::{ApiError, json};
 use crate::http::extract::body::{Streamed, unsupported};
 use crate::http::extract::path_id::{self, ImportPath, ZoneImportPath};
 use crate::http::extract::value::printed;
@@ -95,9 +94,11 @@ async fn create(ctx: Ctx, mut stream: Streamed) -> Answer {
             return Err(error);
         }
     };
-    let mut response = HttpResponse::Accepted();
-    locate(&mut response, &Url { base: &ctx.base, path: PATH, id: task.id.uuid() });
-    Ok(json(&mut response, &View::of(&ImportTask { task, report: Report::default() }, &ctx.base)))
+    let link = Link::new(&ctx.base, PATH, task.id.uuid());
+    Ok(json(
+        link.locate(&mut HttpResponse::Accepted()),
+        &View::of(&ImportTask { task, report: Report::default() }, &ctx.base),
+    ))
 }
 
 /// Passes the file on to central as it arrives, and starts the import. Unknown JSON members are ignored.
@@ -191,6 +192,7 @@ struct View<'a> {
     created_at: ApiTime,
     updated_at: Option<ApiTime>,
     version: u64,
+    #[schemars(extend("properties" = link_properties(&["self", "zone"])))]
     links: Links<'a>,
 }
 
@@ -210,18 +212,10 @@ fn findings(findings: &Findings) -> Vec<FindingView<'_>> {
         .collect()
 }
 
-#[derive(Serialize, JsonSchema)]
-#[schemars(inline)]
-struct Links<'a> {
-    #[serde(rename = "self")]
-    own: Printed<Url<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    zone: Option<Printed<ZoneUrl<'a>>>,
-}
-
 impl<'a> View<'a> {
     fn of(ImportTask { task, report }: &'a ImportTask, base: &'a str) -> Self {
         let report = (task.status != TaskStatus::Pending).then_some(report);
+        let zone = task.zone_id.map(|id| Link::zone(base, id));
         Self {
             id: task.id,
             status: task.status.as_str(),
@@ -235,10 +229,7 @@ impl<'a> View<'a> {
             created_at: ApiTime(task.created_at),
             updated_at: task.updated_at.map(ApiTime),
             version: task.version,
-            links: Links {
-                own: Printed(Url { base, path: PATH, id: task.id.uuid() }),
-                zone: task.zone_id.map(|id| Printed(ZoneUrl { base, id })),
-            },
+            links: Links::with(Link::new(base, PATH, task.id.uuid()), "zone", zone),
         }
     }
 }

@@ -20,63 +20,45 @@ use crate::domain::zone::recordset::{Recordset, RecordsetChanges};
 use crate::domain::zone::recordset_rules::{PlacementError, check_creatable, check_owner};
 use crate::http::error::ApiError;
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, FieldSet, list, name_at};
-use crate::http::extract::value::{bad_value, optional_text, optional_ttl, printed, rejected, text};
+use crate::http::extract::fields::{Access, FieldSet, Input, field, list, name_at, put};
+use crate::http::extract::value::{MAX_DESCRIPTION, bad_value, optional_ttl, printed, rejected};
 use crate::transport::Fault;
 
-/// In characters.
-const MAX_DESCRIPTION: usize = 160;
+const READ_ONLY: [&str; 9] =
+    ["status", "action", "id", "zone_id", "project_id", "zone_name", "version", "created_at", "updated_at"];
+pub(crate) const NEW_RECORDSET: FieldSet<BodyFields> = FieldSet {
+    resource: "recordset",
+    read_only: &READ_ONLY,
+    fields: &[
+        field("name").access(Access::Immutable).required().max(MAX_TEXT).set(BodyFields::set_name),
+        field("type").access(Access::Immutable).required().deferred(),
+        field("records").deferred(),
+        field("description")
+            .max(MAX_DESCRIPTION)
+            .set(|to, input| put(&mut to.description, input.optional_string())),
+        field("ttl").set(|to, input| put(&mut to.ttl, optional_ttl(input.value))),
+    ],
+};
+/// An update must not contain `status` or `action`, even unchanged.
+pub(crate) const RECORDSET: FieldSet<BodyFields> =
+    FieldSet { read_only: READ_ONLY.split_at(2).1, ..NEW_RECORDSET };
 
-const MEMBERS: [(&str, Access); 14] = [
-    ("id", Access::ReadOnly),
-    ("zone_id", Access::ReadOnly),
-    ("project_id", Access::ReadOnly),
-    ("name", Access::Immutable),
-    ("zone_name", Access::ReadOnly),
-    ("type", Access::Immutable),
-    ("records", Access::Write),
-    ("description", Access::Write),
-    ("ttl", Access::Write),
-    ("version", Access::ReadOnly),
-    ("created_at", Access::ReadOnly),
-    ("updated_at", Access::ReadOnly),
-    // An update must not contain these two, even unchanged.
-    ("status", Access::ReadOnly),
-    ("action", Access::ReadOnly),
-];
-pub(crate) const NEW_RECORDSET: FieldSet = FieldSet { resource: "recordset", members: &MEMBERS };
-pub(crate) const RECORDSET: FieldSet = FieldSet { resource: "recordset", members: MEMBERS.split_at(12).0 };
-
-/// The fields present in a body. Interdependent fields are validated after all have been read.
+/// The fields present in a body, except the type and records, which depend on the name.
 #[derive(Debug, Default)]
-struct BodyFields<'o> {
+pub(crate) struct BodyFields {
     /// The name refers to a stored recordset, so it may be any name that an import can create.
     must_exist: bool,
     name: Option<Name>,
-    kind: Option<&'o Value>,
-    records: Option<&'o Value>,
     ttl: Option<Option<Ttl>>,
     description: Option<Option<String>>,
 }
 
-impl<'o> BodyFields<'o> {
-    fn set(&mut self, member: &str, value: &'o Value) -> Result<(), ApiError> {
-        match member {
-            "name" => {
-                let text = text(value, "name", MAX_TEXT)?;
-                let existing = |error| Name::parse(&text).ok().filter(|_| self.must_exist).ok_or(error);
-                let name = parse_owner(&text, "name").or_else(existing);
-                self.name = Some(name.map_err(|error| bad_value(error.explain()))?);
-            }
-            "type" => self.kind = Some(value),
-            "records" => self.records = Some(value),
-            "ttl" => self.ttl = Some(optional_ttl(value)?),
-            "description" => {
-                self.description = Some(optional_text(value, "description", MAX_DESCRIPTION)?);
-            }
-            _ => {}
-        }
-        Ok(())
+impl BodyFields {
+    fn set_name(&mut self, input: Input<'_>) -> Result<(), ApiError> {
+        let text = input.text()?;
+        let existing = |error| Name::parse(&text).ok().filter(|_| self.must_exist).ok_or(error);
+        let name = parse_owner(&text, "name").or_else(existing);
+        put(&mut self.name, name.map_err(|error| bad_value(error.explain())))
     }
 }
 
@@ -97,16 +79,17 @@ pub(crate) fn named_recordset(
     step: Step,
 ) -> Result<CreateRecordset, ApiError> {
     let is_new = step == Step::Create;
-    let mut given =
+    let given =
         BodyFields { must_exist: matches!(step, Step::Replace | Step::Delete), ..BodyFields::default() };
-    NEW_RECORDSET.read(object, || Value::Null, |member, value| given.set(member, value))?;
-    let kind = kind(given.kind.unwrap_or(&Value::Null), supported)?;
+    let given = NEW_RECORDSET.read_into(given, object, &())?;
+    let kind = kind(object.get("type").unwrap_or(&Value::Null), supported)?;
     if let Some(name) = given.name.as_ref().filter(|_| is_new) {
         check_owner(kind, name).map_err(|error| placement_error(&error))?;
     }
     let held = if is_new { Held::Records(&[]) } else { Held::Unknown };
-    let records =
-        given.records.map_or(Ok(Vec::new()), |value| records(value, kind, given.name.as_ref(), held))?;
+    let records = object
+        .get("records")
+        .map_or(Ok(Vec::new()), |value| records(value, kind, given.name.as_ref(), held))?;
     let Some(name) = given.name else {
         return Err(ApiError::invalid_object("'name' is a required property"));
     };
@@ -125,11 +108,9 @@ pub(crate) fn named_recordset(
 
 /// Parses an update body for `recordset`.
 pub(crate) fn changes(object: &Object, recordset: &Recordset) -> Result<RecordsetChanges, ApiError> {
-    let mut given = BodyFields::default();
-    let current = || serde_json::to_value(RecordsetView::of(recordset, "")).unwrap_or_default();
-    RECORDSET.read(object, current, |member, value| given.set(member, value))?;
-    let records = given
-        .records
+    let given = RECORDSET.read_into(BodyFields::default(), object, &RecordsetView::of(recordset, ""))?;
+    let records = object
+        .get("records")
         .map(|value| records(value, recordset.kind, Some(&recordset.name), Held::Records(&recordset.records)))
         .transpose()?;
     Ok(RecordsetChanges { ttl: given.ttl, description: given.description, records })

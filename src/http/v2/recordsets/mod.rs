@@ -14,8 +14,7 @@ use actix_web::http::StatusCode;
 use actix_web::{HttpRequest, HttpResponse};
 use serde::Serialize;
 
-use self::view::{RecordsetUrl, RecordsetView};
-use super::zones::locate;
+use self::view::RecordsetView;
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::lookups::FindExactFirst;
 use crate::actors::central::api::recordsets::{
@@ -64,7 +63,7 @@ pub(super) fn routes(routes: &mut Routes) {
         })
         .post(create, || {
             Operation::new("createRecordset", "Creates a recordset")
-                .takes(Body::new::<RecordsetView<'_>>(&body::NEW_RECORDSET, &["name", "type"]))
+                .takes(Body::create::<RecordsetView<'_>>(body::NEW_RECORDSET.specs()))
                 .answers::<RecordsetView<'_>>(201)
                 .located()
                 .answers::<RecordsetView<'_>>(202)
@@ -77,7 +76,7 @@ pub(super) fn routes(routes: &mut Routes) {
         .get(show, || Operation::new("getRecordset", "Shows a recordset").answers::<RecordsetView<'_>>(200))
         .put(update, || {
             Operation::new("updateRecordset", "Updates the given fields of a recordset")
-                .takes(Body::changes::<RecordsetView<'_>>(&body::RECORDSET))
+                .takes(Body::changes::<RecordsetView<'_>>(body::RECORDSET.specs()))
                 .answers::<RecordsetView<'_>>(200)
                 .answers::<RecordsetView<'_>>(202)
                 .with(Parameter::EditManagedRecords)
@@ -110,7 +109,7 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
     let message = body::new_recordset(&object, path.zone_id, supported)?;
     let recordset = ctx.central(message).await?;
     let mut response = HttpResponse::build(accepted_if_any(&recordset, StatusCode::CREATED));
-    locate(&mut response, &RecordsetUrl::of(&recordset, &ctx.base));
+    view::link(&recordset, &ctx.base).locate(&mut response);
     Ok(json(&mut response, &RecordsetView::of(&recordset, &ctx.base)))
 }
 
@@ -183,7 +182,8 @@ async fn find(ctx: &Ctx, zone_id: Option<ZoneId>, keys: &[(&str, RecordsetSortKe
     let last = found.items.last().map(|recordset| recordset.id);
     let list = List {
         collection: "recordsets",
-        path: &ListPath(zone_id),
+        path: &zone_id
+            .map_or_else(|| "/v2/recordsets".to_owned(), |zone| format!("/v2/zones/{zone}/recordsets")),
         items: found.items.iter().map(|recordset| RecordsetView::of(recordset, &ctx.base)).collect(),
         last: last.as_ref().map(|id| id as &dyn fmt::Display),
         limit,
@@ -200,23 +200,12 @@ fn zone_filter(text: Option<&str>) -> Result<Option<ZoneId>, ApiError> {
     }
 }
 
-struct ListPath(Option<ZoneId>);
-
-impl fmt::Display for ListPath {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            Some(zone) => write!(f, "/v2/zones/{zone}/recordsets"),
-            None => f.write_str("/v2/recordsets"),
-        }
-    }
-}
-
 /// Redirects to the recordset's URL under its zone.
 async fn redirect(AnyCtx(ctx): AnyCtx, path: LoneRecordsetPath, request: HttpRequest) -> Answer {
     let recordset = ctx.central(GetRecordset { zone_id: None, id: path.recordset_id }).await?;
-    let url = RecordsetUrl::of(&recordset, &ctx.base);
+    let url = view::link(&recordset, &ctx.base);
     let mut response = HttpResponse::MovedPermanently();
-    locate(&mut response, &url);
+    url.locate(&mut response);
     Ok(if accepts(request.headers(), &[TEXT]) {
         response.content_type("text/plain; charset=UTF-8").body(format!("301 Moved Permanently\n\n{url}\n"))
     } else {

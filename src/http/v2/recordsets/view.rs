@@ -1,8 +1,8 @@
 //! The API representation of a recordset. Only these fields are exposed, in declaration order.
 
+use crate::http::link::{Link, Links};
 use crate::http::openapi::{ActionSchema, RecordTypeSchema, StatusSchema};
 use schemars::JsonSchema;
-use std::fmt;
 
 use serde::Serialize;
 
@@ -21,7 +21,7 @@ pub(crate) struct RecordsetView<'a> {
     zone_id: ZoneId,
     project_id: Option<&'a ProjectId>,
     /// The fully qualified name, with a trailing dot.
-    #[schemars(length(max = 255), example = "www.example.com.")]
+    #[schemars(example = "www.example.com.")]
     name: &'a str,
     zone_name: &'a str,
     #[serde(rename = "type")]
@@ -30,7 +30,6 @@ pub(crate) struct RecordsetView<'a> {
     /// The data of each record, in zone file format.
     #[schemars(example = ["192.0.2.1"])]
     records: &'a [String],
-    #[schemars(length(max = 160))]
     description: Option<&'a str>,
     /// TTL in seconds. Null means the zone's TTL.
     #[schemars(range(max = 2147483647))]
@@ -63,32 +62,11 @@ impl<'a> RecordsetView<'a> {
             version: recordset.version,
             created_at: ApiTime(recordset.created_at),
             updated_at: recordset.updated_at.map(ApiTime),
-            links: Links { own: Printed(RecordsetUrl::of(recordset, base)) },
+            links: Links::own(link(recordset, base)),
         }
     }
 }
 
-#[derive(Serialize, JsonSchema)]
-#[schemars(inline)]
-struct Links<'a> {
-    #[serde(rename = "self")]
-    own: Printed<RecordsetUrl<'a>>,
-}
-
-pub(crate) struct RecordsetUrl<'a> {
-    base: &'a str,
-    zone_id: ZoneId,
-    id: RecordsetId,
-}
-
-impl<'a> RecordsetUrl<'a> {
-    pub(crate) fn of(recordset: &Recordset, base: &'a str) -> Self {
-        Self { base, zone_id: recordset.zone_id, id: recordset.id }
-    }
-}
-
-impl fmt::Display for RecordsetUrl<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/v2/zones/{}/recordsets/{}", self.base, self.zone_id, self.id)
-    }
+pub(super) fn link<'a>(recordset: &Recordset, base: &'a str) -> Link<'a> {
+    Link::in_zone(base, recordset.zone_id, "/recordsets", recordset.id.uuid())
 }

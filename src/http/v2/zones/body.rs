@@ -15,11 +15,10 @@ use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::domain::zone::{Zone, ZoneChanges, ZoneKind};
 use crate::http::error::ApiError;
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, FieldSet, list, missing, name_at};
+use crate::http::extract::fields::{Access, Field, FieldSet, Input, field, list, name_at, put};
 use crate::http::extract::path_id;
 use crate::http::extract::value::{
-    MAX_DESCRIPTION, bad_value, checked, optional_text, optional_ttl, printed, rejected, text, ttl,
-    type_name, uuid,
+    MAX_DESCRIPTION, bad_value, checked, one_of, optional_ttl, rejected, text, ttl, type_name, uuid,
 };
 use crate::transport::Fault;
 
@@ -28,36 +27,59 @@ const MAX_ATTRIBUTE: usize = 50;
 /// Bounds the refresh time, since each unresponsive master costs one timeout.
 const MAX_MASTERS: usize = 16;
 
-const fn fields(pool_id: Access) -> [(&'static str, Access); 18] {
+const fn fields(pool_id: Access) -> [Field<BodyFields>; 8] {
     [
-        ("id", Access::ReadOnly),
-        ("pool_id", pool_id),
-        ("project_id", Access::ReadOnly),
-        ("name", Access::Immutable),
-        ("email", Access::Write),
-        ("description", Access::Write),
-        ("ttl", Access::Write),
-        ("serial", Access::ReadOnly),
-        ("shared", Access::ReadOnly),
-        ("status", Access::ReadOnly),
-        ("action", Access::ReadOnly),
-        ("version", Access::ReadOnly),
-        ("attributes", Access::Write),
-        ("type", Access::Immutable),
-        ("masters", Access::Write),
-        ("created_at", Access::ReadOnly),
-        ("updated_at", Access::ReadOnly),
-        ("transferred_at", Access::ReadOnly),
+        field("pool_id").access(pool_id).set(|_, input| check_pool_id(input.value)),
+        field("name").access(Access::Immutable).required().max(MAX_TEXT).set(|to, input| {
+            put(
+                &mut to.name,
+                parse_zone_name(&input.text()?, "name").map_err(|error| bad_value(error.explain())),
+            )
+        }),
+        field("email").max(MAX_TEXT).set(BodyFields::set_email),
+        field("description")
+            .max(MAX_DESCRIPTION)
+            .set(|to, input| put(&mut to.description, input.optional_string())),
+        // A new zone without a TTL gets the configured default.
+        field("ttl").set(|to, input| match to.is_new {
+            true => optional_ttl(input.value).map(|ttl| to.ttl = ttl),
+            false => put(&mut to.ttl, ttl(input.value)),
+        }),
+        field("attributes").set(|to, input| put(&mut to.attributes, attributes(input.value))),
+        // Clients send null for the default type.
+        field("type").access(Access::Immutable).set(|to, input| match input.value {
+            Value::Null => Ok(()),
+            value => put(&mut to.kind, one_of(value, ZoneKind::from_text)),
+        }),
+        field("masters").set(|to, input| put(&mut to.masters, masters(input.value))),
     ]
 }
 
 /// `pool_id` is accepted on create, but the scheduler selects the pool.
-pub(crate) const NEW_ZONE: FieldSet = FieldSet { resource: "zone", members: &fields(Access::Write) };
-pub(crate) const ZONE: FieldSet = FieldSet { resource: "zone", members: &fields(Access::ReadOnly) };
+pub(super) const NEW_ZONE: FieldSet<BodyFields> = FieldSet {
+    resource: "zone",
+    read_only: &[
+        "id",
+        "project_id",
+        "serial",
+        "shared",
+        "status",
+        "action",
+        "version",
+        "created_at",
+        "updated_at",
+        "transferred_at",
+    ],
+    fields: &fields(Access::Write),
+};
+pub(super) const ZONE: FieldSet<BodyFields> = FieldSet { fields: &fields(Access::ReadOnly), ..NEW_ZONE };
 
 /// The fields present in a body.
 #[derive(Debug, Default)]
-struct BodyFields {
+pub(super) struct BodyFields {
+    is_new: bool,
+    /// The zone's mailbox if it is not an email address. An import can create one, and clients may send it back.
+    imported_mailbox: Option<String>,
     name: Option<Name>,
     kind: Option<ZoneKind>,
     email: Option<String>,
@@ -68,38 +90,21 @@ struct BodyFields {
 }
 
 impl BodyFields {
-    fn set(&mut self, member: &str, value: &Value, new: bool) -> Result<(), ApiError> {
-        match member {
-            "name" => {
-                let name = parse_zone_name(&text(value, "name", MAX_TEXT)?, "name");
-                self.name = Some(name.map_err(|error| bad_value(error.explain()))?);
-            }
-            // Clients send null for the default type.
-            "type" if new && value.is_null() => {}
-            "type" => self.kind = Some(kind(value)?),
+    fn set_email(&mut self, input: Input<'_>) -> Result<(), ApiError> {
+        match input.value {
             // Clients send null for no email. `check_kind` decides whether one is required.
-            "email" if new && value.is_null() => {}
-            "email" => {
-                let email = text(value, "email", MAX_TEXT)?;
-                check_email(&email).map_err(|error| bad_value(error.explain()))?;
-                self.email = Some(email.into_owned());
-            }
-            // A new zone without a TTL gets the configured default.
-            "ttl" if new => self.ttl = optional_ttl(value)?,
-            "ttl" => self.ttl = Some(ttl(value)?),
-            "description" => {
-                self.description = Some(optional_text(value, "description", MAX_DESCRIPTION)?);
-            }
-            "attributes" => self.attributes = Some(attributes(value)?),
-            "masters" => self.masters = Some(masters(value)?),
-            "pool_id" => pool_id(value)?,
+            Value::Null if self.is_new => return Ok(()),
+            Value::String(text) if self.imported_mailbox.as_ref() == Some(text) => return Ok(()),
             _ => {}
         }
+        let email = input.string()?;
+        check_email(&email).map_err(|error| bad_value(error.explain()))?;
+        self.email = Some(email);
         Ok(())
     }
 
     /// Validates the fields that depend on the zone type.
-    fn check_kind(&self, kind: ZoneKind, new: bool) -> Result<(), ApiError> {
+    fn check_kind(&self, kind: ZoneKind) -> Result<(), ApiError> {
         let masters = self.masters.as_deref();
         match kind {
             ZoneKind::Primary => {
@@ -107,14 +112,14 @@ impl BodyFields {
                     let message = "'masters' has more items than allowed";
                     return Err(violation(&["type"], "maxItems", list("masters"), message));
                 }
-                if new && self.email.is_none() {
+                if self.is_new && self.email.is_none() {
                     let expected = ValidatorValue::Text("email".to_owned());
                     let message = "'email' is a required property";
                     return Err(violation(&["type", "email"], "required", expected, message));
                 }
             }
             ZoneKind::Secondary => {
-                if masters.is_some_and(<[_]>::is_empty) || (new && masters.is_none()) {
+                if masters.is_some_and(<[_]>::is_empty) || (self.is_new && masters.is_none()) {
                     let message = "'masters' is a required property";
                     return Err(violation(&["type", "masters"], "required", list("masters"), message));
                 }
@@ -137,13 +142,10 @@ impl BodyFields {
 }
 
 pub(crate) fn new_zone(object: &Object) -> Result<CreateZone, ApiError> {
-    let mut given = BodyFields::default();
-    NEW_ZONE.read(object, || Value::Null, |member, value| given.set(member, value, true))?;
+    let given = NEW_ZONE.read_into(BodyFields { is_new: true, ..BodyFields::default() }, object, &())?;
     let kind = given.kind.unwrap_or(ZoneKind::Primary);
-    given.check_kind(kind, true)?;
-    let Some(name) = given.name else {
-        return Err(Fault::violations(vec![missing("name")]).into());
-    };
+    given.check_kind(kind)?;
+    let name = given.name.ok_or_else(|| NEW_ZONE.missing(object))?;
     Ok(CreateZone {
         name,
         kind,
@@ -157,19 +159,15 @@ pub(crate) fn new_zone(object: &Object) -> Result<CreateZone, ApiError> {
 
 /// Parses an update body for `zone`.
 pub(crate) fn changes(object: &Object, zone: &Zone) -> Result<ZoneChanges, ApiError> {
-    let mut given = BodyFields::default();
-    let current = || serde_json::to_value(ZoneView::of(zone, "")).unwrap_or_default();
-    ZONE.read(object, current, |member, value| match member {
-        // An imported mailbox need not be an email address, and clients may send it back.
-        "email" if value.as_str() == Some(&zone.email) && check_email(&zone.email).is_err() => Ok(()),
-        _ => given.set(member, value, false),
-    })?;
+    let imported_mailbox = check_email(&zone.email).is_err().then(|| zone.email.clone());
+    let given = BodyFields { imported_mailbox, ..BodyFields::default() };
+    let mut given = ZONE.read_into(given, object, &ZoneView::of(zone, ""))?;
     if zone.kind == ZoneKind::Secondary {
         // Clients may echo the current values.
         given.email = given.email.filter(|email| *email != zone.email);
         given.ttl = given.ttl.filter(|ttl| *ttl != zone.ttl);
     }
-    given.check_kind(zone.kind, false)?;
+    given.check_kind(zone.kind)?;
     Ok(ZoneChanges {
         email: given.email,
         ttl: given.ttl,
@@ -183,13 +181,6 @@ fn violation(path: &[&str], validator: &str, validator_value: ValidatorValue, me
     let path: Vec<PathElement> = path.iter().map(|name| name_at(name)).collect();
     let (message, validator) = (message.to_owned(), validator.to_owned());
     Fault::violations(vec![Violation { path, message, validator, validator_value }]).into()
-}
-
-fn kind(value: &Value) -> Result<ZoneKind, ApiError> {
-    value
-        .as_str()
-        .and_then(ZoneKind::from_text)
-        .ok_or_else(|| bad_value(format_args!("Field value {} is invalid", printed(value))))
 }
 
 pub(crate) fn attributes(value: &Value) -> Result<BTreeMap<String, String>, ApiError> {
@@ -224,20 +215,13 @@ fn masters(value: &Value) -> Result<Vec<HostPort>, ApiError> {
 
 /// Parses a pool move body and returns the target pool, if it names one.
 pub(crate) fn destination(object: &Object, zone: &Zone) -> Result<Option<PoolId>, ApiError> {
-    let (mut given, mut pool) = (BodyFields::default(), None);
-    let current = || serde_json::to_value(ZoneView::of(zone, "")).unwrap_or_default();
-    NEW_ZONE.read(object, current, |member, value| {
-        if member == "pool_id" && !value.is_null() {
-            pool = Some(PoolId::from(uuid(value, member)?));
-        }
-        given.set(member, value, false)
-    })?;
-    given.check_kind(zone.kind, false)?;
-    Ok(pool)
+    NEW_ZONE.read_into(BodyFields::default(), object, &ZoneView::of(zone, ""))?.check_kind(zone.kind)?;
+    let named = object.members().filter(|(name, value)| *name == "pool_id" && !value.is_null()).last();
+    named.map(|(name, value)| uuid(value, name).map(PoolId::from)).transpose()
 }
 
 /// Checks only the syntax.
-fn pool_id(value: &Value) -> Result<(), ApiError> {
+fn check_pool_id(value: &Value) -> Result<(), ApiError> {
     match value {
         Value::Null => Ok(()),
         Value::String(text) if path_id::uuid(text).is_some() => Ok(()),

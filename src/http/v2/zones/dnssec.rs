@@ -5,7 +5,6 @@ use std::borrow::Cow;
 use actix_web::HttpResponse;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Serialize;
-use serde_json::Value;
 use uuid::Uuid;
 
 use crate::actors::central::api::dnssec::{
@@ -17,7 +16,7 @@ use crate::domain::ids::ZoneId;
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::{MaybeObject, Object};
-use crate::http::extract::fields::{Access, FieldSet, required};
+use crate::http::extract::fields::{FieldSet, Input, field, put};
 use crate::http::extract::path_id::ZonePath;
 use crate::http::extract::value::bad_value;
 use crate::http::openapi::{AnyId, Body, Operation};
@@ -25,16 +24,37 @@ use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 use crate::http::v2::{Answer, method_not_allowed};
 
-const FIELDS: FieldSet = FieldSet {
+/// The fields present in a body.
+#[derive(Default)]
+struct Given {
+    enabled: Option<bool>,
+    denial: Option<Denial>,
+    algorithm: Option<Algorithm>,
+    scheme: Option<Scheme>,
+}
+
+const FIELDS: FieldSet<Given> = FieldSet {
     resource: "dnssec",
-    members: &[
-        ("enabled", Access::Write),
-        ("denial", Access::Write),
-        ("algorithm", Access::Write),
-        ("key_scheme", Access::Write),
+    read_only: &[],
+    fields: &[
+        field("enabled").required().set(|to, input| {
+            put(
+                &mut to.enabled,
+                input.value.as_bool().ok_or_else(|| bad_value("enabled must be true or false")),
+            )
+        }),
+        field("denial").set(|to, input| put(&mut to.denial, choice(input, Denial::NAMES, Denial::from_text))),
+        field("algorithm")
+            .set(|to, input| put(&mut to.algorithm, choice(input, Algorithm::NAMES, Algorithm::from_text))),
+        field("key_scheme")
+            .set(|to, input| put(&mut to.scheme, choice(input, Scheme::NAMES, Scheme::from_text))),
     ],
 };
-const ROLLOVER_FIELDS: FieldSet = FieldSet { resource: "rollover", members: &[("role", Access::Write)] };
+const ROLLOVER_FIELDS: FieldSet<Option<Role>> = FieldSet {
+    resource: "rollover",
+    read_only: &[],
+    fields: &[field("role").set(|to, input| put(to, choice(input, Role::NAMES, Role::from_text)))],
+};
 
 macro_rules! enum_schemas {
     ($($name:ident)+) => {$(
@@ -62,13 +82,13 @@ pub(super) fn routes(routes: &mut Routes) {
         .get(show, || Operation::new("getZoneDnssec", "Shows a zone's DNSSEC state").answers::<View<'_>>(200))
         .put(configure, || {
             Operation::new("setZoneDnssec", "Switches DNSSEC on or off")
-                .takes(Body::new::<View<'_>>(&FIELDS, &["enabled"]))
+                .takes(Body::create::<View<'_>>(FIELDS.specs()))
                 .answers::<View<'_>>(200)
                 .fails(&[409, 413])
         });
     routes.at("/zones/{zone_id}/dnssec/rollover", method_not_allowed).post(roll_over, || {
         Operation::new("rollZoneKey", "Starts replacing a key, by default the one that the DS record names")
-            .takes(Body::new::<KeyView<'_>>(&ROLLOVER_FIELDS, &[]).optional())
+            .takes(Body::create::<KeyView<'_>>(ROLLOVER_FIELDS.specs()).optional())
             .answers::<View<'_>>(200)
             .fails(&[409, 413])
     });
@@ -89,48 +109,20 @@ async fn change(ctx: &Ctx, zone_id: ZoneId, command: Command) -> Answer {
     Ok(json(&mut HttpResponse::Ok(), &View::of(zone_id, &status)))
 }
 
-fn choice<T>(
-    value: &Value,
-    field: &str,
-    names: &[&str],
-    read: fn(&str) -> Option<T>,
-) -> Result<Option<T>, ApiError> {
-    let known = value.as_str().and_then(read);
-    known.map(Some).ok_or_else(|| bad_value(format_args!("{field} must be one of {}", names.join(", "))))
+fn choice<T>(input: Input<'_>, names: &[&str], read: fn(&str) -> Option<T>) -> Result<T, ApiError> {
+    let known = input.value.as_str().and_then(read);
+    known.ok_or_else(|| bad_value(format_args!("{} must be one of {}", input.spec.name, names.join(", "))))
 }
 
 async fn configure(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
-    let (mut enabled, mut denial, mut algorithm, mut scheme) = (None, None, None, None);
-    FIELDS.read(
-        &object,
-        || Value::Null,
-        |member, value| {
-            match member {
-                "denial" => denial = choice(value, member, Denial::NAMES, Denial::from_text)?,
-                "algorithm" => algorithm = choice(value, member, Algorithm::NAMES, Algorithm::from_text)?,
-                "key_scheme" => scheme = choice(value, member, Scheme::NAMES, Scheme::from_text)?,
-                _ => {
-                    enabled =
-                        Some(value.as_bool().ok_or_else(|| bad_value("enabled must be true or false"))?);
-                }
-            }
-            Ok(())
-        },
-    )?;
-    let [enabled] = required([("enabled", enabled)])?;
+    let Given { enabled: Some(enabled), denial, algorithm, scheme } = FIELDS.read(&object)? else {
+        return Err(FIELDS.missing(&object));
+    };
     change(&ctx, path.zone_id, Command::Configure { enabled, denial, algorithm, scheme }).await
 }
 
 async fn roll_over(ctx: Ctx, path: ZonePath, MaybeObject(object): MaybeObject) -> Answer {
-    let mut role = None;
-    ROLLOVER_FIELDS.read(
-        &object,
-        || Value::Null,
-        |member, value| {
-            role = choice(value, member, Role::NAMES, Role::from_text)?;
-            Ok(())
-        },
-    )?;
+    let role = ROLLOVER_FIELDS.read(&object)?;
     change(&ctx, path.zone_id, Command::RollOver(role)).await
 }
 

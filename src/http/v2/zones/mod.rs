@@ -9,17 +9,17 @@ pub(crate) mod tasks;
 pub(super) mod update_keys;
 pub(crate) mod view;
 
+use crate::http::link::Link;
 use crate::http::openapi::{self, Body, Operation, Parameter};
 use crate::http::routes::Routes;
 use schemars::JsonSchema;
-use std::fmt;
 
+use actix_web::HttpResponse;
 use actix_web::http::StatusCode;
-use actix_web::http::header::{HeaderValue, LOCATION};
-use actix_web::{HttpResponse, HttpResponseBuilder};
 use serde::Serialize;
 
-use self::view::{ZoneUrl, ZoneView};
+use self::view::ZoneView;
+use super::collection::Collection;
 use super::{Answer, method_not_allowed, no_subresource, no_such_path};
 use crate::actors::central::api::propagation::GetPropagation;
 use crate::actors::central::api::zones::{DeleteZone, FindZones, GetZone, GetZoneNameservers, UpdateZone};
@@ -29,7 +29,7 @@ use crate::domain::zone::{Zone, ZoneKind};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
-use crate::http::extract::paging::{Count, List, check_filters, page};
+use crate::http::extract::paging::{check_filters, page};
 use crate::http::extract::path_id::ZonePath;
 
 const SORT_KEYS: [(&str, ZoneSortKey); 8] = [
@@ -55,7 +55,7 @@ pub(super) fn routes(routes: &mut Routes) {
         })
         .post(create, || {
             Operation::new("createZone", "Creates a zone")
-                .takes(Body::new::<ZoneView<'_>>(&body::NEW_ZONE, &["name"]))
+                .takes(Body::create::<ZoneView<'_>>(body::NEW_ZONE.specs()))
                 .answers::<ZoneView<'_>>(201)
                 .located()
                 .answers::<ZoneView<'_>>(202)
@@ -67,7 +67,7 @@ pub(super) fn routes(routes: &mut Routes) {
         .get(show, || Operation::new("getZone", "Shows a zone").answers::<ZoneView<'_>>(200))
         .patch(update, || {
             Operation::new("updateZone", "Updates a zone")
-                .takes(Body::changes::<ZoneView<'_>>(&body::ZONE))
+                .takes(Body::changes::<ZoneView<'_>>(body::ZONE.specs()))
                 .answers::<ZoneView<'_>>(200)
                 .answers::<ZoneView<'_>>(202)
                 .fails(&[409])
@@ -93,7 +93,7 @@ pub(super) fn routes(routes: &mut Routes) {
 async fn create(ctx: Ctx, object: Object) -> Answer {
     let zone = ctx.central(body::new_zone(&object)?).await?;
     let mut response = HttpResponse::build(accepted_if_pending(&zone, StatusCode::CREATED));
-    locate(&mut response, &ZoneUrl { base: &ctx.base, id: zone.id });
+    Link::zone(&ctx.base, zone.id).locate(&mut response);
     Ok(json(&mut response, &ZoneView::of(&zone, &ctx.base)))
 }
 
@@ -115,16 +115,8 @@ async fn find(ctx: Ctx) -> Answer {
         hide_catalogs: !ctx.cx.caller.has_role("admin"),
     };
     let found = ctx.search(FindZones { filter, page }).await?;
-    let last = found.items.last().map(|zone| zone.id);
-    let list = List {
-        collection: "zones",
-        path: &"/v2/zones",
-        items: found.items.iter().map(|zone| ZoneView::of(zone, &ctx.base)).collect(),
-        last: last.as_ref().map(|id| id as &dyn fmt::Display),
-        limit,
-        count: found.total.map_or(Count::Absent, Count::Total),
-    };
-    Ok(list.respond(&ctx))
+    let list = Collection { collection: "zones", path: &"/v2/zones", counted: true };
+    Ok(list.page(&ctx, limit, &found, |zone| zone.id.uuid(), |zone| ZoneView::of(zone, &ctx.base)))
 }
 
 async fn show(ctx: Ctx, path: ZonePath) -> Answer {
@@ -174,11 +166,4 @@ struct Nameserver<'a> {
 
 fn accepted_if_pending(zone: &Zone, otherwise: StatusCode) -> StatusCode {
     if zone.progress.status == Status::Pending { StatusCode::ACCEPTED } else { otherwise }
-}
-
-/// Sets the `Location` header.
-pub(super) fn locate(response: &mut HttpResponseBuilder, url: &dyn fmt::Display) {
-    if let Ok(value) = HeaderValue::try_from(url.to_string()) {
-        response.insert_header((LOCATION, value));
-    }
 }

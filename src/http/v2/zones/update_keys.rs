@@ -5,7 +5,6 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::locate;
 use crate::actors::central::api::updates::{CreateUpdateKey, DeleteUpdateKey, FindUpdateKeys, GetUpdateKey};
 use crate::domain::dns::hostname::is_label;
 use crate::domain::dns::record_type::RecordType;
@@ -15,10 +14,11 @@ use crate::domain::zone::update::key::{Grant, UpdateKey};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
-use crate::http::extract::fields::{Access, FieldSet, required};
+use crate::http::extract::fields::{FieldSet, Input, field, put};
 use crate::http::extract::path_id::{UpdateKeyPath, ZonePath};
 use crate::http::extract::value::{bad_value, text};
-use crate::http::openapi::{Body, Count, Operation, TsigAlgorithmSchema};
+use crate::http::link::{Link, Links};
+use crate::http::openapi::{Body, Count, Operation, TsigAlgorithmSchema, link_properties};
 use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 use crate::http::v2::collection::{Collection, filter, page_request};
@@ -29,9 +29,15 @@ const MAX_NAME: usize = 160;
 const MAX_PATTERN: usize = 255;
 /// Maximum entries of `names` and of `types`.
 const MAX_ENTRIES: usize = 64;
-const FIELDS: FieldSet = FieldSet {
+const FIELDS: FieldSet<(Option<String>, Grant)> = FieldSet {
     resource: "update_key",
-    members: &[("name", Access::Write), ("names", Access::Write), ("types", Access::Write)],
+    read_only: &[],
+    fields: &[
+        field("name").required().max(MAX_NAME).set(|(to, _), input| put(to, key_name(input))),
+        field("names")
+            .set(|(_, to), input| list(input, |name| Ok(name.to_owned())).map(|all| to.names = all)),
+        field("types").set(|(_, to), input| list(input, record_type).map(|all| to.types = all)),
+    ],
 };
 const FILTERS: [&str; 1] = ["name"];
 const SORT_KEYS: [(&str, NamedSortKey); 3] =
@@ -48,7 +54,7 @@ pub(in crate::http::v2) fn routes(routes: &mut Routes) {
         })
         .post(create, || {
             Operation::new("createUpdateKey", "Creates a key for dynamic updates (RFC 2136)")
-                .takes(Body::new::<View<'_>>(&FIELDS, &["name"]))
+                .takes(Body::create::<View<'_>>(FIELDS.specs()))
                 .answers::<View<'_>>(201)
                 .located()
                 .fails(&[409, 413])
@@ -60,34 +66,26 @@ pub(in crate::http::v2) fn routes(routes: &mut Routes) {
 }
 
 async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
-    let (mut name, mut grant) = (None, Grant::default());
-    let record_type = |text: &str| {
-        let kind = RecordType::from_uppercase(text).filter(|kind| kind.is_data());
-        kind.ok_or_else(|| bad_value(format_args!("'{text}' in types is not a record type")))
-    };
-    FIELDS.read(
-        &object,
-        || Value::Null,
-        |member, value| {
-            match member {
-                "name" => name = Some(key_name(value)?),
-                "names" => grant.names = list(value, "names", |pattern| Ok(pattern.to_owned()))?,
-                _ => grant.types = list(value, "types", record_type)?,
-            }
-            Ok(())
-        },
-    )?;
-    let [name] = required([("name", name)])?;
+    let (Some(name), grant) = FIELDS.read(&object)? else { return Err(FIELDS.missing(&object)) };
     let (key, secret) = ctx.central(CreateUpdateKey { zone_id: path.zone_id, name, grant }).await?;
     let view = View { secret: Some(secret.reveal()), ..View::of(&key, &ctx.base) };
     let mut response = HttpResponse::Created();
-    locate(&mut response, &view.links.own);
+    link(&key, &ctx.base).locate(&mut response);
     response.insert_header(("Cache-Control", "no-store"));
     Ok(json(&mut response, &view))
 }
 
-fn key_name(value: &Value) -> Result<String, ApiError> {
-    let name = text(value, "name", MAX_NAME)?;
+fn link<'a>(key: &UpdateKey, base: &'a str) -> Link<'a> {
+    Link::in_zone(base, key.zone_id, "/update_keys", key.id.uuid())
+}
+
+fn record_type(text: &str) -> Result<RecordType, ApiError> {
+    let kind = RecordType::from_uppercase(text).filter(|kind| kind.is_data());
+    kind.ok_or_else(|| bad_value(format_args!("'{text}' in types is not a record type")))
+}
+
+fn key_name(input: Input<'_>) -> Result<String, ApiError> {
+    let name = input.text()?;
     match name.strip_suffix('.').unwrap_or(&name).split('.').all(is_label) {
         true => Ok(name.into_owned()),
         false => {
@@ -98,11 +96,11 @@ fn key_name(value: &Value) -> Result<String, ApiError> {
 
 /// Parses a restriction. An empty list is refused, so that a client's empty result never grants everything.
 fn list<T>(
-    value: &Value,
-    field: &str,
+    input: Input<'_>,
     parse: impl Fn(&str) -> Result<T, ApiError>,
 ) -> Result<Option<Vec<T>>, ApiError> {
-    match value {
+    let field = input.spec.name;
+    match input.value {
         Value::Null => Ok(None),
         Value::Array(items) if (1..=MAX_ENTRIES).contains(&items.len()) => items
             .iter()
@@ -141,7 +139,7 @@ struct View<'a> {
     zone_id: ZoneId,
     project_id: &'a ProjectId,
     /// The key's name in TSIG records. It is unique within the zone.
-    #[schemars(length(max = 160), example = "certbot-key")]
+    #[schemars(example = "certbot-key")]
     name: &'a str,
     #[schemars(with = "TsigAlgorithmSchema")]
     algorithm: &'static str,
@@ -149,26 +147,18 @@ struct View<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     secret: Option<&'a str>,
     /// Patterns for the names that the key may change, in which `*` matches any characters. Null allows all.
-    #[schemars(length(min = 1, max = 64), example = ["_acme-challenge.*"])]
+    #[schemars(length(min = 1, max = MAX_ENTRIES), example = ["_acme-challenge.*"])]
     names: Option<&'a [String]>,
     /// The record types that the key may change. Null allows all.
-    #[schemars(length(min = 1, max = 64), example = ["TXT"])]
+    #[schemars(length(min = 1, max = MAX_ENTRIES), example = ["TXT"])]
     types: Option<Vec<String>>,
     created_at: ApiTime,
-    links: Links,
-}
-
-#[derive(Serialize, JsonSchema)]
-#[schemars(inline)]
-struct Links {
-    #[serde(rename = "self")]
-    own: String,
-    zone: String,
+    #[schemars(extend("properties" = link_properties(&["self", "zone"]), "required" = ["self", "zone"]))]
+    links: Links<'a>,
 }
 
 impl<'a> View<'a> {
-    fn of(key: &'a UpdateKey, base: &str) -> Self {
-        let zone = format!("{base}/v2/zones/{}", key.zone_id);
+    fn of(key: &'a UpdateKey, base: &'a str) -> Self {
         Self {
             id: key.id,
             zone_id: key.zone_id,
@@ -179,7 +169,7 @@ impl<'a> View<'a> {
             names: key.grant.names.as_deref(),
             types: key.grant.types.as_ref().map(|types| types.iter().map(ToString::to_string).collect()),
             created_at: ApiTime(key.created_at),
-            links: Links { own: format!("{zone}/update_keys/{}", key.id), zone },
+            links: Links::with(link(key, base), "zone", Some(Link::zone(base, key.zone_id))),
         }
     }
 }

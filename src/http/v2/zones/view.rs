@@ -1,9 +1,9 @@
 //! The API representation of a zone. Only these fields are exposed, in declaration order.
 
+use crate::http::link::{Link, Links};
 use crate::http::openapi::{ActionSchema, Hosts, StatusSchema, ZoneKindSchema};
 use schemars::JsonSchema;
 use std::collections::BTreeMap;
-use std::fmt;
 
 use serde::{Serialize, Serializer};
 
@@ -21,12 +21,11 @@ pub(crate) struct ZoneView<'a> {
     pool_id: PoolId,
     project_id: Option<&'a ProjectId>,
     /// The fully qualified name, with a trailing dot.
-    #[schemars(length(max = 255), example = "example.com.")]
+    #[schemars(example = "example.com.")]
     name: &'a str,
     /// The administrative contact. Required for a PRIMARY zone.
-    #[schemars(length(max = 255), example = "admin@example.com")]
+    #[schemars(example = "admin@example.com")]
     email: &'a str,
-    #[schemars(length(max = 160))]
     description: Option<&'a str>,
     #[schemars(range(max = 2147483647), example = 3600)]
     ttl: u32,
@@ -80,26 +79,8 @@ impl<'a> ZoneView<'a> {
             created_at: ApiTime(zone.created_at),
             updated_at: zone.updated_at.map(ApiTime),
             transferred_at: zone.transferred_at.map(ApiTime),
-            links: Links { own: Printed(ZoneUrl { base, id: zone.id }) },
+            links: Links::own(Link::zone(base, zone.id)),
         }
-    }
-}
-
-#[derive(Serialize, JsonSchema)]
-#[schemars(inline)]
-struct Links<'a> {
-    #[serde(rename = "self")]
-    own: Printed<ZoneUrl<'a>>,
-}
-
-pub(crate) struct ZoneUrl<'a> {
-    pub(crate) base: &'a str,
-    pub(crate) id: ZoneId,
-}
-
-impl fmt::Display for ZoneUrl<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/v2/zones/{}", self.base, self.id)
     }
 }
 
