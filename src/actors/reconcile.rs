@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
@@ -152,8 +153,29 @@ impl Drop for Reconciler {
     }
 }
 
-async fn run<R: Reconcile>(
-    reconcile: Arc<R>,
+/// [`Reconcile`] as a trait object, so that the loop is compiled once.
+trait DynReconcile: Send + Sync {
+    fn name(&self) -> &'static str;
+    fn pass<'a>(&'a self, cx: &'a Cx) -> BoxFuture<'a, Result<(), Fault>>;
+    fn has_more(&self) -> bool;
+}
+
+impl<R: Reconcile> DynReconcile for R {
+    fn name(&self) -> &'static str {
+        R::NAME
+    }
+
+    fn pass<'a>(&'a self, cx: &'a Cx) -> BoxFuture<'a, Result<(), Fault>> {
+        Box::pin(Reconcile::pass(self, cx))
+    }
+
+    fn has_more(&self) -> bool {
+        Reconcile::has_more(self)
+    }
+}
+
+async fn run(
+    reconcile: Arc<dyn DynReconcile>,
     cadence: Cadence,
     nudge: Nudge,
     progress: watch::Sender<Passes>,
@@ -184,9 +206,9 @@ async fn run<R: Reconcile>(
 }
 
 /// Runs one pass, catching panics, and returns whether it succeeded. `complaint` rate-limits failure logs.
-async fn pass<R: Reconcile>(reconcile: &R, budget: Duration, complaint: &mut Complaint) -> bool {
+async fn pass(reconcile: &dyn DynReconcile, budget: Duration, complaint: &mut Complaint) -> bool {
     let cx = Cx::system(budget);
-    let span = tracing::info_span!("reconcile", of = R::NAME, request_id = %cx.request);
+    let span = tracing::info_span!("reconcile", of = reconcile.name(), request_id = %cx.request);
     async {
         let begun = Instant::now();
         let contained = AssertUnwindSafe(async { reconcile.pass(&cx).await }).catch_unwind();

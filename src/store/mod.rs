@@ -24,6 +24,8 @@ mod value;
 #[doc(hidden)]
 pub mod vault;
 
+use std::any::Any;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -206,36 +208,20 @@ impl Store {
         E: From<StoreError> + Send,
         F: for<'t> Fn(&'t mut (dyn Tx + 'a)) -> BoxFuture<'t, Result<T, E>> + Send,
     {
-        let mut attempt = 1;
+        let mut attempts = Attempts { store: self, guard: Some(Box::new(guard)), finished: 0 };
         loop {
-            let mut tx = self.begin(Mode::Write).await?;
+            let mut tx = self.begin_boxed(Mode::Write).await?;
             let outcome = work(&mut *tx).await;
-            let mut conflicted = tx.doomed().is_some_and(StoreError::is_retry);
-            if let Some(error) = tx.doomed() {
-                self.disk_full.record(error);
+            if attempts.finish(tx, outcome.is_ok()).await?.is_break() {
+                return outcome;
             }
-            let error = match outcome {
-                Ok(value) => match tx.commit_soon().await {
-                    Ok(wait_durable) => {
-                        return wait_durable(Box::new(guard)).await.map(|()| value).map_err(E::from);
-                    }
-                    Err(error) => {
-                        conflicted = error.is_retry();
-                        self.disk_full.record(&error);
-                        E::from(error)
-                    }
-                },
-                Err(error) => {
-                    tx.rollback().await;
-                    error
-                }
-            };
-            if !conflicted || attempt == MAX_ATTEMPTS {
-                return Err(error);
-            }
-            tokio::time::sleep(retry_delay(attempt)).await;
-            attempt += 1;
         }
+    }
+
+    /// Keeps the code of [`Self::begin`] out of the generic functions, which are compiled once per caller.
+    #[inline(never)]
+    fn begin_boxed(&self, mode: Mode) -> BoxFuture<'_, Result<Box<dyn Tx>, StoreError>> {
+        Box::pin(self.begin(mode))
     }
 
     /// Runs `work` on a read-only snapshot. `work` may borrow from its environment.
@@ -248,10 +234,56 @@ impl Store {
         E: From<StoreError> + Send,
         F: for<'t> FnOnce(&'t mut (dyn Tx + 'a)) -> BoxFuture<'t, Result<T, E>> + Send,
     {
-        let mut tx = self.begin(Mode::Read).await?;
+        let mut tx = self.begin_boxed(Mode::Read).await?;
         let outcome = work(&mut *tx).await;
         tx.rollback().await;
         outcome
+    }
+}
+
+/// The attempts at one transaction. Not generic, so that it is compiled once.
+struct Attempts<'a> {
+    store: &'a Store,
+    guard: Option<Box<dyn Any + Send>>,
+    finished: u32,
+}
+
+impl Attempts<'_> {
+    /// Commits or rolls back. After a conflict it waits, and returns `Continue` for another attempt.
+    #[inline(never)]
+    fn finish(
+        &mut self,
+        tx: Box<dyn Tx>,
+        commit: bool,
+    ) -> BoxFuture<'_, Result<ControlFlow<()>, StoreError>> {
+        Box::pin(async move {
+            self.finished += 1;
+            let mut conflicted = tx.doomed().is_some_and(StoreError::is_retry);
+            if let Some(error) = tx.doomed() {
+                self.store.disk_full.record(error);
+            }
+            let mut failure = None;
+            if commit {
+                match tx.commit_soon().await {
+                    Ok(wait_durable) => {
+                        let guard = self.guard.take().unwrap_or_else(|| Box::new(()));
+                        return wait_durable(guard).await.map(ControlFlow::Break);
+                    }
+                    Err(error) => {
+                        conflicted = error.is_retry();
+                        self.store.disk_full.record(&error);
+                        failure = Some(error);
+                    }
+                }
+            } else {
+                tx.rollback().await;
+            }
+            if !conflicted || self.finished == MAX_ATTEMPTS {
+                return failure.map_or(Ok(ControlFlow::Break(())), Err);
+            }
+            tokio::time::sleep(retry_delay(self.finished)).await;
+            Ok(ControlFlow::Continue(()))
+        })
     }
 }
 

@@ -151,7 +151,7 @@ struct RequestBody<M>(M);
 
 impl<M: Message> Body for RequestBody<M> {
     fn encode(&self, ceiling: u16) -> Result<Encoded, CodecError> {
-        write(M::SCHEMA, ceiling, || codec::encode(&self.0), |to| self.0.downgrade(to))
+        write(M::SCHEMA, ceiling, &|| codec::encode(&self.0), &|to| self.0.downgrade(to))
     }
 
     fn schema(&self) -> u16 {
@@ -176,7 +176,7 @@ struct ReplyBody<M: Message> {
 impl<M: Message> Body for ReplyBody<M> {
     fn encode(&self, ceiling: u16) -> Result<Encoded, CodecError> {
         let ceiling = ceiling.min(self.schema);
-        write(M::SCHEMA, ceiling, || codec::encode(&self.reply), |to| M::downgrade_reply(&self.reply, to))
+        write(M::SCHEMA, ceiling, &|| codec::encode(&self.reply), &|to| M::downgrade_reply(&self.reply, to))
     }
 
     fn schema(&self) -> u16 {
@@ -195,8 +195,8 @@ impl<M: Message> Body for ReplyBody<M> {
 fn write(
     schema: u16,
     ceiling: u16,
-    present: impl FnOnce() -> Result<Vec<u8>, CodecError>,
-    older: impl FnOnce(u16) -> Option<Vec<u8>>,
+    present: &dyn Fn() -> Result<Vec<u8>, CodecError>,
+    older: &dyn Fn(u16) -> Option<Vec<u8>>,
 ) -> Result<Encoded, CodecError> {
     if ceiling >= schema {
         return Ok(Encoded { schema, body: present()?.into() });

@@ -8,6 +8,8 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
+
 use crate::domain::ids::InstanceId;
 use crate::domain::rng;
 
@@ -72,7 +74,7 @@ impl<S: Service> ServiceRef<S> {
     /// # Errors
     /// The handler's fault or a transport fault: `Timeout`, `Unreachable`, `Overloaded` or `Unavailable`.
     pub async fn call<M: Message<To = S>>(&self, cx: &Cx, message: M) -> Result<M::Reply, Fault> {
-        let reply = self.send(cx, Want::Reply, self.one(), message).await?;
+        let reply = self.send(cx, Want::Reply, message).await?;
         reply.into_reply::<M>()
     }
 
@@ -81,7 +83,7 @@ impl<S: Service> ServiceRef<S> {
     /// # Errors
     /// A transport fault, if the message was not accepted.
     pub async fn cast<M: Message<To = S, Reply = ()>>(&self, cx: &Cx, message: M) -> Result<(), Fault> {
-        self.send(cx, Want::Acceptance, self.one(), message).await.map(drop)
+        self.send(cx, Want::Acceptance, message).await.map(drop)
     }
 
     /// Sends `message` to every live instance, at most once each. Succeeds if there are no instances.
@@ -94,35 +96,50 @@ impl<S: Service> ServiceRef<S> {
         deadline::until(cx, sent).await.map(drop)
     }
 
-    fn one(&self) -> Address {
-        self.instance.map_or(Address::Any(S::NAME), |instance| Address::One(S::NAME, instance))
-    }
-
-    async fn send<M: Message>(&self, cx: &Cx, want: Want, to: Address, message: M) -> Result<Payload, Fault> {
+    fn send<'a, M: Message>(
+        &'a self,
+        cx: &'a Cx,
+        want: Want,
+        message: M,
+    ) -> BoxFuture<'a, Result<Payload, Fault>> {
         let mut nested = cx.nested();
         if M::ONCE && nested.once.is_none() {
             nested.once = Some(self.keys.next());
         }
-        let may_repeat = M::REPEATABLE || M::ONCE;
-        let mut parcel = Parcel::new(nested, want, message);
+        let to = self.instance.map_or(Address::Any(S::NAME), |instance| Address::One(S::NAME, instance));
+        send_with_retries(&*self.transport, self.retry, cx, to, Parcel::new(nested, want, message))
+    }
+}
+
+/// Not generic, and boxed, so that the loop is compiled once and not into every call site.
+#[inline(never)]
+fn send_with_retries<'a>(
+    transport: &'a dyn Transport,
+    retry: RetryPolicy,
+    cx: &'a Cx,
+    to: Address,
+    mut parcel: Parcel,
+) -> BoxFuture<'a, Result<Payload, Fault>> {
+    Box::pin(async move {
         let mut maybe_done = false;
         for attempt in 1.. {
-            let copy = if self.retry.can_retry() { parcel.duplicate() } else { None };
-            let fault = match deadline::until(cx, self.transport.send(to, parcel)).await {
+            let copy = if retry.can_retry() { parcel.duplicate() } else { None };
+            let fault = match deadline::until(cx, transport.send(to, parcel)).await {
                 Ok(reply) => return Ok(reply),
                 // Even if this attempt was not started, an earlier one may have taken effect.
                 Err(fault) if maybe_done && fault.code.is_silence() => fault.and_maybe_done(),
                 Err(fault) => fault,
             };
             maybe_done = fault.maybe_done;
-            let pause = self.retry.pause(attempt, &fault, may_repeat, cx.remaining(), rng::random());
-            let (Some(again), Some(pause)) = (copy, pause) else { return Err(fault) };
-            tracing::debug!(service = S::NAME, method = M::NAME, %fault, ?pause, "retrying call");
+            let Some(again) = copy else { return Err(fault) };
+            let pause = retry.pause(attempt, &fault, again.repeatable, cx.remaining(), rng::random());
+            let Some(pause) = pause else { return Err(fault) };
+            tracing::debug!(service = to.service(), method = %again.method, %fault, ?pause, "retrying call");
             tokio::time::sleep(pause).await;
             parcel = again;
         }
         Err(Fault::timeout())
-    }
+    })
 }
 
 #[cfg(test)]
@@ -130,7 +147,6 @@ mod tests {
     use std::time::Duration;
 
     use futures::FutureExt;
-    use futures::future::BoxFuture;
     use parking_lot::Mutex;
     use serde::{Deserialize, Serialize};
 

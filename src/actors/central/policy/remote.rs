@@ -3,6 +3,8 @@
 //! A handler that needs a remote decision fails with an internal fault and changes nothing. [`WithRemotePolicy`] queries the
 //! server and reruns the handler, which then finds the decision. The fault never reaches the client.
 
+use futures::future::BoxFuture;
+
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Question;
 use crate::transport::{Cx, Fault, FaultCode, Handle, Message};
@@ -41,22 +43,29 @@ where
     CentralService: Handle<M>,
 {
     async fn handle(&self, cx: &Cx, message: M) -> Result<M::Reply, Fault> {
-        if !self.0.policy.asks_others() {
-            return self.0.handle(cx, message).await;
+        // One call site for the handler, so that its code is not inlined twice.
+        let mut message = message;
+        loop {
+            let copy = self.0.policy.asks_others().then(|| message.clone());
+            let outcome = self.0.handle(cx, message).await;
+            let (Some(copy), Err(fault)) = (copy, &outcome) else { return outcome };
+            let Some(question) = question(fault) else { return outcome };
+            // Each iteration resolves one more query, as long as earlier decisions have not expired.
+            ask(&self.0, cx, question).await?;
+            message = copy;
         }
-        // Each iteration resolves one more query, as long as earlier decisions have not expired.
-        while !cx.is_expired() {
-            let outcome = self.0.handle(cx, message.clone()).await;
-            let Some(question) = outcome.as_ref().err().and_then(question) else { return outcome };
-            match tokio::time::timeout(cx.remaining(), self.0.policy.ask(question)).await {
-                Ok(Ok(())) => {}
-                Ok(Err(error)) => {
-                    tracing::warn!(%error, "policy server query failed");
-                    return Err(refusals::policy_unavailable());
-                }
-                Err(_elapsed) => break,
-            }
+    }
+}
+
+/// Queries the policy server, whose decision is then cached. Boxed, so that it is compiled once.
+#[inline(never)]
+fn ask<'a>(central: &'a CentralService, cx: &'a Cx, question: Question) -> BoxFuture<'a, Result<(), Fault>> {
+    Box::pin(async move {
+        match tokio::time::timeout(cx.remaining(), central.policy.ask(question)).await {
+            Ok(Ok(())) if !cx.is_expired() => return Ok(()),
+            Ok(Err(error)) => tracing::warn!(%error, "policy server query failed"),
+            Ok(Ok(())) | Err(_) => {}
         }
         Err(refusals::policy_unavailable())
-    }
+    })
 }
