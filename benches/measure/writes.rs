@@ -49,6 +49,22 @@ pub(crate) async fn measure(table: &mut Table) {
     .await;
     table.load("recordset POSTs, 16 at a time, all in one zone", &load);
     settled(&mut client).await;
+    let load = repeat(api, 16, SPAN, |mut client, number, turn| {
+        let (path, name) = zones[16 + number].clone();
+        async move {
+            let item = |n| {
+                format!(
+                    r#"{{"op":"create","name":"set-{turn}-{n}.{name}","type":"A","records":["192.0.2.1"]}}"#
+                )
+            };
+            let body = format!(r#"{{"changes":[{}]}}"#, (0..10).map(item).collect::<Vec<_>>().join(","));
+            client.expect(202, "POST", &format!("{path}/changesets"), &body).await;
+            client
+        }
+    })
+    .await;
+    table.load("change sets of ten recordsets, 16 at a time, each in a zone of its own", &load);
+    settled(&mut client).await;
     let load = repeat(api, 16, SHORT, |mut client, number, turn| async move {
         client.create_zone(&format!("new-{number}-{turn}.example.")).await;
         client

@@ -5,11 +5,14 @@
 
 use std::sync::Arc;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use futures::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::CentralService;
+use super::api::changes::ApplyChangeset;
 use super::api::inbox::ForgetOutcomes;
 use super::error::CentralError;
 use crate::domain::auth::policy::Target;
@@ -18,7 +21,11 @@ use crate::domain::time::Timestamp;
 use crate::store::repo::recordsets::sink;
 use crate::store::repo::{fences, idempotency, tombstones};
 use crate::store::{StoreError, Tx};
-use crate::transport::{Cx, Fault, Handle, Message};
+use crate::transport::{Cx, Fault, Handle, Message, codec};
+
+/// Starts a reply in the message encoding, in base64. The number is the message's schema version.
+const PACKED: &str = "packed1:";
+const _: () = assert!(ApplyChangeset::SCHEMA == 1, "stored replies of schema 1 must stay readable");
 
 impl CentralService {
     /// Runs `work` like [`crate::store::Store::transact`], but returns the stored result if the request's idempotency
@@ -38,41 +45,52 @@ impl CentralService {
         T: Serialize + DeserializeOwned + Send + Sync + 'a,
         F: for<'t> Fn(&'t mut (dyn Tx + 'a)) -> BoxFuture<'t, Result<T, CentralError>> + Send + Sync + 'a,
     {
-        let Some(key) = key(cx, name) else { return Ok(self.store.transact(work).await?) };
-        let key: Arc<str> = key.into();
+        let key: Option<Arc<str>> = key(cx, name).map(Arc::from);
         // Owned by the closure, since a transaction may borrow only what outlives `work`'s own borrows.
-        let (shared, now) = ((Arc::new(work), Arc::clone(&key)), self.clock.now());
-        let done = self
-            .store
-            .transact(move |tx| {
-                let (work, key) = shared.clone();
-                Box::pin(async move {
-                    let outcome = work(&mut *tx).await?;
-                    idempotency::keep(tx, &[(key.to_string(), encode(&outcome)?)], now).await?;
-                    Ok(outcome)
-                })
-            })
-            .await;
-        let error = match done {
-            Ok(outcome) => return Ok(outcome),
-            Err(error @ CentralError::Store(StoreError::Unavailable { .. })) => return Err(error.into()),
-            Err(error) => error,
-        };
-        // An earlier attempt may have caused this rejection. The lookup also resolves an interrupted commit.
-        match self.stored_reply(&key).await {
-            Ok(Some(reply)) => serde_json::from_str(&reply).map_err(|error| decode_fault(&error)),
-            Ok(None) => Err(match error {
-                CentralError::Store(taken) if taken.is_unique(idempotency::KEY_TAKEN) => {
-                    Fault::conflict("done_before", "the request was already executed")
+        let shared = (Arc::new(work), key.clone());
+        let now = self.clock.now();
+        let done = self.store.transact(move |tx| {
+            let (work, key) = shared.clone();
+            Box::pin(async move {
+                let outcome = work(&mut *tx).await?;
+                if let Some(key) = key {
+                    idempotency::keep(tx, &[(key.to_string(), encode(name, &outcome)?)], now).await?;
                 }
-                error => error.into(),
-            }),
-            // An earlier attempt may have succeeded, so the outcome is unknown.
-            Err(failure) => {
-                tracing::warn!(%failure, "failed to look up idempotency key");
-                Err(Fault::from(CentralError::Store(failure)).and_maybe_done())
-            }
+                Ok(outcome)
+            })
+        });
+        match done.await {
+            Ok(outcome) => Ok(outcome),
+            Err(error) => decode(&self.earlier_reply(key.as_deref(), error).await?),
         }
+    }
+
+    /// Returns the reply of an earlier attempt, which may have caused `error`, or else that error. The lookup also
+    /// resolves an interrupted commit. Boxed, so that it is compiled once.
+    #[inline(never)]
+    fn earlier_reply<'a>(
+        &'a self,
+        key: Option<&'a str>,
+        error: CentralError,
+    ) -> BoxFuture<'a, Result<String, Fault>> {
+        Box::pin(async move {
+            let is_unavailable = matches!(error, CentralError::Store(StoreError::Unavailable { .. }));
+            let Some(key) = key.filter(|_| !is_unavailable) else { return Err(error.into()) };
+            match self.stored_reply(key).await {
+                Ok(Some(reply)) => Ok(reply),
+                Ok(None) => Err(match error {
+                    CentralError::Store(taken) if taken.is_unique(idempotency::KEY_TAKEN) => {
+                        Fault::conflict("done_before", "the request was already executed")
+                    }
+                    error => error.into(),
+                }),
+                // An earlier attempt may have succeeded, so the outcome is unknown.
+                Err(failure) => {
+                    tracing::warn!(%failure, "failed to look up idempotency key");
+                    Err(Fault::from(CentralError::Store(failure)).and_maybe_done())
+                }
+            }
+        })
     }
 
     /// Returns the durably stored reply for `key`, if any.
@@ -100,7 +118,7 @@ impl Outcomes {
     /// Records `outcome` if the request has an idempotency key.
     pub(super) fn add<T: Serialize>(&mut self, cx: &Cx, name: &str, outcome: &T) -> Result<(), StoreError> {
         if let Some(key) = key(cx, name) {
-            self.0.push((key, encode(outcome)?));
+            self.0.push((key, encode(name, outcome)?));
         }
         Ok(())
     }
@@ -110,12 +128,26 @@ impl Outcomes {
     }
 }
 
-fn encode<T: Serialize>(outcome: &T) -> Result<String, StoreError> {
+/// Encodes a reply as JSON. That of a change set would take more room than its recordsets, so it is packed.
+fn encode<T: Serialize>(name: &str, outcome: &T) -> Result<String, StoreError> {
+    if name == ApplyChangeset::NAME {
+        let bytes = codec::encode(outcome).map_err(|error| StoreError::corrupt("reply", &error))?;
+        return Ok(format!("{PACKED}{}", STANDARD.encode(bytes)));
+    }
     serde_json::to_string(outcome).map_err(|error| StoreError::corrupt("reply", &error))
 }
 
-fn decode_fault(error: &serde_json::Error) -> Fault {
-    Fault::internal("unknown", format!("failed to decode the stored result: {error}"))
+fn decode<T: DeserializeOwned>(reply: &str) -> Result<T, Fault> {
+    let Some(packed) = reply.strip_prefix(PACKED) else {
+        return serde_json::from_str(reply).map_err(|error| decode_fault(&error));
+    };
+    let bytes = STANDARD.decode(packed).map_err(|error| decode_fault(&error))?;
+    codec::decode(&bytes).map_err(|error| decode_fault(&error))
+}
+
+/// The request was executed, although its result cannot be returned.
+fn decode_fault(error: &dyn std::fmt::Display) -> Fault {
+    Fault::internal("unknown", format!("failed to decode the stored result: {error}")).and_maybe_done()
 }
 
 impl Handle<ForgetOutcomes> for CentralService {
@@ -135,5 +167,21 @@ impl Handle<ForgetOutcomes> for CentralService {
             })
             .await?;
         Ok(forgotten)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn packed_and_json_replies_are_both_read() {
+        let reply = (String::from("example.org."), Some(300_u32));
+        let packed = encode(ApplyChangeset::NAME, &reply).unwrap();
+        assert!(packed.starts_with(PACKED));
+        for stored in [packed.as_str(), r#"["example.org.",300]"#] {
+            assert_eq!(decode(stored), Ok(reply.clone()));
+        }
+        assert!(decode::<String>(&packed).unwrap_err().maybe_done);
     }
 }

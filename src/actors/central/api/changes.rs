@@ -11,7 +11,7 @@ use crate::domain::zone::history::{ChangeFilter, ChangePage, ZoneChange};
 use crate::rpcs;
 
 rpcs! { Central;
-    "apply_changeset"   ApplyChangeset  => Applied,          once, key = zone_id;
+    "apply_changeset"   ApplyChangeset  => Applied,          once, key = zone_id, together;
     "find_zone_changes" FindZoneChanges => Page<ZoneChange>, repeatable;
     "rollback_zone"     RollbackZone    => Applied,          once, key = zone_id;
 }

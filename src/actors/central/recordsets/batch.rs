@@ -1,4 +1,4 @@
-//! Batches concurrent recordset changes into shared transactions.
+//! Batches concurrent recordset changes and small change sets into shared transactions.
 //!
 //! A change first enters the shared queue, whose batches skip locked zones. If it does not succeed there, it moves to
 //! its zone's queue, which waits for the lock and tries a batch, then each change individually.
@@ -9,82 +9,31 @@
 //! - Any other failure rolls back the batch, and its changes are retried individually.
 //! - A locked zone never delays changes to other zones.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 use tracing::{Instrument as _, Span};
 
+use super::job::{Change, Changed, Job, Request};
 use super::writer::ZoneWriter;
-use crate::actors::central::api::recordsets::{CreateRecordset, DeleteRecordset, UpdateRecordset};
+use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::idempotency::Outcomes;
 use crate::actors::central::zones::handlers::visible;
 use crate::actors::central::zones::wakeup::Lag;
 use crate::actors::central::{CentralService, refusals};
-use crate::domain::ids::{RecordsetId, ZoneId};
+use crate::domain::ids::ZoneId;
+use crate::domain::zone::changeset::Applied;
 use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::status::Status;
-use crate::store::repo::recordsets::{self, ChangeContext, Subject};
+use crate::store::repo::recordsets::{self, ChangeContext, ChangesetContext, Place};
 use crate::store::{StoreError, Tx};
-use crate::transport::{Cx, Fault, Message as _};
-
-#[derive(Debug)]
-pub(crate) enum Change {
-    Create(RecordsetId, CreateRecordset),
-    Update(UpdateRecordset),
-    Delete(DeleteRecordset),
-}
-
-impl Change {
-    const fn zone(&self) -> ZoneId {
-        match self {
-            Self::Create(_, m) => m.zone_id,
-            Self::Update(m) => m.zone_id,
-            Self::Delete(m) => m.zone_id,
-        }
-    }
-
-    const fn subject(&self) -> Subject<'_> {
-        match self {
-            Self::Create(_, m) => Subject::New(&m.name),
-            Self::Update(m) => Subject::Old(m.id),
-            Self::Delete(m) => Subject::Old(m.id),
-        }
-    }
-
-    /// Lookup key of the affected owner name; empty if the recordset does not exist.
-    fn name_key(&self, context: &ChangeContext) -> String {
-        match self {
-            Self::Create(_, m) => m.name.key(),
-            Self::Update(_) | Self::Delete(_) => {
-                context.set.as_ref().map_or_else(String::new, |set| set.name.key())
-            }
-        }
-    }
-
-    const fn name(&self) -> &'static str {
-        match self {
-            Self::Create(..) => CreateRecordset::NAME,
-            Self::Update(_) => UpdateRecordset::NAME,
-            Self::Delete(_) => DeleteRecordset::NAME,
-        }
-    }
-}
-
-/// A change with its request context.
-#[derive(Debug)]
-pub(crate) struct Job {
-    cx: Cx,
-    change: Change,
-    lag: Lag,
-    span: Span,
-}
+use crate::transport::{Cx, Fault};
 
 /// A queued job and its reply channel.
-type Queued = (Arc<Job>, oneshot::Sender<Result<Recordset, Fault>>);
+type Queued = (Arc<Job>, oneshot::Sender<Result<Changed, Fault>>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum ChangeQueue {
@@ -115,17 +64,30 @@ impl BatchKey for ChangeQueue {
 }
 
 impl CentralService {
-    /// Applies a recordset change, batched with concurrent ones, and wakes a worker.
+    /// Applies a recordset change, batched with concurrent ones.
     pub(crate) async fn change_recordset(&self, cx: &Cx, change: Change) -> Result<Recordset, Fault> {
-        let zone = change.zone();
-        let job = Arc::new(Job { cx: cx.clone(), change, lag: Lag::default(), span: Span::current() });
+        match self.submit(cx, Request::Single(change)).await? {
+            Changed::Single(set) => Ok(*set),
+            Changed::Changeset(_) => Err(wrong_result()),
+        }
+    }
+
+    /// Applies a change set, batched with concurrent changes.
+    pub(super) async fn apply_batched(&self, cx: &Cx, m: ApplyChangeset) -> Result<Applied, Fault> {
+        match self.submit(cx, Request::Changeset(m)).await? {
+            Changed::Changeset(applied) => Ok(*applied),
+            Changed::Single(_) => Err(wrong_result()),
+        }
+    }
+
+    /// Queues a request, and wakes a worker if it changed the zone.
+    async fn submit(&self, cx: &Cx, request: Request) -> Result<Changed, Fault> {
+        let job = Arc::new(Job { cx: cx.clone(), request, lag: Lag::default(), span: Span::current() });
         let (reply, outcome) = oneshot::channel();
         self.run_batched(ChangeQueue::Shared, (Arc::clone(&job), reply)).await;
         let changed = batching::outcome(outcome).await?;
-        // Creating or deleting an empty recordset does not change the published zone.
-        let changes_zone = matches!(job.change, Change::Update(_)) || changed.status == Status::Pending;
-        if changes_zone {
-            self.nudge_for(cx, zone, &job.lag).await;
+        if job.request.changes_zone(&changed) {
+            self.nudge_for(cx, job.request.zone(), &job.lag).await;
         }
         Ok(changed)
     }
@@ -139,7 +101,7 @@ impl CentralService {
                 // The caller may have been cancelled.
                 drop(reply.send(outcome));
             } else {
-                self.spawn_batched(ChangeQueue::Zone(job.change.zone()), (job, reply));
+                self.spawn_batched(ChangeQueue::Zone(job.request.zone()), (job, reply));
             }
         }
     }
@@ -160,17 +122,27 @@ impl CentralService {
         drop(guard);
     }
 
-    async fn run_single(&self, job: &Job) -> Result<Recordset, Fault> {
-        self.once_as(&job.cx, job.change.name(), |tx| {
-            Box::pin(async {
-                let context = self.load_context(tx, job).await?.ok_or_else(refusals::zone_not_found)?;
-                let mut writer = ZoneWriter::new(context.zone.clone());
-                let changed = self.make_change(tx, job, context, &mut writer).await?;
-                writer.save(tx, self.clock.now()).await?;
-                Ok(changed)
-            })
-        })
-        .await
+    async fn run_single(&self, job: &Job) -> Result<Changed, Fault> {
+        let Job { cx, request, lag, .. } = job;
+        match request {
+            Request::Changeset(m) => {
+                let applied = self.once_as(cx, request.name(), |tx| Box::pin(self.apply_in(tx, cx, m, lag)));
+                Ok(Changed::Changeset(Box::new(applied.await?)))
+            }
+            Request::Single(change) => {
+                let set = self.once_as(cx, request.name(), |tx| {
+                    Box::pin(async {
+                        let context = self.load_context(tx, request).await?;
+                        let context = context.ok_or_else(refusals::zone_not_found)?;
+                        let mut writer = ZoneWriter::new(context.zone.clone());
+                        let set = self.make_change(tx, cx, change, context, &mut writer).await?;
+                        lag.note(writer.save(tx, self.clock.now()).await?.progress);
+                        Ok(set)
+                    })
+                });
+                Ok(Changed::Single(Box::new(set.await?)))
+            }
+        }
     }
 
     /// Runs `jobs` in one transaction. `None` marks a job to retry individually, or one skipped for a locked zone.
@@ -179,7 +151,7 @@ impl CentralService {
         jobs: &[Arc<Job>],
         wait_for_locks: bool,
         guard: impl Send + 'static,
-    ) -> Vec<Option<Result<Recordset, Fault>>> {
+    ) -> Vec<Option<Result<Changed, Fault>>> {
         let done = self
             .store
             .transact_within(guard, |tx| Box::pin(self.run_batch_in(tx, jobs, wait_for_locks)))
@@ -192,39 +164,26 @@ impl CentralService {
         tx: &mut dyn Tx,
         jobs: &[Arc<Job>],
         wait_for_locks: bool,
-    ) -> Result<Vec<Option<Recordset>>, StoreError> {
+    ) -> Result<Vec<Option<Changed>>, StoreError> {
         tx.expect_few();
-        let changes: Vec<_> = jobs.iter().map(|job| (job.change.zone(), job.change.subject())).collect();
-        let rules = self.config.quota_rules();
-        let contexts = match wait_for_locks {
-            true => recordsets::load_change_contexts(tx, &changes, rules).await?,
-            false => recordsets::try_load_change_contexts(tx, &changes, rules).await?,
-        };
+        let contexts = self.load_contexts(tx, jobs, wait_for_locks).await?;
         let mut done = Vec::with_capacity(jobs.len());
         let mut outcomes = Outcomes::default();
-        let mut writers: BTreeMap<ZoneId, ZoneWriter> = BTreeMap::new();
-        // The owner names that were changed so far, whose contexts are out of date.
-        let mut names = HashSet::new();
+        let mut zones: BTreeMap<ZoneId, ChangedZone> = BTreeMap::new();
         for (job, context) in jobs.iter().zip(contexts) {
-            let Some(mut context) = context.filter(|_| !job.cx.is_expired()) else {
+            let Some(context) = context.filter(|_| !job.cx.is_expired()) else {
                 done.push(None);
                 continue;
             };
-            let zone = context.zone.id;
-            let name = (zone, job.change.name_key(&context));
-            if let Some(writer) = writers.get_mut(&zone) {
-                if names.contains(&name) {
-                    writer.flush(tx).await?;
-                    let Some(now) = self.load_context(tx, job).await? else { return Err(tx.stale("zone")) };
-                    context = now;
-                }
-                context.zone = writer.zone().clone();
-            }
-            let writer = writers.entry(zone).or_insert_with(|| ZoneWriter::new(context.zone.clone()));
-            match self.make_change(tx, job, context, writer).instrument(job.span.clone()).await {
+            let zone = zones.entry(job.request.zone()).or_insert_with(|| ChangedZone {
+                writer: ZoneWriter::new(context.change.zone.clone()),
+                names: HashSet::new(),
+            });
+            match self.run_job(tx, job, context, zone).instrument(job.span.clone()).await {
                 Ok(changed) => {
-                    outcomes.add(&job.cx, job.change.name(), &changed)?;
-                    names.insert(name);
+                    outcomes.add(&job.cx, job.request.name(), &changed)?;
+                    job.lag.note(zone.writer.zone().progress);
+                    zone.names.extend(changed.name_keys());
                     done.push(Some(changed));
                 }
                 Err(CentralError::Refused(_)) => done.push(None),
@@ -232,38 +191,119 @@ impl CentralService {
             }
         }
         let now = self.clock.now();
-        ZoneWriter::save_all(tx, writers.into_values().collect(), now).await?;
+        ZoneWriter::save_all(tx, zones.into_values().map(|zone| zone.writer).collect(), now).await?;
         outcomes.save(tx, now).await?;
         Ok(done)
     }
 
-    /// Locks the zone and loads the state that a change is validated against. `None` if the zone is missing.
-    async fn load_context(&self, tx: &mut dyn Tx, job: &Job) -> Result<Option<ChangeContext>, StoreError> {
-        recordsets::load_change_context(
-            tx,
-            job.change.zone(),
-            job.change.subject(),
-            self.config.quota_rules(),
-        )
-        .await
+    /// Locks the zones and loads each job's context, as it is before the batch. `None` for a missing or skipped zone.
+    async fn load_contexts(
+        &self,
+        tx: &mut dyn Tx,
+        jobs: &[Arc<Job>],
+        wait_for_locks: bool,
+    ) -> Result<Vec<Option<Context>>, StoreError> {
+        let subjects: Vec<_> = jobs.iter().map(|job| (job.request.zone(), job.request.subject())).collect();
+        let loaded =
+            recordsets::load_contexts(tx, &subjects, wait_for_locks, self.config.quota_rules()).await?;
+        let mut contexts: Vec<_> =
+            loaded.into_iter().map(|change| Some(Context { change: change?, rows: None })).collect();
+        let mut names = Vec::new();
+        let mut waiting = Vec::new();
+        for (job, context) in jobs.iter().zip(&mut contexts) {
+            // With child zones, a change set also needs their names and delegations.
+            if let Some(context) = context.as_mut().filter(|context| !context.change.has_children)
+                && let Some(keys) = job.request.changeset_name_keys()
+            {
+                names.push((job.request.zone(), keys));
+                waiting.push(context);
+            }
+        }
+        for (context, rows) in waiting.into_iter().zip(recordsets::load_at_names(tx, &names).await?) {
+            context.rows = Some(rows);
+        }
+        Ok(contexts)
     }
 
-    /// Applies a change. The caller must save `writer`.
-    async fn make_change(
+    /// Runs one job of a batch. Its context is loaded again if an earlier job changed one of its names.
+    async fn run_job(
         &self,
         tx: &mut dyn Tx,
         job: &Job,
+        Context { change: mut context, rows }: Context,
+        ChangedZone { writer, names }: &mut ChangedZone,
+    ) -> Result<Changed, CentralError> {
+        let Job { cx, request, .. } = job;
+        match request {
+            Request::Single(change) => {
+                if names.contains(&change.name_key(&context)) {
+                    writer.flush(tx).await?;
+                    context = self.load_context(tx, request).await?.ok_or_else(|| tx.stale("zone"))?;
+                }
+                context.zone = writer.zone().clone();
+                Ok(Changed::Single(Box::new(self.make_change(tx, cx, change, context, writer).await?)))
+            }
+            Request::Changeset(m) => {
+                visible(tx, cx, context.zone).await?;
+                let is_current = names.is_empty()
+                    || request
+                        .changeset_name_keys()
+                        .is_some_and(|keys| keys.iter().all(|key| !names.contains(key)));
+                let loaded = rows.filter(|_| is_current).map(|rows| ChangesetContext {
+                    rows,
+                    places: HashMap::new(),
+                    children: Vec::new(),
+                    quotas: context.quotas,
+                });
+                let effects = self.write_submitted(tx, cx, m, loaded, writer).await?;
+                let zone = writer.zone_when_saved(self.clock.now());
+                Ok(Changed::Changeset(Box::new(Applied { zone, dry_run: false, effects })))
+            }
+        }
+    }
+
+    /// Locks the zone and loads the state that a change is validated against. `None` if the zone is missing.
+    async fn load_context(
+        &self,
+        tx: &mut dyn Tx,
+        request: &Request,
+    ) -> Result<Option<ChangeContext>, StoreError> {
+        let subjects = [(request.zone(), request.subject())];
+        Ok(recordsets::load_contexts(tx, &subjects, true, self.config.quota_rules()).await?.pop().flatten())
+    }
+
+    /// Applies a single change. The caller must save `writer`.
+    async fn make_change(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        change: &Change,
         context: ChangeContext,
         writer: &mut ZoneWriter,
     ) -> Result<Recordset, CentralError> {
-        let Job { cx, change, lag, .. } = job;
         let context = ChangeContext { zone: visible(tx, cx, context.zone).await?, ..context };
-        let changed = match change {
+        match change {
             Change::Create(id, m) => self.create_recordset_in(tx, cx, context, *id, m, writer).await,
             Change::Update(m) => self.update_recordset_in(tx, cx, context, m, writer).await,
             Change::Delete(_) => self.delete_recordset_in(tx, cx, context, writer).await,
-        }?;
-        lag.note(writer.zone().progress);
-        Ok(changed)
+        }
     }
+}
+
+/// What a job is validated against.
+struct Context {
+    change: ChangeContext,
+    /// The recordsets at the names of a change set, if those are all that it needs.
+    rows: Option<HashMap<Place, Recordset>>,
+}
+
+/// A locked zone during a batch.
+struct ChangedZone {
+    writer: ZoneWriter,
+    /// The keys of the names that were changed so far, whose contexts are out of date.
+    names: HashSet<String>,
+}
+
+fn wrong_result() -> Fault {
+    Fault::internal("unknown", "the batch returned the result of another kind of request").and_maybe_done()
 }

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - Rules are checked against the resulting state, and all invalid items are reported together.
-//! - A change set is one transaction and one generation. The zone is locked before the first read.
+//! - A change set is atomic and one generation. The zone is locked before the first read.
 
 use std::collections::{HashMap, HashSet};
 
@@ -68,24 +68,46 @@ impl CentralService {
         m: &ApplyChangeset,
         lag: &Lag,
     ) -> Result<Applied, CentralError> {
-        let zone = lock_visible(tx, cx, m.zone_id).await?;
-        writable(&zone)?;
-        self.allow_zone(cx, Rule::CreateChangeset, &zone)?;
+        let mut writer = ZoneWriter::new(lock_visible(tx, cx, m.zone_id).await?).with_dry_run(m.dry_run);
+        let effects = self.write_submitted(tx, cx, m, None, &mut writer).await?;
+        let zone = writer.save(tx, self.clock.now()).await?;
+        lag.note(zone.progress);
+        Ok(Applied { zone, dry_run: m.dry_run, effects })
+    }
+
+    /// Writes a client's change set to a zone that it can see. `loaded` is its context, if that is known and current.
+    pub(super) async fn write_submitted(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        m: &ApplyChangeset,
+        loaded: Option<ChangesetContext>,
+        writer: &mut ZoneWriter,
+    ) -> Result<Vec<Effected>, CentralError> {
+        let zone = writer.zone();
+        writable(zone)?;
+        self.allow_zone(cx, Rule::CreateChangeset, zone)?;
         if m.if_serial.is_some_and(|serial| serial != zone.serial || zone.progress.is_unpublished()) {
-            return Err(refusals::serial_mismatch(&zone).into());
+            return Err(refusals::serial_mismatch(zone).into());
         }
-        let mut names = Vec::new();
-        let mut ids = Vec::new();
-        for item in &m.items {
-            match &item.subject {
-                Subject::Named(name, _) => names.push(name),
-                Subject::Known(id) => ids.push(*id),
+        let existing = match loaded {
+            Some(existing) => existing,
+            None => {
+                let mut names = Vec::new();
+                let mut ids = Vec::new();
+                for item in &m.items {
+                    match &item.subject {
+                        Subject::Named(name, _) => names.push(name),
+                        Subject::Known(id) => ids.push(*id),
+                    }
+                }
+                writer.flush(tx).await?;
+                let rules = self.config.quota_rules();
+                recordsets::load_changeset_context(tx, writer.zone(), names.into_iter(), &ids, rules).await?
             }
-        }
-        let rules = self.config.quota_rules();
-        let existing = recordsets::load_changeset_context(tx, &zone, names.into_iter(), &ids, rules).await?;
+        };
         let changeset = Changeset { cx, source: Source::Client, items: &m.items, existing: &existing };
-        self.change_in(tx, zone, &changeset, m.dry_run, lag).await
+        self.write_changeset(tx, writer, &changeset).await
     }
 
     /// Applies a change set to a locked zone and saves it, or fails with the errors of all items.

@@ -1,6 +1,6 @@
 //! Handlers for [`crate::actors::central::api::recordsets`].
 
-use super::batch::Change;
+use super::job::Change;
 use super::placement;
 use crate::actors::central::api::lookups::FindExactFirst;
 use crate::actors::central::api::recordsets::{

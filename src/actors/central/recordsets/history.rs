@@ -12,10 +12,16 @@ use crate::domain::zone::history::{Since, ZoneChange};
 use crate::store::repo::history;
 use crate::transport::{Cx, Fault, Handle};
 
+/// A larger change set gets a transaction of its own, so that it does not delay other zones' changes.
+const MAX_BATCHED_ITEMS: usize = 50;
+
 impl Handle<ApplyChangeset> for CentralService {
     async fn handle(&self, cx: &Cx, m: ApplyChangeset) -> Result<Applied, Fault> {
         if m.items.len() > self.config.max_changeset_items {
             return Err(refusals::changeset_size(self.config.max_changeset_items));
+        }
+        if !m.dry_run && m.items.len() <= MAX_BATCHED_ITEMS {
+            return self.apply_batched(cx, m).await;
         }
         let lag = Lag::default();
         let applied = match m.dry_run {

@@ -6,6 +6,7 @@ pub(crate) mod dynamic_update;
 pub(crate) mod floating_ips;
 pub(crate) mod handlers;
 pub(crate) mod history;
+mod job;
 pub(crate) mod placement;
 pub(crate) mod rollback;
 mod sink;

@@ -49,6 +49,14 @@ impl ZoneWriter {
         &self.zone
     }
 
+    /// The zone as saving it at `now` would return it.
+    pub(crate) fn zone_when_saved(&self, now: Timestamp) -> Zone {
+        match self.is_dirty {
+            true => Zone { version: self.zone.version + 1, updated_at: Some(now), ..self.zone.clone() },
+            false => self.zone.clone(),
+        }
+    }
+
     /// Begins a change that follows from another resource's. It has no author and no notifications.
     pub(crate) fn change(&mut self, now: Timestamp) -> ChangeWriter<'_> {
         ChangeWriter {

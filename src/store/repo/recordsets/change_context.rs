@@ -41,7 +41,7 @@ pub enum Subject<'a> {
     Old(RecordsetId),
 }
 
-const QUOTAS_AND_CHILDREN: &str = "UNION ALL SELECT 'limit', q.resource, q.hard_limit FROM quotas q \
+const QUOTAS_AND_CHILDREN: &str = "SELECT 'limit' AS what, q.resource AS label, q.hard_limit AS n FROM quotas q \
      WHERE q.project_id = (SELECT z.project_id FROM zones z WHERE z.id = $1) \
      UNION ALL SELECT 'child', '', 1 WHERE EXISTS (SELECT 1 FROM zones c WHERE c.parent_id = $1 AND c.deleted = '0')";
 
@@ -62,8 +62,7 @@ pub async fn load_change_contexts(
     changes: &[(ZoneId, Subject<'_>)],
     rules: QuotaRules,
 ) -> Result<Vec<Option<ChangeContext>>, StoreError> {
-    let lock = tx.dialect().for_update();
-    load(tx, lock, changes, rules).await
+    load_contexts(tx, &with_subjects(changes), true, rules).await
 }
 
 /// Like [`load_change_contexts`], for changes to any zones. Does not wait for locks: a zone locked by
@@ -73,16 +72,21 @@ pub async fn try_load_change_contexts(
     changes: &[(ZoneId, Subject<'_>)],
     rules: QuotaRules,
 ) -> Result<Vec<Option<ChangeContext>>, StoreError> {
-    let lock = tx.dialect().for_update_if_free();
-    load(tx, lock, changes, rules).await
+    load_contexts(tx, &with_subjects(changes), false, rules).await
 }
 
-async fn load(
+fn with_subjects<'a>(changes: &[(ZoneId, Subject<'a>)]) -> Vec<(ZoneId, Option<Subject<'a>>)> {
+    changes.iter().map(|(zone, subject)| (*zone, Some(*subject))).collect()
+}
+
+/// Locks zones and loads the context of each change. Without a subject, a context describes only the zone.
+pub(crate) async fn load_contexts(
     tx: &mut dyn Tx,
-    lock: &str,
-    changes: &[(ZoneId, Subject<'_>)],
+    changes: &[(ZoneId, Option<Subject<'_>>)],
+    wait_for_locks: bool,
     rules: QuotaRules,
 ) -> Result<Vec<Option<ChangeContext>>, StoreError> {
+    let lock = if wait_for_locks { tx.dialect().for_update() } else { tx.dialect().for_update_if_free() };
     let ids: BTreeSet<ZoneId> = changes.iter().map(|(zone, _)| *zone).collect();
     let ids: Vec<ZoneId> = ids.into_iter().collect();
     let (mut all, mut counts) = (Vec::new(), Vec::with_capacity(changes.len()));
@@ -106,19 +110,17 @@ async fn load(
 }
 
 /// Builds the queries for a change's context and, if it exists already, its recordset.
-fn queries(zone: ZoneId, subject: Subject<'_>) -> Vec<BoundQuery> {
+fn queries(zone: ZoneId, subject: Option<Subject<'_>>) -> Vec<BoundQuery> {
+    const KINDS: &str =
+        "UNION ALL SELECT 'kind', r.kind, 0 FROM recordsets r WHERE r.zone_id = $1 AND r.name_key =";
     match subject {
-        Subject::New(name) => {
-            let sql = format!(
-                "SELECT 'kind' AS what, r.kind AS label, 0 AS n FROM recordsets r \
-                 WHERE r.zone_id = $1 AND r.name_key = $2 {QUOTAS_AND_CHILDREN}"
-            );
-            vec![(sql.into(), args![zone, name.key()])]
+        None => vec![(QUOTAS_AND_CHILDREN.into(), args![zone])],
+        Some(Subject::New(name)) => {
+            vec![(format!("{QUOTAS_AND_CHILDREN} {KINDS} $2").into(), args![zone, name.key()])]
         }
-        Subject::Old(id) => {
+        Some(Subject::Old(id)) => {
             let sql = format!(
-                "SELECT 'kind' AS what, r.kind AS label, 0 AS n FROM recordsets r WHERE r.zone_id = $1 \
-                 AND r.name_key = (SELECT o.name_key FROM recordsets o WHERE o.id = $2) {QUOTAS_AND_CHILDREN}"
+                "{QUOTAS_AND_CHILDREN} {KINDS} (SELECT o.name_key FROM recordsets o WHERE o.id = $2)"
             );
             vec![(sql.into(), args![zone, id]), super::get_query(zone, id)]
         }

@@ -13,7 +13,9 @@ use crate::domain::zone::Zone;
 use crate::domain::zone::recordset::Recordset;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::BoundQuery;
 use crate::store::repo::admin::quotas;
+use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::args;
 
@@ -68,18 +70,36 @@ pub async fn load_changeset_context(
     keys.dedup();
     let mut rows = HashMap::new();
     for keys in keys.chunks(BATCH_SIZE) {
-        let mut query = Query::new(&format!("SELECT {COLUMNS} FROM {FROM} AND r.zone_id = "));
-        query.bind(zone.id).push(" AND r.name_key IN ").bind_list(keys.iter().map(String::as_str));
-        for row in tx.rows(query.sql, query.args).await? {
-            let set = row::recordset(row)?;
-            rows.insert(Place::from(&set), set);
-        }
+        let (sql, args) = at_names(zone.id, keys);
+        rows.extend(by_place(tx.rows(sql, args).await?)?);
     }
     let quotas = match &zone.project_id {
         Some(owner) => Some(quotas::effective(tx, owner, rules).await?),
         None => None,
     };
     Ok(ChangesetContext { rows, places, children, quotas })
+}
+
+/// Loads the recordsets at the given name keys of several locked zones, in one round trip.
+pub(crate) async fn load_at_names(
+    tx: &mut dyn Tx,
+    names: &[(ZoneId, Vec<String>)],
+) -> Result<Vec<HashMap<Place, Recordset>>, StoreError> {
+    if names.is_empty() {
+        return Ok(Vec::new());
+    }
+    let queries = names.iter().map(|(zone, keys)| at_names(*zone, keys)).collect();
+    tx.query_all(queries).await?.into_iter().map(by_place).collect()
+}
+
+fn at_names(zone: ZoneId, keys: &[String]) -> BoundQuery {
+    let mut query = Query::new(&format!("SELECT {COLUMNS} FROM {FROM} AND r.zone_id = "));
+    query.bind(zone).push(" AND r.name_key IN ").bind_list(keys.iter().map(String::as_str));
+    (query.sql.into(), query.args)
+}
+
+fn by_place(rows: Vec<Row>) -> Result<HashMap<Place, Recordset>, StoreError> {
+    rows.into_iter().map(|row| row::recordset(row).map(|set| (Place::from(&set), set))).collect()
 }
 
 async fn children(tx: &mut dyn Tx, zone: ZoneId) -> Result<Vec<Name>, StoreError> {

@@ -16,9 +16,11 @@ mod past;
 mod row;
 pub(crate) mod sink;
 
+pub(crate) use self::change_context::load_contexts;
 pub use self::change_context::{
     ChangeContext, Subject, load_change_context, load_change_contexts, try_load_change_contexts,
 };
+pub(crate) use self::changeset_context::load_at_names;
 pub use self::changeset_context::{ChangesetContext, load_changeset_context};
 pub(crate) use self::find::Listing;
 pub use self::find::{Within, find, find_in_zone};
