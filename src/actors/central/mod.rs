@@ -18,6 +18,7 @@ mod idempotency;
 mod notifications;
 mod ownership;
 mod policy;
+mod publishing;
 mod recordsets;
 mod refusals;
 pub(crate) mod repair;

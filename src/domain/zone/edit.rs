@@ -17,7 +17,7 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::time::Timestamp;
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 
 /// Why a client may not write a recordset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]

@@ -9,6 +9,7 @@ pub(crate) mod edit;
 pub mod floating_ip;
 pub mod generation;
 pub mod history;
+pub(crate) mod managed;
 pub mod problem;
 pub mod record_rules;
 pub mod recordset;

@@ -13,19 +13,17 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
+use crate::domain::zone::managed::{self, Mode, Wanted};
 use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::dnssec::{self, sources};
 use crate::store::repo::{recordsets, zones};
 use crate::store::{StoreError, Tx};
 
-/// A managed recordset to write. Without records, it is deleted.
-struct Edit {
-    name: Name,
-    kind: RecordType,
-    old: Option<Recordset>,
-    records: Vec<String>,
-    /// False hands the recordset over to the parent's owner.
-    managed: bool,
+/// The NS and DS recordsets of delegations in one parent.
+#[derive(Default)]
+struct Delegations {
+    stored: Vec<Recordset>,
+    wanted: Vec<Wanted>,
 }
 
 /// Updates the delegation of the zone `name` in each signed zone above it. Returns the zones that changed.
@@ -37,13 +35,17 @@ pub(crate) async fn update_parents(
     let mut changed = Vec::new();
     for parent in zones::ancestors(tx, name).await? {
         // Most calls find nothing to do, and should not wait for a busy parent.
-        if !is_signed(tx, &parent).await? || edits(tx, &parent, name).await?.is_empty() {
+        if !is_signed(tx, &parent).await? {
+            continue;
+        }
+        let Delegations { stored, wanted } = delegation(tx, &parent, name).await?;
+        if managed::plan(&parent, stored, wanted, now).is_empty() {
             continue;
         }
         let Some(mut parent) = zones::lock(tx, parent.id).await? else { continue };
         if is_signed(tx, &parent).await? {
-            let edits = edits(tx, &parent, name).await?;
-            write(tx, &mut parent, edits, now).await?;
+            let delegation = delegation(tx, &parent, name).await?;
+            write(tx, &mut parent, delegation, now).await?;
             changed.push(parent.id);
         }
     }
@@ -57,12 +59,14 @@ pub(super) async fn update_all(
     is_signed: bool,
     now: Timestamp,
 ) -> Result<(), StoreError> {
-    let mut all = Vec::new();
+    let mut all = Delegations::default();
     for name in sources::delegation_names(tx, parent).await? {
-        match is_signed {
-            true => all.extend(edits(tx, parent, &name).await?),
-            false => all.extend(removals(&name, stored(tx, parent, &name).await?)),
-        }
+        let one = match is_signed {
+            true => delegation(tx, parent, &name).await?,
+            false => unwanted(stored(tx, parent, &name).await?),
+        };
+        all.stored.extend(one.stored);
+        all.wanted.extend(one.wanted);
     }
     write(tx, parent, all, now).await
 }
@@ -82,20 +86,12 @@ pub(super) async fn stored(
     Ok([ns, recordsets::by_name_type(tx, parent.id, name, RecordType::DS).await?])
 }
 
-fn removals(name: &Name, sets: [Option<Recordset>; 2]) -> Vec<Edit> {
-    let managed = sets.into_iter().flatten().filter(|set| set.managed);
-    managed
-        .map(|set| Edit {
-            name: name.clone(),
-            kind: set.kind,
-            old: Some(set),
-            records: Vec::new(),
-            managed: true,
-        })
-        .collect()
+fn unwanted(sets: [Option<Recordset>; 2]) -> Delegations {
+    Delegations { stored: sets.into_iter().flatten().collect(), wanted: Vec::new() }
 }
 
-async fn edits(tx: &mut dyn Tx, parent: &Zone, name: &Name) -> Result<Vec<Edit>, StoreError> {
+/// Derives the delegation of `name` from the state of the zones with that name.
+async fn delegation(tx: &mut dyn Tx, parent: &Zone, name: &Name) -> Result<Delegations, StoreError> {
     let [ns, ds] = stored(tx, parent, name).await?;
     let mut named = zones::by_name(tx, name).await?;
     named.retain(|zone| !zone.progress.is_deleting());
@@ -104,13 +100,13 @@ async fn edits(tx: &mut dyn Tx, parent: &Zone, name: &Name) -> Result<Vec<Edit>,
     let hosted = named.iter().find(|zone| zone.pool_id == parent.pool_id);
     // A child that moved to another pool no longer has this parent, so its delegation becomes the owner's.
     let Some(child) = hosted.or_else(|| named.iter().find(is_own).filter(|_| is_managed)) else {
-        return Ok(removals(name, [ns, ds]));
+        return Ok(unwanted([ns, ds]));
     };
     let may_add = child.parent_id == Some(parent.id) && is_own(&child);
     if !(is_managed || may_add)
         || recordsets::kinds_at(tx, parent.id, name).await?.contains(&RecordType::Cname)
     {
-        return Ok(Vec::new());
+        return Ok(Delegations::default());
     }
     let servers = recordsets::by_name_type(tx, child.id, name, RecordType::Ns).await?;
     let servers = servers.map(|set| set.records).unwrap_or_default();
@@ -122,30 +118,23 @@ async fn edits(tx: &mut dyn Tx, parent: &Zone, name: &Name) -> Result<Vec<Edit>,
     let state = dnssec::get(tx, child.id).await?.filter(|_| leads_here);
     let digests =
         state.iter().flat_map(|state| state.lifecycle.offered()).map(|key| key.ds_text(name)).collect();
-    let managed = hosted.is_some();
-    let edit = |kind, old: Option<Recordset>, records: Vec<String>| {
-        let is_needed = match &old {
-            Some(old) => old.managed && (old.records != records || !managed),
-            None => !records.is_empty(),
-        };
-        is_needed.then(|| Edit { name: child.name.clone(), kind, old, records, managed })
-    };
-    Ok(edit(RecordType::Ns, ns, servers).into_iter().chain(edit(RecordType::DS, ds, digests)).collect())
+    let mode = if hosted.is_some() { Mode::Maintain } else { Mode::HandOver };
+    let wanted = [(RecordType::Ns, servers), (RecordType::DS, digests)].map(|(kind, records)| Wanted {
+        mode: mode.clone(),
+        ..Wanted::new(child.name.clone(), kind, records)
+    });
+    Ok(Delegations { stored: ns.into_iter().chain(ds).collect(), wanted: wanted.into() })
 }
 
-/// Writes the edits as one change of the locked parent.
+/// Writes the delegations as one change of the locked parent.
 async fn write(
     tx: &mut dyn Tx,
     parent: &mut Zone,
-    edits: Vec<Edit>,
+    Delegations { stored, wanted }: Delegations,
     now: Timestamp,
 ) -> Result<(), StoreError> {
     let mut writer = ZoneWriter::new(parent.clone());
-    let mut change = writer.change(now);
-    for Edit { name, kind, old, records, managed } in edits {
-        let base = old.clone().unwrap_or_else(|| Recordset::managed(parent, name, kind, now));
-        change.put_or_delete(tx, old, Recordset { ttl: None, records, managed, ..base }).await?;
-    }
+    writer.change(now).reconcile(tx, stored, wanted).await?;
     *parent = writer.save(tx, now).await?;
     Ok(())
 }

@@ -17,7 +17,7 @@ use tracing::Instrument as _;
 
 use super::delegations;
 use super::job::{self, Failure, Snapshot, Version};
-use crate::actors::central::work::write_version;
+use crate::actors::central::publishing::version::write_version;
 use crate::clock::Clock;
 use crate::domain::dnssec::key::SigningError;
 use crate::domain::ids::ZoneId;

@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use thiserror::Error;
 
 pub use crate::actors::central::notifications::Notices;
+use crate::actors::central::publishing;
 
 use super::catalog;
 use crate::actors::central::recordsets::writer::ZoneWriter;
@@ -21,7 +22,7 @@ use crate::domain::ids::{AlsoNotifyId, NameserverId, NsRecordId, PoolId, ZoneId}
 use crate::domain::pool::{AlsoNotify, Nameserver, NsRecord, Pool};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::ZoneKind;
-use crate::store::repo::{catalogs, fences, pool_work, pools, zones};
+use crate::store::repo::{fences, pool_work, pools, zones};
 use crate::store::{Store, StoreError, Tx};
 
 /// Zones per transaction.
@@ -168,7 +169,7 @@ async fn apply_one(
     let pool = store.transact(|tx| Box::pin(put(tx, &wanted, catalog, now, options))).await?;
     if catalog.is_some() && old.as_ref().is_some_and(|old| old.version != pool.version) {
         // Zones that were deleted while the catalog was being created could not take themselves out of it.
-        store.transact(|tx| Box::pin(catalogs::reconcile(tx, pool.id, now))).await?;
+        store.transact(|tx| Box::pin(publishing::catalog::reconcile(tx, pool.id, now))).await?;
     }
     let fence = Fence { resource: UPDATE_FENCE, token: options.token };
     let visits = visit == Visit::Always

@@ -27,6 +27,7 @@ use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::tenancy::quota::QuotaRules;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::floating_ip::{FloatingIp, Ptr};
+use crate::domain::zone::managed::{Mode, Wanted};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
@@ -165,19 +166,16 @@ impl CentralService {
             self.check_overwrite(zone, project, m, old, record)?;
         }
         let now = self.clock.now();
-        let base =
-            context.set.clone().unwrap_or_else(|| Recordset::managed(zone, name, RecordType::Ptr, now));
-        let set = Recordset {
-            project_id: zone.project_id.clone(),
-            ttl: m.ttl,
-            description: m.description.clone(),
-            records: vec![m.ptrdname.as_str().to_owned()],
-            managed: true,
-            ..base
-        };
-        self.check_placement(tx, &context, &set).await?;
+        let records = vec![m.ptrdname.as_str().to_owned()];
+        let candidate = Recordset::managed(zone, name.clone(), RecordType::Ptr, now);
+        self.check_placement(tx, &context, &Recordset { records: records.clone(), ..candidate }).await?;
+        // Even an equal record is written again, because its age decides whether another project may take it.
+        let mode = Mode::Overwrite(m.description.clone());
+        let wanted = vec![Wanted { name, kind: RecordType::Ptr, ttl: m.ttl, records, mode }];
         let mut writer = ZoneWriter::new(context.zone);
-        let set = writer.change_by(self, cx, now).put(tx, context.set.as_ref(), set).await?;
+        let mut written =
+            writer.change_by(self, cx, now).reconcile(tx, Vec::from_iter(context.set), wanted).await?;
+        let set = written.pop().ok_or_else(no_ptr)?;
         let zone_ttl = writer.save(tx, now).await?.ttl;
         managed::assign(tx, &set, project, &m.ip, now).await?;
         touched.push(zone_id);

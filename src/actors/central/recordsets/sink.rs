@@ -19,6 +19,7 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::sink::{self, Claim, MAX_RECORDSET_RECORDS, Record, Resource, ResourceState};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::ZoneKind;
+use crate::domain::zone::managed::Wanted;
 use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::recordsets::{self, ChangeContext, managed, sink as resources};
 use crate::store::repo::zones;
@@ -162,7 +163,9 @@ impl ZoneEdit<'_> {
         let set = match new.records == before {
             true => old,
             false => {
-                self.writer.change_by(self.central, self.cx, self.now).put_or_delete(tx, old, new).await?
+                let wanted = vec![Wanted { ttl: new.ttl, ..Wanted::new(new.name, kind, new.records) }];
+                let mut change = self.writer.change_by(self.central, self.cx, self.now);
+                change.reconcile(tx, Vec::from_iter(old), wanted).await?.pop()
             }
         };
         // Claims refer to the row, and later states read it.

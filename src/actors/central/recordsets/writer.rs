@@ -15,6 +15,7 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::edit::{self, Counts};
 use crate::domain::zone::history::Author;
+use crate::domain::zone::managed::{self, Mode, Wanted, Write};
 use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::journal::{self, Line};
 use crate::store::repo::{recordsets, zones};
@@ -55,6 +56,11 @@ impl ZoneWriter {
             true => Zone { version: self.zone.version + 1, updated_at: Some(now), ..self.zone.clone() },
             false => self.zone.clone(),
         }
+    }
+
+    /// Whether anything was written.
+    pub(crate) const fn is_changed(&self) -> bool {
+        self.is_dirty
     }
 
     /// Begins a change that follows from another resource's. It has no author and no notifications.
@@ -187,32 +193,35 @@ impl ChangeWriter<'_> {
         Ok(set)
     }
 
-    /// Writes a managed recordset, which exists only while it has records. Returns it unless it has none.
-    pub(crate) async fn put_or_delete(
+    /// Makes managed recordsets what their source wants; see [`managed::plan`]. Returns those that it created or
+    /// replaced.
+    pub(crate) async fn reconcile(
         &mut self,
         tx: &mut dyn Tx,
-        old: Option<Recordset>,
-        new: Recordset,
-    ) -> Result<Option<Recordset>, StoreError> {
-        match old {
-            _ if !new.records.is_empty() => self.put(tx, old.as_ref(), new).await.map(Some),
-            Some(old) => self.delete(tx, old).await.map(|_| None),
-            None => Ok(None),
+        stored: Vec<Recordset>,
+        wanted: Vec<Wanted>,
+    ) -> Result<Vec<Recordset>, StoreError> {
+        let mut written = Vec::new();
+        for Write { before, after } in managed::plan(&self.writer.zone, stored, wanted, self.now) {
+            match (before, after) {
+                (before, Some(new)) => written.push(self.put(tx, before.as_ref(), new).await?),
+                (Some(old), None) => drop(self.delete(tx, old).await?),
+                (None, None) => {}
+            }
         }
+        Ok(written)
     }
 
     /// Makes the apex NS recordset the pool's, even if a user replaced or deleted it. Returns false if it already was.
     pub(crate) async fn put_pool_ns(&mut self, tx: &mut dyn Tx, pool: &Pool) -> Result<bool, StoreError> {
         let zone = &self.writer.zone;
-        let old = recordsets::by_name_type(tx, zone.id, &zone.name, RecordType::Ns).await?;
-        let base = old
-            .clone()
-            .unwrap_or_else(|| Recordset::managed(zone, zone.name.clone(), RecordType::Ns, self.now));
-        let new = Recordset { ttl: None, records: soa::ns_records(pool), managed: true, ..base };
-        if old.as_ref() == Some(&new) {
+        let stored = recordsets::by_name_type(tx, zone.id, &zone.name, RecordType::Ns).await?;
+        let wanted = Wanted::new(zone.name.clone(), RecordType::Ns, soa::ns_records(pool));
+        if wanted.records.is_empty() {
             return Ok(false);
         }
-        self.put(tx, old.as_ref(), new).await.map(|_| true)
+        let wanted = vec![Wanted { mode: Mode::Enforce, ..wanted }];
+        Ok(!self.reconcile(tx, Vec::from_iter(stored), wanted).await?.is_empty())
     }
 
     /// Starts this change's generation, unless a write has done so.

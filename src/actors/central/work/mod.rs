@@ -14,7 +14,6 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-pub(super) use self::publish::{soa_text, write_version};
 use super::CentralService;
 use super::api::Central;
 use super::api::work::{self, TransferredSet};

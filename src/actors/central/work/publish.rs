@@ -24,19 +24,18 @@ use crate::actors::central::api::work::{
 };
 use crate::actors::central::dnssec::delegations;
 use crate::actors::central::dnssec::signer::Start;
+use crate::actors::central::publishing::catalog::set_members;
+use crate::actors::central::publishing::version::{soa_text, write_version};
 use crate::actors::central::repair::{restore, serials};
 use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
-use crate::domain::dns::soa;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::pool::{Pool, catalog};
 use crate::domain::time::Timestamp;
-use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::serial_check::SerialCheck;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::catalogs::{self, Membership};
 use crate::store::repo::publishing::{self, Loaded, PublishContext, Signing};
-use crate::store::repo::{claims, journal, pools, recordsets, versions, zones};
+use crate::store::repo::{claims, pools};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -177,7 +176,7 @@ impl ZoneWork {
         let mut reply = Published { zones, pools: Vec::new(), catalogs: Vec::new(), follow_ups };
         for (pool_id, (cached, members)) in used {
             if let Some((id, name)) = cached.catalog.as_ref().filter(|_| !members.is_empty())
-                && catalogs::set_members(tx, (*id, name), &members, now).await?
+                && set_members(tx, (*id, name), &members, now).await?
             {
                 reply.follow_ups.push(*id);
             }
@@ -288,35 +287,6 @@ fn remaining_window(published_at: Option<Timestamp>, now: Timestamp, window: Dur
         Some(at) if at <= now => window.saturating_sub(now.since(at)),
         _ => Duration::ZERO,
     }
-}
-
-/// Publishes a locked zone's generation under its serial. `text` replaces the SOA recordset `soa`.
-pub(crate) async fn write_version(
-    tx: &mut dyn Tx,
-    zone: &mut Zone,
-    soa: Option<Recordset>,
-    text: Option<String>,
-    now: Timestamp,
-) -> Result<(), StoreError> {
-    let generation = zone.progress.generation;
-    if let Some(text) = text {
-        let kind = RecordType::Soa;
-        let set = recordsets::set_generated_over(tx, zone, soa, kind, vec![text], generation, now);
-        let line = set.await?.map(|made| made.line);
-        journal::append(tx, zone.id, line.as_slice(), now).await?;
-    }
-    versions::record(tx, zone.id, zone.serial, generation, now).await?;
-    zone.progress = zone.progress.published();
-    zones::publish(tx, zone, now).await
-}
-
-/// Builds the zone's SOA. A secondary zone uses its master's.
-pub(crate) fn soa_text(zone: &Zone, pool: &Pool) -> Option<String> {
-    if zone.kind == ZoneKind::Catalog {
-        return Some(soa::catalog_text(zone));
-    }
-    let first = pool.ns_in_order().first().map(|ns| ns.hostname.clone())?;
-    (zone.kind == ZoneKind::Primary).then(|| soa::text(&first, &zone.email, zone.serial, zone.timers))
 }
 
 #[cfg(test)]

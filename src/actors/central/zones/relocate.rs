@@ -10,6 +10,7 @@ use crate::actors::central::api::zones::{AbandonZone, MoveZone};
 use crate::actors::central::dnssec::delegations;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
+use crate::actors::central::publishing;
 use crate::actors::central::recordsets::writer::ZoneWriter;
 use crate::actors::central::recordsets::writes::writable;
 use crate::actors::central::{CentralService, refusals};
@@ -23,7 +24,7 @@ use crate::domain::zone::status::{Outcome, Verdict};
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::Tx;
 use crate::store::repo::admin::tsig_keys;
-use crate::store::repo::{catalogs, pools, zones};
+use crate::store::repo::{pools, zones};
 use crate::transport::{Cx, Fault, Handle};
 
 impl Handle<AbandonZone> for CentralService {
@@ -46,7 +47,7 @@ impl Handle<AbandonZone> for CentralService {
                 }
                 zones::mark_gone(tx, &gone, now).await?;
                 delegations::update_parents(tx, &gone.name, now).await?;
-                catalogs::remove_member(tx, &gone, now).await?;
+                publishing::catalog::remove_member(tx, &gone, now).await?;
                 self.emit(tx, cx, Event::ZoneDeleted(&gone), now).await?;
                 Ok(())
             })
@@ -142,7 +143,7 @@ impl CentralService {
         zones::reparent(tx, &adopted, Some(zone.id), now).await?;
         zones::update(tx, &mut zone, now).await?;
         delegations::update_parents(tx, &zone.name, now).await?;
-        catalogs::remove_member(tx, &before, now).await?;
+        publishing::catalog::remove_member(tx, &before, now).await?;
         self.emit(tx, cx, Event::ZoneUpdated(&before, &zone), now).await?;
         Ok(())
     }

@@ -13,7 +13,7 @@ use crate::domain::zone::status::Progress;
 const APEX: &str = "example.org.";
 const WWW: &str = "www.example.org.";
 
-fn zone() -> Zone {
+pub(in crate::domain::zone) fn zone() -> Zone {
     Zone {
         id: ZoneId::random(),
         pool_id: PoolId::DEFAULT,
