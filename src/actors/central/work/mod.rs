@@ -8,6 +8,7 @@ mod publish;
 mod recovery;
 mod refresh;
 mod refresh_write;
+mod stages;
 
 use std::collections::HashMap;
 use std::sync::Arc;

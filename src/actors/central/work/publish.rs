@@ -1,32 +1,27 @@
-//! Decides what zones need from a worker, publishes their pending changes and records the worker's claim.
+//! The publishing transaction: decides what zones need from a worker, publishes the pending changes of unsigned ones,
+//! and records the worker's claim.
 //!
 //! Publishing assigns one new serial to all changes accepted so far, which makes them visible to transfers.
 //!
 //! Invariants:
-//! - A request for unsigned zones is one transaction. Repeating it publishes nothing twice, and returns the claimed zones again.
+//! - Repeating the transaction publishes nothing twice, and returns the claimed zones again.
 //! - A serial never decreases (RFC 1982) and never identifies two versions.
 //! - After a restore, a primary zone is claimed with the version that it has published, until a report has shown what its
 //!   name servers hold.
 //! - A zone is not published for one worker while another has claimed it.
 //! - A zone joins or leaves its pool's catalog in the transaction that claims it for propagation.
-//! - A signed zone is published by the signer, between two transactions of the request. A claimed child zone has its
-//!   delegation in a signed parent before the request returns.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::{Instant, timeout_at};
-
-use super::{ZoneWork, fault};
+use super::ZoneWork;
 use crate::actors::central::api::work::{
     ClaimedZone, PoolVersion, PublishZones, Published, Selection, ZoneState,
 };
-use crate::actors::central::dnssec::delegations;
-use crate::actors::central::dnssec::signer::Start;
 use crate::actors::central::publishing::catalog::set_members;
 use crate::actors::central::publishing::version::{soa_text, write_version};
-use crate::actors::central::repair::{restore, serials};
+use crate::actors::central::repair::serials;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::pool::{Pool, catalog};
@@ -37,13 +32,9 @@ use crate::store::repo::catalogs::{self, Membership};
 use crate::store::repo::publishing::{self, Loaded, PublishContext, Signing};
 use crate::store::repo::{claims, pools};
 use crate::store::{StoreError, Tx};
-use crate::transport::{Cx, Fault, Handle};
 
 /// The pool cache is cleared when it is full.
 const MAX_CACHED_POOLS: usize = 1024;
-/// How long a request waits for the signatures of its zones. Larger jobs continue, and the worker asks again.
-const SIGNING_WAIT: Duration = Duration::from_millis(100);
-const SIGNING_RETRY: Duration = Duration::from_millis(10);
 
 /// One version of a pool, with the id and name of its catalog zone.
 #[derive(Debug)]
@@ -58,13 +49,13 @@ type UsedPools = BTreeMap<PoolId, (Arc<CachedPool>, Vec<Membership>)>;
 
 /// What one transaction leaves to do.
 #[derive(Debug, Default)]
-struct Remaining {
+pub(super) struct Remaining {
     /// Signed zones with changes to publish.
-    to_sign: Vec<ZoneId>,
+    pub(super) to_sign: Vec<ZoneId>,
     /// Claimed zones that may be delegated in a signed zone.
-    children: Vec<Name>,
+    pub(super) children: Vec<Name>,
     /// Nothing was done, because a restore must be recorded first.
-    is_restored: bool,
+    pub(super) is_restored: bool,
 }
 
 /// What decides whether a zone's waiting changes are published.
@@ -76,56 +67,16 @@ struct Conditions {
     check: SerialCheck,
 }
 
-impl Handle<PublishZones> for ZoneWork {
-    async fn handle(&self, _cx: &Cx, m: PublishZones) -> Result<Published, Fault> {
-        let (m, mut started, mut failed) = (&m, Vec::new(), Vec::new());
-        let published = self.store.transact(|tx| Box::pin(self.publish_selection(tx, m, true)));
-        let (mut reply, Remaining { to_sign, mut children, is_restored }) = published.await.map_err(fault)?;
-        if is_restored {
-            restore::notice(&self.store, self.clock.now()).await.map_err(fault)?;
-        }
-        let deadline = Instant::now() + SIGNING_WAIT;
-        for id in to_sign {
-            match self.signer.start(id) {
-                Start::Started(job) => started.push((id, job)),
-                Start::Busy(wait) => reply.zones.push((id, ZoneState::TooSoon(wait))),
-            }
-        }
-        if !started.is_empty() {
-            for (id, job) in &mut started {
-                failed.extend(
-                    timeout_at(deadline, job).await.is_ok_and(|done| !done.unwrap_or(false)).then_some(*id),
-                );
-            }
-            let selection = match m.selection {
-                Selection::Unlocked(_) => Selection::Unlocked(started.iter().map(|(id, _)| *id).collect()),
-                _ => m.selection.clone(),
-            };
-            let m = &PublishZones { selection, ..m.clone() };
-            let claimed = self.store.transact(|tx| Box::pin(self.publish_selection(tx, m, false)));
-            let (more, remaining) = claimed.await.map_err(fault)?;
-            // Recovery retries a zone whose signing failed.
-            let state = |id| {
-                if failed.contains(&id) { ZoneState::Settled } else { ZoneState::TooSoon(SIGNING_RETRY) }
-            };
-            reply.zones.extend(
-                more.zones.into_iter().chain(remaining.to_sign.into_iter().map(|id| (id, state(id)))),
-            );
-            reply.pools.extend(more.pools);
-            reply.catalogs.extend(more.catalogs);
-            reply.follow_ups.extend(more.follow_ups.into_iter().filter(|id| !failed.contains(id)));
-            children.extend(remaining.children);
-        }
-        for name in &children {
-            let parents =
-                self.store.transact(|tx| Box::pin(delegations::update_parents(tx, name, self.clock.now())));
-            reply.follow_ups.extend(parents.await.map_err(fault)?);
-        }
-        Ok(reply)
-    }
-}
-
 impl ZoneWork {
+    /// Runs [`Self::publish_selection`] in a transaction.
+    pub(super) async fn claim(
+        &self,
+        m: &PublishZones,
+        may_sign: bool,
+    ) -> Result<(Published, Remaining), StoreError> {
+        self.store.transact(|tx| Box::pin(self.publish_selection(tx, m, may_sign))).await
+    }
+
     /// Evaluates the selected zones. Without `may_sign`, a signed zone is claimed with the version that it has
     /// published, even if newer changes wait.
     async fn publish_selection(
@@ -139,8 +90,10 @@ impl ZoneWork {
             Selection::Unlocked(ids) => publishing::load(tx, ids, true, now).await?,
             Selection::One(id) | Selection::TakeOver(id) => publishing::load(tx, &[*id], false, now).await?,
         };
-        let (mut zones, mut used) = (Vec::with_capacity(contexts.len()), UsedPools::new());
-        let (mut remaining, mut follow_ups) = (Remaining { is_restored, ..Remaining::default() }, Vec::new());
+        let mut zones = Vec::with_capacity(contexts.len());
+        let mut used = UsedPools::new();
+        let mut remaining = Remaining { is_restored, ..Remaining::default() };
+        let mut follow_ups = Vec::new();
         for (mut context, Signing { own, parent }, mut check) in contexts {
             if is_restored {
                 zones.push((context.zone.id, ZoneState::TooSoon(Duration::ZERO)));

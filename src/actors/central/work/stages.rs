@@ -1,0 +1,119 @@
+//! Handles a worker's request to publish zones, as a list of stages.
+//!
+//! Invariants:
+//! - A request for unsigned zones without a signed parent is one transaction: the later stages have nothing to do.
+//! - A signed zone is published by the signer, between two transactions of the request.
+//! - A claimed child zone has its delegation in a signed parent before the request returns.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout_at};
+
+use super::publish::Remaining;
+use super::{ZoneWork, fault};
+use crate::actors::central::api::work::{PublishZones, Published, Selection, ZoneState};
+use crate::actors::central::dnssec::delegations;
+use crate::actors::central::dnssec::signer::Start;
+use crate::actors::central::repair::restore;
+use crate::domain::ids::ZoneId;
+use crate::store::StoreError;
+use crate::transport::{Cx, Fault, Handle};
+
+/// How long a request waits for the signatures of its zones. Larger jobs continue, and the worker asks again.
+const SIGNING_WAIT: Duration = Duration::from_millis(100);
+const SIGNING_RETRY: Duration = Duration::from_millis(10);
+
+impl Handle<PublishZones> for ZoneWork {
+    async fn handle(&self, _cx: &Cx, m: PublishZones) -> Result<Published, Fault> {
+        let stages = async {
+            let (reply, remaining) = self.claim(&m, true).await?;
+            let mut run = Run { work: self, request: &m, reply, remaining };
+            run.record_restore().await?;
+            let signed = run.sign().await;
+            run.claim_signed(&signed).await?;
+            run.update_delegations().await?;
+            Ok(run.reply)
+        };
+        stages.await.map_err(fault)
+    }
+}
+
+/// One request after its first transaction.
+struct Run<'a> {
+    work: &'a ZoneWork,
+    request: &'a PublishZones,
+    reply: Published,
+    remaining: Remaining,
+}
+
+/// The zones for which a request started the signer.
+#[derive(Default)]
+struct SignerJobs {
+    started: Vec<ZoneId>,
+    failed: Vec<ZoneId>,
+}
+
+impl Run<'_> {
+    async fn record_restore(&self) -> Result<(), StoreError> {
+        if self.remaining.is_restored {
+            restore::notice(&self.work.store, self.work.clock.now()).await?;
+        }
+        Ok(())
+    }
+
+    /// Starts the signer for each zone that needs it, and waits for a short time.
+    async fn sign(&mut self) -> SignerJobs {
+        let deadline = Instant::now() + SIGNING_WAIT;
+        let mut running = Vec::new();
+        for &id in &self.remaining.to_sign {
+            match self.work.signer.start(id) {
+                Start::Started(job) => running.push((id, job)),
+                Start::Busy(wait) => self.reply.zones.push((id, ZoneState::TooSoon(wait))),
+            }
+        }
+        let mut jobs = SignerJobs::default();
+        for (id, job) in running {
+            jobs.started.push(id);
+            // A job that has not finished in time continues, and has not failed.
+            if let Ok(Ok(false) | Err(_)) = timeout_at(deadline, job).await {
+                jobs.failed.push(id);
+            }
+        }
+        jobs
+    }
+
+    /// Claims the versions that the signer has published.
+    async fn claim_signed(&mut self, SignerJobs { started, failed }: &SignerJobs) -> Result<(), StoreError> {
+        if started.is_empty() {
+            return Ok(());
+        }
+        let selection = match &self.request.selection {
+            Selection::Unlocked(_) => Selection::Unlocked(started.clone()),
+            one => one.clone(),
+        };
+        let request = PublishZones { selection, ..self.request.clone() };
+        let (more, remaining) = self.work.claim(&request, false).await?;
+        self.reply.zones.extend(more.zones);
+        for id in remaining.to_sign {
+            // Recovery retries a zone whose signing failed.
+            let state =
+                if failed.contains(&id) { ZoneState::Settled } else { ZoneState::TooSoon(SIGNING_RETRY) };
+            self.reply.zones.push((id, state));
+        }
+        self.reply.pools.extend(more.pools);
+        self.reply.catalogs.extend(more.catalogs);
+        self.reply.follow_ups.extend(more.follow_ups.into_iter().filter(|id| !failed.contains(id)));
+        self.remaining.children.extend(remaining.children);
+        Ok(())
+    }
+
+    /// Updates the signed parents of the claimed zones, which the worker then publishes too.
+    async fn update_delegations(&mut self) -> Result<(), StoreError> {
+        let ZoneWork { store, clock, .. } = self.work;
+        for name in &self.remaining.children {
+            let parents = store.transact(|tx| Box::pin(delegations::update_parents(tx, name, clock.now())));
+            self.reply.follow_ups.extend(parents.await?);
+        }
+        Ok(())
+    }
+}
