@@ -23,7 +23,7 @@ use crate::store::sql::{Query, insert_many};
 use crate::store::value::{Value, args, json};
 
 const INSERT: &str = "INSERT INTO zone_journal (zone_id, generation, seq, name, kind, before_ttl, before_records, \
-     after_ttl, after_records, at, request_id, user_id, project_id) VALUES";
+     after_ttl, after_records, at, request_id, user_id, project_id, managed) VALUES";
 
 /// A journal entry to insert, for a generation that has no stored entry yet.
 #[derive(Debug)]
@@ -37,10 +37,18 @@ pub struct Line {
 /// Appends entries with a deferred insert. The caller must have locked the zones. The entries of one generation must be
 /// adjacent.
 pub async fn add(tx: &mut dyn Tx, lines: &[Line]) -> Result<(), StoreError> {
-    let generations = lines.chunk_by(|a, b| (a.zone, a.entry.generation) == (b.zone, b.entry.generation));
-    let rows = generations.flat_map(|lines| lines.iter().zip(0..));
-    let rows = rows.map(|(Line { zone, entry, at, author }, seq)| values(*zone, entry, seq, *at, author));
-    let rows = rows.collect::<Result<_, _>>()?;
+    add_marked(tx, &lines.iter().map(|line| (line, None)).collect::<Vec<_>>()).await
+}
+
+/// Like [`add`]. Each entry says, if that is known, whether its recordset was managed.
+pub(crate) async fn add_marked(tx: &mut dyn Tx, lines: &[(&Line, Option<bool>)]) -> Result<(), StoreError> {
+    let generation = |line: &Line| (line.zone, line.entry.generation);
+    let mut rows = Vec::with_capacity(lines.len());
+    for lines in lines.chunk_by(|(a, _), (b, _)| generation(a) == generation(b)) {
+        for ((Line { zone, entry, at, author }, managed), seq) in lines.iter().zip(0..) {
+            rows.push(values(*zone, entry, seq, *at, author, *managed)?);
+        }
+    }
     tx.insert_later(INSERT.into(), rows).await
 }
 
@@ -69,7 +77,7 @@ pub async fn append_by(
     let sql =
         "SELECT COALESCE(MAX(seq) + 1, 0) AS n FROM zone_journal WHERE zone_id = $1 AND generation >= $2";
     let first = tx.count(sql, args![zone, oldest]).await?;
-    let rows = entries.iter().zip(first..).map(|(entry, seq)| values(zone, entry, seq, at, author));
+    let rows = entries.iter().zip(first..).map(|(entry, seq)| values(zone, entry, seq, at, author, None));
     for statement in insert_many(INSERT, rows.collect::<Result<Vec<_>, _>>()?) {
         tx.run(statement.sql, statement.args).await?;
     }
@@ -85,10 +93,10 @@ async fn append_one(
     author: &Author,
 ) -> Result<(), StoreError> {
     let sql = "INSERT INTO zone_journal (zone_id, generation, seq, name, kind, before_ttl, before_records, \
-               after_ttl, after_records, at, request_id, user_id, project_id) VALUES ($1, $2, \
+               after_ttl, after_records, at, request_id, user_id, project_id, managed) VALUES ($1, $2, \
                $3 + (SELECT COALESCE(MAX(j.seq) + 1, 0) FROM zone_journal j WHERE j.zone_id = $1 AND j.generation = $2), \
-               $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)";
-    tx.defer(sql, values(zone, entry, 0, at, author)?).await
+               $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14)";
+    tx.defer(sql, values(zone, entry, 0, at, author, None)?).await
 }
 
 fn values(
@@ -97,6 +105,7 @@ fn values(
     seq: u64,
     at: Timestamp,
     author: &Author,
+    managed: Option<bool>,
 ) -> Result<Vec<Value>, StoreError> {
     let ttl = |set: &Option<RrSet>| set.as_ref().and_then(|s| s.ttl);
     let records = |set: &Option<RrSet>| set.as_ref().map(|s| json(&s.records)).transpose();
@@ -114,6 +123,7 @@ fn values(
         author.request.as_deref(),
         author.user.as_deref(),
         author.project.as_ref(),
+        managed,
     ])
 }
 

@@ -33,7 +33,8 @@ pub(crate) struct ZoneWriter {
     /// The zone row must be saved.
     is_dirty: bool,
     new_sets: Vec<Recordset>,
-    journal: Vec<Line>,
+    /// Each entry, and whether its recordset was managed.
+    journal: Vec<(Line, bool)>,
 }
 
 impl ZoneWriter {
@@ -103,7 +104,7 @@ impl ZoneWriter {
     pub(crate) async fn save_recordsets(mut self, tx: &mut dyn Tx) -> Result<Zone, StoreError> {
         self.flush(tx).await?;
         if !self.journal.is_empty() {
-            journal::add(tx, &self.journal).await?;
+            append(tx, &self.journal).await?;
         }
         Ok(self.zone)
     }
@@ -123,7 +124,7 @@ impl ZoneWriter {
             changed.push(writer.zone);
         }
         insert(tx, &new_sets).await?;
-        journal::add(tx, &entries).await?;
+        append(tx, &entries).await?;
         zones::advance_all(tx, &mut changed, now).await
     }
 }
@@ -133,6 +134,11 @@ async fn insert(tx: &mut dyn Tx, sets: &[Recordset]) -> Result<(), StoreError> {
         true => recordsets::insert_many(tx, sets).await,
         false => recordsets::add(tx, &sets.iter().collect::<Vec<_>>()).await,
     }
+}
+
+async fn append(tx: &mut dyn Tx, entries: &[(Line, bool)]) -> Result<(), StoreError> {
+    let entries: Vec<_> = entries.iter().map(|(line, managed)| (line, Some(*managed))).collect();
+    journal::add_marked(tx, &entries).await
 }
 
 /// The request behind a change, which its journal entries and notifications name.
@@ -247,7 +253,8 @@ impl ChangeWriter<'_> {
         *is_dirty = true;
         if let Some(entry) = edit::journal_entry(zone.progress.generation, before, after) {
             let author = self.request.as_ref().map(|request| author(request.cx)).unwrap_or_default();
-            journal.push(Line { zone: zone.id, entry, at: self.now, author });
+            let managed = before.or(after).is_some_and(|set| set.managed);
+            journal.push((Line { zone: zone.id, entry, at: self.now, author }, managed));
         }
     }
 
