@@ -88,7 +88,7 @@ impl List {
     }
 
     /// Returns the rows of a page and the total number of matches. `matching` is `scope` plus the caller's conditions.
-    async fn page<K: Sync>(
+    pub(super) async fn page<K: Sync>(
         &self,
         tx: &mut dyn Tx,
         scope: Query,

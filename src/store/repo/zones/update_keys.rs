@@ -16,17 +16,23 @@ use crate::store::repo::admin::secrets::update_key_context;
 use crate::store::repo::list::List;
 use crate::store::row::Row;
 use crate::store::sql::Query;
-use crate::store::table::{self, Table, columns};
-use crate::store::value::{Value, args};
+use crate::store::table::{Table, columns, statement};
+use crate::store::value::{Value, args, json};
 
 columns! {
     UpdateKey in "update_keys" as "k";
     fixed { zone_id, project_id, name, algorithm, created_at }
-    nested grant: Grant { names, types }
-    inserted(key, encrypted: String) { name_key = name_key(&key.name), secret = encrypted }
+    inserted(key, encrypted: String) {
+        name_key = name_key(&key.name),
+        secret = encrypted,
+        // An unrestricted grant is stored as the JSON text `null`, not as NULL.
+        names = json(&key.grant.names)?,
+        types = json(&key.grant.types)?,
+    }
+    given { grant: Grant }
 }
 
-const COLUMNS: &str = UpdateKey::COLUMNS;
+const COLUMNS: &str = statement!(UpdateKey::COLUMNS, ", k.names, k.types");
 const FROM: &str = "update_keys k JOIN zones z ON z.id = k.zone_id AND z.project_id = k.project_id \
      AND z.deleted = '0' AND z.action <> 'DELETE'";
 /// The unique constraint on zone and key name.
@@ -50,7 +56,7 @@ pub(crate) async fn get_all(
 ) -> Result<Vec<UpdateKey>, StoreError> {
     let mut query = Query::new(&format!("SELECT {COLUMNS} FROM {FROM} WHERE k.zone_id = "));
     query.bind(zone).push(" AND k.id IN ").bind_set(ids.into_iter().map(Value::from).collect());
-    tx.rows(query.sql, query.args).await?.into_iter().map(table::read).collect()
+    tx.rows(query.sql, query.args).await?.iter_mut().map(read).collect()
 }
 
 /// Returns a key with its secret.
@@ -102,7 +108,10 @@ pub(crate) async fn find(
     let list = List { columns: COLUMNS, from: FROM, id: "k.id", sort, former: of_zone.clone() };
     let dialect = tx.dialect();
     let name = name.map(name_key);
-    list.items(tx, of_zone, page, |query| query.and_text(dialect, "k.name_key", name.as_deref())).await
+    let mut matching = of_zone.clone();
+    matching.and_text(dialect, "k.name_key", name.as_deref());
+    let (mut rows, total) = list.page(tx, of_zone, matching, page).await?;
+    Ok(Page { items: rows.iter_mut().map(read).collect::<Result<_, _>>()?, total: Some(total) })
 }
 
 pub(crate) async fn delete(tx: &mut dyn Tx, id: UpdateKeyId) -> Result<(), StoreError> {
@@ -117,8 +126,13 @@ fn name_key(name: &str) -> String {
     name.strip_suffix('.').unwrap_or(name).to_ascii_lowercase()
 }
 
+fn read(row: &mut Row) -> Result<UpdateKey, StoreError> {
+    let grant = Grant { names: row.json("names")?, types: row.json("types")? };
+    UpdateKey::decode(row, (grant,))
+}
+
 fn read_with_secret(tx: &dyn Tx, mut row: Row) -> Result<(UpdateKey, TsigSecret), StoreError> {
-    let key = UpdateKey::decode(&mut row, ())?;
+    let key = read(&mut row)?;
     let secret = tx.vault().open(&update_key_context(key.id), &row.text("secret")?)?;
     Ok((key, TsigSecret::new(secret)))
 }
