@@ -6,7 +6,8 @@ use uuid::Uuid;
 
 /// Short-lived handle to the current thread's RNG.
 #[derive(Debug)]
-pub struct RngHandle(Source);
+// The name is released, as the RNG type of `cluster::Runtime`.
+pub struct Chance(Source);
 
 #[derive(Debug)]
 enum Source {
@@ -15,7 +16,7 @@ enum Source {
     Seeded,
 }
 
-impl RngHandle {
+impl Chance {
     /// Returns the current thread's RNG.
     #[must_use]
     pub fn here() -> Self {
@@ -39,16 +40,16 @@ pub(crate) fn number() -> usize {
 /// Cryptographically secure random bytes.
 pub(crate) fn bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
-    RngHandle::here().fill_bytes(&mut bytes);
+    Chance::here().fill_bytes(&mut bytes);
     bytes
 }
 
 /// A random number in `[0, 1)`.
 pub(crate) fn fraction() -> f64 {
-    f64::from(RngHandle::here().next_u32()) / (f64::from(u32::MAX) + 1.0)
+    f64::from(Chance::here().next_u32()) / (f64::from(u32::MAX) + 1.0)
 }
 
-impl RngCore for RngHandle {
+impl RngCore for Chance {
     fn next_u32(&mut self) -> u32 {
         match &mut self.0 {
             Source::Thread(rng) => rng.next_u32(),

@@ -171,7 +171,7 @@ impl Node {
                 BufferedEvent::Expired(session) => WatchEvent::Expired(session),
                 BufferedEvent::Changed(group) => WatchEvent::Changed(Box::new(state.view(&group))),
             });
-            Response::WatchEvent { upto, incarnation: state.incarnation(), news: news.collect() }
+            Response::News { upto, incarnation: state.incarnation(), news: news.collect() }
         })
     }
 

@@ -70,15 +70,15 @@ pub enum Request {
     Yield(Vote),
     /// Runs an operator command. Returns [`Response::Operated`].
     Operate(Operation),
-    /// Long-polls for watch events. Returns [`Response::WatchEvent`] or [`Response::State`]. This and the following variants
+    /// Long-polls for watch events. Returns [`Response::News`] or [`Response::State`]. This and the following variants
     /// exist since schema 2.
-    WatchEvent {
+    News {
         /// The last index that the caller has seen.
         after: Index,
         /// Long-poll timeout.
         wait: Duration,
     },
-    /// Linearizable read of the watch events after an index. Leader only. Returns the same as [`Request::WatchEvent`].
+    /// Linearizable read of the watch events after an index. Leader only. Returns the same as [`Request::News`].
     Read {
         /// The last index that the caller has seen.
         after: Index,
@@ -110,7 +110,7 @@ impl Request {
             Self::Campaign => "campaign",
             Self::Yield(_) => "yield",
             Self::Operate(_) => "operate",
-            Self::WatchEvent { .. } => "news",
+            Self::News { .. } => "news",
             Self::Read { .. } => "read",
             Self::Inspect(_) => "inspect",
         }
@@ -149,8 +149,8 @@ pub enum Response {
     Refused(Refusal),
     /// The request may have been executed, or may still be.
     Unknown(String),
-    /// To [`Request::WatchEvent`] and [`Request::Read`].
-    WatchEvent {
+    /// To [`Request::News`] and [`Request::Read`].
+    News {
         /// The events are complete up to this index.
         upto: Index,
         /// Incarnation number, raised by each restore.

@@ -169,7 +169,7 @@ impl Remote {
     /// Applies events or a full state to the mirror. Returns `false` for any other response.
     fn update_mirror(&self, response: Response) -> bool {
         match response {
-            Response::WatchEvent { upto, incarnation, news } => {
+            Response::News { upto, incarnation, news } => {
                 self.ledger.apply_events(upto, incarnation, news);
             }
             Response::State(snapshot) => self.ledger.resync(&snapshot.state),
@@ -189,7 +189,7 @@ async fn follow(replica: Weak<Remote>) {
     loop {
         let Some(this) = replica.upgrade() else { return };
         let after = this.ledger.look(State::applied);
-        let request = Request::WatchEvent { after, wait: POLL_TIMEOUT };
+        let request = Request::News { after, wait: POLL_TIMEOUT };
         let Some(peer) = this.next() else { return };
         // This strong reference keeps a dropped replica alive for at most one call.
         let answer = this.call(&peer, request, POLL_TIMEOUT + ATTEMPT_TIMEOUT).await;

@@ -123,7 +123,7 @@ fn requests() -> Vec<Request> {
         Request::Campaign,
         Request::Yield(Vote::new(6, 78)),
         Request::Operate(Operation::Replace { dead: 78, peer: peer() }),
-        Request::WatchEvent { after: Index(70_000), wait: Duration::from_secs(2) },
+        Request::News { after: Index(70_000), wait: Duration::from_secs(2) },
         Request::Read { after: Index(70_000) },
         Request::Inspect(LockName::literal("lock")),
     ]
@@ -156,7 +156,7 @@ fn responses() -> Vec<Response> {
         Response::Operated(Ok(Operated::Added(78))),
         Response::Refused(Refusal::NotLeader { leader: Some((77, peer())) }),
         Response::Unknown("reason".to_owned()),
-        Response::WatchEvent {
+        Response::News {
             upto: Index(70_000),
             incarnation: 1,
             news: vec![
