@@ -85,7 +85,7 @@ macro_rules! rules {
 pub struct AnyRule(pub(crate) Rule);
 
 impl FromStr for AnyRule {
-    type Err = UnknownRule;
+    type Err = <super::Rule as FromStr>::Err;
 
     fn from_str(name: &str) -> Result<Self, UnknownRule> {
         name.parse().map(Self)
