@@ -130,8 +130,10 @@ impl Outcomes {
 
 /// Encodes a reply as JSON. That of a change set would take more room than its recordsets, so it is packed.
 fn encode<T: Serialize>(name: &str, outcome: &T) -> Result<String, StoreError> {
-    if name == ApplyChangeset::NAME {
-        let bytes = codec::encode(outcome).map_err(|error| StoreError::corrupt("reply", &error))?;
+    // The message encoding has a size limit, which JSON has not.
+    if name == ApplyChangeset::NAME
+        && let Ok(bytes) = codec::encode(outcome)
+    {
         return Ok(format!("{PACKED}{}", STANDARD.encode(bytes)));
     }
     serde_json::to_string(outcome).map_err(|error| StoreError::corrupt("reply", &error))
