@@ -99,5 +99,6 @@ pub(super) struct View<'a> {
     description: Option<&'a str>,
     created_at: ApiTime,
     updated_at: Option<ApiTime>,
+    /// The link to this resource.
     links: Links<'a>,
 }

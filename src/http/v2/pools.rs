@@ -152,6 +152,7 @@ pub(super) struct View<'a> {
     ns_records: Vec<NsView<'a>>,
     created_at: ApiTime,
     updated_at: Option<ApiTime>,
+    /// The link to this resource.
     links: Links<'a>,
 }
 

@@ -167,6 +167,7 @@ enum View<'a> {
         zone_name: &'a str,
         created_at: ApiTime,
         updated_at: Option<ApiTime>,
+        /// The link to this resource.
         links: Links<'a>,
     },
     /// The summary view, for all other callers.
@@ -177,6 +178,7 @@ enum View<'a> {
         #[schemars(with = "TransferStatusSchema")]
         status: &'static str,
         zone_name: &'a str,
+        /// The link to this resource.
         links: Links<'a>,
     },
 }

@@ -139,5 +139,6 @@ pub(super) struct View<'a> {
     resource_id: Uuid,
     created_at: ApiTime,
     updated_at: Option<ApiTime>,
+    /// The link to this resource.
     links: Links<'a>,
 }
