@@ -65,6 +65,9 @@ def designate(request, rest):
     if request.command == "GET":
         name = request.query["name"].lower()
         return 200, {"zones": [zones[name]] if name in zones else []}
+    if rest.endswith("/tasks/xfr"):
+        next(zone for zone in zones.values() if rest.startswith(f"/{zone['id']}/"))["transfer_requested"] = True
+        return 202, {}
     if request.command == "POST":
         name = request.body["name"].lower()
         if name in zones:

@@ -158,6 +158,17 @@ impl Backend for Designate {
         response.success().map(|_| Effect::Changed)
     }
 
+    async fn retransfer(&self, zone: &ZoneSpec) -> Result<Effect, BackendError> {
+        let Some(found) = self.secondary(zone).await? else { return Ok(Effect::Unchanged) };
+        let path = format!("/{}/tasks/xfr", encoded(&found.id));
+        self.send(Method::POST, &path, None).await?.success().map(|_| Effect::Changed)
+    }
+
+    /// After a NOTIFY, Designate asks the sender for the serial on port 53, whatever the port of its master.
+    fn needs_transfer_request(&self) -> bool {
+        true
+    }
+
     fn max_concurrent_calls(&self) -> Option<usize> {
         Some(MAX_CONCURRENT_CALLS)
     }

@@ -187,6 +187,11 @@ pub trait Backend: Send + Sync + fmt::Debug {
     fn takes_notify(&self) -> bool {
         true
     }
+
+    /// Returns true if the server may ignore a NOTIFY, so that it needs [`Self::retransfer`] while it is behind.
+    fn needs_transfer_request(&self) -> bool {
+        false
+    }
 }
 
 type Factory = dyn Fn(&Target) -> Result<Arc<dyn Backend>, BackendError> + Send + Sync;

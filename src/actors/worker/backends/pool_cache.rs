@@ -13,9 +13,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
-use super::{Backend, BackendError, Backends, ZoneSpec, follows_catalog};
+use super::{Backend, BackendError, Backends, Effect, ZoneSpec, follows_catalog};
 use crate::actors::central::api::work::PoolVersion;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::pool::{Pool, Target};
@@ -90,6 +90,25 @@ impl BoundTarget {
 
     pub(crate) fn forget(&self, zone: ZoneId) {
         self.pushed.lock().remove(&zone);
+    }
+
+    /// Asks the server to transfer the zone. `command_timeout` is the time for one of the driver's two commands.
+    pub(crate) async fn retransfer(
+        &self,
+        zone: &ZoneSpec,
+        command_timeout: Duration,
+    ) -> Result<Effect, BackendError> {
+        let backend = self.backend.as_ref().map_err(Clone::clone)?;
+        let call = async {
+            let _turn = self.calls.acquire().await;
+            backend.retransfer(zone).await
+        };
+        let late = |_| Err(BackendError::Unreachable { reason: String::from("no answer in time") });
+        timeout(command_timeout.saturating_mul(2), call).await.unwrap_or_else(late)
+    }
+
+    pub(crate) fn needs_transfer_request(&self) -> bool {
+        self.backend.as_ref().is_ok_and(|backend| backend.needs_transfer_request())
     }
 
     pub(crate) fn takes_notify(&self) -> bool {

@@ -10,6 +10,7 @@ use hickory_proto::rr::{RData, Record, RecordType};
 use tokio::task::AbortHandle;
 
 use super::context::PropagationContext;
+use crate::actors::worker::backends::ZoneSpec;
 use crate::actors::worker::backends::pool_cache::BoundPool;
 use crate::dns::client::{Notify, NotifyPolicy};
 use crate::domain::dns::host_port::HostPort;
@@ -25,16 +26,17 @@ pub(crate) struct NotifySender {
     ctx: Arc<PropagationContext>,
     message: Notify,
     recipients: Vec<(HostPort, Option<TsigKeyId>, AbortHandle)>,
+    transfer_request: Option<AbortHandle>,
 }
 
 impl NotifySender {
     pub(crate) fn new(ctx: Arc<PropagationContext>, zone: Name) -> Self {
-        Self { ctx, message: Notify { zone, soa: None }, recipients: Vec::new() }
+        Self { ctx, message: Notify { zone, soa: None }, recipients: Vec::new(), transfer_request: None }
     }
 
     /// Returns a sender for the same version, with no recipients.
     pub(crate) fn fork(&self) -> Self {
-        Self { ctx: Arc::clone(&self.ctx), message: self.message.clone(), recipients: Vec::new() }
+        Self { message: self.message.clone(), ..Self::new(Arc::clone(&self.ctx), self.message.zone.clone()) }
     }
 
     /// Switches to a new version and notifies all previous recipients again.
@@ -89,6 +91,26 @@ impl NotifySender {
                 }
             }
         }
+    }
+
+    /// Asks the targets that may ignore a NOTIFY to transfer the zone, unless the previous request is still running.
+    pub(crate) fn request_transfers(&mut self, pool: &BoundPool, zone: &ZoneSpec) {
+        let targets: Vec<_> =
+            pool.targets.iter().filter(|bound| bound.needs_transfer_request()).cloned().collect();
+        if targets.is_empty() || self.transfer_request.as_ref().is_some_and(|running| !running.is_finished())
+        {
+            return;
+        }
+        let (ctx, zone) = (Arc::clone(&self.ctx), zone.clone());
+        let task = async move {
+            for bound in targets {
+                let request = bound.retransfer(&zone, ctx.config.target_timeout);
+                if let Some(Err(error)) = ctx.stop.run_until_cancelled(request).await {
+                    tracing::debug!(zone = %zone.name, target_id = %bound.target.id, %error, "transfer request failed");
+                }
+            }
+        };
+        self.transfer_request = Some(self.ctx.tasks.spawn(task).abort_handle());
     }
 
     fn spawn_notify(&self, addr: HostPort, key: Option<TsigKeyId>) -> AbortHandle {

@@ -373,7 +373,11 @@ impl Propagation {
     fn renotify(&mut self) {
         let servers = self.bound_pool.pool.nameservers.iter().zip(&self.servers);
         let current = servers.filter(|(_, server)| self.pending.satisfied_by(server.answer));
-        self.notifier.repeat(&current.map(|(known, _)| known).collect::<Vec<_>>());
+        let current: Vec<_> = current.map(|(known, _)| known).collect();
+        self.notifier.repeat(&current);
+        if self.action == PushAction::Ensure && current.len() < self.servers.len() {
+            self.notifier.request_transfers(&self.bound_pool, &self.zone);
+        }
         self.repeat_catalog();
     }
 }

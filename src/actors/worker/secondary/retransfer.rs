@@ -5,10 +5,8 @@
 use std::sync::Arc;
 
 use futures::future::join_all;
-use tokio::time::timeout;
 
-use crate::actors::worker::backends::pool_cache::BoundTarget;
-use crate::actors::worker::backends::{BackendError, Effect, ZoneSpec};
+use crate::actors::worker::backends::{Effect, ZoneSpec};
 use crate::actors::worker::context::WorkerContext;
 use crate::actors::worker::publish::evaluate::{Evaluation, evaluate_zone};
 use crate::domain::ids::ZoneId;
@@ -23,7 +21,8 @@ pub(super) async fn retransfer(core: &Arc<WorkerContext>, id: ZoneId) {
     };
     let zone = &ZoneSpec { id, name: zone.name };
     let targets = bound_pool.targets.iter().filter(|bound| bound.takes_notify());
-    let results = join_all(targets.map(|bound| async move { (bound, command(core, bound, zone).await) }));
+    let limit = core.ctx.config.target_timeout;
+    let results = join_all(targets.map(|bound| async move { (bound, bound.retransfer(zone, limit).await) }));
     for (bound, result) in results.await {
         let error = match result {
             Ok(Effect::Changed) => continue,
@@ -33,14 +32,4 @@ pub(super) async fn retransfer(core: &Arc<WorkerContext>, id: ZoneId) {
         let server = bound.target.notify_at();
         tracing::warn!(zone = %zone.name, %server, error, "a name server needs a forced transfer of the zone");
     }
-}
-
-async fn command(core: &WorkerContext, bound: &BoundTarget, zone: &ZoneSpec) -> Result<Effect, BackendError> {
-    let backend = bound.backend.as_ref().map_err(Clone::clone)?;
-    let call = async {
-        let _turn = bound.calls.acquire().await;
-        backend.retransfer(zone).await
-    };
-    let late = |_| Err(BackendError::Unreachable { reason: String::from("no answer in time") });
-    timeout(core.ctx.config.target_timeout.saturating_mul(2), call).await.unwrap_or_else(late)
 }
