@@ -80,6 +80,15 @@ groups:
         for: 15m
         labels: {severity: critical}
         annotations: {summary: "DNSSEC signatures are not being renewed. Zones fail validation once they expire."}
+      - alert: OrdainSignaturesNotYetValid
+        expr: max by (job) (ordain_dnssec_latest_signing_timestamp_seconds) - time() > 1800
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "DNSSEC signatures are dated in the future. The clock of a central is probably ahead."}
+      - alert: OrdainNameServerFailsValidation
+        expr: sum by (job, nameserver) (increase(ordain_audit_checks_total{outcome="bad_signatures"}[2h])) > 0
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.nameserver }} serves signed zones without valid signatures."}
       - alert: OrdainNotificationsBacklog
         expr: max by (job) (ordain_notifications_queued) > 1000
         for: 15m

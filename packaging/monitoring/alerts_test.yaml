@@ -199,6 +199,23 @@ tests:
             exp_annotations: {summary: "DNSSEC signatures are not being renewed. Zones fail validation once they expire."}
   - interval: 1m
     input_series:
+      - {series: 'ordain_dnssec_latest_signing_timestamp_seconds{job="ordain", instance="a"}', values: '90000x30'}
+      - {series: 'ordain_dnssec_latest_signing_timestamp_seconds{job="ordain-healthy", instance="a"}', values: '0+60x30'}
+      - {series: 'ordain_audit_checks_total{job="ordain", nameserver="a", outcome="bad_signatures"}', values: '0x5 1x25'}
+      - {series: 'ordain_audit_checks_total{job="ordain", nameserver="b", outcome="bad_signatures"}', values: '0x30'}
+    alert_rule_test:
+      - alertname: OrdainSignaturesNotYetValid
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ordain}
+            exp_annotations: {summary: "DNSSEC signatures are dated in the future. The clock of a central is probably ahead."}
+      - alertname: OrdainNameServerFailsValidation
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ordain, nameserver: a}
+            exp_annotations: {summary: "a serves signed zones without valid signatures."}
+  - interval: 1m
+    input_series:
       - {series: 'ordain_audit_checks_total{job="ordain", nameserver="a", outcome="ahead"}', values: '0x10 1x20'}
       - {series: 'ordain_audit_checks_total{job="ordain", nameserver="b", outcome="no_answer"}', values: '0+5x30'}
       - {series: 'ordain_audit_checks_total{job="ordain", nameserver="b", outcome="equal"}', values: '7x30'}

@@ -13,6 +13,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use hickory_proto::op::{Message, Metadata, OpCode, ResponseCode};
 use hickory_proto::rr::{RData, Record, RecordType};
+use hickory_proto::serialize::binary::BinEncodable as _;
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
@@ -61,6 +62,7 @@ pub struct FakeServer {
 struct State {
     behaviour: ServerBehaviour,
     lag: Duration,
+    omits_signatures: bool,
     zones: BTreeMap<Name, Vec<Record>>,
     notified: Vec<(Name, Option<Serial>)>,
     queries: usize,
@@ -137,6 +139,11 @@ impl FakeServer {
         self.state.lock().lag = lag;
     }
 
+    /// Makes it answer without signatures, like a server whose DNSSEC support is off.
+    pub fn omit_signatures(&self, omit: bool) {
+        self.state.lock().omits_signatures = omit;
+    }
+
     /// True if the zone was added.
     #[must_use]
     pub fn has_zone(&self, zone: &Name) -> bool {
@@ -199,7 +206,10 @@ impl FakeServer {
                     ResponseCode::NotAuth
                 }
             }
-            ServerBehaviour::Normal => state.query(&name, query.query_type(), &mut answer),
+            ServerBehaviour::Normal => {
+                let wants_signatures = question.edns.as_ref().is_some_and(|edns| edns.flags().dnssec_ok);
+                state.query(&name, query.query_type(), wants_signatures, &mut answer)
+            }
         };
         answer.metadata.response_code = code;
         Some(answer)
@@ -229,9 +239,17 @@ impl FakeServer {
 }
 
 impl State {
-    fn query(&self, name: &Name, kind: RecordType, answer: &mut Message) -> ResponseCode {
-        let zone =
-            std::iter::once(name.clone()).chain(name.ancestors()).find_map(|zone| self.zones.get(&zone));
+    fn query(
+        &self,
+        name: &Name,
+        kind: RecordType,
+        wants_signatures: bool,
+        answer: &mut Message,
+    ) -> ResponseCode {
+        let above = name.ancestors().find_map(|zone| self.zones.get(&zone));
+        let own = self.zones.get(name);
+        // A DS record belongs to the parent.
+        let zone = if kind == RecordType::DS { above.or(own) } else { own.or(above) };
         let Some(records) = zone else { return ResponseCode::Refused };
         if serial_of(records).is_none() {
             return ResponseCode::ServFail;
@@ -239,8 +257,18 @@ impl State {
         answer.metadata.authoritative = true;
         let of_name: Vec<&Record> = records.iter().filter(|record| is(&record.name, name)).collect();
         answer.add_answers(of_name.iter().copied().filter(|record| record.record_type() == kind).cloned());
+        if wants_signatures && !self.omits_signatures {
+            answer.add_answers(of_name.iter().copied().filter(|record| signs(record, kind)).cloned());
+        }
         if of_name.is_empty() { ResponseCode::NXDomain } else { ResponseCode::NoError }
     }
+}
+
+/// True for an RRSIG record that covers this type.
+fn signs(record: &Record, kind: RecordType) -> bool {
+    let covered = u16::from(kind).to_be_bytes();
+    record.record_type() == RecordType::RRSIG
+        && record.data.to_bytes().is_ok_and(|data| data.starts_with(&covered))
 }
 
 fn serial_of(records: &[Record]) -> Option<Serial> {

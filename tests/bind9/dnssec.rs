@@ -1,18 +1,15 @@
 //! Zones that Ordain signs, checked by BIND's and ldns's verifiers, by BIND as a secondary, and by Unbound.
 
-use std::net::TcpStream;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
 use serde_json::json;
-use tokio::time::Instant;
 
 use crate::nameservers::deployment::Deployment;
-use crate::support::dnssec::{ORIGIN, change_and_verify, output, transfer, verify};
+use crate::support::dnssec::{ORIGIN, change_and_verify, transfer, verify};
 use crate::support::nameserver::{NameServer, Product};
-use crate::support::ports::free_port;
 use crate::support::server::{Server, run};
+use crate::support::unbound::Unbound;
 use crate::support::update::create_zone;
-use crate::support::wait::LIMIT;
 
 fn with_bind() -> Deployment {
     Deployment::start(|mdns| vec![NameServer::start(Product::Bind, mdns)])
@@ -43,47 +40,6 @@ fn changes_verify_with_nsec() {
 #[test]
 fn changes_verify_with_nsec3() {
     random_changes("nsec3", 21);
-}
-
-/// A validating resolver that reaches only one server, on loopback.
-struct Unbound(Child, u16, #[expect(dead_code, reason = "deleted on drop")] tempfile::TempDir);
-
-impl Unbound {
-    fn start(server: u16, anchor: &str, zones: &[&str]) -> Self {
-        let (folder, at) = (tempfile::tempdir().unwrap(), free_port());
-        let stub = |zone: &&str| format!("stub-zone:\n name: {zone}\n stub-addr: 127.0.0.1@{server}\n");
-        let config = format!(
-            "server:\n interface: 127.0.0.1@{}\n outgoing-interface: 127.0.0.1\n do-ip6: no\n do-not-query-localhost: no\n \
-             username: \"\"\n chroot: \"\"\n pidfile: \"\"\n use-syslog: no\n val-log-level: 2\n trust-anchor: \"{anchor}\"\n\
-             forward-zone:\n name: .\n forward-addr: 127.0.0.1@{server}\n{}",
-            at.port(),
-            zones.iter().map(stub).collect::<String>()
-        );
-        let file = folder.path().join("unbound.conf");
-        std::fs::write(&file, config).unwrap();
-        let process =
-            Command::new("/usr/sbin/unbound").arg("-dc").arg(file).stdin(Stdio::null()).spawn().unwrap();
-        let (unbound, deadline) = (Self(process, at.port(), folder), Instant::now() + LIMIT);
-        while TcpStream::connect(at).is_err() {
-            assert!(Instant::now() < deadline, "Unbound does not start");
-            std::thread::sleep(std::time::Duration::from_millis(10));
-        }
-        unbound
-    }
-
-    /// The response code, followed by `ad` if the response is validated.
-    fn verdict(&self, query: &str) -> String {
-        let text = output("dig", &format!("@127.0.0.1 -p {} +dnssec +time=30 {query}", self.1));
-        let status = text.split("status: ").nth(1).unwrap().split(',').next().unwrap();
-        format!("{status}{}", if text.contains(" ad;") { " ad" } else { "" })
-    }
-}
-
-impl Drop for Unbound {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }
 
 #[test]
@@ -120,6 +76,39 @@ fn unbound_validates_our_server_and_bind() {
             }
         }
     }
+}
+
+/// Signs a zone whose TTL is a second, on these servers. Returns the zone's path.
+fn sign_on(start: impl FnOnce(u16) -> Vec<NameServer>) -> (Deployment, String) {
+    let deployment = Deployment::start_with(None, "[dnssec]\nmargin = \"0s\"\n", start);
+    let zone = create_zone(&deployment.ordain, ORIGIN);
+    deployment.ordain.expect(202, "PATCH", &zone, Some(&json!({"ttl": 1})));
+    deployment.settle(&zone, false);
+    deployment.ordain.expect(200, "PUT", &format!("{zone}/dnssec"), Some(&json!({"enabled": true})));
+    (deployment, zone)
+}
+
+#[test]
+fn offered_ds_validates_on_each_kind_of_server() {
+    let (deployment, zone) =
+        sign_on(|mdns| Product::ALL.map(|product| NameServer::start(product, mdns)).into());
+    let status = deployment.ordain.until(&format!("{zone}/dnssec"), |_, status| status["ds"][0].is_string());
+    for server in &deployment.servers {
+        let unbound = Unbound::start(server.dns().port, status["ds"][0].as_str().unwrap(), &[ORIGIN]);
+        let verdicts =
+            ["example.org NS", "example.org MX", "nope.example.org A"].map(|query| unbound.verdict(query));
+        assert_eq!(verdicts, ["NOERROR ad", "NOERROR ad", "NXDOMAIN ad"], "{:?}", server.product);
+    }
+}
+
+#[test]
+fn powerdns_without_dnssec_gets_no_ds() {
+    let (deployment, zone) =
+        sign_on(|mdns| vec![NameServer::start_with(Product::PowerDns, mdns, false, "gsqlite3-dnssec=no\n")]);
+    let status = deployment.ordain.until(&format!("{zone}/dnssec"), |_, status| status["error"].is_string());
+    let (action, server) = (status["next_step"]["action"].as_str().unwrap(), deployment.servers[0].dns());
+    assert!(action.contains(&server.to_string()) && action.contains("gsqlite3-dnssec=yes"), "{status}");
+    assert_eq!((&status["state"], &status["ds"]), (&json!("signing"), &json!([])));
 }
 
 /// Also the command line, and the keys' dependence on `[secrets] keys`.

@@ -33,6 +33,7 @@ pub(crate) mod region;
 pub(crate) mod releases;
 pub(crate) mod server;
 pub(crate) mod signals;
+pub(crate) mod unbound;
 pub(crate) mod update;
 pub(crate) mod wait;
 pub(crate) mod works;

@@ -8,6 +8,7 @@ use hyper::Method;
 use ordain::domain::dnssec::{Algorithm, Denial, Role, Scheme};
 use serde_json::{Value, json};
 
+use super::keys::ForeignKeys;
 use super::output::{Column, fields, printable, table, text};
 use super::{Changing, Connection, path};
 
@@ -42,6 +43,11 @@ pub(in crate::cli) enum DnssecRequest {
         #[arg(long, value_parser = PossibleValuesParser::new(Scheme::NAMES))]
         key_scheme: Option<String>,
         #[command(flatten)]
+        foreign: ForeignKeys,
+        /// Stop publishing the keys of another signer.
+        #[arg(long, conflicts_with = "extra_dnskeys")]
+        no_extra_dnskeys: bool,
+        #[command(flatten)]
         options: Changing,
     },
     /// Stop signing a zone, once its parent has no DS record for it.
@@ -74,8 +80,15 @@ impl DnssecRequest {
     pub(super) fn run(self) -> anyhow::Result<()> {
         let (zone, Changing { wait, api }, method, action, mut body) = match self {
             Self::Show { zone, api } => (zone, Changing { wait: false, api }, Method::GET, "", None),
-            Self::Enable { zone, denial, algorithm, key_scheme, options } => {
-                let body = json!({"enabled": true, "denial": denial, "algorithm": algorithm, "key_scheme": key_scheme});
+            Self::Enable { zone, denial, algorithm, key_scheme, foreign, no_extra_dnskeys, options } => {
+                let extra = no_extra_dnskeys.then(|| json!([]));
+                let mut body = json!({
+                    "enabled": true, "denial": denial, "algorithm": algorithm, "key_scheme": key_scheme,
+                    "extra_dnskeys": extra,
+                });
+                if let Some(body) = body.as_object_mut() {
+                    body.extend(foreign.members()?);
+                }
                 (zone, options, Method::PUT, "", Some(body))
             }
             Self::Disable { zone, options } => {
@@ -120,6 +133,12 @@ fn describe(status: &Value) -> String {
     let mut out = fields(&summary.into());
     if !list("keys").is_empty() {
         let _never_fails = write!(out, "\n{}", table(&KEY_COLUMNS, list("keys")));
+    }
+    for key in list("keys").iter().filter_map(|key| key.get("dnskey")?.as_str()) {
+        let _never_fails = writeln!(out, "\nDNSKEY {}", printable(key));
+    }
+    for key in list("extra_dnskeys").iter().filter_map(Value::as_str) {
+        let _never_fails = writeln!(out, "\nDNSKEY {} ; of another signer", printable(key));
     }
     for ds in list("ds").iter().filter_map(Value::as_str) {
         let _never_fails = writeln!(out, "\n{}", printable(ds));

@@ -5,6 +5,7 @@
 //! - A zone name selects exactly one zone, and is never a pattern.
 
 mod dnssec;
+mod keys;
 mod output;
 pub(super) mod record;
 pub(super) mod zone;

@@ -5,11 +5,15 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use clap::Subcommand;
+use clap::builder::PossibleValuesParser;
 use hyper::Method;
+use ordain::domain::dns::zonefile::decode;
+use ordain::domain::dnssec::Denial;
 use ordain::remote::http::encoded;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::dnssec::DnssecRequest;
+use super::keys::ForeignKeys;
 use super::output::{Column, fields, printable, table, text};
 use super::{Changing, Client, Connection, absolute, path};
 
@@ -78,6 +82,11 @@ pub(in crate::cli) enum ZoneRequest {
         /// The zone's name, for a single file that has only relative names.
         #[arg(long)]
         name: Option<String>,
+        #[command(flatten)]
+        foreign: ForeignKeys,
+        /// Sign the zone from its first version on, with this denial type. Keys imply nsec.
+        #[arg(long, value_parser = PossibleValuesParser::new(Denial::NAMES))]
+        denial: Option<String>,
         #[command(flatten)]
         options: Changing,
     },
@@ -151,11 +160,17 @@ impl ZoneRequest {
             Self::Delete { zone, options } => {
                 options.api.run(async |client| delete(client, &zone, options.wait).await)
             }
-            Self::Import { files, name, options } => {
+            Self::Import { files, name, foreign, denial, options } => {
                 ensure!(name.is_none() || files.len() == 1, "--name needs exactly one file");
-                options
-                    .api
-                    .run(async |client| import_all(client, &files, name.as_deref(), options.wait).await)
+                let mut dnssec = foreign.members()?;
+                ensure!(
+                    dnssec.is_empty() || files.len() == 1,
+                    "--key and --extra-dnskey need exactly one file"
+                );
+                dnssec.extend(denial.map(|denial| (String::from("denial"), denial.into())));
+                options.api.run(async |client| {
+                    import_all(client, &files, name.as_deref(), &dnssec, options.wait).await
+                })
             }
             Self::Dnssec(request) => request.run(),
             Self::Export { zone, api } => api.run(async |client| export(client, &zone).await),
@@ -187,11 +202,12 @@ async fn import_all(
     client: &Client,
     files: &[PathBuf],
     name: Option<&str>,
+    dnssec: &Map<String, Value>,
     wait: bool,
 ) -> anyhow::Result<()> {
     let mut results = Vec::new();
     for file in files {
-        let (status, message, task) = match import(client, file, name, wait).await {
+        let (status, message, task) = match import(client, file, name, dnssec, wait).await {
             Ok(task) => (text(&task, "status"), text(&task, "message"), task),
             Err(error) => (String::from("ERROR"), crate::cli::format_error_chain(&error), Value::Null),
         };
@@ -208,10 +224,22 @@ async fn import_all(
 }
 
 /// Returns the finished task.
-async fn import(client: &Client, file: &Path, name: Option<&str>, wait: bool) -> anyhow::Result<Value> {
+async fn import(
+    client: &Client,
+    file: &Path,
+    name: Option<&str>,
+    dnssec: &Map<String, Value>,
+    wait: bool,
+) -> anyhow::Result<Value> {
     let content = std::fs::read(file).context("failed to read the file")?;
     let query = name.map(|name| format!("?name={}", encoded(&absolute(name)))).unwrap_or_default();
-    let task = client.upload_zone_file(&format!("{IMPORTS}{query}"), content).await?;
+    let url = format!("{IMPORTS}{query}");
+    let task = if dnssec.is_empty() {
+        client.upload_zone_file(&url, content).await?
+    } else {
+        let text = decode(content).map_err(|finding| anyhow::anyhow!(finding.message))?;
+        client.call(Method::POST, &url, Some(json!({"zonefile": text, "dnssec": dnssec}))).await?
+    };
     let task = client.poll(&path(IMPORTS, &task)).await?.context("the import was cancelled")?;
     if wait && text(&task, "status") == "COMPLETE" {
         client.until_active(&format!("/zones/{}", encoded(&text(&task, "zone_id")))).await?;

@@ -44,6 +44,13 @@ async fn read(tx: &mut dyn Tx, now: Timestamp) -> Result<Samples, StoreError> {
             "Unix time at which the first signature expires.",
         )
         .set_real(expiry.map_or(f64::INFINITY, |at| at.seconds() as f64));
+    let signed_at = gauges::latest_signing(tx).await?;
+    samples
+        .gauge(
+            "ordain_dnssec_latest_signing_timestamp_seconds",
+            "Unix time at which the newest signature was made.",
+        )
+        .set_real(signed_at.map_or(0.0, |at| at.seconds() as f64));
 
     for (service, count) in gauges::instances_up(tx).await? {
         samples

@@ -1,4 +1,4 @@
-//! The DNS client: SOA polls, DS checks, NOTIFY and inbound zone transfers.
+//! The DNS client: SOA polls, checks of DS records and signatures, NOTIFY and inbound zone transfers.
 //!
 //! Invariants: all I/O goes through [`Exchange`] or [`Transfers`], so tests need no sockets. Every request has a time
 //! limit.
@@ -7,6 +7,7 @@ mod exchange;
 mod notify;
 mod parent;
 mod poll;
+mod signatures;
 mod socket;
 mod transfer;
 
@@ -19,6 +20,7 @@ pub use self::exchange::{Ask, Exchange, ExchangeError, Signed};
 pub use self::notify::{Notify, NotifyError, NotifyPolicy, notify};
 pub(crate) use self::parent::parent_ds;
 pub use self::poll::{PollAnswer, poll_serial};
+pub(crate) use self::signatures::check_served;
 pub use self::socket::SocketExchange;
 #[cfg(feature = "fuzzing")]
 #[doc(hidden)]

@@ -7,19 +7,18 @@ use std::fmt;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use ring::digest::{SHA256, digest};
-use ring::rand::SystemRandom;
-use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING as P256, EcdsaKeyPair, Ed25519KeyPair, KeyPair as _};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use uuid::Uuid;
 
 use super::canonical::{name_wire, push_hex};
+use super::pair::Pair;
 use super::{Algorithm, Role};
 use crate::domain::dns::name::Name;
 use crate::domain::time::Timestamp;
 
-const ZONE_KEY_FLAG: u16 = 256;
-const PROTOCOL: u8 = 3;
+pub(super) const ZONE_KEY_FLAG: u16 = 256;
+pub(super) const PROTOCOL: u8 = 3;
 const SHA256_DIGEST: u8 = 2;
 
 /// Why a zone cannot be signed. Its owner may read the text.
@@ -29,10 +28,41 @@ pub(crate) enum SigningError {
     Random,
     #[error("the private key with tag {0} cannot be read")]
     UnreadableKey(u16),
+    #[error("RSA keys cannot be generated")]
+    NoRsaKeys,
     #[error("the zone's name is too long for NSEC3")]
     NameTooLong,
     #[error("the zone has no valid SOA record")]
     NoSoa,
+}
+
+/// The data of a DNSKEY record.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Dnskey {
+    pub(super) flags: u16,
+    pub(crate) algorithm: u8,
+    /// The public key, in base64.
+    pub(super) public: String,
+}
+
+impl Dnskey {
+    pub(crate) fn wire(&self) -> Vec<u8> {
+        let public = BASE64.decode(&self.public).unwrap_or_default();
+        [&self.flags.to_be_bytes()[..], &[PROTOCOL, self.algorithm], &public].concat()
+    }
+
+    /// RFC 4034, appendix B.
+    pub(crate) fn tag(&self) -> u16 {
+        let word = |(at, octet): (usize, u8)| u32::from(octet) << if at % 2 == 0 { 8 } else { 0 };
+        let sum: u32 = self.wire().into_iter().enumerate().map(word).sum();
+        (sum + (sum >> 16)) as u16
+    }
+}
+
+impl fmt::Display for Dnskey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {PROTOCOL} {} {}", self.flags, self.algorithm, self.public)
+    }
 }
 
 /// The public half of a key pair.
@@ -44,10 +74,13 @@ pub(crate) struct Key {
     /// The public key field of the DNSKEY record, in base64.
     public: String,
     pub(crate) created_at: Timestamp,
+    /// The flags of an imported key, which need not match its role.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    flags: Option<u16>,
 }
 
-/// A private key as PKCS#8 in base64.
-#[derive(Clone, PartialEq, Eq)]
+/// A private key, in one of the forms that [`Pair::read`] takes.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Secret(pub(crate) String);
 
 impl fmt::Debug for Secret {
@@ -65,38 +98,41 @@ impl Key {
         now: Timestamp,
     ) -> Result<(Self, Secret), SigningError> {
         loop {
-            let document = match algorithm {
-                Algorithm::EcdsaP256Sha256 => EcdsaKeyPair::generate_pkcs8(&P256, &SystemRandom::new()),
-                Algorithm::Ed25519 => Ed25519KeyPair::generate_pkcs8(&SystemRandom::new()),
-            };
-            let secret = Secret(BASE64.encode(document.map_err(|_| SigningError::Random)?));
-            let public = BASE64.encode(Pair::read(algorithm, &secret).ok_or(SigningError::Random)?.public());
-            let key = Self { id: Uuid::new_v4(), role, algorithm, public, created_at: now };
+            let (secret, public) = Pair::generate(algorithm)?;
+            let public = BASE64.encode(public);
+            let key = Self { id: Uuid::new_v4(), role, algorithm, public, created_at: now, flags: None };
             if !taken.contains(&key.tag()) {
                 return Ok((key, secret));
             }
         }
     }
 
-    const fn flags(&self) -> u16 {
-        ZONE_KEY_FLAG + self.role.signs_keys() as u16
+    /// A key that another signer made. Its age counts from `now`.
+    pub(super) fn imported(record: Dnskey, role: Role, algorithm: Algorithm, now: Timestamp) -> Self {
+        let Dnskey { flags, public, .. } = record;
+        Self { id: Uuid::new_v4(), role, algorithm, public, created_at: now, flags: Some(flags) }
+    }
+
+    pub(super) const fn is_imported(&self) -> bool {
+        self.flags.is_some()
+    }
+
+    pub(crate) fn record(&self) -> Dnskey {
+        let flags = self.flags.unwrap_or(ZONE_KEY_FLAG + u16::from(self.role.signs_keys()));
+        Dnskey { flags, algorithm: self.algorithm.number(), public: self.public.clone() }
     }
 
     /// The data of its DNSKEY record.
     pub(crate) fn dnskey(&self) -> Vec<u8> {
-        let public = BASE64.decode(&self.public).unwrap_or_default();
-        [&self.flags().to_be_bytes()[..], &[PROTOCOL, self.algorithm.number()], &public].concat()
+        self.record().wire()
     }
 
     pub(crate) fn dnskey_text(&self) -> String {
-        format!("{} {PROTOCOL} {} {}", self.flags(), self.algorithm.number(), self.public)
+        self.record().to_string()
     }
 
-    /// RFC 4034, appendix B.
     pub(crate) fn tag(&self) -> u16 {
-        let word = |(at, octet): (usize, u8)| u32::from(octet) << if at % 2 == 0 { 8 } else { 0 };
-        let sum: u32 = self.dnskey().into_iter().enumerate().map(word).sum();
-        (sum + (sum >> 16)) as u16
+        self.record().tag()
     }
 
     /// The data of its DS record, with SHA-256.
@@ -118,31 +154,6 @@ impl Key {
     }
 }
 
-enum Pair {
-    P256(EcdsaKeyPair),
-    Ed25519(Ed25519KeyPair),
-}
-
-impl Pair {
-    fn read(algorithm: Algorithm, secret: &Secret) -> Option<Self> {
-        let document = BASE64.decode(&secret.0).ok()?;
-        match algorithm {
-            Algorithm::EcdsaP256Sha256 => {
-                EcdsaKeyPair::from_pkcs8(&P256, &document, &SystemRandom::new()).ok().map(Self::P256)
-            }
-            Algorithm::Ed25519 => Ed25519KeyPair::from_pkcs8(&document).ok().map(Self::Ed25519),
-        }
-    }
-
-    fn public(&self) -> &[u8] {
-        match self {
-            // DNSSEC omits the octet that marks an uncompressed point (RFC 6605).
-            Self::P256(pair) => pair.public_key().as_ref().get(1..).unwrap_or_default(),
-            Self::Ed25519(pair) => pair.public_key().as_ref(),
-        }
-    }
-}
-
 /// A key that is ready to sign.
 pub(crate) struct SigningKey {
     pub(super) id: Uuid,
@@ -161,17 +172,13 @@ impl fmt::Debug for SigningKey {
 impl SigningKey {
     /// Fails if the secret is missing or belongs to another key.
     pub(crate) fn new(key: &Key, secret: Option<&Secret>) -> Result<Self, SigningError> {
-        let pair = secret.and_then(|secret| Pair::read(key.algorithm, secret));
-        let pair = pair.filter(|pair| BASE64.encode(pair.public()) == key.public);
+        let public = BASE64.decode(&key.public).unwrap_or_default();
+        let pair = secret.and_then(|secret| Pair::read(key.algorithm, secret, &public));
         let pair = pair.ok_or_else(|| SigningError::UnreadableKey(key.tag()))?;
         Ok(Self { id: key.id, role: key.role, algorithm: key.algorithm, tag: key.tag(), pair })
     }
 
     pub(super) fn sign(&self, message: &[u8]) -> Result<Vec<u8>, SigningError> {
-        let signature = match &self.pair {
-            Pair::P256(pair) => pair.sign(&SystemRandom::new(), message).map_err(|_| SigningError::Random)?,
-            Pair::Ed25519(pair) => pair.sign(message),
-        };
-        Ok(signature.as_ref().to_vec())
+        self.pair.sign(message)
     }
 }

@@ -5,28 +5,31 @@
 //!   ZSK          Stable ► PublishZsk ► SwapZsk ► Stable
 //!   KSK, CSK     Stable ► PublishKeys ► ChangeDs ► Stable
 //!   algorithm    Stable ► SignFirst ► PublishKeys ► ChangeDs ► WithdrawKeys ► Stable
+//!   extra keys   Stable ► ChangeExtraKeys ► Stable
 //!   switch off   any phase ► DS removed ► no keys
 //! ```
 //!
 //! Invariants:
 //! - A phase ends only after all name servers have its version, and caches have dropped the versions before it.
 //! - A key whose DS was offered is removed only after the parent was seen to drop it, or the owner has said so.
+//! - While another signer's keys are published, no key is replaced and no CDS record speaks for both signers.
+
+mod published;
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::key::{Key, Secret, SigningError};
-use super::{CDNSKEY, CDS, DNSKEY, Options, Role};
+use super::key::{Dnskey, Key, Secret, SigningError};
+use super::schedule::CLOCK_TOLERANCE;
+use super::start::{ImportedKeys, Start};
+use super::{Options, Role};
 use crate::domain::dns::name::Name;
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::generation::Generation;
 
-/// The CDS and CDNSKEY data that asks the parent to delete the DS set (RFC 8078, section 4).
-const DELETE_CDS: [u8; 5] = [0, 0, 0, 0, 0];
-const DELETE_CDNSKEY: [u8; 5] = [0, 0, 3, 0, 0];
 const MINUTE: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +49,8 @@ pub(crate) enum Phase {
     ChangeDs,
     /// The keys of the old algorithm still sign and are no longer published.
     WithdrawKeys,
+    /// Caches may hold the DNSKEY set with the previous extra keys.
+    ChangeExtraKeys,
 }
 
 /// A key's part in the current rollover.
@@ -111,6 +116,12 @@ pub(crate) struct Lifecycle {
     pub(crate) is_delegated: bool,
     /// The greatest TTL seen on the parent's DS set, in seconds.
     ds_ttl: Option<u32>,
+    /// Public keys of another signer, which are published with the zone's own.
+    #[serde(default)]
+    pub(crate) extra: Vec<Dnskey>,
+    /// The zone came signed from elsewhere, so its parent has had a DS record from the start.
+    #[serde(default)]
+    pub(crate) has_moved_in: bool,
     /// Private keys that are not stored yet.
     #[serde(skip)]
     pub(crate) new_secrets: Vec<(Uuid, Secret)>,
@@ -118,7 +129,10 @@ pub(crate) struct Lifecycle {
 
 impl Lifecycle {
     /// The state of a zone that is being switched on.
-    pub(crate) fn start(options: Options, at: &Moment) -> Result<Self, SigningError> {
+    pub(crate) fn start(
+        Start { options, imported, extra }: Start,
+        at: &Moment,
+    ) -> Result<Self, SigningError> {
         let mut new = Self {
             enabled: true,
             options,
@@ -129,14 +143,28 @@ impl Lifecycle {
             revision: 0,
             is_delegated: false,
             ds_ttl: None,
+            has_moved_in: imported.is_some() || !extra.is_empty(),
+            extra,
             new_secrets: Vec::new(),
         };
-        new.add_keys(options.scheme.roles(), Cohort::Current, at)?;
+        match imported {
+            None => new.add_keys(options.scheme.roles(), Cohort::Current, at)?,
+            Some(ImportedKeys { algorithm, pairs, too_small, .. }) => {
+                for (record, role, secret) in pairs {
+                    let key = Key::imported(record, role, algorithm, at.now);
+                    new.new_secrets.push((key.id, secret));
+                    new.keys.push((key, Cohort::Current));
+                }
+                new.extra.splice(..0, too_small);
+            }
+        }
+        new.extra = new.foreign(new.extra.clone());
         new.enter(Phase::Introduce, at);
         Ok(new)
     }
 
-    /// Applies the owner's choices. Another algorithm or key scheme takes a rollover, after any that is in progress.
+    /// Applies the owner's choices to a zone that has keys. Another algorithm or key scheme takes a rollover, after any
+    /// that is in progress.
     pub(crate) fn configure(
         &mut self,
         enabled: bool,
@@ -146,16 +174,12 @@ impl Lifecycle {
         let old = (self.enabled, std::mem::replace(&mut self.options, options));
         self.enabled = enabled;
         Ok(match (old, enabled) {
-            ((false, _), true) if self.keys.is_empty() => {
-                *self = Self { revision: self.revision + 1, ..Self::start(options, at)? };
-                Some("switched on")
-            }
             ((false, _), true) => {
                 self.is_delegated = false;
                 self.enter(self.phase, at);
                 Some("switched on again")
             }
-            ((true, _), false) if self.phase == Phase::Introduce => {
+            ((true, _), false) if !self.may_have_ds() => {
                 self.remove_keys(at);
                 Some("switched off")
             }
@@ -170,7 +194,67 @@ impl Lifecycle {
         })
     }
 
-    /// Starts replacing the key with this role. The caller checks [`Self::is_stable`].
+    /// Replaces the other signer's keys. They come from [`super::move_in::Choices::change`].
+    pub(crate) fn set_extra(&mut self, extra: Vec<Dnskey>, at: &Moment) -> Event {
+        if extra == self.extra {
+            return None;
+        }
+        self.has_moved_in |= !extra.is_empty();
+        self.extra = extra;
+        match self.phase {
+            _ if !self.enabled => {}
+            Phase::Introduce => self.enter(Phase::Introduce, at),
+            _ => self.enter(Phase::ChangeExtraKeys, at),
+        }
+        Some("changed the extra keys")
+    }
+
+    /// `keys` without duplicates and without the zone's own, which the other signer's DNSKEY set contains too.
+    pub(super) fn foreign(&self, keys: Vec<Dnskey>) -> Vec<Dnskey> {
+        let mut foreign = Vec::new();
+        for key in keys {
+            if !foreign.contains(&key) && self.keys.iter().all(|(own, _)| own.record() != key) {
+                foreign.push(key);
+            }
+        }
+        foreign
+    }
+
+    /// True if the parent may have a DS record that needs the zone's signatures.
+    pub(crate) fn may_have_ds(&self) -> bool {
+        !self.keys.is_empty() && (self.phase != Phase::Introduce || self.has_moved_in)
+    }
+
+    pub(crate) fn is_rolling(&self) -> bool {
+        self.keys.iter().any(|(_, cohort)| *cohort != Cohort::Current)
+    }
+
+    /// Why no key can be replaced by one of the same kind, and what the owner can do.
+    pub(crate) const fn pause(&self) -> Option<&'static str> {
+        if !self.extra.is_empty() {
+            Some("Rollovers and CDS records are paused until extra_dnskeys is empty")
+        } else if self.options.algorithm.is_rsa() {
+            Some("Rollovers are paused until the algorithm is changed, because RSA keys cannot be generated")
+        } else {
+            None
+        }
+    }
+
+    /// Corrects the times that were taken from a clock that was ahead.
+    pub(crate) fn rewind(&mut self, now: Timestamp) {
+        let limit = now.plus(CLOCK_TOLERANCE);
+        if self.since > limit {
+            if let Wait::Time(until) = &mut self.wait {
+                *until = now.plus(until.since(self.since));
+            }
+            self.since = now;
+        }
+        for (key, _) in self.keys.iter_mut().filter(|(key, _)| key.created_at > limit) {
+            key.created_at = now;
+        }
+    }
+
+    /// Starts replacing the key with this role. The caller checks [`Self::is_stable`] and [`Self::pause`].
     pub(crate) fn roll(&mut self, role: Role, at: &Moment) -> Result<Event, SigningError> {
         let (phase, event) = match role {
             Role::Zsk => (Phase::PublishZsk, "published a new ZSK"),
@@ -187,7 +271,12 @@ impl Lifecycle {
 
     /// All name servers have what [`Wait::Servers`] names. `ttl` is the greatest TTL of that zone.
     pub(crate) fn reached_servers(&mut self, ttl: u32, at: &Moment) {
-        self.begin(Wait::Time(at.now.plus(Duration::from_secs(ttl.into()) + at.policy.margin)), at.now);
+        let mut ttl = Duration::from_secs(ttl.into());
+        // Caches may hold the previous signer's DNSKEY set, whose TTL is not known.
+        if self.keys.iter().any(|(key, cohort)| key.is_imported() && *cohort == Cohort::Outgoing) {
+            ttl = ttl.max(at.policy.parent_ds_ttl);
+        }
+        self.begin(Wait::Time(at.now.plus(ttl + at.policy.margin)), at.now);
     }
 
     /// True if `ds`, the data of the parent's DS records, is what [`Wait::Parent`] waits for.
@@ -225,7 +314,9 @@ impl Lifecycle {
             return Ok(Some("removed the keys and signatures"));
         }
         let (phase, event) = match self.phase {
+            Phase::Introduce if !self.extra.is_empty() => (Phase::Stable, "offered the DS record"),
             Phase::Introduce | Phase::Stable => (Phase::Stable, "published CDS and CDNSKEY"),
+            Phase::ChangeExtraKeys => (Phase::Stable, "finished changing the extra keys"),
             Phase::PublishZsk => (Phase::SwapZsk, "signed with the new ZSK"),
             Phase::SignFirst => (Phase::PublishKeys, "published the keys of the new algorithm"),
             Phase::PublishKeys => (Phase::ChangeDs, "published CDS and CDNSKEY of the new key"),
@@ -253,10 +344,14 @@ impl Lifecycle {
             Wait::Servers { .. } => backoff(Duration::from_secs(1), 5 * MINUTE),
             Wait::Parent if self.is_stable() => backoff(Duration::from_secs(5), 1440 * MINUTE),
             Wait::Parent => backoff(Duration::from_secs(5), 60 * MINUTE),
+            // A name server holds up the step.
+            Wait::Time(until) if until <= now => {
+                Some(now.plus((now.since(until) / 4).clamp(Duration::from_secs(1), 5 * MINUTE)))
+            }
             Wait::Time(until) => Some(until),
         };
         let rollover = self.next_rollover(policy).map(|(_, at)| at);
-        let replacement = (self.is_stable() && !self.keys_match_options()).then_some(now);
+        let replacement = self.must_replace_keys().then_some(now);
         [check, rollover, replacement].into_iter().flatten().min()
     }
 
@@ -269,59 +364,8 @@ impl Lifecycle {
             };
             Some((key.role, key.created_at.plus(lifetime?)))
         };
-        self.keys.iter().filter(|_| self.is_stable()).filter_map(end).min_by_key(|(_, at)| *at)
-    }
-
-    /// Whether a key of this cohort is in the DNSKEY set, and whether it signs.
-    pub(crate) const fn usage(&self, cohort: Cohort) -> (bool, bool) {
-        match (cohort, self.phase) {
-            (Cohort::Incoming, Phase::SignFirst) | (Cohort::Outgoing, Phase::WithdrawKeys) => (false, true),
-            (Cohort::Incoming, Phase::PublishZsk) | (Cohort::Outgoing, Phase::SwapZsk) => (true, false),
-            _ => (true, true),
-        }
-    }
-
-    pub(crate) fn signing_keys(&self) -> impl Iterator<Item = &Key> {
-        self.keys.iter().filter(|(_, cohort)| self.usage(*cohort).1).map(|(key, _)| key)
-    }
-
-    /// The keys that the parent's DS records should name.
-    pub(crate) fn offered(&self) -> impl Iterator<Item = &Key> {
-        let withheld = match self.phase {
-            Phase::ChangeDs | Phase::WithdrawKeys => Cohort::Outgoing,
-            _ => Cohort::Incoming,
-        };
-        let is_offering = self.enabled && self.phase != Phase::Introduce;
-        let keys = self.keys.iter().filter(move |(_, cohort)| is_offering && *cohort != withheld);
-        keys.map(|(key, _)| key).filter(|key| key.role.signs_keys())
-    }
-
-    /// The records of the DNSKEY, CDS and CDNSKEY sets.
-    pub(crate) fn key_sets(&self, apex: &Name) -> [(u16, Vec<Vec<u8>>); 3] {
-        let published = self.keys.iter().filter(|(_, cohort)| self.usage(*cohort).0);
-        let (cds, cdnskey) = match self.enabled {
-            true => self.offered().map(|key| (key.ds(apex), key.dnskey())).unzip(),
-            false => (vec![DELETE_CDS.to_vec()], vec![DELETE_CDNSKEY.to_vec()]),
-        };
-        [(DNSKEY, published.map(|(key, _)| key.dnskey()).collect()), (CDS, cds), (CDNSKEY, cdnskey)]
-    }
-
-    /// What happens once the wait is over, for the zone's owner.
-    pub(crate) const fn next_action(&self) -> &'static str {
-        match (self.enabled, self.phase, self.wait) {
-            (false, _, Wait::Parent) => "Remove the zone's DS records from the parent zone",
-            (false, ..) => "The keys and signatures are removed",
-            (_, Phase::Stable, _) => "Add the DS record to the parent zone",
-            (_, _, Wait::Parent) => "Replace the DS record in the parent zone",
-            (_, Phase::Introduce, _) => {
-                "The DS record is offered, once caches have dropped the unsigned zone"
-            }
-            (_, Phase::PublishZsk, _) => "The new ZSK starts signing",
-            (_, Phase::SignFirst, _) => "The keys of the new algorithm are published",
-            (_, Phase::PublishKeys, _) => "The DS record of the new key is offered",
-            (_, Phase::SwapZsk | Phase::ChangeDs, _) => "The old key is removed",
-            (_, Phase::WithdrawKeys, _) => "The signatures of the old algorithm are removed",
-        }
+        let may_roll = self.is_stable() && self.pause().is_none();
+        self.keys.iter().filter(|_| may_roll).filter_map(end).min_by_key(|(_, at)| *at)
     }
 
     pub(crate) fn begin(&mut self, wait: Wait, now: Timestamp) {
@@ -340,7 +384,7 @@ impl Lifecycle {
     }
 
     fn start_due_rollover(&mut self, at: &Moment) -> Result<Event, SigningError> {
-        if self.is_stable() && !self.keys_match_options() {
+        if self.must_replace_keys() {
             let is_same = self.keys.iter().all(|(key, _)| key.algorithm == self.options.algorithm);
             let phase = if is_same { Phase::PublishKeys } else { Phase::SignFirst };
             self.replace(self.options.scheme.roles(), |_| true, phase, at)?;
@@ -352,8 +396,15 @@ impl Lifecycle {
         }
     }
 
+    fn must_replace_keys(&self) -> bool {
+        self.is_stable() && !self.keys_match_options() && self.pause().is_none()
+    }
+
     pub(crate) fn keys_match_options(&self) -> bool {
-        let Options { algorithm, scheme, .. } = self.options;
+        self.keys_match(self.options)
+    }
+
+    pub(super) fn keys_match(&self, Options { algorithm, scheme, .. }: Options) -> bool {
         self.keys.iter().all(|(key, _)| key.algorithm == algorithm && scheme.roles().contains(&key.role))
     }
 
@@ -381,7 +432,8 @@ impl Lifecycle {
 
     fn add_keys(&mut self, roles: &[Role], cohort: Cohort, at: &Moment) -> Result<(), SigningError> {
         for role in roles {
-            let taken: Vec<u16> = self.keys.iter().map(|(key, _)| key.tag()).collect();
+            let own = self.keys.iter().map(|(key, _)| key.tag());
+            let taken: Vec<u16> = own.chain(self.extra.iter().map(Dnskey::tag)).collect();
             let (key, secret) = Key::generate(*role, self.options.algorithm, &taken, at.now)?;
             self.new_secrets.push((key.id, secret));
             self.keys.push((key, cohort));
@@ -391,6 +443,7 @@ impl Lifecycle {
 
     fn remove_keys(&mut self, at: &Moment) {
         self.keys.clear();
+        self.extra.clear();
         self.begin(Wait::Nothing, at.now);
     }
 }

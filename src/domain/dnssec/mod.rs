@@ -2,10 +2,15 @@
 
 pub(crate) mod canonical;
 pub(crate) mod key;
+pub(crate) mod key_file;
 pub(crate) mod lifecycle;
+pub(crate) mod move_in;
 pub(crate) mod owner;
+mod pair;
 pub(crate) mod schedule;
+pub(crate) mod served;
 pub(crate) mod signer;
+pub(crate) mod start;
 #[cfg(test)]
 mod tests;
 
@@ -69,6 +74,12 @@ named! {
         EcdsaP256Sha256 = "ecdsap256sha256",
         /// Number 15.
         Ed25519 = "ed25519",
+        /// Number 14.
+        EcdsaP384Sha384 = "ecdsap384sha384",
+        /// Number 8. Its keys can only be imported.
+        RsaSha256 = "rsasha256",
+        /// Number 10. Its keys can only be imported.
+        RsaSha512 = "rsasha512",
     }
     /// Which keys a zone has.
     Scheme {
@@ -103,7 +114,19 @@ impl Algorithm {
         match self {
             Self::EcdsaP256Sha256 => 13,
             Self::Ed25519 => 15,
+            Self::EcdsaP384Sha384 => 14,
+            Self::RsaSha256 => 8,
+            Self::RsaSha512 => 10,
         }
+    }
+
+    pub(crate) fn from_number(number: u8) -> Option<Self> {
+        Self::NAMES.iter().filter_map(|name| Self::from_text(name)).find(|known| known.number() == number)
+    }
+
+    /// RSA keys can sign, but cannot be generated.
+    pub(crate) const fn is_rsa(self) -> bool {
+        matches!(self, Self::RsaSha256 | Self::RsaSha512)
     }
 }
 

@@ -14,6 +14,12 @@ pub(crate) const MAX_CACHE_SECONDS: u32 = 7 * DAY as u32;
 const MAX_EXPIRE_SECONDS: u64 = 56 * DAY;
 /// For validators whose clocks are behind.
 const BACKDATING: Duration = Duration::from_secs(3600);
+/// A stored time that is further in the future came from a wrong clock. It is well within [`BACKDATING`].
+pub(crate) const CLOCK_TOLERANCE: Duration = Duration::from_secs(1800);
+/// How far the recorded time of a zone's newest signature may lag, so that not every change rewrites it.
+pub(crate) const SIGNING_TIME_PRECISION: Duration = Duration::from_secs(600);
+/// With less validity left, a zone is signed whole and not in slices.
+pub(crate) const URGENT: Duration = Duration::from_secs(DAY);
 const RENEWAL_PERIOD: Duration = Duration::from_secs(7 * DAY);
 /// Signatures that are due within this time are renewed together. It exceeds the spread of zones.
 const RENEWAL_WINDOW: Duration = Duration::from_secs(2 * DAY);
@@ -34,6 +40,11 @@ impl Schedule {
     /// Inception and expiration of a new signature.
     pub(crate) fn validity(self, now: Timestamp) -> (Timestamp, Timestamp) {
         (now.minus(BACKDATING), now.plus(self.reserve + RENEWAL_PERIOD))
+    }
+
+    /// When a signature that expires at `expiry` was made.
+    pub(crate) fn signing_time(self, expiry: Timestamp) -> Timestamp {
+        expiry.minus(self.reserve + RENEWAL_PERIOD)
     }
 
     /// When a zone whose first signature expires at `expiry` is signed again. Zones are spread over a day.

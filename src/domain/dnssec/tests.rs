@@ -7,7 +7,8 @@ use proptest::prelude::*;
 use super::canonical::{hash_of_owner, hashed_owner, lower_names, owner_of_hash, position};
 use super::key::{Key, SigningKey};
 use super::lifecycle::{Lifecycle, Moment, Phase, Policy, Wait};
-use super::{Algorithm, Options, Role};
+use super::start::Start;
+use super::{Algorithm, Role};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::read_stored;
@@ -86,7 +87,7 @@ fn wait_out(lifecycle: &mut Lifecycle, at: &mut Moment) {
 fn no_timer_removes_a_key_whose_ds_was_offered() {
     let (zone, policy) = (ZoneId::random(), Policy::default());
     let at = &mut Moment { now: Timestamp::default(), zone, generation: Generation::FIRST, policy };
-    let zone = &mut Lifecycle::start(Options::default(), at).unwrap();
+    let zone = &mut Lifecycle::start(Start::default(), at).unwrap();
     assert_eq!(zone.offered().count(), 0);
     wait_out(zone, at);
     let old = zone.offered().next().unwrap().ds(&apex());

@@ -104,4 +104,18 @@ impl Target {
         let port = port.filter(|port| self.driver != "nsd4" || *port != NSD_CONTROL_PORT);
         HostPort::new(host, port.unwrap_or(HostPort::DNS))
     }
+
+    /// The value of an option that is true or false.
+    pub(crate) fn flag(&self, name: &str) -> Option<bool> {
+        boolean(self.options.get(name)?)
+    }
+}
+
+/// Accepts the usual spellings, since options are stored as the pool file wrote them.
+pub(crate) fn boolean(text: &str) -> Option<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "1" | "true" | "yes" | "on" | "t" | "y" => Some(true),
+        "0" | "false" | "no" | "off" | "f" | "n" => Some(false),
+        _ => None,
+    }
 }

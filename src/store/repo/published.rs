@@ -70,7 +70,8 @@ pub struct Transfer {
 }
 
 /// SQL condition for a `zones` row that must not be served.
-pub(super) const WITHHELD: &str = "(action = 'DELETE' OR (kind = 'SECONDARY' AND (transferred_at IS NULL \
+pub(super) const WITHHELD: &str = "(action = 'DELETE' OR published_generation = 0 \
+     OR (kind = 'SECONDARY' AND (transferred_at IS NULL \
      OR EXISTS (SELECT 1 FROM zone_refreshes w WHERE w.zone_id = zones.id AND w.expired))))";
 
 fn columns() -> String {

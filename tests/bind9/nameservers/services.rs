@@ -22,7 +22,7 @@ use crate::support::ports::free_port;
 use crate::support::rabbitmq::certificates;
 use crate::support::server::Server;
 use crate::support::update::create_zone;
-use crate::support::wait::LIMIT;
+use crate::support::wait::{LIMIT, until_async};
 
 struct Fake {
     driver: &'static str,
@@ -196,8 +196,27 @@ async fn designate_driver_feeds_another_ordain() {
     local.until_status(&zone, "ACTIVE");
     let found = answer(&remote.dns(), "www.example.org.", RecordType::A, false).await;
     assert_eq!(found, Ok(vec![String::from("192.0.2.7")]));
+    let refusal = local.expect(409, "PUT", &format!("{zone}/dnssec"), Some(&json!({"enabled": true})));
+    assert!(refusal["message"].as_str().unwrap().contains("dnssec: true"), "{refusal}");
 
     local.expect(202, "DELETE", &zone, None);
     local.until(&zone, |status, _| status == 404);
     assert!(answer(&remote.dns(), "example.org.", RecordType::SOA, false).await.is_err());
+}
+
+/// The name server ignores NOTIFY, like a Designate whose check on port 53 fails.
+#[tokio::test]
+async fn designate_that_stays_behind_is_asked_to_transfer() {
+    let (fake, folders) = (Fake::start("designate"), [(); 2].map(|()| tempfile::tempdir().unwrap()));
+    let behind = Server::dev(folders[0].path());
+    let local = Server::serve(folders[1].path(), "", |_| {
+        let mut target = fake.target(fake.at);
+        (target["options"]["host"], target["options"]["port"]) =
+            (behind.dns().host.into(), behind.dns().port.into());
+        pool(&target, &json!(behind.dns()))
+    });
+    create_zone(&local, "example.org.");
+    let was_asked =
+        async || fake.request("GET", "state").await["zones"]["example.org."]["transfer_requested"] == true;
+    until_async("a transfer request", was_asked).await;
 }

@@ -1,6 +1,9 @@
 //! DNSSEC on the paused clock: the API, hosted children, and time.
 
 mod caches;
+mod clocks;
+mod move_in;
+mod served;
 pub(crate) mod timeline;
 
 use std::time::Duration;

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::Central;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
+use crate::domain::dnssec::served::Expected;
 use crate::domain::ids::{NameserverId, PoolId, ZoneId};
 use crate::domain::pool::Pool;
 use crate::domain::pool::threshold::Answer;
@@ -35,6 +36,8 @@ pub(crate) struct FindAuditZones {
 pub(crate) struct AuditPage {
     /// Each zone with its name, pool and serial.
     pub zones: Vec<(ZoneId, Name, PoolId, Serial)>,
+    /// What name servers must answer for the signed ones among them.
+    pub signed: Vec<(ZoneId, Expected)>,
     /// The end of this page, unless it is the last.
     pub next: Option<ZoneId>,
     /// All pools, each with the id and name of its catalog zone.

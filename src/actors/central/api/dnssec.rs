@@ -148,7 +148,8 @@ pub struct DueZone {
 /// A question for name servers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Probe {
-    /// Whether all these servers have at least this serial of the zone.
+    /// Whether all these servers have at least this serial of the zone. Central does not ask this, because a serial
+    /// does not show that signatures are served.
     Serial(Name, Serial, Vec<Nameserver>),
     /// The zone's DS records on each of its parent's servers, which these resolvers find.
     Ds(Name, Vec<HostPort>),
@@ -157,7 +158,7 @@ pub enum Probe {
 /// The result of a [`Probe`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Observation {
-    /// All servers have the serial.
+    /// All servers have the serial. Central takes no step for it.
     OnAllServers,
     /// All of the parent's servers have these DS records.
     Ds {

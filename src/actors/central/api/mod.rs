@@ -25,6 +25,8 @@ pub mod refresh;
 pub mod reports;
 pub mod services;
 pub mod shares;
+#[doc(hidden)]
+pub mod signing;
 pub mod sink;
 pub mod static_tokens;
 pub mod status;
@@ -69,6 +71,7 @@ tables! {
     reports,
     services,
     shares,
+    signing,
     sink,
     static_tokens,
     status,

@@ -1,9 +1,8 @@
 //! Handlers for the DNSSEC messages that a zone's owner sends.
 
-use super::{begin_version, delegations, moment};
-use crate::actors::central::api::dnssec::{
-    Awaited, ChangeDnssec, Command, DnssecStatus, FindDnssecEvents, GetDnssec, KeyStatus,
-};
+use super::{begin_version, check_pool, conflict, delegations, moment};
+use crate::actors::central::api::dnssec::{ChangeDnssec, Command, DnssecStatus, FindDnssecEvents, GetDnssec};
+use crate::actors::central::api::signing::{ChangeSigning, GetSigning, Request, Signing};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::recordsets::writer::author;
 use crate::actors::central::recordsets::writes::writable;
@@ -11,21 +10,27 @@ use crate::actors::central::zones::handlers::lock_visible;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name::Name;
-use crate::domain::dnssec::canonical::fits_nsec3;
-use crate::domain::dnssec::key::Key;
-use crate::domain::dnssec::lifecycle::{Cohort, Event, Lifecycle, Moment, Phase, Wait};
-use crate::domain::dnssec::{Denial, Options};
+use crate::domain::dnssec::lifecycle::{Event, Lifecycle, Moment, Wait};
+use crate::domain::dnssec::move_in::Choices;
+use crate::domain::ids::ZoneId;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::{Zone, ZoneKind};
+use crate::store::Tx;
 use crate::store::repo::dnssec::{self, State, sources};
-use crate::store::{StoreError, Tx};
+use crate::store::repo::pools;
 use crate::transport::{Cx, Fault, Handle};
+
+impl Handle<GetSigning> for CentralService {
+    async fn handle(&self, cx: &Cx, GetSigning(id): GetSigning) -> Result<Signing, Fault> {
+        let zone = &self.visible_zone(cx, id).await?;
+        self.allow_zone(cx, Rule::GetZoneDnssec, zone)?;
+        Ok(self.store.read(|tx| Box::pin(self.signing(tx, zone))).await.map_err(CentralError::Store)?)
+    }
+}
 
 impl Handle<GetDnssec> for CentralService {
     async fn handle(&self, cx: &Cx, GetDnssec(id): GetDnssec) -> Result<DnssecStatus, Fault> {
-        let zone = &self.visible_zone(cx, id).await?;
-        self.allow_zone(cx, Rule::GetZoneDnssec, zone)?;
-        Ok(self.store.read(|tx| Box::pin(self.dnssec_status(tx, zone))).await.map_err(CentralError::Store)?)
+        Ok(self.handle(cx, GetSigning(id)).await?.status)
     }
 }
 
@@ -39,48 +44,78 @@ impl Handle<FindDnssecEvents> for CentralService {
     }
 }
 
+impl Handle<ChangeSigning> for CentralService {
+    async fn handle(&self, cx: &Cx, m: ChangeSigning) -> Result<Signing, Fault> {
+        let changed = self.once::<ChangeSigning, _, _>(cx, |tx| {
+            Box::pin(self.change_signing(tx, cx, m.zone_id, &m.request))
+        });
+        let signing = changed.await?;
+        self.nudge(cx, m.zone_id).await;
+        Ok(signing)
+    }
+}
+
 impl Handle<ChangeDnssec> for CentralService {
     async fn handle(&self, cx: &Cx, m: ChangeDnssec) -> Result<DnssecStatus, Fault> {
-        let status = self.once::<ChangeDnssec, _, _>(cx, |tx| {
-            Box::pin(async {
-                let mut zone = lock_visible(tx, cx, m.zone_id).await?;
-                self.allow_zone(cx, Rule::UpdateZoneDnssec, &zone)?;
-                if zone.kind != ZoneKind::Primary {
-                    return Err(refusals::bad_request("Only PRIMARY zones can be signed").into());
-                }
-                writable(&zone)?;
-                self.change_dnssec(tx, cx, &mut zone, m.command).await?;
-                Ok(self.dnssec_status(tx, &zone).await?)
-            })
+        let request = match m.command {
+            Command::Configure { enabled, denial, algorithm, scheme } => Request::Configure {
+                enabled,
+                choices: Choices { denial, algorithm, scheme, ..Choices::default() },
+            },
+            Command::RollOver(role) => Request::RollOver(role),
+            Command::Confirm => Request::Confirm,
+        };
+        let changed = self.once::<ChangeDnssec, _, _>(cx, |tx| {
+            Box::pin(async { Ok(self.change_signing(tx, cx, m.zone_id, &request).await?.status) })
         });
-        let status = status.await?;
+        let status = changed.await?;
         self.nudge(cx, m.zone_id).await;
         Ok(status)
     }
 }
 
 impl CentralService {
+    async fn change_signing(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        id: ZoneId,
+        request: &Request,
+    ) -> Result<Signing, CentralError> {
+        let mut zone = lock_visible(tx, cx, id).await?;
+        self.allow_zone(cx, Rule::UpdateZoneDnssec, &zone)?;
+        if matches!(request, Request::Configure { choices, .. } if !choices.keys.is_empty()) {
+            self.allow_zone(cx, Rule::ImportZoneDnssecKeys, &zone)?;
+        }
+        if zone.kind != ZoneKind::Primary {
+            return Err(refusals::bad_request("Only PRIMARY zones can be signed").into());
+        }
+        writable(&zone)?;
+        self.change_dnssec(tx, cx, &mut zone, request).await?;
+        Ok(self.signing(tx, &zone).await?)
+    }
+
     async fn change_dnssec(
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
         zone: &mut Zone,
-        command: Command,
+        request: &Request,
     ) -> Result<(), CentralError> {
         let at = moment(zone, self.dnssec.policy(), self.clock.now());
         let stored = dnssec::get(tx, zone.id).await?;
         let had_keys = stored.as_ref().is_some_and(|state| !state.lifecycle.keys.is_empty());
-        let (state, event) = match (stored, command) {
-            (Some(mut state), command) => {
-                let event = apply(&mut state.lifecycle, command, &zone.name, &at)?;
+        let (state, event) = match (stored, request) {
+            (Some(mut state), _) if had_keys => {
+                let event = apply(&mut state, request, &zone.name, &at)?;
                 (state, event)
             }
-            (None, Command::Configure { enabled: true, .. }) => {
-                let lifecycle = Lifecycle::start(options(Options::default(), command, &zone.name)?, &at)?;
-                (State { lifecycle, signed: None, error: None }, Some("switched on"))
+            (old, Request::Configure { enabled: true, choices }) => {
+                pools::get(tx, zone.pool_id).await?.iter().try_for_each(check_pool)?;
+                (start(old, choices, &zone.name, &at)?, Some("switched on"))
             }
-            (None, Command::Configure { .. }) => return Ok(()),
-            (None, _) => return Err(conflict("The zone is not signed").into()),
+            (_, Request::Configure { .. }) => return Ok(()),
+            _ => return Err(conflict("The zone is not signed").into()),
         };
         // The producer decides when the next step is due.
         dnssec::put(tx, zone.id, &state, Some(at.now)).await?;
@@ -100,93 +135,49 @@ impl CentralService {
         }
         Ok(())
     }
+}
 
-    async fn dnssec_status(&self, tx: &mut dyn Tx, zone: &Zone) -> Result<DnssecStatus, StoreError> {
-        let Some(State { lifecycle, signed, error }) = dnssec::get(tx, zone.id).await? else {
-            return Ok(DnssecStatus::default());
-        };
-        let key = |(key, cohort): &(Key, Cohort)| KeyStatus {
-            id: key.id,
-            role: key.role,
-            algorithm: key.algorithm,
-            tag: key.tag(),
-            state: String::from(match cohort {
-                Cohort::Current => "active",
-                Cohort::Incoming => "incoming",
-                Cohort::Outgoing => "retiring",
-            }),
-            dnskey: key.dnskey_text(),
-            created_at: key.created_at,
-        };
-        let step = |awaited| Some((lifecycle.next_action().to_owned(), awaited));
-        let next_step = match lifecycle.wait {
-            Wait::Servers { .. } => step(Awaited::Nameservers),
-            Wait::Parent => step(Awaited::Parent),
-            Wait::Time(at) => step(Awaited::Time(at)),
-            Wait::Nothing => lifecycle.next_rollover(&self.dnssec.policy()).map(|(role, at)| {
-                (format!("The {} is rolled over", role.as_str().to_ascii_uppercase()), Awaited::Time(at))
-            }),
-        };
-        let Options { denial, algorithm, scheme } = lifecycle.options;
-        Ok(DnssecStatus {
-            enabled: lifecycle.enabled,
-            is_signed: signed.is_some(),
-            is_introducing: lifecycle.phase == Phase::Introduce,
-            denial,
-            algorithm,
-            scheme,
-            keys: lifecycle.keys.iter().map(key).collect(),
-            ds: lifecycle
-                .offered()
-                .map(|key| format!("{} IN DS {}", zone.name, key.ds_text(&zone.name)))
-                .collect(),
-            next_step,
-            expires_at: signed.map(|signed| signed.expires_at),
-            error,
-            undelegated: sources::undelegated(tx, zone.id).await?,
-        })
+/// Gives keys to a zone. It has an `old` state until the removal of its previous keys is published.
+fn start(old: Option<State>, choices: &Choices, apex: &Name, at: &Moment) -> Result<State, CentralError> {
+    let options = old.as_ref().map(|old| old.lifecycle.options).unwrap_or_default();
+    let start = choices.start(options, Some(apex)).map_err(|reason| refusals::bad_request(&reason))?;
+    let mut state = State::new(Lifecycle::start(start, at)?);
+    if let Some(old) = old {
+        state.lifecycle.revision += old.lifecycle.revision;
+        state.signed = old.signed;
     }
+    Ok(state)
 }
 
-fn conflict(message: impl Into<String>) -> Fault {
-    Fault::conflict("dnssec_conflict", message.into())
-}
-
-/// `old` with the options that the command names.
-fn options(old: Options, command: Command, apex: &Name) -> Result<Options, Fault> {
-    let Command::Configure { denial, algorithm, scheme, .. } = command else { return Ok(old) };
-    if denial == Some(Denial::Nsec3) && !fits_nsec3(apex) {
-        return Err(refusals::bad_request("The zone's name leaves no room for NSEC3 hashes; use nsec"));
-    }
-    Ok(Options {
-        denial: denial.unwrap_or(old.denial),
-        algorithm: algorithm.unwrap_or(old.algorithm),
-        scheme: scheme.unwrap_or(old.scheme),
-    })
-}
-
-fn apply(
-    lifecycle: &mut Lifecycle,
-    command: Command,
-    apex: &Name,
-    at: &Moment,
-) -> Result<Event, CentralError> {
-    match command {
-        Command::Configure { enabled, .. } => {
-            Ok(lifecycle.configure(enabled, options(lifecycle.options, command, apex)?, at)?)
+/// Applies a request to a zone that has keys.
+fn apply(state: &mut State, request: &Request, apex: &Name, at: &Moment) -> Result<Event, CentralError> {
+    let fault = state.fault(apex).filter(|_| state.lifecycle.enabled).cloned();
+    let lifecycle = &mut state.lifecycle;
+    match (request, fault) {
+        (Request::Configure { enabled, choices }, _) => {
+            let (options, extra) =
+                choices.change(lifecycle, apex).map_err(|reason| refusals::bad_request(&reason))?;
+            // First, so that caches drop the extra keys before a rollover starts.
+            let changed_extra = lifecycle.set_extra(extra, at);
+            Ok(lifecycle.configure(*enabled, options, at)?.or(changed_extra))
         }
-        Command::RollOver(_) if !lifecycle.is_stable() => {
-            Err(conflict("The zone's keys are already changing; see next_step").into())
-        }
-        Command::RollOver(wanted) => {
+        (_, Some(fault)) => Err(conflict(fault.describe()).into()),
+        (Request::RollOver(wanted), None) => {
+            if let Some(reason) = lifecycle.pause() {
+                return Err(conflict(reason).into());
+            } else if !lifecycle.is_stable() || !lifecycle.keys_match_options() {
+                return Err(conflict("The zone's keys are already changing; see next_step").into());
+            }
             let mut roles = lifecycle.keys.iter().map(|(key, _)| key.role);
             let role = roles.find(|role| wanted.map_or(role.signs_keys(), |wanted| wanted == *role));
             Ok(lifecycle.roll(role.ok_or_else(|| conflict("The zone has no key with this role"))?, at)?)
         }
-        Command::Confirm if lifecycle.wait == Wait::Parent => {
+        (Request::Confirm, None) if lifecycle.wait == Wait::Parent => {
             lifecycle.parent_agrees(None, at);
             Ok(Some("the owner confirmed the parent's DS records"))
         }
-        Command::Confirm => Err(conflict("The zone is not waiting for its parent; see next_step").into()),
+        (Request::Confirm, None) => {
+            Err(conflict("The zone is not waiting for its parent; see next_step").into())
+        }
     }
 }

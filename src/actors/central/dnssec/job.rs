@@ -15,7 +15,7 @@ use crate::domain::dnssec::Denial;
 use crate::domain::dnssec::canonical::{hashed_owner, position};
 use crate::domain::dnssec::key::{SigningError, SigningKey};
 use crate::domain::dnssec::owner::Owner;
-use crate::domain::dnssec::schedule::{MAX_CACHE_SECONDS, Schedule};
+use crate::domain::dnssec::schedule::{MAX_CACHE_SECONDS, SIGNING_TIME_PRECISION, Schedule};
 use crate::domain::dnssec::signer::{Change, Draft, Parameters, Task};
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
@@ -87,7 +87,7 @@ impl Snapshot {
         let (denial, ttl) = (state.lifecycle.options.denial.as_str(), zone.ttl.seconds());
         let basis = format!("{denial} {ttl} {}{keys}", zone.timers.minimum);
         let mut changed = None;
-        if state.signed.as_ref().is_some_and(|signed| signed.basis == basis) {
+        if state.signed.as_ref().is_some_and(|signed| signed.basis == basis && !signed.is_urgent(now)) {
             let limit = MIN_INCREMENTAL_CHANGES.max(zone.recordset_count / 4);
             changed =
                 Some(sources::changed(tx, &zone, limit).await?).filter(|names| (names.len() as u64) < limit);
@@ -153,7 +153,10 @@ pub(super) async fn sign(mut transaction: Box<dyn Tx>, snapshot: Snapshot) -> Re
         validity: schedule.validity(now),
         renew_before,
     });
-    let expires_at = old.filter(|_| !is_whole).map_or(parameters.validity.1, |old| old.expires_at);
+    let (old, expiry) = (old.filter(|_| !is_whole), parameters.validity.1);
+    let expires_at = old.as_ref().map_or(expiry, |old| old.expires_at.min(expiry));
+    let updated = |last: Timestamp| if now > last.plus(SIGNING_TIME_PRECISION) { now } else { last };
+    let signed_at = old.map_or(Some(now), |old| old.signed_at.map(updated));
 
     let shared = Arc::clone(&parameters);
     let draft = blocking(move || Draft::new(&shared, names, stored)).await?;
@@ -161,8 +164,8 @@ pub(super) async fn sign(mut transaction: Box<dyn Tx>, snapshot: Snapshot) -> Re
     let predecessors = owners::predecessors(tx, zone.id, &relinked).await?;
     transaction.rollback().await;
     let changes = blocking(move || sign_all(draft.tasks(&parameters, predecessors), &parameters)).await?;
-    let signed =
-        Some(Signed { basis, greatest_ttl, expires_at, renew_at: schedule.renewal(zone.id, expires_at) });
+    let renew_at = schedule.renewal(zone.id, expires_at);
+    let signed = Some(Signed { basis, greatest_ttl, expires_at, renew_at, signed_at });
     Ok(Version { zone, serial, soa, changes, cuts, is_whole, renews, signed, schedule })
 }
 

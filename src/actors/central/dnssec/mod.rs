@@ -5,16 +5,21 @@
 //! - A signed zone is published only by [`signer::Signer`], together with its signatures.
 //! - Private keys never leave central.
 
+mod checks;
 pub(super) mod delegations;
 mod handlers;
 mod job;
 pub(super) mod signer;
+mod status;
 mod steps;
 
 use crate::domain::dnssec::canonical::fits_nsec3;
 use crate::domain::dnssec::key::SigningError;
 use crate::domain::dnssec::lifecycle::{Event, Lifecycle, Moment, Policy};
-use crate::domain::dnssec::{Denial, Options, POOL_ATTRIBUTE};
+use crate::domain::dnssec::served::pool_refusal;
+use crate::domain::dnssec::start::Start;
+use crate::domain::dnssec::{Denial, POOL_ATTRIBUTE};
+use crate::domain::ids::ZoneId;
 use crate::domain::pool::Pool;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::history::Author;
@@ -54,25 +59,44 @@ async fn begin_version(
     Ok(dnssec::add_event(tx, zone.id, zone.progress.generation, event).await?)
 }
 
-/// The denial type with which a new zone is signed, if its pool asks for that.
-pub(super) fn default_denial(zone: &Zone, pool: &Pool) -> Option<Denial> {
-    let denial =
-        Denial::from_text(pool.attributes.get(POOL_ATTRIBUTE)?).filter(|_| zone.kind == ZoneKind::Primary)?;
-    Some(if fits_nsec3(&zone.name) { denial } else { Denial::Nsec })
+fn conflict(message: impl Into<String>) -> Fault {
+    Fault::conflict("dnssec_conflict", message.into())
+}
+
+/// Refuses a pool that cannot serve signed zones.
+pub(super) fn check_pool(pool: &Pool) -> Result<(), Fault> {
+    pool_refusal(pool).map_or(Ok(()), |reason| Err(conflict(reason)))
+}
+
+/// Refuses a pool that cannot serve the zone's signatures, if it has any.
+pub(super) async fn check_pool_for(tx: &mut dyn Tx, zone: ZoneId, pool: &Pool) -> Result<(), CentralError> {
+    let has_keys = dnssec::get(tx, zone).await?.is_some_and(|state| !state.lifecycle.keys.is_empty());
+    if has_keys {
+        check_pool(pool)?;
+    }
+    Ok(())
+}
+
+/// How a new zone is signed, if its pool asks for that.
+pub(super) fn pool_default(zone: &Zone, pool: &Pool) -> Option<Start> {
+    let denial = Denial::from_text(pool.attributes.get(POOL_ATTRIBUTE)?)?;
+    let denial = if fits_nsec3(&zone.name) { denial } else { Denial::Nsec };
+    (zone.kind == ZoneKind::Primary && check_pool(pool).is_ok()).then(|| Start::with(denial))
 }
 
 /// Gives keys to a new zone, whose newest generation is unpublished and will be signed with them.
 pub(super) async fn start_new_zone(
     tx: &mut dyn Tx,
     zone: &Zone,
-    denial: Denial,
+    start: Start,
+    event: &str,
     now: Timestamp,
 ) -> Result<(), StoreError> {
     // The first step uses no setting.
     let at = Moment { now, zone: zone.id, generation: zone.progress.generation, policy: Policy::default() };
-    let lifecycle = Lifecycle::start(Options { denial, ..Options::default() }, &at);
+    let lifecycle = Lifecycle::start(start, &at);
     let lifecycle = lifecycle.map_err(|error| StoreError::Unavailable { reason: error.to_string() })?;
-    dnssec::put(tx, zone.id, &State { lifecycle, signed: None, error: None }, Some(now)).await?;
-    dnssec::add_event(tx, zone.id, at.generation, "switched on, as the pool's default").await?;
+    dnssec::put(tx, zone.id, &State::new(lifecycle), Some(now)).await?;
+    dnssec::add_event(tx, zone.id, at.generation, event).await?;
     delegations::update_all(tx, &mut zone.clone(), true, now).await
 }

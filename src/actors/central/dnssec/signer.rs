@@ -171,7 +171,8 @@ async fn commit(tx: &mut dyn Tx, version: &Version, now: Timestamp) -> Result<()
         return dnssec::delete(tx, zone.id).await;
     }
     let new = State { signed, error: None, ..old.clone() };
-    if new == old { Ok(()) } else { dnssec::put(tx, zone.id, &new, Some(now)).await }
+    // After a slice of a renewal the next one is due, also if the earliest expiry is the same.
+    if new == old && !version.renews { Ok(()) } else { dnssec::put(tx, zone.id, &new, Some(now)).await }
 }
 
 async fn record_failure(

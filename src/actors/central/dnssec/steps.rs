@@ -3,61 +3,57 @@
 //! Invariants:
 //! - A step is one transaction, fenced by the token of the zone's shard. Repeating it changes nothing.
 //! - Renewal never waits for a rollover, nor for a name server.
+//! - A step that is due by the clock is taken only if every name server has just answered as expected.
 
 use std::time::Duration;
 
 use super::{begin_version, delegations, moment};
 use crate::actors::central::CentralService;
-use crate::actors::central::api::dnssec::{AdvanceDnssec, DueZone, FindDnssecDue, Observation, Probe};
+use crate::actors::central::api::dnssec::{AdvanceDnssec, Observation};
+use crate::actors::central::api::signing::{Checked, ReportDnssecChecks};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
-use crate::domain::dns::host_port::HostPort;
+use crate::actors::central::repair::serials::quiet_time;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::zonefile::read_stored;
 use crate::domain::dnssec::lifecycle::{Lifecycle, Moment, Wait};
-use crate::domain::dnssec::schedule::MAX_CACHE_SECONDS;
+use crate::domain::dnssec::schedule::{MAX_CACHE_SECONDS, Schedule};
+use crate::domain::dnssec::served::Obstacle;
 use crate::domain::ids::ZoneId;
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
+use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::history::Author;
-use crate::store::repo::dnssec::{self, State};
-use crate::store::repo::{fences, pools, versions, zones};
+use crate::store::repo::dnssec::{self, Signed, State, owners};
+use crate::store::repo::{fences, zones};
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 /// After this time, a renewal that has not been published is requested again.
 const RENEWAL_RETRY: Duration = Duration::from_secs(60);
-
-impl Handle<FindDnssecDue> for CentralService {
-    async fn handle(&self, cx: &Cx, m: FindDnssecDue) -> Result<Vec<DueZone>, Fault> {
-        expect_worker(cx)?;
-        let ranges = &m.leases.iter().map(ShardLease::range).collect::<Vec<_>>();
-        let found = self.store.read(|tx| {
-            Box::pin(async move {
-                let mut due = Vec::new();
-                for (id, State { lifecycle, .. }) in
-                    dnssec::due(tx, ranges, self.clock.now(), m.limit).await?
-                {
-                    let probe = self.probe(tx, id, &lifecycle).await?;
-                    due.push(DueZone { id, revision: lifecycle.revision, probe });
-                }
-                Ok::<_, CentralError>(due)
-            })
-        });
-        Ok(found.await?)
-    }
-}
+/// The bounds of the time after which a name server that fails validation is asked again.
+const FAULT_RETRY: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 
 impl Handle<AdvanceDnssec> for CentralService {
     async fn handle(&self, cx: &Cx, m: AdvanceDnssec) -> Result<Vec<ZoneId>, Fault> {
+        let checked = |(id, revision, parent)| Checked { id, revision, served: None, parent };
+        self.handle(
+            cx,
+            ReportDnssecChecks { leases: m.leases, zones: m.zones.into_iter().map(checked).collect() },
+        )
+        .await
+    }
+}
+
+impl Handle<ReportDnssecChecks> for CentralService {
+    async fn handle(&self, cx: &Cx, m: ReportDnssecChecks) -> Result<Vec<ZoneId>, Fault> {
         expect_worker(cx)?;
         let (mut to_publish, mut failure) = (Vec::new(), None);
-        for (id, revision, seen) in &m.zones {
-            let step =
-                self.store.transact(|tx| Box::pin(self.step(tx, &m.leases, (*id, *revision), seen.as_ref())));
+        for checked in &m.zones {
+            let step = self.store.transact(|tx| Box::pin(self.step(tx, &m.leases, checked)));
             match step.await {
-                Ok(needs_publishing) => to_publish.extend(needs_publishing.then_some(*id)),
+                Ok(needs_publishing) => to_publish.extend(needs_publishing.then_some(checked.id)),
                 // One damaged zone must not hold up the others. Recovery publishes those.
                 Err(error) => failure = Some(error),
             }
@@ -67,41 +63,14 @@ impl Handle<AdvanceDnssec> for CentralService {
 }
 
 impl CentralService {
-    async fn probe(
-        &self,
-        tx: &mut dyn Tx,
-        id: ZoneId,
-        lifecycle: &Lifecycle,
-    ) -> Result<Option<Probe>, StoreError> {
-        match lifecycle.wait {
-            Wait::Servers { zone, generation } => {
-                let Some(zone) = zones::get_any(tx, zone).await? else { return Ok(None) };
-                let serial = versions::first_with(tx, zone.id, generation).await?;
-                let servers = pools::get(tx, zone.pool_id).await?.map(|pool| pool.nameservers);
-                let servers = servers.filter(|servers| !servers.is_empty());
-                Ok(serial.zip(servers).map(|(serial, servers)| Probe::Serial(zone.name, serial, servers)))
-            }
-            Wait::Parent if !self.dnssec.resolvers.is_empty() => {
-                let Some(zone) = zones::get_any(tx, id).await? else { return Ok(None) };
-                let resolvers =
-                    self.dnssec.resolvers.iter().map(|at| HostPort::new(at.ip().to_string(), at.port()));
-                Ok(hosted_parent(tx, &zone)
-                    .await?
-                    .is_none()
-                    .then(|| Probe::Ds(zone.name, resolvers.collect())))
-            }
-            _ => Ok(None),
-        }
-    }
-
     /// Returns true if the zone has something to publish.
     async fn step(
         &self,
         tx: &mut dyn Tx,
         leases: &[ShardLease],
-        (id, revision): (ZoneId, u64),
-        seen: Option<&Observation>,
+        checked: &Checked,
     ) -> Result<bool, CentralError> {
+        let id = checked.id;
         fences::claim_shards(tx, leases, [Shard::of(id)].into()).await?;
         let (zone, state) = (zones::lock(tx, id).await?, dnssec::get(tx, id).await?);
         let (Some(mut zone), Some(mut state)) = (zone, state) else { return Ok(false) };
@@ -110,11 +79,17 @@ impl CentralService {
             return Ok(false);
         }
         let at = moment(&zone, self.dnssec.policy(), self.clock.now());
+        state.lifecycle.rewind(at.now);
+        if let Some(signed) = state.signed.as_mut().filter(|signed| signed.signed_at.is_none()) {
+            recover_times(tx, &zone, signed, at.now).await?;
+        }
+        let seen = Some(checked).filter(|seen| seen.revision == state.lifecycle.revision);
+        let is_served = observe_servers(tx, &zone, &mut state, seen, &at).await?;
         let (lifecycle, author) = (&mut state.lifecycle, Author::default());
-        let seen = seen.filter(|_| lifecycle.revision == revision);
-        observe(tx, &zone, lifecycle, seen, &at).await?;
-        let step = lifecycle.advance(&at)?;
-        let renew_at = state.signed.as_ref().map(|signed| signed.renew_at);
+        observe_parent(tx, &zone, lifecycle, seen.and_then(|seen| seen.parent.as_ref()), &at).await?;
+        let is_held = lifecycle.enabled && !is_served && matches!(lifecycle.wait, Wait::Time(_));
+        let step = if is_held { None } else { lifecycle.advance(&at)? };
+        let renew_at = state.signed.as_ref().map(|signed| signed.next_renewal(at.now));
         // Any publication renews what is due.
         let must_renew = renew_at.is_some_and(|due| due <= at.now) && !zone.progress.is_unpublished();
         let event = step.or(must_renew.then_some("renewed signatures"));
@@ -123,14 +98,70 @@ impl CentralService {
             delegations::update_all(tx, &mut zone, false, at.now).await?;
         }
         let renew_at = renew_at.map(|due| if due <= at.now { at.now.plus(RENEWAL_RETRY) } else { due });
-        let due = lifecycle.next_check(at.now, &at.policy).into_iter().chain(renew_at).min();
+        // A repair publishes the zone, so the delay starts short then.
+        let delay = (quiet_time(&zone, at.now) / 4).clamp(FAULT_RETRY.0, FAULT_RETRY.1);
+        let recheck =
+            state.obstacle.as_ref().filter(|known| known.finding.is_fault()).map(|_| at.now.plus(delay));
+        let due = [lifecycle.next_check(at.now, &at.policy), renew_at, recheck].into_iter().flatten().min();
         dnssec::put(tx, id, &state, due).await?;
         Ok(event.is_some())
     }
 }
 
-/// Ends the wait if what it waits for has happened.
-async fn observe(
+/// Derives the times of signatures that release 0.2.0 published, whose own record of them may be missing or wrong.
+async fn recover_times(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    signed: &mut Signed,
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    let schedule = Schedule::new(zone.timers.expire, signed.greatest_ttl);
+    let latest = owners::latest_expiry(tx, zone.id).await?;
+    signed.signed_at = Some(latest.map_or(now, |expiry| schedule.signing_time(expiry)));
+    signed.expires_at = owners::expiry(tx, zone.id).await?.unwrap_or(signed.expires_at);
+    signed.renew_at = schedule.renewal(zone.id, signed.expires_at);
+    Ok(())
+}
+
+/// Acts on the name servers' answers. Returns true if all of the zone's own servers answered as expected.
+async fn observe_servers(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    state: &mut State,
+    seen: Option<&Checked>,
+    at: &Moment,
+) -> Result<bool, StoreError> {
+    let served = seen.and_then(|seen| seen.served.as_ref());
+    if let Some((name, findings)) = served {
+        state.obstacle = Obstacle::of(name, findings, state.obstacle.take());
+    }
+    let is_clear = served.is_some_and(|(_, findings)| findings.is_empty());
+    let has_fault = state.fault(&zone.name).is_some();
+    let lifecycle = &mut state.lifecycle;
+    match lifecycle.wait {
+        Wait::Servers { zone: polled, .. } if is_clear => {
+            let signed = dnssec::get(tx, polled).await?.and_then(|state| state.signed);
+            lifecycle.reached_servers(signed.map_or(MAX_CACHE_SECONDS, |signed| signed.greatest_ttl), at);
+        }
+        // Caches have been given wrong answers, so their time starts again once the server is corrected.
+        Wait::Time(_) if has_fault && lifecycle.enabled => {
+            lifecycle.begin(Wait::Servers { zone: zone.id, generation: zone.progress.published }, at.now);
+        }
+        _ => {}
+    }
+    let is_holding = match lifecycle.wait {
+        Wait::Servers { .. } => true,
+        Wait::Time(until) => until <= at.now && lifecycle.enabled,
+        Wait::Nothing | Wait::Parent => false,
+    };
+    if !(is_holding || has_fault && !lifecycle.keys.is_empty()) {
+        state.obstacle = None;
+    }
+    Ok(is_clear && served.is_some_and(|(name, _)| *name == zone.name))
+}
+
+/// Ends the wait for the parent if that has the right DS records.
+async fn observe_parent(
     tx: &mut dyn Tx,
     zone: &Zone,
     lifecycle: &mut Lifecycle,
@@ -138,10 +169,6 @@ async fn observe(
     at: &Moment,
 ) -> Result<(), StoreError> {
     match (lifecycle.wait, seen) {
-        (Wait::Servers { zone: polled, .. }, Some(Observation::OnAllServers)) => {
-            let signed = dnssec::get(tx, polled).await?.and_then(|state| state.signed);
-            lifecycle.reached_servers(signed.map_or(MAX_CACHE_SECONDS, |signed| signed.greatest_ttl), at);
-        }
         (Wait::Servers { zone: parent, .. }, _) if parent != zone.id && zone.parent_id != Some(parent) => {
             lifecycle.begin(Wait::Parent, at.now);
         }
@@ -164,7 +191,10 @@ async fn observe(
 }
 
 /// The zone's parent with the data of its DS records for the zone, if it is signed here and delegates the zone.
-async fn hosted_parent(tx: &mut dyn Tx, zone: &Zone) -> Result<Option<(Zone, Vec<Vec<u8>>)>, StoreError> {
+pub(super) async fn hosted_parent(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+) -> Result<Option<(Zone, Vec<Vec<u8>>)>, StoreError> {
     let Some(id) = zone.parent_id else { return Ok(None) };
     let Some(parent) = zones::get_any(tx, id).await? else { return Ok(None) };
     let [ns, ds] = delegations::stored(tx, &parent, &zone.name).await?;

@@ -2,6 +2,7 @@
 //!
 //! Invariant: a zone that is equal on its name servers causes no write.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use super::restore;
@@ -10,9 +11,11 @@ use crate::actors::central::CentralService;
 use crate::actors::central::api::audit::{
     AuditPage, FindAuditZones, FindUnknownZones, RenewSerial, RepairZones,
 };
+use crate::actors::central::api::signing::RepairSignatures;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::authorize::expect_worker;
 use crate::domain::dns::name::Name;
+use crate::domain::dnssec::served::{Expected, Obstacle};
 use crate::domain::ids::ZoneId;
 use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
@@ -21,6 +24,7 @@ use crate::domain::zone::ZoneKind;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::serial_check::furthest_ahead;
 use crate::domain::zone::status::Status;
+use crate::store::repo::dnssec::{self, State};
 use crate::store::repo::nameserver_states;
 use crate::store::repo::{catalogs, fences, pools, published, serial_checks, zones};
 use crate::store::{StoreError, Tx};
@@ -35,7 +39,7 @@ impl Handle<FindAuditZones> for CentralService {
         expect_worker(cx)?;
         let restored_at =
             restore::notice(&self.store, self.clock.now()).await.map_err(CentralError::Store)?;
-        let page = self.store.read(|tx| Box::pin(read_page(tx, &m, restored_at)));
+        let page = self.store.read(|tx| Box::pin(read_page(tx, &m, restored_at, self.clock.now())));
         Ok(page.await.map_err(CentralError::Store)?)
     }
 }
@@ -44,17 +48,25 @@ async fn read_page(
     tx: &mut dyn Tx,
     m: &FindAuditZones,
     restored_at: Option<Timestamp>,
+    now: Timestamp,
 ) -> Result<AuditPage, StoreError> {
     let ranges: Vec<_> = m.leases.iter().map(ShardLease::range).collect();
     let read = zones::audit_page(tx, &ranges, m.after, m.limit).await?;
     let next = read.last().map(|zone| zone.id).filter(|_| read.len() as u64 >= u64::from(m.limit));
     // Workers already poll the zones that are not ACTIVE, and servers refuse queries for catalogs.
-    let zones = read
+    let zones: Vec<_> = read
         .into_iter()
         .filter(|zone| zone.progress.status == Status::Active && zone.kind != ZoneKind::Catalog)
         .map(|zone| (zone.id, zone.name, zone.pool_id, zone.serial))
         .collect();
-    let mut page = AuditPage { zones, next, pools: Vec::new(), restored_at };
+    let ids: Vec<ZoneId> = zones.iter().map(|(id, ..)| *id).collect();
+    let states: HashMap<ZoneId, State> = dnssec::get_all(tx, &ids).await?.into_iter().collect();
+    let expected = |(id, name, _, serial): &(ZoneId, Name, _, _)| {
+        let lifecycle = &states.get(id).filter(|state| state.signed.is_some())?.lifecycle;
+        Some((*id, Expected::new(name.clone(), *serial, Some(lifecycle), now)))
+    };
+    let signed = zones.iter().filter_map(expected).collect();
+    let mut page = AuditPage { zones, signed, next, pools: Vec::new(), restored_at };
     for id in pools::ids(tx).await? {
         match pools::get(tx, id).await {
             Ok(Some(pool)) => page.pools.push((pool, catalogs::of_pool(tx, id).await?)),
@@ -90,6 +102,37 @@ async fn repair(tx: &mut dyn Tx, m: &RepairZones, now: Timestamp) -> Result<Vec<
         repaired.push(zone.id);
     }
     zones::mark_pending(tx, &repaired).await?;
+    Ok(repaired)
+}
+
+impl Handle<RepairSignatures> for CentralService {
+    async fn handle(&self, cx: &Cx, m: RepairSignatures) -> Result<Vec<ZoneId>, Fault> {
+        expect_worker(cx)?;
+        let (m, now) = (&m, self.clock.now());
+        let repaired = self.store.transact(|tx| Box::pin(repair_signatures(tx, m, now)));
+        Ok(repaired.await.map_err(CentralError::Store)?)
+    }
+}
+
+/// A server that dropped the signatures gets them only with the whole zone, once its configuration is corrected.
+async fn repair_signatures(
+    tx: &mut dyn Tx,
+    m: &RepairSignatures,
+    now: Timestamp,
+) -> Result<Vec<ZoneId>, StoreError> {
+    fences::claim_shards(tx, &m.leases, m.zones.iter().map(|zone| Shard::of(zone.id)).collect()).await?;
+    let mut repaired = Vec::new();
+    for faulty in &m.zones {
+        let Some((mut zone, check)) = serial_checks::lock(tx, faulty.id).await? else { continue };
+        if zone.progress.status != Status::Active || zone.serial != faulty.serial {
+            continue;
+        }
+        let Some(mut state) = dnssec::get(tx, zone.id).await? else { continue };
+        state.obstacle = Obstacle::of(&zone.name, &faulty.faults, None);
+        dnssec::put(tx, zone.id, &state, Some(now)).await?;
+        republish(tx, &mut zone, check, now).await?;
+        repaired.push(zone.id);
+    }
     Ok(repaired)
 }
 

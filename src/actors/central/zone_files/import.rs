@@ -24,7 +24,7 @@ use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::identity::Identity;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::soa;
-use crate::domain::dns::zonefile::import::{Apex, Import, Rules};
+use crate::domain::dns::zonefile::import::{Apex, Import, KeyCheck, Rules};
 use crate::domain::dns::zonefile::{Finding, Report, decode};
 use crate::domain::ids::{ProjectId, RecordsetId, TaskId, ZoneId};
 use crate::domain::zone::task::{TaskOutcome, TaskStatus};
@@ -71,6 +71,9 @@ pub(crate) struct ImportOrder {
     /// The number of stored parts of the file. With 0, the file is in `request`.
     #[serde(default)]
     pub(crate) parts: u32,
+    /// How the zone is signed: see [`super::signing::seal`].
+    #[serde(default)]
+    pub(crate) signing: Option<String>,
 }
 
 /// Ends an import whose errors are in its report.
@@ -86,8 +89,14 @@ impl CentralService {
         order: ImportOrder,
         report: &mut Report,
     ) -> Result<(), Fault> {
-        let ImportOrder { request: CreateImport { zonefile, attributes }, caller, privileges, name, parts } =
-            order;
+        let ImportOrder {
+            request: CreateImport { zonefile, attributes },
+            caller,
+            privileges,
+            name,
+            parts,
+            signing,
+        } = order;
         let project = caller.project.clone().ok_or_else(refusals::missing_project)?;
         let bytes =
             if parts == 0 { zonefile.into_bytes() } else { self.uploaded(held.task.id, parts).await? };
@@ -109,9 +118,23 @@ impl CentralService {
             masters: Vec::new(),
         };
         let (admitted, rules) = self.admit_import(&project, privileges, &request).await?;
-        let line = apex.line();
+        let signing = match signing {
+            Some(sealed) => Some(self.open_signing(held.task.id, &sealed, apex.name()).await?),
+            None => None,
+        };
+        let (line, start) = (apex.line(), signing.clone());
+        let check = move |cancel: &AtomicBool| {
+            let check_key = start.map(|start| move |fields: &[String]| start.check_published(fields));
+            Import::check_signed(
+                text,
+                &apex,
+                &rules,
+                check_key.as_ref().map(|check| check as KeyCheck<'_>),
+                cancel,
+            )
+        };
         let file;
-        (file, *report) = run_blocking(move |cancel| Import::check(text, &apex, &rules, cancel)).await?;
+        (file, *report) = run_blocking(check).await?;
         let admitted = admitted.inspect_err(|fault| {
             let cause = message(fault);
             match fault.kind.as_ref() {
@@ -143,7 +166,12 @@ impl CentralService {
             privileges,
             now: self.clock.now(),
             request,
-            imported: Some(Imported { serial, size: file.size(), children: validate::children(&admitted) }),
+            imported: Some(Imported {
+                serial,
+                size: file.size(),
+                children: validate::children(&admitted),
+                signing,
+            }),
         };
         self.write_batches(held, &new, &admitted, file).await?;
         new.now = self.clock.now();

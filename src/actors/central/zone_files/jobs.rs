@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::claim::{CLAIM_TTL, taken_over};
 use super::import::{self, ImportOrder};
+use super::signing;
 use crate::actors::central::api::imports::AddImportPart;
 use crate::actors::central::api::tasks::{
     CreateExport, CreateImport, DeleteTask, FindTasks, GetTask, RunTasks,
@@ -22,6 +23,7 @@ use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::zonefile::Report;
+use crate::domain::dnssec::move_in::Choices;
 use crate::domain::ids::TaskId;
 use crate::domain::page::Page;
 use crate::domain::tenancy::quota::Resource;
@@ -41,7 +43,7 @@ pub(crate) const MAX_CONCURRENT_JOBS: usize = 4;
 
 impl Handle<CreateImport> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreateImport) -> Result<Task, Fault> {
-        self.accept_import::<CreateImport>(cx, m, None, None).await
+        self.accept_import::<CreateImport>(cx, m, None, None, None).await
     }
 }
 
@@ -153,21 +155,26 @@ impl CentralService {
         request: CreateImport,
         name: Option<Name>,
         last: Option<AddImportPart>,
+        choices: Option<Choices>,
     ) -> Result<Task, Fault> {
         self.allow(cx, Rule::CreateZoneImport, &Target::owned_by(cx.caller.project.as_ref()))?;
         let parts = last.as_ref().map_or(0, |last| last.part.saturating_add(1));
-        let order = ImportOrder {
-            request,
-            caller: (*cx.caller).clone(),
-            privileges: self.privileges(cx)?,
-            name,
-            parts,
+        let mut task = self.new_task(cx, TaskKind::Import)?;
+        task.id = last.as_ref().map_or(task.id, |last| last.id);
+        let id = task.id;
+        let signing = match &choices {
+            Some(choices) => {
+                let sealed =
+                    self.store.read(|tx| Box::pin(async move { signing::seal(tx.vault(), id, choices) }));
+                Some(sealed.await.map_err(CentralError::Store)?)
+            }
+            None => None,
         };
+        let (caller, privileges) = ((*cx.caller).clone(), self.privileges(cx)?);
+        let order = ImportOrder { request, caller, privileges, name, parts, signing };
         let body = serde_json::to_string(&order).map_err(|error| {
             Fault::internal("unknown", format!("failed to encode the import job: {error}"))
         })?;
-        let mut task = self.new_task(cx, TaskKind::Import)?;
-        task.id = last.as_ref().map_or(task.id, |last| last.id);
         let limits = self.limits();
         let accepted = self
             .once::<M, _, _>(cx, |tx| {

@@ -4,5 +4,6 @@ mod claim;
 pub(crate) mod export;
 pub(crate) mod import;
 pub(crate) mod jobs;
+mod signing;
 mod upload;
 pub(crate) mod validate;

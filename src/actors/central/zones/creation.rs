@@ -21,9 +21,10 @@ use crate::domain::dns::serial::Serial;
 use crate::domain::dns::soa;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::dns::zonefile::import::Size;
-use crate::domain::dnssec::Denial;
+use crate::domain::dnssec::start::Start;
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::time::Timestamp;
+use crate::domain::zone::generation::Generation;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::status::Progress;
 use crate::domain::zone::{SoaTimers, Zone, ZoneKind};
@@ -53,6 +54,8 @@ pub(crate) struct Imported {
     pub(crate) size: Size,
     /// The child zones that the recordsets were validated against.
     pub(crate) children: Vec<Name>,
+    /// Set if no unsigned version may be served.
+    pub(crate) signing: Option<Start>,
 }
 
 impl NewZone {
@@ -85,8 +88,8 @@ pub(crate) struct Draft {
     sets: Vec<Recordset>,
     /// An import has already written the zone row, hidden.
     is_hidden: bool,
-    /// Set if the pool signs new zones.
-    denial: Option<Denial>,
+    /// How the zone is signed, and the reason for its history.
+    signing: Option<(Start, &'static str)>,
 }
 
 impl Draft {
@@ -99,16 +102,22 @@ impl Draft {
             sets.push((RecordType::Ns, ns));
         }
         let mut zone = new_zone(new, admitted, serial, sets.len());
-        let denial = dnssec::default_denial(&zone, &admitted.pool);
-        if denial.is_some() {
+        let requested = new.imported.as_ref().and_then(|imported| imported.signing.clone());
+        let is_withheld = requested.is_some();
+        let by_pool =
+            || Some((dnssec::pool_default(&zone, &admitted.pool)?, "switched on, as the pool's default"));
+        let signing = requested.map(|start| (start, "switched on by the import")).or_else(by_pool);
+        if signing.is_some() {
             zone.progress.generation = zone.progress.generation.next();
         }
-        let set =
-            |(kind, records)| recordsets::generated(&zone, kind, records, zone.progress.published, new.now);
+        if is_withheld {
+            zone.progress.published = Generation::NEVER;
+        }
+        let set = |(kind, records)| recordsets::generated(&zone, kind, records, Generation::FIRST, new.now);
         Self {
             sets: sets.into_iter().map(set).collect(),
             is_hidden: new.imported.is_some(),
-            denial,
+            signing,
             created: Created {
                 touched: std::iter::once(zone.id)
                     .chain(admitted.children.iter().map(|zone| zone.id))
@@ -129,6 +138,9 @@ pub(crate) async fn create(tx: &mut dyn Tx, new: &NewZone) -> Result<Created, Ce
         admission::admit(tx, &new.limits, new.privileges, &new.project, &new.request, true).await?;
     let mut draft = Draft::new(new, &admitted);
     if let Some(imported) = &new.imported {
+        if imported.signing.is_some() {
+            dnssec::check_pool(&admitted.pool)?;
+        }
         validate::add_to_counts(tx, new, imported, &mut draft.created.zone, &admitted).await?;
     }
     write(tx, &[&draft], new.now).await?;
@@ -165,11 +177,11 @@ pub(crate) async fn write(tx: &mut dyn Tx, drafts: &[&Draft], now: Timestamp) ->
     // Neither new nor imported zones have the generated recordsets yet.
     let sets: Vec<&Recordset> = drafts.iter().flat_map(|draft| &draft.sets).collect();
     recordsets::add(tx, &sets).await?;
-    let shown: Vec<_> = zones().map(|zone| (zone.id, zone.serial, zone.progress.published)).collect();
+    let shown: Vec<_> = zones().map(|zone| (zone.id, zone.serial, Generation::FIRST)).collect();
     versions::record_all(tx, &shown, now).await?;
     for draft in drafts {
-        if let Some(denial) = draft.denial {
-            dnssec::start_new_zone(tx, &draft.created.zone, denial, now).await?;
+        if let Some((start, event)) = draft.signing.clone() {
+            dnssec::start_new_zone(tx, &draft.created.zone, start, event, now).await?;
         }
     }
     Ok(())

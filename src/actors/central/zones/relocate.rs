@@ -7,7 +7,7 @@
 use super::handlers::lock_visible;
 use super::writes;
 use crate::actors::central::api::zones::{AbandonZone, MoveZone};
-use crate::actors::central::dnssec::delegations;
+use crate::actors::central::dnssec::{self, delegations};
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::Event;
 use crate::actors::central::publishing;
@@ -71,6 +71,7 @@ impl Handle<MoveZone> for CentralService {
                 self.allow_zone(cx, Rule::PoolMoveZone, &zone)?;
                 writable(&zone)?;
                 let pool = self.destination(tx, &zone, m.pool_id).await?;
+                dnssec::check_pool_for(tx, zone.id, &pool).await?;
                 self.move_to(tx, cx, zone, &pool, now).await
             })
         })

@@ -1,11 +1,13 @@
-//! Compares the serials of ACTIVE zones with their name servers, and starts the repair of those that differ.
+//! Compares the serials and signatures of ACTIVE zones with their name servers, and starts the repair of those that differ.
 //!
 //! Invariants:
 //! - A server that does not answer is counted, but changes no zone.
 //! - A difference is reported only after central has confirmed that the zone did not change meanwhile.
 
+mod signatures;
 mod unknown_zones;
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,6 +15,7 @@ use futures::future::join_all;
 use futures::stream::{self, StreamExt as _};
 use tokio::time::{Instant, timeout_at};
 
+use self::signatures::BAD_SIGNATURES;
 pub(super) use self::unknown_zones::Listings;
 use super::WorkerService;
 use super::api::audit::{AuditZones, Audited};
@@ -22,6 +25,7 @@ use crate::actors::central::api::audit::{AuditPage, AuditedZone, FindAuditZones,
 use crate::dns::client::PollAnswer;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
+use crate::domain::dnssec::served::Expected;
 use crate::domain::ids::{PoolId, ZoneId};
 use crate::domain::pool::Nameserver;
 use crate::domain::pool::threshold::Answer;
@@ -41,7 +45,7 @@ impl Handle<AuditZones> for WorkerService {
         let AuditZones { leases, after, limit, list_interval } = message;
         let cx = &cx.as_system();
         let find = FindAuditZones { leases: leases.clone(), after, limit };
-        let AuditPage { zones, next, pools, restored_at } = self.core.central.call(cx, find).await?;
+        let AuditPage { zones, signed, next, pools, restored_at } = self.core.central.call(cx, find).await?;
         let cached = self.core.pool_cache.snapshot();
         let pools: Vec<Arc<BoundPool>> = pools
             .into_iter()
@@ -51,7 +55,8 @@ impl Handle<AuditZones> for WorkerService {
             })
             .collect();
         unknown_zones::report(&self.core, &pools, list_interval);
-        let audits = pools.iter().map(|bound| self.audit_pool(cx, &leases, bound, &zones));
+        let signed: HashMap<ZoneId, Expected> = signed.into_iter().collect();
+        let audits = pools.iter().map(|bound| self.audit_pool(cx, &leases, bound, &zones, &signed));
         join_all(audits).await.into_iter().collect::<Result<(), Fault>>()?;
         Ok(Audited { zones: u32::try_from(zones.len()).unwrap_or(u32::MAX), next, restored_at })
     }
@@ -65,11 +70,12 @@ impl WorkerService {
         leases: &[ShardLease],
         bound: &BoundPool,
         page: &[Listed],
+        signed: &HashMap<ZoneId, Expected>,
     ) -> Result<(), Fault> {
         let pool = &bound.pool;
         let zones: Vec<&Listed> = page.iter().filter(|(_, _, pool_id, _)| *pool_id == pool.id).collect();
         let by_server = join_all(pool.nameservers.iter().map(|server| self.poll_all(server, &zones))).await;
-        let mut differing = Vec::new();
+        let (mut differing, mut to_verify) = (Vec::new(), Vec::new());
         for (at, &(id, ref name, _, serial)) in zones.into_iter().enumerate() {
             let answer_of = |answers: &Vec<Answer>| answers.get(at).copied().unwrap_or(Answer::Unknown);
             let answers: Vec<_> = pool.nameservers.iter().zip(by_server.iter().map(answer_of)).collect();
@@ -84,8 +90,12 @@ impl WorkerService {
             if differs {
                 let answers = answers.iter().map(|(server, answer)| (server.id, *answer)).collect();
                 differing.push((name, AuditedZone { id, serial, answers }));
+            } else if let Some(expected) = signed.get(&id) {
+                let answering = answers.iter().filter(|(_, answer)| *answer != Answer::Unknown);
+                to_verify.extend(answering.map(|(server, _)| (id, expected, *server)));
             }
         }
+        self.audit_signatures(cx, leases, to_verify).await?;
         if differing.is_empty() {
             return Ok(());
         }
@@ -113,7 +123,9 @@ impl WorkerService {
     /// Returns a server's answers in the order of `zones`. It leaves out the last ones if the server is silent or slow.
     async fn poll_all(&self, server: &Nameserver, zones: &[&Listed]) -> Vec<Answer> {
         // Prometheus sees the first finding as an increase only if the counter was there before.
-        for outcome in Difference::ALL.map(Difference::as_str).into_iter().chain(["equal", "no_answer"]) {
+        for outcome in
+            Difference::ALL.map(Difference::as_str).into_iter().chain(["equal", "no_answer", BAD_SIGNATURES])
+        {
             self.count(server, outcome, 0);
         }
         let poll = |(_, name, ..): &&Listed| {

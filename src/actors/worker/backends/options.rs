@@ -13,6 +13,7 @@ use hyper::header::HeaderValue;
 use super::BackendError;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::pool::Target;
+pub(super) use crate::domain::pool::boolean;
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_TIMEOUT: Duration = Duration::from_secs(60);
@@ -108,15 +109,6 @@ impl<'t> Options<'t> {
                 "{name} = false is ignored: certificates are always verified; put the server's in {ca_option}"
             );
         }
-    }
-}
-
-/// Accepts the usual spellings, since options are stored as the pool file wrote them.
-pub(super) fn boolean(text: &str) -> Option<bool> {
-    match text.to_ascii_lowercase().as_str() {
-        "1" | "true" | "yes" | "on" | "t" | "y" => Some(true),
-        "0" | "false" | "no" | "off" | "f" | "n" => Some(false),
-        _ => None,
     }
 }
 

@@ -11,12 +11,17 @@ use super::tsig::SignerCache;
 use crate::actors::worker::central_client::CentralClient;
 use crate::config::WorkerConfig;
 use crate::dns::client::{
-    Exchange, Notify, NotifyError, NotifyPolicy, PollAnswer, Signed, notify, poll_serial,
+    Exchange, Notify, NotifyError, NotifyPolicy, PollAnswer, Signed, check_served, notify, poll_serial,
 };
 use crate::dns::tsig::SignedBy;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
+use crate::domain::dnssec::served::{Expected, Finding};
 use crate::domain::ids::TsigKeyId;
+use crate::domain::pool::Nameserver;
+
+/// The limit for each of the up to three queries that check a signed zone.
+const MAX_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(crate) struct PropagationContext {
@@ -58,6 +63,13 @@ impl PropagationContext {
             Some(by) => poll_serial(&Signed { through, by }, server, zone, tcp, timeout).await,
             None => poll_serial(through, server, zone, tcp, timeout).await,
         }
+    }
+
+    /// Checks a name server's answers for a signed zone.
+    pub(crate) async fn check_served(&self, server: &Nameserver, expected: &Expected) -> Result<(), Finding> {
+        let by = self.signers.get(server.tsigkey_id).await.map_err(|_| Finding::Silent)?;
+        let (tcp, timeout) = (self.config.all_tcp, self.config.poll_timeout.min(MAX_CHECK_TIMEOUT));
+        check_served(self.exchange.as_ref(), (&server.at, by), expected, tcp, timeout).await
     }
 
     /// Sends a NOTIFY, signed with the TSIG key if one is given.

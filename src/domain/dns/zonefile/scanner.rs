@@ -3,7 +3,9 @@
 //! Invariants: a scanner retains no records; every call must pass the same text; [`reread`] returns the owner and data
 //! that the scanner returned for the same [`Source`].
 
-use super::entry::{Failure, Head, TSIG, WINS, invalid_data, read_data, read_head, read_name, read_ttl};
+use super::entry::{
+    DNSKEY, Failure, Head, TSIG, WINS, invalid_data, read_data, read_head, read_name, read_ttl,
+};
 use super::error::Problem;
 use super::generate::{Generator, Word};
 use super::lexer::{Entry, Lexer};
@@ -35,6 +37,8 @@ pub(super) enum Event {
     Range(u32, u64),
     /// A record that only makes sense on the server that wrote the file. Its data was not read.
     Skipped(u32, RecordType),
+    /// A skipped DNSKEY record, with its owner and the fields of its data.
+    Key(u32, Name, Vec<String>),
     Error(u32, Failure),
 }
 
@@ -216,6 +220,10 @@ impl Scanner {
         let own = head.ttl.map(|seconds| self.ttl(entry, seconds)).transpose()?;
         if self.is_import && is_skipped(&head) {
             self.ttls.resolve(own, None);
+            if head.rtype == DNSKEY {
+                let fields = head.values.iter().map(|field| field.text.to_owned());
+                return Ok(Event::Key(entry.line, name, fields.collect()));
+            }
             return Ok(Event::Skipped(entry.line, head.rtype));
         }
         let (data, was_split) = read_data(&head, self.origin.as_ref())?;

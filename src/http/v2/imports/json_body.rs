@@ -4,20 +4,23 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Deserializer, Value};
 
 use crate::http::error::ApiError;
+use crate::http::extract::body::Object;
 use crate::http::extract::bounded_json::BoundedJson;
 
 /// Bytes of JSON text that are unescaped at a time.
 const PIECE_BYTES: usize = 64 * 1024;
-const MEMBERS: [&str; 3] = ["zonefile", "attributes", "name"];
+const MEMBERS: [&str; 4] = ["zonefile", "attributes", "name", "dnssec"];
+/// Several times the size of the most keys that a zone can have.
+const MAX_OBJECT_BYTES: usize = 256 * 1024;
 
 /// The JSON text of each of [`MEMBERS`].
-pub(super) struct Request<'b>([Option<&'b [u8]>; 3]);
+pub(super) struct Request<'b>([Option<&'b [u8]>; MEMBERS.len()]);
 
 impl<'b> Request<'b> {
     /// Validates the JSON and locates the members. Anything but an object has none.
     pub(super) fn parse(body: &'b [u8]) -> Result<Self, ApiError> {
         serde_json::from_slice::<IgnoredAny>(body).map_err(|error| invalid(&error))?;
-        let (mut found, mut rest) = ([None; 3], body.trim_ascii_start());
+        let (mut found, mut rest) = ([None; MEMBERS.len()], body.trim_ascii_start());
         // Each step skips one separator: `{`, `:` or `,`.
         while let Some((b'{' | b',', member)) = rest.split_first()
             && let Some((name, _, after)) = leading::<String>(member)
@@ -41,6 +44,17 @@ impl<'b> Request<'b> {
     pub(super) fn member(&self, name: &str) -> Result<Option<Value>, ApiError> {
         let value = self.text(name).map(|text| BoundedJson(1).parse(text)).transpose();
         Ok(value.map_err(|error| invalid(&error))?.filter(|value| !value.is_null()))
+    }
+
+    /// A member that is a small object, with all of its content.
+    pub(super) fn object(&self, name: &str) -> Result<Option<Object>, ApiError> {
+        match self.text(name) {
+            None | Some(b"null") => Ok(None),
+            Some(text @ [b'{', ..]) if text.len() <= MAX_OBJECT_BYTES => Object::parse(text).map(Some),
+            Some(_) => Err(ApiError::bad_request(format!(
+                "{name} must be an object of at most {MAX_OBJECT_BYTES} bytes"
+            ))),
+        }
     }
 
     /// The zone file, in pieces.

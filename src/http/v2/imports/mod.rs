@@ -16,12 +16,14 @@ use serde::Serialize;
 use self::upload::Upload;
 use super::collection::{Collection, PLAIN, filter, page_request};
 use super::zones::body;
+use super::zones::dnssec_body::{self, GivenKey};
 use super::{Answer, get_not_found, method_not_allowed, no_such_path};
 use crate::actors::central::api::imports::{FindImports, GetImport, ImportTask};
 use crate::actors::central::api::tasks::DeleteTask;
 use crate::domain::dns::hostname::parse_zone_name;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::zonefile::{Findings, Report};
+use crate::domain::dnssec::Denial;
 use crate::domain::ids::{ProjectId, TaskId, ZoneId};
 use crate::domain::page::{PlainSortKey, TaskFilter};
 use crate::domain::zone::task::{Task, TaskKind, TaskStatus};
@@ -83,6 +85,23 @@ struct Order {
     /// Attributes that the scheduler uses to select a pool.
     #[serde(skip_serializing_if = "Option::is_none")]
     attributes: Option<BTreeMap<String, String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    dnssec: Option<OrderDnssec>,
+}
+
+/// Signs the zone from its first version on. It takes all fields of `setZoneDnssec`.
+#[derive(JsonSchema)]
+#[schemars(rename = "NewImportDnssec")]
+#[expect(dead_code, reason = "only its schema is used")]
+struct OrderDnssec {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    denial: Option<Denial>,
+    /// All keys of the previous signer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    keys: Option<Vec<GivenKey>>,
+    /// DNSKEY records of another signer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    extra_dnskeys: Option<Vec<String>>,
 }
 
 async fn create(ctx: Ctx, mut stream: Streamed) -> Answer {
@@ -105,6 +124,7 @@ async fn create(ctx: Ctx, mut stream: Streamed) -> Answer {
 async fn receive(ctx: &Ctx, stream: &mut Streamed, upload: &mut Upload<'_>) -> Result<Task, ApiError> {
     let mut name = ctx.query.get("name").map(zone_name).transpose()?;
     let mut attributes = BTreeMap::new();
+    let mut signing = None;
     match stream.media.as_str() {
         "text/dns" => {
             while let Some(chunk) = stream.next().await? {
@@ -120,13 +140,16 @@ async fn receive(ctx: &Ctx, stream: &mut Streamed, upload: &mut Upload<'_>) -> R
             if let Some(given) = request.member("name")?.filter(|_| name.is_none()) {
                 name = Some(zone_name(&printed(&given))?);
             }
+            if let Some(given) = request.object("dnssec")? {
+                signing = dnssec_body::of_import(&given)?;
+            }
             for piece in request.zonefile()? {
                 upload.push(piece?.as_bytes()).await?;
             }
         }
         other => return Err(unsupported(other)),
     }
-    upload.start(name, attributes).await
+    upload.start(name, attributes, signing).await
 }
 
 /// Parses the zone's name in a request. The final dot is optional, as in a name server's configuration.

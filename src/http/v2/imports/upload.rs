@@ -7,8 +7,10 @@ use std::collections::BTreeMap;
 use bytes::BytesMut;
 
 use crate::actors::central::api::imports::{AddImportPart, DiscardUpload, StartImport};
+use crate::actors::central::api::signing::StartSignedImport;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::zonefile::is_utf16;
+use crate::domain::dnssec::move_in::Choices;
 use crate::domain::ids::TaskId;
 use crate::domain::zone::task::Task;
 use crate::http::context::Ctx;
@@ -46,9 +48,13 @@ impl<'c> Upload<'c> {
         &mut self,
         name: Option<Name>,
         attributes: BTreeMap<String, String>,
+        signing: Option<Choices>,
     ) -> Result<Task, ApiError> {
-        let last = self.take_part()?;
-        self.ctx.central_with_new_deadline(StartImport { last, name, attributes }).await
+        let import = StartImport { last: self.take_part()?, name, attributes };
+        match signing {
+            Some(choices) => self.ctx.central_with_new_deadline(StartSignedImport { import, choices }).await,
+            None => self.ctx.central_with_new_deadline(import).await,
+        }
     }
 
     /// Deletes the stored parts. If that fails, central deletes them later.

@@ -7,49 +7,22 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Serialize;
 use uuid::Uuid;
 
-use crate::actors::central::api::dnssec::{
-    Awaited, ChangeDnssec, Command, DnssecStatus, GetDnssec, KeyStatus,
-};
+use super::dnssec_body::{FIELDS, Given, choice};
+use crate::actors::central::api::dnssec::{Awaited, KeyStatus};
+use crate::actors::central::api::signing::{ChangeSigning, GetSigning, Request, Signing};
 use crate::domain::dns::name::Name;
 use crate::domain::dnssec::{Algorithm, Denial, Role, Scheme};
 use crate::domain::ids::ZoneId;
 use crate::http::context::Ctx;
-use crate::http::error::{ApiError, json};
+use crate::http::error::json;
 use crate::http::extract::body::{MaybeObject, Object};
-use crate::http::extract::fields::{FieldSet, Input, field, put};
+use crate::http::extract::fields::{FieldSet, field, put};
 use crate::http::extract::path_id::ZonePath;
-use crate::http::extract::value::bad_value;
 use crate::http::openapi::{AnyId, Body, Operation};
 use crate::http::routes::Routes;
 use crate::http::timestamp::ApiTime;
 use crate::http::v2::{Answer, method_not_allowed};
 
-/// The fields present in a body.
-#[derive(Default)]
-struct Given {
-    enabled: Option<bool>,
-    denial: Option<Denial>,
-    algorithm: Option<Algorithm>,
-    scheme: Option<Scheme>,
-}
-
-const FIELDS: FieldSet<Given> = FieldSet {
-    resource: "dnssec",
-    read_only: &[],
-    fields: &[
-        field("enabled").required().set(|to, input| {
-            put(
-                &mut to.enabled,
-                input.value.as_bool().ok_or_else(|| bad_value("enabled must be true or false")),
-            )
-        }),
-        field("denial").set(|to, input| put(&mut to.denial, choice(input, Denial::NAMES, Denial::from_text))),
-        field("algorithm")
-            .set(|to, input| put(&mut to.algorithm, choice(input, Algorithm::NAMES, Algorithm::from_text))),
-        field("key_scheme")
-            .set(|to, input| put(&mut to.scheme, choice(input, Scheme::NAMES, Scheme::from_text))),
-    ],
-};
 const ROLLOVER_FIELDS: FieldSet<Option<Role>> = FieldSet {
     resource: "rollover",
     read_only: &[],
@@ -100,34 +73,29 @@ pub(super) fn routes(routes: &mut Routes) {
 }
 
 async fn show(ctx: Ctx, path: ZonePath) -> Answer {
-    let status = ctx.central(GetDnssec(path.zone_id)).await?;
+    let status = ctx.central(GetSigning(path.zone_id)).await?;
     Ok(json(&mut HttpResponse::Ok(), &View::of(path.zone_id, &status)))
 }
 
-async fn change(ctx: &Ctx, zone_id: ZoneId, command: Command) -> Answer {
-    let status = ctx.central(ChangeDnssec { zone_id, command }).await?;
+async fn change(ctx: &Ctx, zone_id: ZoneId, request: Request) -> Answer {
+    let status = ctx.central(ChangeSigning { zone_id, request }).await?;
     Ok(json(&mut HttpResponse::Ok(), &View::of(zone_id, &status)))
 }
 
-fn choice<T>(input: Input<'_>, names: &[&str], read: fn(&str) -> Option<T>) -> Result<T, ApiError> {
-    let known = input.value.as_str().and_then(read);
-    known.ok_or_else(|| bad_value(format_args!("{} must be one of {}", input.spec.name, names.join(", "))))
-}
-
 async fn configure(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
-    let Given { enabled: Some(enabled), denial, algorithm, scheme } = FIELDS.read(&object)? else {
+    let Given { enabled: Some(enabled), choices } = FIELDS.read(&object)? else {
         return Err(FIELDS.missing(&object));
     };
-    change(&ctx, path.zone_id, Command::Configure { enabled, denial, algorithm, scheme }).await
+    change(&ctx, path.zone_id, Request::Configure { enabled, choices }).await
 }
 
 async fn roll_over(ctx: Ctx, path: ZonePath, MaybeObject(object): MaybeObject) -> Answer {
     let role = ROLLOVER_FIELDS.read(&object)?;
-    change(&ctx, path.zone_id, Command::RollOver(role)).await
+    change(&ctx, path.zone_id, Request::RollOver(role)).await
 }
 
 async fn confirm(ctx: Ctx, path: ZonePath) -> Answer {
-    change(&ctx, path.zone_id, Command::Confirm).await
+    change(&ctx, path.zone_id, Request::Confirm).await
 }
 
 /// The DNSSEC state of a zone.
@@ -145,12 +113,14 @@ struct View<'a> {
     /// One combined key, or a key-signing and a zone-signing key. Changing it replaces all keys.
     key_scheme: Scheme,
     keys: Vec<KeyView<'a>>,
+    /// The data of another signer's DNSKEY records, which are published with the zone's own.
+    extra_dnskeys: &'a [String],
     /// The DS records that the parent zone should have. Empty until it is safe to add one.
     ds: &'a [String],
     next_step: Option<StepView<'a>>,
     /// No signature expires earlier.
     signatures_expire_at: Option<ApiTime>,
-    /// Why signing fails. The previous version then stays published.
+    /// Why signing fails, or why validators reject the answers of a name server.
     error: Option<&'a str>,
     /// Up to 100 hosted child zones that fail validation until this zone has NS records for them.
     undelegated_children: Vec<&'a str>,
@@ -198,10 +168,12 @@ enum WaitsFor {
     Time,
     DsAdded,
     DsRemoved,
+    Owner,
 }
 
 impl<'a> View<'a> {
-    fn of(zone_id: ZoneId, status: &'a DnssecStatus) -> Self {
+    fn of(zone_id: ZoneId, signing: &'a Signing) -> Self {
+        let status = &signing.status;
         let key = |key: &'a KeyStatus| KeyView {
             id: key.id,
             role: key.role,
@@ -220,6 +192,8 @@ impl<'a> View<'a> {
             };
             StepView { action, at, waits_for }
         };
+        let pause =
+            signing.pause.as_deref().map(|action| StepView { action, at: None, waits_for: WaitsFor::Owner });
         Self {
             zone_id,
             enabled: status.enabled,
@@ -233,8 +207,9 @@ impl<'a> View<'a> {
             algorithm: status.algorithm,
             key_scheme: status.scheme,
             keys: status.keys.iter().map(key).collect(),
+            extra_dnskeys: &signing.extra,
             ds: &status.ds,
-            next_step: status.next_step.as_ref().map(step),
+            next_step: status.next_step.as_ref().map(step).or(pause),
             signatures_expire_at: status.expires_at.map(ApiTime),
             error: status.error.as_deref(),
             undelegated_children: status.undelegated.iter().map(Name::as_str).collect(),

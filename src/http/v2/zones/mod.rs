@@ -4,6 +4,7 @@
 
 pub(crate) mod body;
 mod dnssec;
+pub(super) mod dnssec_body;
 mod propagation;
 pub(crate) mod tasks;
 pub(super) mod update_keys;

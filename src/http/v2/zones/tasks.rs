@@ -30,6 +30,7 @@ pub(crate) fn routes(routes: &mut Routes) {
         Operation::new("moveZone", "Moves a zone to another pool")
             .takes(Body::of::<Destination>())
             .answers::<String>(202)
+            .fails(&[409])
     });
     for task in ["export", "xfr", "pool_move"] {
         routes.at(format!("/zones/tasks/{task}"), method_not_allowed).refuse(Method::POST, id_is_missing);

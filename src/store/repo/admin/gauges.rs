@@ -47,6 +47,13 @@ pub(crate) async fn earliest_expiry(tx: &mut dyn Tx) -> Result<Option<Timestamp>
     tx.row(sql, args![]).await?.map(|mut row| row.time("expires_at")).transpose()
 }
 
+/// When the newest signature of any zone was made.
+pub(crate) async fn latest_signing(tx: &mut dyn Tx) -> Result<Option<Timestamp>, StoreError> {
+    let sql =
+        "SELECT signed_at FROM dnssec_zones WHERE signed_at IS NOT NULL ORDER BY signed_at DESC LIMIT 1";
+    tx.row(sql, args![]).await?.map(|mut row| row.time("signed_at")).transpose()
+}
+
 /// Counts the instances of each service that are UP, including services that have none left.
 pub(crate) async fn instances_up(tx: &mut dyn Tx) -> Result<Vec<(String, u64)>, StoreError> {
     let sql = "SELECT service_name, count(CASE WHEN status = 'UP' THEN 1 END) AS n FROM service_statuses \

@@ -8,14 +8,18 @@ pub(crate) mod sources;
 
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::admin::secrets::dnssec_key_context;
 use super::shards;
+use crate::domain::dns::name::Name;
 use crate::domain::dnssec::key::Secret;
 use crate::domain::dnssec::lifecycle::Lifecycle;
+use crate::domain::dnssec::schedule::{CLOCK_TOLERANCE, URGENT};
+use crate::domain::dnssec::served::Obstacle;
 use crate::domain::ids::ZoneId;
 use crate::domain::service::shard::Shard;
 use crate::domain::time::Timestamp;
@@ -24,7 +28,10 @@ use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::row::Row;
 use crate::store::sql::Query;
-use crate::store::value::{args, json};
+use crate::store::value::{Value, args, json};
+
+/// A zone with signatures from the future is due at once, unless it is due within this time anyway.
+const SOON: Duration = Duration::from_secs(300);
 
 /// A zone that is signed, or is being switched on or off.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,6 +41,20 @@ pub(crate) struct State {
     pub(crate) signed: Option<Signed>,
     /// Why the last attempt to sign failed.
     pub(crate) error: Option<String>,
+    /// What the last check of the name servers found.
+    #[serde(default)]
+    pub(crate) obstacle: Option<Obstacle>,
+}
+
+impl State {
+    pub(crate) const fn new(lifecycle: Lifecycle) -> Self {
+        Self { lifecycle, signed: None, error: None, obstacle: None }
+    }
+
+    /// A name server on which the zone, whose name is `apex`, fails validation.
+    pub(crate) fn fault(&self, apex: &Name) -> Option<&Obstacle> {
+        self.obstacle.as_ref().filter(|obstacle| obstacle.finding.is_fault() && obstacle.zone == *apex)
+    }
 }
 
 /// Facts about the published signatures.
@@ -46,11 +67,43 @@ pub(crate) struct Signed {
     /// No signature expires earlier.
     pub(crate) expires_at: Timestamp,
     pub(crate) renew_at: Timestamp,
+    /// About when the newest signature was made. Release 0.2.0 did not record it.
+    #[serde(default)]
+    pub(crate) signed_at: Option<Timestamp>,
+}
+
+impl Signed {
+    /// True if a signature was made under a clock that was ahead.
+    pub(crate) fn is_premature(&self, now: Timestamp) -> bool {
+        self.signed_at > Some(now.plus(CLOCK_TOLERANCE))
+    }
+
+    /// When the zone must be signed again.
+    pub(crate) fn next_renewal(&self, now: Timestamp) -> Timestamp {
+        if self.is_premature(now) { now } else { self.renew_at }
+    }
+
+    /// True if all signatures must be replaced at once.
+    pub(crate) fn is_urgent(&self, now: Timestamp) -> bool {
+        self.is_premature(now) || self.expires_at <= now.plus(URGENT)
+    }
 }
 
 pub(crate) async fn get(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<State>, StoreError> {
     let row = tx.row("SELECT state FROM dnssec_zones WHERE zone_id = $1", args![zone]).await?;
     row.map(|mut row| row.json("state")).transpose()
+}
+
+/// The states of those of these zones that have one.
+pub(crate) async fn get_all(tx: &mut dyn Tx, zones: &[ZoneId]) -> Result<Vec<(ZoneId, State)>, StoreError> {
+    let mut query = Query::new("SELECT zone_id, state FROM dnssec_zones WHERE zone_id IN ");
+    query.bind_set(zones.iter().copied().map(Value::from).collect());
+    states(tx, query).await
+}
+
+async fn states(tx: &mut dyn Tx, query: Query) -> Result<Vec<(ZoneId, State)>, StoreError> {
+    let read = |mut row: Row| Ok((row.id("zone_id")?, row.json("state")?));
+    tx.rows(query.sql, query.args).await?.into_iter().map(read).collect()
 }
 
 /// Saves a zone's state, and when a producer should look at it next.
@@ -60,11 +113,12 @@ pub(crate) async fn put(
     state: &State,
     due: Option<Timestamp>,
 ) -> Result<(), StoreError> {
-    let sql = "INSERT INTO dnssec_zones (zone_id, shard, state, due_at, expires_at) VALUES ($1, $2, $3, $4, $5) \
-               ON CONFLICT (zone_id) DO UPDATE SET state = excluded.state, due_at = excluded.due_at, \
-               expires_at = excluded.expires_at";
+    let sql = "INSERT INTO dnssec_zones (zone_id, shard, state, due_at, expires_at, signed_at) \
+               VALUES ($1, $2, $3, $4, $5, $6) ON CONFLICT (zone_id) DO UPDATE SET state = excluded.state, \
+               due_at = excluded.due_at, expires_at = excluded.expires_at, signed_at = excluded.signed_at";
     let expires_at = state.signed.as_ref().map(|signed| signed.expires_at);
-    tx.defer(sql, args![zone, Shard::of(zone), json(state)?, due, expires_at]).await?;
+    let signed_at = state.signed.as_ref().and_then(|signed| signed.signed_at);
+    tx.defer(sql, args![zone, Shard::of(zone), json(state)?, due, expires_at, signed_at]).await?;
     for (id, Secret(secret)) in &state.lifecycle.new_secrets {
         let sealed = tx.vault().seal(&dnssec_key_context(*id), secret)?;
         let sql = "INSERT INTO dnssec_keys (id, zone_id, secret) VALUES ($1, $2, $3)";
@@ -94,19 +148,33 @@ pub(crate) async fn secrets(tx: &mut dyn Tx, zone: ZoneId) -> Result<HashMap<Uui
     Ok(found)
 }
 
-/// Up to `limit` zones in these shards that are due at `now`, longest overdue first.
+/// Up to `limit` zones in these shards that are due at `now`. Those with signatures from the future come first, and
+/// then the longest overdue.
 pub(crate) async fn due(
     tx: &mut dyn Tx,
     ranges: &[RangeInclusive<Shard>],
     now: Timestamp,
     limit: u32,
 ) -> Result<Vec<(ZoneId, State)>, StoreError> {
+    let mut premature = Query::new("SELECT zone_id, state FROM dnssec_zones WHERE signed_at > ");
+    premature.bind(now.plus(CLOCK_TOLERANCE)).push(" AND due_at > ").bind(now.plus(SOON));
+    shards::and_in(&mut premature, "shard", ranges);
+    premature.push(" ORDER BY signed_at LIMIT ").bind(limit);
+    let mut found = states(tx, premature).await?;
+    let left = limit.saturating_sub(u32::try_from(found.len()).unwrap_or(u32::MAX));
+
     let mut query = Query::new("SELECT zone_id, state FROM dnssec_zones WHERE due_at <= ");
     query.bind(now);
     shards::and_in(&mut query, "shard", ranges);
-    query.push(" ORDER BY due_at LIMIT ").bind(limit);
-    let read = |mut row: Row| Ok((row.id("zone_id")?, row.json("state")?));
-    tx.rows(query.sql, query.args).await?.into_iter().map(read).collect()
+    query.push(" ORDER BY due_at LIMIT ").bind(left);
+    found.extend(states(tx, query).await?);
+    Ok(found)
+}
+
+/// The generation that publishes the zone's last step, unless the history no longer has it.
+pub(crate) async fn last_event(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<Generation>, StoreError> {
+    let sql = "SELECT generation FROM dnssec_events WHERE zone_id = $1 ORDER BY generation DESC LIMIT 1";
+    tx.row(sql, args![zone]).await?.map(|mut row| row.generation("generation")).transpose()
 }
 
 /// Records the step that a generation publishes.

@@ -145,6 +145,13 @@ pub(crate) async fn expiry(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<Times
     tx.row(sql, args![zone]).await?.map(|mut row| row.time("expires_at")).transpose()
 }
 
+/// The latest time at which the first signature of an owner expires.
+pub(crate) async fn latest_expiry(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<Timestamp>, StoreError> {
+    let sql = "SELECT expires_at FROM dnssec_owners WHERE zone_id = $1 AND expires_at IS NOT NULL \
+               ORDER BY expires_at DESC LIMIT 1";
+    tx.row(sql, args![zone]).await?.map(|mut row| row.time("expires_at")).transpose()
+}
+
 /// Replaces all owners of a zone, and deletes its journal of them.
 pub(crate) async fn replace(tx: &mut dyn Tx, zone: ZoneId, changes: &[Change]) -> Result<(), StoreError> {
     tx.defer("DELETE FROM dnssec_owners WHERE zone_id = $1", args![zone]).await?;

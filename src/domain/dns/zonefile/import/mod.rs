@@ -77,6 +77,9 @@ pub struct ImportedSet {
     pub records: Vec<String>,
 }
 
+/// Checks the fields of a DNSKEY record at the apex, and returns the error for its line.
+pub(crate) type KeyCheck<'a> = &'a dyn Fn(&[String]) -> Result<(), String>;
+
 /// A zone file without errors.
 #[derive(Debug)]
 pub struct Import {
@@ -93,7 +96,18 @@ impl Import {
     /// `cancel` ends it with an error.
     #[must_use]
     pub fn check(text: String, apex: &Apex, rules: &Rules, cancel: &AtomicBool) -> (Option<Self>, Report) {
-        let (checked, report) = scan::check(text, apex, rules, cancel);
+        Self::check_signed(text, apex, rules, None, cancel)
+    }
+
+    /// Like [`Self::check`]. With `check_key`, the zone will be signed.
+    pub(crate) fn check_signed(
+        text: String,
+        apex: &Apex,
+        rules: &Rules,
+        check_key: Option<KeyCheck<'_>>,
+        cancel: &AtomicBool,
+    ) -> (Option<Self>, Report) {
+        let (checked, report) = scan::check(text, apex, rules, check_key, cancel);
         let import =
             checked.filter(|_| report.errors.total() == 0).map(|Checked { mut index, size, soa, ttl }| {
                 index.sort_for_writing();

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::super::entry::{TSIG, WINS};
+use super::super::entry::{DNSKEY, TSIG, WINS};
 use super::super::error::Problem;
 use super::super::report::Report;
 use super::super::scanner::{Event, Scanner, Source};
 use super::super::{MAX_RECORDS, ZoneRecord};
 use super::index::Index;
 use super::sets::{self, GENERATED_SETS};
-use super::{Apex, Rules, Size};
+use super::{Apex, KeyCheck, Rules, Size};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::{RData, Soa};
 use crate::domain::dns::record_type::RecordType;
@@ -24,6 +24,8 @@ const MAX_SERVERS: usize = 16;
 struct Scan<'r> {
     zone: &'r Name,
     rules: &'r Rules,
+    /// Set if the zone will be signed.
+    check_key: Option<KeyCheck<'r>>,
     report: Report,
     /// The SOA record, its TTL and its line.
     soa: Option<(Soa, Option<Ttl>, u32)>,
@@ -47,6 +49,7 @@ pub(super) fn check(
     text: String,
     apex: &Apex,
     rules: &Rules,
+    check_key: Option<KeyCheck<'_>>,
     cancel: &AtomicBool,
 ) -> (Option<Checked>, Report) {
     let zone = apex.name();
@@ -56,6 +59,7 @@ pub(super) fn check(
     let mut scan = Scan {
         zone,
         rules,
+        check_key,
         report: Report::default(),
         soa: None,
         servers: Vec::new(),
@@ -112,6 +116,13 @@ impl Scan<'_> {
                 }
                 Event::Range(..) => {}
                 Event::Skipped(line, kind) => self.skipped(line, kind),
+                Event::Key(line, name, fields) => {
+                    let check = self.check_key.filter(|_| name == *self.zone);
+                    if let Some(Err(message)) = check.map(|check| check(&fields)) {
+                        self.error(line, message);
+                    }
+                    self.skipped(line, DNSKEY);
+                }
                 Event::Error(line, failure) => {
                     self.error(line, failure.message);
                     if failure.problem == Problem::TooLarge {
@@ -220,11 +231,13 @@ impl Scan<'_> {
             let total: u64 = counts.values().sum();
             let counts: Vec<String> = counts.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
             let subject = if total == 1 { "record was" } else { "records were" };
-            let message = format!(
-                "{total} DNSSEC {subject} not imported ({}); the zone is served unsigned, so remove its DS record \
-                 from the parent zone first",
-                counts.join(", ")
-            );
+            let outcome = match self.check_key {
+                Some(_) => "the zone is signed anew",
+                None => {
+                    "the zone is served unsigned, so remove its DS record from the parent zone first, or import it with its keys"
+                }
+            };
+            let message = format!("{total} DNSSEC {subject} not imported ({}); {outcome}", counts.join(", "));
             report.warnings.add(Some(*line), message);
         }
         let Some((soa, ttl, line)) = &self.soa else {

@@ -88,7 +88,7 @@ export function dnssecTab({ call, changed, signal }) {
     region.reload();
   };
   const view = (/** @type {Dnssec} */ dnssec) => {
-    const { enabled, state, ds, denial, next_step: step, signatures_expire_at: expiry, error } = dnssec;
+    const { enabled, state, ds, denial, next_step: step, signatures_expire_at: expiry, error, extra_dnskeys: extra } = dnssec;
     const children = dnssec.undelegated_children;
     const control = { class: 'switch', role: 'switch', 'aria-checked': String(enabled), 'aria-label': 'DNSSEC', 'data-key': 'switch' };
     return [
@@ -103,11 +103,12 @@ export function dnssecTab({ call, changed, signal }) {
         error && notice('bad', error),
         children.length > 0 && notice('warn', `These child zones need NS records here, or they fail validation: ${children.join(', ')}`),
         step && nextStep(step, send),
+        extra.length > 0 && snippet('Keys of another signer', extra.join('\n')),
         ds.length > 0 && snippet(`DS record${ds.length > 1 ? 's' : ''} for your registrar`, ds.join('\n'))),
       keyList(dnssec, send),
     ];
   };
-  const interval = (/** @type {Dnssec} */ { state, next_step: step }) => (step || state.endsWith('ing') ? 1000 : 10_000);
+  const interval = (/** @type {Dnssec} */ { state, next_step: step }) => ((step && step.waits_for !== 'owner') || state.endsWith('ing') ? 1000 : 10_000);
   const region = live(signal, (own) => call('GET', '/dnssec', { signal: own }), view, interval);
   return region.element;
 }

@@ -1,0 +1,85 @@
+//! The DNSSEC state of a zone, as its owner sees it.
+
+use crate::actors::central::CentralService;
+use crate::actors::central::api::dnssec::{Awaited, DnssecStatus, KeyStatus};
+use crate::actors::central::api::signing::Signing;
+use crate::domain::dnssec::Options;
+use crate::domain::dnssec::key::Key;
+use crate::domain::dnssec::lifecycle::{Cohort, Phase, Wait};
+use crate::domain::dnssec::served::Obstacle;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::Zone;
+use crate::store::repo::dnssec::{self, Signed, State, sources};
+use crate::store::{StoreError, Tx};
+
+impl CentralService {
+    pub(super) async fn signing(&self, tx: &mut dyn Tx, zone: &Zone) -> Result<Signing, StoreError> {
+        let Some(state) = dnssec::get(tx, zone.id).await? else { return Ok(Signing::default()) };
+        let State { lifecycle, signed, error, .. } = &state;
+        let key = |(key, cohort): &(Key, Cohort)| KeyStatus {
+            id: key.id,
+            role: key.role,
+            algorithm: key.algorithm,
+            tag: key.tag(),
+            state: String::from(match cohort {
+                Cohort::Current => "active",
+                Cohort::Incoming => "incoming",
+                Cohort::Outgoing => "retiring",
+            }),
+            dnskey: key.dnskey_text(),
+            created_at: key.created_at,
+        };
+        let fault = state.fault(&zone.name);
+        // A DS record that the parent does not have yet would turn the fault into failed validation.
+        let is_withheld = fault.is_some() && lifecycle.wait == Wait::Parent;
+        let offered = lifecycle.offered().filter(|_| !is_withheld);
+        let untimely = signed.as_ref().and_then(|signed| untimely(signed, self.clock.now()));
+        let Options { denial, algorithm, scheme } = lifecycle.options;
+        let status = DnssecStatus {
+            enabled: lifecycle.enabled,
+            is_signed: signed.is_some(),
+            is_introducing: lifecycle.phase == Phase::Introduce,
+            denial,
+            algorithm,
+            scheme,
+            keys: lifecycle.keys.iter().map(key).collect(),
+            ds: offered.map(|key| format!("{} IN DS {}", zone.name, key.ds_text(&zone.name))).collect(),
+            next_step: self.next_step(&state),
+            expires_at: signed.as_ref().map(|signed| signed.expires_at),
+            error: error.clone().or(untimely.map(str::to_owned)).or_else(|| fault.map(Obstacle::describe)),
+            undelegated: sources::undelegated(tx, zone.id).await?,
+        };
+        Ok(Signing {
+            status,
+            extra: lifecycle.extra.iter().map(ToString::to_string).collect(),
+            may_have_ds: lifecycle.may_have_ds(),
+            pause: lifecycle.pause().filter(|_| lifecycle.enabled).map(str::to_owned),
+        })
+    }
+
+    fn next_step(&self, State { lifecycle, obstacle, .. }: &State) -> Option<(String, Awaited)> {
+        let action = lifecycle.next_action();
+        let step = |awaited| Some((action.to_owned(), awaited));
+        match (lifecycle.wait, obstacle) {
+            (Wait::Parent, _) if !lifecycle.enabled => step(Awaited::Parent),
+            (Wait::Servers { .. } | Wait::Time(_), Some(obstacle)) => {
+                Some((format!("{action}. {}", obstacle.describe()), Awaited::Nameservers))
+            }
+            (_, Some(obstacle)) => Some((obstacle.describe(), Awaited::Nameservers)),
+            (Wait::Servers { .. }, None) => step(Awaited::Nameservers),
+            (Wait::Parent, None) => step(Awaited::Parent),
+            (Wait::Time(at), None) => step(Awaited::Time(at)),
+            (Wait::Nothing, None) => lifecycle.next_rollover(&self.dnssec.policy()).map(|(role, at)| {
+                (format!("The {} is rolled over", role.as_str().to_ascii_uppercase()), Awaited::Time(at))
+            }),
+        }
+    }
+}
+
+fn untimely(signed: &Signed, now: Timestamp) -> Option<&'static str> {
+    if signed.is_premature(now) {
+        Some("Signatures were made under a clock that was ahead; the zone is being signed again")
+    } else {
+        (signed.expires_at <= now).then_some("Signatures have expired; the zone is being signed again")
+    }
+}

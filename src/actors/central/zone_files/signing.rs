@@ -1,0 +1,63 @@
+//! Keeps the DNSSEC keys of an import with its job.
+//!
+//! Invariant: the keys are encrypted like those of a zone, and are deleted when the job ends.
+
+use crate::actors::central::api::signing::StartSignedImport;
+use crate::actors::central::api::tasks::CreateImport;
+use crate::actors::central::error::CentralError;
+use crate::actors::central::{CentralService, refusals};
+use crate::domain::auth::policy::Target;
+use crate::domain::auth::policy::rules::Rule;
+use crate::domain::dns::name::Name;
+use crate::domain::dnssec::Options;
+use crate::domain::dnssec::move_in::Choices;
+use crate::domain::dnssec::start::Start;
+use crate::domain::ids::TaskId;
+use crate::domain::zone::task::Task;
+use crate::store::StoreError;
+use crate::store::vault::Vault;
+use crate::transport::{Cx, Fault, Handle};
+
+fn context(job: TaskId) -> String {
+    format!("tasks.body.{job}")
+}
+
+/// Encrypts the choices for the job's stored input.
+pub(super) fn seal(vault: &Vault, job: TaskId, choices: &Choices) -> Result<String, StoreError> {
+    let text =
+        serde_json::to_string(choices).map_err(|_| StoreError::corrupt("body", "cannot be encoded"))?;
+    vault.seal(&context(job), &text)
+}
+
+fn start(choices: &Choices, apex: Option<&Name>) -> Result<Start, Fault> {
+    choices.start(Options::default(), apex).map_err(|reason| refusals::bad_request(&reason))
+}
+
+impl Handle<StartSignedImport> for CentralService {
+    async fn handle(
+        &self,
+        cx: &Cx,
+        StartSignedImport { import, choices }: StartSignedImport,
+    ) -> Result<Task, Fault> {
+        let own = Target::owned_by(cx.caller.project.as_ref());
+        self.allow(cx, Rule::UpdateZoneDnssec, &own)?;
+        if !choices.keys.is_empty() {
+            self.allow(cx, Rule::ImportZoneDnssecKeys, &own)?;
+        }
+        start(&choices, import.name.as_ref())?;
+        let request = CreateImport { zonefile: String::new(), attributes: import.attributes };
+        self.accept_import::<StartSignedImport>(cx, request, import.name, Some(import.last), Some(choices))
+            .await
+    }
+}
+
+impl CentralService {
+    /// The inverse of [`seal`], with the checks that need the zone's name.
+    pub(super) async fn open_signing(&self, job: TaskId, sealed: &str, apex: &Name) -> Result<Start, Fault> {
+        let opened = self.store.read(|tx| Box::pin(async move { tx.vault().open(&context(job), sealed) }));
+        let text = opened.await.map_err(CentralError::Store)?;
+        let choices = serde_json::from_str(&text)
+            .map_err(|_| Fault::internal("unknown", "the job's keys are damaged"))?;
+        start(&choices, Some(apex))
+    }
+}

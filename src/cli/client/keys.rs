@@ -1,0 +1,46 @@
+//! The options that bring the DNSSEC keys of another signer.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Context as _;
+use clap::Args;
+use serde_json::{Map, Value, json};
+
+#[derive(Debug, Default, Args)]
+pub(in crate::cli) struct ForeignKeys {
+    /// A key of the previous signer in BIND's format: its .key or .private file, with the other beside it. Repeat it for
+    /// all keys of the zone.
+    #[arg(long = "key", value_name = "FILE")]
+    keys: Vec<PathBuf>,
+    /// A DNSKEY record of another signer, to publish with the zone's own. Repeat it for all of them.
+    #[arg(long = "extra-dnskey", value_name = "RECORD")]
+    extra_dnskeys: Vec<String>,
+}
+
+impl ForeignKeys {
+    /// The members of a request body, for the options that were given.
+    pub(super) fn members(&self) -> anyhow::Result<Map<String, Value>> {
+        let mut members = Map::new();
+        if !self.keys.is_empty() {
+            let keys = self.keys.iter().map(|path| files(path)).collect::<anyhow::Result<_>>()?;
+            members.insert("keys".into(), Value::Array(keys));
+        }
+        if !self.extra_dnskeys.is_empty() {
+            members.insert("extra_dnskeys".into(), json!(self.extra_dnskeys));
+        }
+        Ok(members)
+    }
+}
+
+/// Reads both files of a key. `path` may also be their common stem, which `dnssec-keygen` prints.
+fn files(path: &Path) -> anyhow::Result<Value> {
+    let has_suffix = path.extension().is_some_and(|suffix| suffix == "key" || suffix == "private");
+    let stem = if has_suffix { path.with_extension("") } else { path.to_owned() };
+    let read = |suffix: &str| {
+        let mut file = stem.clone().into_os_string();
+        file.push(suffix);
+        std::fs::read_to_string(&file)
+            .with_context(|| format!("failed to read {}", Path::new(&file).display()))
+    };
+    Ok(json!({"dnskey": read(".key")?, "private": read(".private")?}))
+}

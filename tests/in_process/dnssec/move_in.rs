@@ -1,0 +1,201 @@
+//! Imported keys and the keys of another signer. `tests/bind9/move_in.rs` moves zones of real signers.
+
+use actix_web::http::Method;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use hickory_proto::rr::RecordType;
+use ordain::testing::{Failure, Spec, World, run};
+use ring::signature::{Ed25519KeyPair, KeyPair as _};
+use serde_json::{Value, json};
+
+use super::{HOUR, SETTLE, call, later, status, switch};
+
+const ZONE: &str = "example.org.";
+
+/// The data of the DNSKEY record for the Ed25519 key that `seed` makes.
+fn public(seed: u8, flags: u16) -> String {
+    let pair = Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap();
+    format!("{flags} 3 15 {}", BASE64.encode(pair.public_key()))
+}
+
+fn private(seed: u8) -> String {
+    format!("Private-key-format: v1.3\nAlgorithm: 15 (ED25519)\nPrivateKey: {}\n", BASE64.encode([seed; 32]))
+}
+
+fn files(seed: u8, flags: u16) -> Value {
+    json!({"dnskey": format!("; a comment\n{ZONE} 300 IN DNSKEY {}\n", public(seed, flags)), "private": private(seed)})
+}
+
+/// Starts an import with further lines in its file, and returns the response.
+async fn import(world: &World, lines: &str, dnssec: Value) -> Result<(u16, Value), Failure> {
+    let file = format!(
+        "$ORIGIN {ZONE}\n$TTL 300\n@ SOA ns1.world.test. admin 7 3600 600 86400 300\nwww A 192.0.2.1\n{lines}"
+    );
+    world
+        .api()
+        .json(Method::POST, "/v2/zones/tasks/imports", Some(&json!({"zonefile": file, "dnssec": dnssec})))
+        .await
+}
+
+async fn finished(world: &World, task: &Value) -> Result<Value, Failure> {
+    world.advance(SETTLE).await;
+    Ok(world
+        .api()
+        .json(Method::GET, &format!("/v2/zones/tasks/imports/{}", task["id"].as_str().unwrap()), None)
+        .await?
+        .1)
+}
+
+async fn put(world: &World, zone: &str, mut body: Value) -> Result<(u16, Value), Failure> {
+    body["enabled"] = true.into();
+    call(world.api(), Method::PUT, zone, "/dnssec", body).await
+}
+
+#[test]
+fn imported_zone_is_never_served_unsigned() {
+    run(async {
+        let world = World::start(Spec::all_in_one().nameservers(1)).await?;
+        let keys = json!({"keys": [files(1, 257), files(2, 256)], "denial": "nsec3"});
+        // Signing cannot commit while this trigger exists.
+        let sql =
+            async |text: &'static str| world.store().transact(|tx| tx.execute(text.into(), Vec::new())).await;
+        sql("CREATE TRIGGER stop BEFORE INSERT ON dnssec_owners BEGIN SELECT RAISE(ABORT, 'stopped'); END")
+            .await?;
+        let task = import(&world, &format!("@ DNSKEY {}\n", public(1, 257)), keys).await?.1;
+        let task = finished(&world, &task).await?;
+        assert!(
+            task["status"] == "COMPLETE" && task["message"].as_str().unwrap().contains("signed anew"),
+            "{task}"
+        );
+        let zone = task["zone_id"].as_str().unwrap();
+        assert_eq!(world.nameserver(1).serial(&ZONE.parse()?), None);
+        assert!(world.resolve("www.example.org.", RecordType::A).await.unwrap_or_default().is_empty());
+
+        sql("DROP TRIGGER stop").await?;
+        let world = later(world, HOUR).await?;
+        world.zone_becomes(zone, "ACTIVE").await?;
+        let shown = status(&world, zone).await?;
+        assert_eq!(
+            (&shown["keys"][0]["dnskey"], &shown["keys"][1]["role"]),
+            (&json!(public(1, 257)), &json!("zsk"))
+        );
+        assert_eq!(world.resolve(ZONE, RecordType::NSEC3PARAM).await?.len(), 1);
+        assert_eq!(world.resolve("www.example.org.", RecordType::A).await?.len(), 1);
+
+        let world = later(world, HOUR).await?;
+        call(world.api(), Method::POST, zone, "/dnssec/rollover", json!({"role": "zsk"})).await?;
+        let world = later(later(world, 2 * HOUR).await?, 2 * HOUR).await?;
+        assert_eq!(status(&world, zone).await?["keys"][2]["state"], "incoming", "old caches get a day");
+        Ok(())
+    });
+}
+
+#[test]
+fn imported_keys_count_as_known_to_the_parent() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let zone = world.api().create_zone(ZONE).await?.id;
+        // As saved on Windows. A lone key may lack the SEP flag.
+        let windows = |text: &Value| format!("\u{feff}{}", text.as_str().unwrap().replace('\n', "\r\n"));
+        let key = json!({"dnskey": windows(&files(1, 256)["dnskey"]), "private": windows(&files(1, 256)["private"])});
+        for _repeated in 0..2 {
+            let (code, shown) = put(&world, &zone, json!({"keys": [key]})).await?;
+            assert_eq!((code, &shown["keys"][0]["dnskey"]), (200, &json!(public(1, 256))), "{shown}");
+            assert!(
+                shown["keys"][0]["role"] == "csk" && !shown.to_string().contains(&BASE64.encode([1; 32]))
+            );
+        }
+        assert_eq!(put(&world, &zone, json!({"keys": [files(2, 257)]})).await?.0, 400);
+        switch(&world, &zone, false).await?;
+        let world = later(world, 72 * HOUR).await?;
+        assert_eq!(status(&world, &zone).await?["next_step"]["waits_for"], "ds_removed");
+        assert_eq!(world.resolve(ZONE, RecordType::DNSKEY).await?.len(), 1);
+        Ok(())
+    });
+}
+
+#[test]
+fn bad_keys_are_refused_without_being_quoted() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let zone = world.api().create_zone(ZONE).await?.id;
+        let pair =
+            |dnskey: String, private: String| json!({"keys": [{"dnskey": dnskey, "private": private}]});
+        for (body, cause) in [
+            (
+                pair(public(1, 257), private(2)),
+                "keys[0] cannot be used: its private file belongs to another key",
+            ),
+            (pair(private(2), public(2, 257)), "not a DNSKEY record"),
+            (pair(public(2, 257), String::new()), "no line PrivateKey"),
+            (pair(public(2, 385), private(2)), "flags are 385"),
+            (pair(public(2, 257).replace(" 15 ", " 7 "), private(2)), "algorithm is 7"),
+            (pair(format!("example.net. DNSKEY {}", public(2, 257)), private(2)), "a key of example.net."),
+            (json!({"keys": [files(2, 257), files(2, 257)]}), "keys[1]"),
+            (json!({"keys": [files(2, 257)], "algorithm": "ecdsap256sha256"}), "algorithm ed25519"),
+            (json!({"keys": [private(2)]}), "dnskey and private"),
+            (json!({"keys": vec![files(2, 257); 9]}), "more than 8"),
+            (json!({"algorithm": "rsasha256"}), "cannot be generated"),
+            (json!({"extra_dnskeys": [public(2, 256)], "algorithm": "ecdsap256sha256"}), "must use the same"),
+            (json!({"extra_dnskeys": ["256 3 15 !"]}), "extra_dnskeys[0]"),
+        ] {
+            let (code, answer) = put(&world, &zone, body).await?;
+            let text = answer.to_string();
+            assert!(code == 400 && text.contains(cause), "{cause}: {code} {text}");
+            assert!(!text.contains(&BASE64.encode([2; 32])), "{text}");
+        }
+        assert_eq!(status(&world, &zone).await?["state"], "unsigned");
+        Ok(())
+    });
+}
+
+#[test]
+fn import_fails_if_a_key_of_the_file_would_vanish() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let lines = format!("@ DNSKEY {}\n@ DNSKEY {}\n", public(1, 257), public(2, 256));
+        let task = import(&world, &lines, json!({"keys": [files(2, 256)]})).await?.1;
+        let task = finished(&world, &task).await?;
+        assert!(task["status"] == "ERROR" && task["errors"][0]["line"] == 5, "{task}");
+        assert_eq!(
+            import(&world, "", json!({"keys": [{"dnskey": public(1, 257), "private": private(2)}]})).await?.0,
+            400
+        );
+        assert_eq!(import(&world, "", json!("yes")).await?.0, 400);
+        Ok(())
+    });
+}
+
+#[test]
+fn extra_keys_pause_rollovers_and_cds() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let zone = world.api().create_zone(ZONE).await?.id;
+        put(&world, &zone, json!({"algorithm": "ed25519", "key_scheme": "split"})).await?;
+        let world = later(world, 2 * HOUR).await?;
+        call(world.api(), Method::POST, &zone, "/dnssec/confirm", Value::Null).await?;
+        let keys = status(&world, &zone).await?["keys"].take();
+
+        // The other signer's whole DNSKEY set, which has one of ours.
+        let shown =
+            put(&world, &zone, json!({"extra_dnskeys": [public(9, 256), keys[1]["dnskey"]]})).await?.1;
+        assert_eq!(shown["extra_dnskeys"], json!([public(9, 256)]));
+        let world = later(later(world, 2 * HOUR).await?, 40 * 24 * HOUR).await?;
+        let shown = status(&world, &zone).await?;
+        assert_eq!((&shown["keys"], &shown["next_step"]["waits_for"]), (&keys, &json!("owner")));
+        assert_eq!(world.resolve(ZONE, RecordType::DNSKEY).await?.len(), 3);
+        assert!(world.resolve(ZONE, RecordType::CDS).await?.is_empty());
+        assert_eq!(call(world.api(), Method::POST, &zone, "/dnssec/rollover", Value::Null).await?.0, 409);
+        assert_eq!(put(&world, &zone, json!({"key_scheme": "single"})).await?.0, 400);
+
+        put(&world, &zone, json!({"extra_dnskeys": []})).await?;
+        let world = later(world, 2 * HOUR).await?;
+        assert_eq!(world.resolve(ZONE, RecordType::CDS).await?.len(), 1);
+        assert_eq!(
+            status(&world, &zone).await?["keys"][2]["state"],
+            "incoming",
+            "the overdue ZSK is replaced"
+        );
+        Ok(())
+    });
+}
