@@ -23,6 +23,7 @@ mod store_sqlite;
 #[path = "../support/mod.rs"]
 mod support;
 mod transport_suite;
+mod undelete;
 mod wire_frames;
 mod wire_shapes;
 

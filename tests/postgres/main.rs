@@ -13,3 +13,4 @@ mod singletons;
 mod store;
 #[path = "../support/mod.rs"]
 mod support;
+mod undelete;

@@ -235,6 +235,14 @@ pub(super) fn zone_is_deleting() -> Fault {
     Fault::invalid("bad_request", "Can not update a deleting zone")
 }
 
+pub(super) fn zone_not_deleted() -> Fault {
+    Fault::conflict("zone_not_deleted", "The zone is not deleted")
+}
+
+pub(super) fn pool_of_zone_deleted() -> Fault {
+    Fault::not_found("no_valid_pool_found", "The zone's pool no longer exists")
+}
+
 pub(super) fn not_a_secondary() -> Fault {
     Fault::invalid("bad_request", "Only SECONDARY zones are transferred from masters")
 }

@@ -65,6 +65,14 @@ impl SerialCheck {
         self.skipping(current, u32::try_from(serials).unwrap_or(MAX_STEP))
     }
 
+    /// The state of an undeleted zone. Servers may hold the `namesakes`, which are the serials of other zones of its name.
+    /// Like a new zone, it does not wait for the servers' answers.
+    pub(crate) fn undeleted(self, current: Serial, namesakes: impl IntoIterator<Item = Serial>) -> Self {
+        let check = if self.is_due { self.answered(current, None) } else { self };
+        let known = namesakes.into_iter().chain(check.floor).map(Answer::Serial);
+        Self { floor: furthest_ahead(current, known), ..check }
+    }
+
     fn skipping(self, current: Serial, serials: u32) -> Self {
         let step = serials.max(self.floor.map_or(0, |floor| distance(current, floor))).min(MAX_STEP);
         let raises = if self.is_due { Default::default() } else { self.raises };

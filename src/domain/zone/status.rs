@@ -8,10 +8,11 @@
 //!   CREATE/ERROR                          the first success)      ▼
 //!                                                       UPDATE/PENDING ◄──► UPDATE/ERROR
 //!   any ── delete ──► DELETE/PENDING ◄──► DELETE/ERROR ── report Propagated ──► gone
+//!   DELETE/any, gone ── undelete ──► CREATE/PENDING
 //! ```
 //!
 //! Invariants: a zone is ACTIVE only when its newest generation has propagated, so a stale report cannot activate
-//! it; a deletion ends only with the zone's removal; `generation` only increases.
+//! it; a deletion ends only with the zone's removal or undeletion; `generation` only increases.
 
 use serde::{Deserialize, Serialize};
 
@@ -158,6 +159,12 @@ impl Progress {
     pub fn deleting(self) -> Self {
         let generation = if self.is_deleting() { self.generation } else { self.generation.next() };
         Self { action: Action::Delete, status: Status::Pending, generation, ..self }
+    }
+
+    /// The state of a deleted zone that is brought back. No version of it counts as published, so none is served.
+    #[must_use]
+    pub(crate) const fn undeleted(self) -> Self {
+        Self { generation: self.generation.next(), published: Generation::NEVER, ..Self::created() }
     }
 
     /// The state after all accepted changes have been assigned a serial.
@@ -339,6 +346,16 @@ mod tests {
         let Verdict::Gone(gone) = p.reported(Generation::new(2), Outcome::Propagated) else { panic!() };
         assert_eq!(gone.status, Status::Deleted);
         assert_eq!(gone.reported(Generation::new(2), Outcome::Failed), Verdict::Unchanged);
+    }
+
+    #[test]
+    fn late_report_of_the_deletion_neither_removes_nor_activates_an_undeleted_zone() {
+        let deleting = active().deleting();
+        let Verdict::Stands(p) = deleting.undeleted().reported(deleting.generation, Outcome::Propagated)
+        else {
+            panic!()
+        };
+        assert_eq!((p.action, p.status, p.published), (Action::Create, Status::Pending, Generation::NEVER));
     }
 
     #[test]

@@ -38,9 +38,10 @@ pub struct PublishedZone {
     pub serial: Serial,
     /// The generation published under `serial`.
     pub generation: Generation,
-    /// The zone must not be served: it is being deleted, has never been transferred from its masters, or has expired.
+    /// The zone must not be served: it is being deleted, has never been transferred from its masters, has expired, or
+    /// was undeleted and is not signed yet.
     pub withheld: bool,
-    /// The zone is withheld only until the next transfer from its masters.
+    /// The zone is withheld only until the next transfer from its masters, or until it is signed.
     pub missing: bool,
 }
 
@@ -70,7 +71,8 @@ pub struct Transfer {
 }
 
 /// SQL condition for a `zones` row that must not be served.
-pub(super) const WITHHELD: &str = "(action = 'DELETE' OR (kind = 'SECONDARY' AND (transferred_at IS NULL \
+pub(super) const WITHHELD: &str = "(action = 'DELETE' OR published_generation = 0 \
+     OR (kind = 'SECONDARY' AND (transferred_at IS NULL \
      OR EXISTS (SELECT 1 FROM zone_refreshes w WHERE w.zone_id = zones.id AND w.expired))))";
 
 fn columns() -> String {

@@ -2,6 +2,7 @@
 
 mod caches;
 pub(crate) mod timeline;
+mod undelete;
 
 use std::time::Duration;
 

@@ -205,7 +205,10 @@ impl Scene {
         let mut all = Vec::new();
         for below in ["", "/recordsets", "/shares", "/update_keys"] {
             let path = format!("/v2/zones/{}{below}", props.zone);
-            all.push(admin.json(Method::GET, &path, None).await.unwrap().1);
+            let mut answer = admin.json(Method::GET, &path, None).await.unwrap().1;
+            // The error for a deleted zone has one.
+            answer["request_id"].take();
+            all.push(answer);
         }
         all
     }

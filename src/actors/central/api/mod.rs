@@ -8,6 +8,8 @@
 pub mod audit;
 pub mod blacklists;
 pub mod changes;
+#[allow(unreachable_pub, reason = "`rpcs!` declares `describe` as public")]
+pub(crate) mod deleted_zones;
 pub mod dnssec;
 pub mod floating_ips;
 pub mod imports;
@@ -53,6 +55,7 @@ tables! {
     audit,
     blacklists,
     changes,
+    deleted_zones,
     dnssec,
     floating_ips,
     imports,

@@ -127,7 +127,7 @@ pub struct LookUp(pub Vec<Lookup>);
 pub enum Lookup {
     /// The zone, unless it is being deleted.
     LiveZone(ZoneId),
-    /// The live zone of this name in this pool, other than the given one.
+    /// The live zone of this name in this pool. That is the given zone itself if it was undeleted.
     Successor(Name, PoolId, ZoneId),
     /// Whether the zone was ever published with this serial.
     Serial(ZoneId, Serial),

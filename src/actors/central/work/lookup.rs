@@ -34,9 +34,9 @@ async fn find(tx: &mut dyn Tx, lookup: &Lookup) -> Result<Found, StoreError> {
     };
     let found = match lookup {
         Lookup::LiveZone(id) => zones::get_any(tx, *id).await?.and_then(live),
-        Lookup::Successor(name, pool, of) => {
+        Lookup::Successor(name, pool, _) => {
             let same_name = zones::by_name(tx, name).await?.into_iter();
-            same_name.filter(|zone| zone.id != *of && zone.pool_id == *pool).find_map(live)
+            same_name.filter(|zone| zone.pool_id == *pool).find_map(live)
         }
         Lookup::Serial(zone, serial) => {
             versions::published_at(tx, *zone, *serial).await?.map(|_| Found::Serial)

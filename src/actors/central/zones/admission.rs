@@ -1,4 +1,4 @@
-//! Admission checks for new zones.
+//! Admission checks for new and undeleted zones.
 //!
 //! Invariants: checks run in the order that the API specifies, so a request with several errors always gets the same
 //! one. All checks read within the transaction that inserts the zone.
@@ -17,6 +17,7 @@ use crate::domain::pool::scheduler::{self, Candidate, Filter, ScheduleRequest, U
 use crate::domain::rng;
 use crate::domain::tenancy::blacklist;
 use crate::domain::tenancy::quota::{QuotaRules, Quotas, Resource};
+use crate::domain::zone::deleted::Contents;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::admin::{quotas, tlds, tsig_keys};
 use crate::store::repo::zones::{Around, CreateContext};
@@ -111,18 +112,57 @@ pub(crate) async fn decide(
     admissible_ttl(limits.min_ttl, privileges.low_ttl, request.ttl)?;
     no_conflict(project, &context.around)?;
     let pool = choose(context.pools, limits, privileges, &request.attributes)?;
-    if pool.id != limits.default_pool && !tsig_keys::pool_has_one(tx, pool.id).await? {
-        return Err(refusals::pool_without_key().into());
-    }
-    let (parent, children) = neighbours(pool.id, context.around)?;
-    if pool.ns_records.is_empty() {
-        return Err(refusals::no_servers().into());
-    }
+    let (parent, children) = place(tx, limits, &pool, context.around).await?;
     let last = match limits.only_pool() {
         Some(_) => context.last,
         None => zones::last_serial(tx, name).await?,
     };
     Ok(Admitted { pool, parent, children, last })
+}
+
+/// Runs the checks for a deleted zone that returns to its pool. The caller holds the locks for creating it.
+pub(super) async fn readmit(
+    tx: &mut dyn Tx,
+    limits: &Limits,
+    privileges: Privileges,
+    zone: &Zone,
+    contents: Contents,
+) -> Result<Admitted, CentralError> {
+    let project = zone.project_id.as_ref().ok_or_else(refusals::missing_project)?;
+    let (names, pool) = (&[&zone.name], Some(zone.pool_id));
+    let request = zones::CreateRequest { project, names, pool, rules: limits.quotas };
+    let context = zones::load_create_contexts(tx, request, false).await?.pop();
+    let context = context.ok_or_else(|| StoreError::corrupt("zone", "admission query returned no row"))?;
+    check_zone_quota(&context.quotas, context.count, generated(zone.kind))?;
+    let over = context.quotas.exceeded(&[
+        (Resource::ZoneRecordsets, zone.recordset_count),
+        (Resource::ZoneRecords, zone.record_count),
+        (Resource::RecordsetRecords, contents.largest_set),
+    ]);
+    // Quotas do not limit what a secondary zone transfers.
+    if zone.kind == ZoneKind::Primary && !over.is_empty() {
+        return Err(refusals::over_quota(&over).into());
+    }
+    admissible_name(limits, privileges, &zone.name, &context)?;
+    no_conflict(project, &context.around)?;
+    let pool = context.pools.into_iter().find(|pool| pool.id == zone.pool_id);
+    let pool = pool.ok_or_else(refusals::pool_of_zone_deleted)?;
+    let (parent, children) = place(tx, limits, &pool, context.around).await?;
+    Ok(Admitted { pool, parent, children, last: context.last })
+}
+
+/// Checks that `pool` can take the zone, and returns the zone's parent and direct children there.
+async fn place(
+    tx: &mut dyn Tx,
+    limits: &Limits,
+    pool: &Pool,
+    around: Around,
+) -> Result<(Option<ZoneId>, Vec<Zone>), CentralError> {
+    if pool.id != limits.default_pool && !tsig_keys::pool_has_one(tx, pool.id).await? {
+        return Err(refusals::pool_without_key().into());
+    }
+    let found = neighbours(pool.id, around)?;
+    if pool.ns_records.is_empty() { Err(refusals::no_servers().into()) } else { Ok(found) }
 }
 
 /// The pool that the configured scheduler filters select.

@@ -138,13 +138,7 @@ pub(crate) async fn create(tx: &mut dyn Tx, new: &NewZone) -> Result<Created, Ce
 /// Inserts zones admitted under locks in this transaction. They must be distinct and not nested.
 pub(crate) async fn write(tx: &mut dyn Tx, drafts: &[&Draft], now: Timestamp) -> Result<(), StoreError> {
     for draft in drafts {
-        for child in draft.children() {
-            // Lock and reread: a busy zone may have changed since admission.
-            let Some(mut child) = zones::lock(tx, child).await? else { continue };
-            child.parent_id = Some(draft.created.zone.id);
-            child.progress = child.progress.changed();
-            zones::update(tx, &mut child, now).await?;
-        }
+        adopt(tx, draft.created.zone.id, &Vec::from_iter(draft.children()), now).await?;
     }
     let mut fresh = Vec::with_capacity(drafts.len());
     for draft in drafts {
@@ -171,6 +165,23 @@ pub(crate) async fn write(tx: &mut dyn Tx, drafts: &[&Draft], now: Timestamp) ->
         if let Some(denial) = draft.denial {
             dnssec::start_new_zone(tx, &draft.created.zone, denial, now).await?;
         }
+    }
+    Ok(())
+}
+
+/// Makes existing zones the children of `parent`. Each gets a new generation, whose claim delegates it there.
+pub(super) async fn adopt(
+    tx: &mut dyn Tx,
+    parent: ZoneId,
+    children: &[ZoneId],
+    now: Timestamp,
+) -> Result<(), StoreError> {
+    for child in children {
+        // Lock and reread: a busy zone may have changed since admission.
+        let Some(mut child) = zones::lock(tx, *child).await? else { continue };
+        child.parent_id = Some(parent);
+        child.progress = child.progress.changed();
+        zones::update(tx, &mut child, now).await?;
     }
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Zones: creation, changes, deletion, moves between pools and propagation status.
+//! Zones: creation, changes, deletion, undeletion, moves between pools and propagation status.
 
 pub(crate) mod admission;
 pub(crate) mod create_batch;
@@ -8,6 +8,7 @@ pub(crate) mod propagation;
 pub(crate) mod relocate;
 pub(crate) mod secondary;
 pub(crate) mod status;
+mod undelete;
 mod update_keys;
 pub(crate) mod wakeup;
 pub(crate) mod writes;

@@ -1,7 +1,7 @@
 //! Removes a zone from one target, unless a new zone has taken its name.
 //!
 //! A zone counts as deleted once enough targets confirm, while removal from the others continues. Meanwhile a zone of
-//! the same name can be created, and another worker can push it to the same target.
+//! the same name can be created, or the zone undeleted, and another worker can push it to the same target.
 //!
 //! Invariants:
 //! - Central is asked immediately before each removal, so a late removal is skipped.

@@ -234,4 +234,5 @@ rules! {
     DeleteUpdateKey "delete_update_key" = "rule:update_zone";
     GetZoneDnssec "get_zone_dnssec" = "rule:get_zone";
     UpdateZoneDnssec "update_zone_dnssec" = "rule:update_zone";
+    UndeleteZone "undelete_zone" = "rule:create_zone and rule:delete_zone";
 }

@@ -147,6 +147,8 @@ struct View<'a> {
     keys: Vec<KeyView<'a>>,
     /// The DS records that the parent zone should have. Empty until it is safe to add one.
     ds: &'a [String],
+    /// The parent zone may have a DS record of these keys, even if `ds` is empty now.
+    ds_was_offered: bool,
     next_step: Option<StepView<'a>>,
     /// No signature expires earlier.
     signatures_expire_at: Option<ApiTime>,
@@ -234,6 +236,7 @@ impl<'a> View<'a> {
             key_scheme: status.scheme,
             keys: status.keys.iter().map(key).collect(),
             ds: &status.ds,
+            ds_was_offered: !status.keys.is_empty() && !status.is_introducing,
             next_step: status.next_step.as_ref().map(step),
             signatures_expire_at: status.expires_at.map(ApiTime),
             error: status.error.as_deref(),

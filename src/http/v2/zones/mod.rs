@@ -3,6 +3,7 @@
 //! An update is checked in this order: lookup, zone state, body, policy. Responses always show the zone as stored.
 
 pub(crate) mod body;
+mod deleted;
 mod dnssec;
 mod propagation;
 pub(crate) mod tasks;
@@ -84,6 +85,7 @@ pub(super) fn routes(routes: &mut Routes) {
     });
     propagation::routes(routes);
     dnssec::routes(routes);
+    deleted::routes(routes);
     routes.at("/zones/{zone_id}/nameservers/{name}", method_not_allowed);
     routes.at("/zones/{zone_id}/nameservers/{name}/{rest:.*}", method_not_allowed);
     routes.at("/zones/{zone_id}/tasks", no_such_path);

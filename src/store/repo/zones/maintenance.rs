@@ -84,7 +84,7 @@ pub struct Published {
     pub serial: Serial,
     /// The zone is deleted or [withheld](crate::store::repo::published::PublishedZone::withheld).
     pub withdrawn: bool,
-    /// The zone is withheld only until the next transfer from its masters.
+    /// The zone is withheld only until the next transfer from its masters, or until it is signed.
     pub missing: bool,
     /// The feed position, to use as the cursor for the next read.
     pub position: i64,
@@ -152,8 +152,14 @@ pub async fn purgeable(
     tx.rows(query.sql, query.args).await?.into_iter().map(|mut row| row.id("id")).collect()
 }
 
-/// Deletes up to `limit` recordsets, journal entries and signed names of a deleted zone, and returns their number.
+/// Deletes up to `limit` recordsets, journal entries and signed names of a deleted zone, and returns their number. The
+/// zone can then no longer be undeleted.
 pub async fn empty(tx: &mut dyn Tx, zone: ZoneId, limit: u64) -> Result<u64, StoreError> {
+    // This also locks the row, so an undeletion either commits first or sees the count.
+    let begin = "UPDATE zones SET recordset_count = 0 WHERE id = $1 AND deleted <> '0'";
+    if tx.run(begin, args![zone]).await? == 0 {
+        return Ok(0);
+    }
     let of_deleted = "zone_id = (SELECT z.id FROM zones z WHERE z.id = $1 AND z.deleted <> '0')";
     let sets = format!(
         "DELETE FROM recordsets WHERE id IN (SELECT r.id FROM recordsets r WHERE r.{of_deleted} LIMIT $2)"

@@ -7,6 +7,7 @@
 
 mod audit;
 mod create_context;
+pub(crate) mod deleted;
 mod feed;
 mod find;
 mod hidden;
@@ -288,7 +289,7 @@ async fn mark_incomparable(tx: &mut dyn Tx, zone: &Zone) -> Result<(), StoreErro
 }
 
 /// Soft-deletes a zone and saves its progress. This hides it, releases its name, reparents its children and removes its
-/// shares, claims and refresh schedule. Recordsets and the journal remain until [`purge`]. Fails with
+/// shares, claims and refresh schedule. Recordsets, the journal and DNSSEC keys remain until [`purge`]. Fails with
 /// [`StoreError::Retry`] if the row changed since it was read.
 pub async fn mark_gone(tx: &mut dyn Tx, zone: &Zone, at: Timestamp) -> Result<(), StoreError> {
     let progress = &zone.progress;
@@ -316,7 +317,9 @@ pub async fn mark_gone(tx: &mut dyn Tx, zone: &Zone, at: Timestamp) -> Result<()
     tx.run(children, args![zone.parent_id, zone.id]).await?;
     tx.run("DELETE FROM shares WHERE zone_id = $1", args![zone.id]).await?;
     update_keys::delete_all(tx, zone.id).await?;
-    super::dnssec::delete(tx, zone.id).await?;
+    // Without these times, neither the signing steps nor the expiry gauge see the zone.
+    tx.run("UPDATE dnssec_zones SET due_at = NULL, expires_at = NULL WHERE zone_id = $1", args![zone.id])
+        .await?;
     tx.run("DELETE FROM zone_claims WHERE zone_id = $1", args![zone.id]).await?;
     tx.run("DELETE FROM nameserver_states WHERE zone_id = $1", args![zone.id]).await?;
     tx.run("DELETE FROM zone_refreshes WHERE zone_id = $1", args![zone.id]).await?;

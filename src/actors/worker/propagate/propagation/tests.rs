@@ -132,9 +132,19 @@ impl Fixture {
         )
     }
 
-    fn begin_deletion(&self, generation: u64) -> Propagation {
-        let (ctx, zone) = (Arc::clone(&self.ctx), self.zone.clone());
-        Propagation::for_deletion(ctx, self.bound_pool(), zone, Generation::new(generation), false)
+    /// Propagates a deletion, during which the database has the zone as being deleted.
+    async fn delete(&self, generation: u64) -> Vec<(u64, Outcome)> {
+        let (ctx, zone, generation) = (Arc::clone(&self.ctx), self.zone.clone(), Generation::new(generation));
+        self.set_action("DELETE").await;
+        let reports =
+            all(&mut Propagation::for_deletion(ctx, self.bound_pool(), zone, generation, false)).await;
+        self.set_action("CREATE").await;
+        reports
+    }
+
+    async fn set_action(&self, action: &str) {
+        let sql = "UPDATE zones SET action = $1";
+        self.store.transact(|tx| Box::pin(tx.run(sql, vec![action.into()]))).await.unwrap();
     }
 
     /// Marks the zone as deleted in the database.
@@ -251,14 +261,14 @@ async fn overlapping_versions_are_reported_once() {
 async fn deletion_waits_for_all_servers() {
     let fx = Fixture::new(2, |_| {}).await;
     fx.settled().await;
-    assert_eq!(all(&mut fx.begin_deletion(2)).await, [(2, Outcome::Propagated)]);
+    assert_eq!(fx.delete(2).await, [(2, Outcome::Propagated)]);
     assert!(!fx.server(0).has_zone(&fx.zone.name));
 
     fx.settled().await;
     fx.server(1).behave(ServerBehaviour::Silent);
-    assert_eq!(all(&mut fx.begin_deletion(3)).await, [(3, Outcome::Failed)]);
+    assert_eq!(fx.delete(3).await, [(3, Outcome::Failed)]);
     fx.server(1).behave(ServerBehaviour::Normal);
-    assert_eq!(all(&mut fx.begin_deletion(3)).await, [(3, Outcome::Propagated)]);
+    assert_eq!(fx.delete(3).await, [(3, Outcome::Propagated)]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -270,20 +280,20 @@ async fn deletion_ignores_unmanaged_zone_of_same_name() {
     fx.server(0).add_zone(&name);
     fake.follow(Script::Fail(BackendError::Conflict { name, reason: "it is a primary one".to_owned() }));
     assert_eq!(all(&mut fx.begin(1, 10)).await, [(1, Outcome::Failed)]);
-    assert_eq!(all(&mut fx.begin_deletion(2)).await, [(2, Outcome::Propagated)]);
+    assert_eq!(fx.delete(2).await, [(2, Outcome::Propagated)]);
     assert!(fx.server(0).has_zone(&fx.zone.name));
 
     // The same server, listed under a different address as a name server.
     fx.pool.nameservers.first_mut().unwrap().at = addr(9);
     fx.pool.version += 1;
     fx.server(9).add_zone(&fx.zone.name);
-    assert_eq!(all(&mut fx.begin_deletion(2)).await, [(2, Outcome::Propagated)]);
+    assert_eq!(fx.delete(2).await, [(2, Outcome::Propagated)]);
     // A server that returns one of our serials has our zone.
     let (id, at) = (fx.zone.id, Timestamp::default());
     let shown = (Serial::new(10), Generation::FIRST);
     let storing = fx.store.transact(|tx| Box::pin(versions::record(tx, id, shown.0, shown.1, at)));
     Result::<(), StoreError>::unwrap(storing.await);
-    assert_eq!(all(&mut fx.begin_deletion(2)).await, [(2, Outcome::Failed)]);
+    assert_eq!(fx.delete(2).await, [(2, Outcome::Failed)]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -308,7 +318,7 @@ async fn unusable_pool_fails_immediately() {
     let start = Instant::now();
     let fx = Fixture::new(0, |_| {}).await;
     assert_eq!(all(&mut fx.begin(1, 10)).await, [(1, Outcome::Failed)]);
-    assert_eq!(all(&mut fx.begin_deletion(2)).await, [(2, Outcome::Propagated)]);
+    assert_eq!(fx.delete(2).await, [(2, Outcome::Propagated)]);
 
     let mut fx = Fixture::new(2, |_| {}).await;
     fx.pool.targets.first_mut().unwrap().driver = "unknown".to_owned();

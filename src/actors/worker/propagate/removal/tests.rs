@@ -85,6 +85,16 @@ async fn late_removal_is_skipped() {
 }
 
 #[tokio::test]
+async fn late_removal_of_an_undeleted_zone_is_skipped() {
+    let (store, backend) = (store().await, FakeBackend::default());
+    let zone = create(&store, PoolId::DEFAULT, Progress::created().deleting().undeleted()).await;
+    backend.ensure_zone(&zone).await.unwrap();
+    let mut removal = Removal::new(zone.clone(), PoolId::DEFAULT, false);
+    assert_eq!(removal.attempt(&CentralClient::over(&store), &backend).await, Ok(()));
+    assert!(backend.has(&zone.name));
+}
+
+#[tokio::test]
 async fn racing_removal_restores_the_successor() {
     let (store, backend, zone) = (store().await, FakeBackend::default(), spec());
     let central = CentralClient::over(&store);

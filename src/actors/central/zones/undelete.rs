@@ -1,0 +1,141 @@
+//! Handlers for [`crate::actors::central::api::deleted_zones`].
+//!
+//! Invariants:
+//! - A zone returns in one transaction, under the locks and the checks of a new zone.
+//! - No version from before the deletion is served again. An unsigned zone is published in that transaction. A signed
+//!   zone is withheld until the signer publishes it, and a secondary zone until its next transfer.
+//! - As for a new zone, the worker's claim adds it to the pool's catalog and delegates it in a signed parent.
+
+use super::admission::{self, Admitted};
+use super::creation::{self, Created};
+use super::handlers::visible;
+use super::writes::record_author;
+use crate::actors::central::api::deleted_zones::{FindDeletedZones, UndeleteZone};
+use crate::actors::central::error::CentralError;
+use crate::actors::central::notifications::Event;
+use crate::actors::central::policy::authorize::scope;
+use crate::actors::central::publishing::version::{soa_text, write_version};
+use crate::actors::central::recordsets::writer::{ZoneWriter, author};
+use crate::actors::central::{CentralService, dnssec, refusals};
+use crate::domain::auth::policy::Target;
+use crate::domain::auth::policy::rules::Rule;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::ids::ZoneId;
+use crate::domain::page::Page;
+use crate::domain::pool::Pool;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::deleted::DeletedZone;
+use crate::domain::zone::status::Status;
+use crate::domain::zone::{Zone, ZoneKind};
+use crate::store::repo::zones::{self, deleted};
+use crate::store::repo::{recordsets, refreshes, serial_checks, versions};
+use crate::store::{StoreError, Tx};
+use crate::transport::{Cx, Fault, Handle};
+
+impl Handle<FindDeletedZones> for CentralService {
+    async fn handle(&self, cx: &Cx, m: FindDeletedZones) -> Result<Page<DeletedZone>, Fault> {
+        self.allow(cx, Rule::FindZones, &Target::owned_by(cx.caller.project.as_ref()))?;
+        let scope = &scope(cx);
+        let found = self.store.read(|tx| Box::pin(deleted::find(tx, scope, m.name.as_deref(), &m.page)));
+        Ok(found.await.map_err(CentralError::Store)?)
+    }
+}
+
+impl Handle<UndeleteZone> for CentralService {
+    async fn handle(&self, cx: &Cx, m: UndeleteZone) -> Result<Zone, Fault> {
+        let seen = self.store.read(|tx| {
+            Box::pin(async {
+                let zone = deleted::get(tx, m.id).await?.ok_or_else(refusals::zone_not_found)?;
+                visible(tx, cx, zone).await
+            })
+        });
+        let seen = &seen.await?;
+        self.allow_zone(cx, Rule::UndeleteZone, seen)?;
+        // This resolves names, so it runs outside the transaction.
+        self.check_masters(&seen.masters).await?;
+        let Created { zone, touched } =
+            self.once::<UndeleteZone, _, _>(cx, |tx| Box::pin(self.undelete_in(tx, cx, seen))).await?;
+        for id in touched {
+            self.nudge(cx, id).await;
+        }
+        if zone.kind == ZoneKind::Secondary {
+            self.nudge_refresh(cx, zone.id).await;
+        }
+        Ok(zone)
+    }
+}
+
+impl CentralService {
+    async fn undelete_in(&self, tx: &mut dyn Tx, cx: &Cx, seen: &Zone) -> Result<Created, CentralError> {
+        let now = self.clock.now();
+        let old = lock_deleted(tx, seen, now).await?;
+        let contents = deleted::contents(tx, old.id).await?;
+        if !contents.are_complete(&old) {
+            return Err(refusals::zone_not_found().into());
+        }
+        let (limits, privileges) = (self.limits(), self.privileges(cx)?);
+        // A new zone's TTL is checked only if the client chose it.
+        let is_chosen = old.kind == ZoneKind::Primary && old.ttl.seconds() != self.config.default_ttl;
+        admission::admissible_ttl(limits.min_ttl, privileges.low_ttl, is_chosen.then_some(old.ttl))?;
+        let Admitted { pool, parent, children, .. } =
+            admission::readmit(tx, &limits, privileges, &old, contents).await?;
+        let children: Vec<ZoneId> = children.iter().map(|child| child.id).collect();
+        creation::adopt(tx, old.id, &children, now).await?;
+
+        let mut zone = Zone {
+            progress: old.progress.undeleted(),
+            parent_id: parent,
+            hard_delete: false,
+            transferred_at: None,
+            published_at: None,
+            ..old
+        };
+        deleted::undelete(tx, &mut zone, now).await?;
+        record_author(tx, &zone, now, &author(cx)).await?;
+        // A name server may have had another zone of this name under one of the earlier serials.
+        versions::end_ixfr_before(tx, zone.id, zone.progress.generation).await?;
+        if zone.kind == ZoneKind::Secondary {
+            refreshes::ask(tx, zone.id, true, now).await?;
+        } else {
+            zone = republish(tx, zone, &pool, now).await?;
+        }
+        self.emit(tx, cx, Event::ZoneCreated(&zone), now).await?;
+        Ok(Created { touched: std::iter::once(zone.id).chain(children).collect(), zone })
+    }
+}
+
+/// Takes the locks for creating the zone, and returns it as deleted. A pending deletion is completed first.
+async fn lock_deleted(tx: &mut dyn Tx, seen: &Zone, now: Timestamp) -> Result<Zone, CentralError> {
+    zones::hold_for_create(tx, seen.project_id.as_ref(), &seen.name).await?;
+    let locked = deleted::lock(tx, seen.id).await?;
+    // The caller was authorized for the owner and the masters that were read before.
+    let zone = locked
+        .filter(|zone| zone.project_id == seen.project_id && zone.masters == seen.masters)
+        .ok_or_else(refusals::zone_not_found)?;
+    if zone.progress.status == Status::Deleted {
+        return Ok(zone);
+    }
+    if !zone.progress.is_deleting() {
+        return Err(refusals::zone_not_deleted().into());
+    }
+    zones::mark_gone(tx, &zone, now).await?;
+    Ok(deleted::get(tx, seen.id).await?.ok_or_else(refusals::zone_not_found)?)
+}
+
+/// Updates the managed records of an undeleted primary zone, and publishes it unless it must be signed first.
+async fn republish(tx: &mut dyn Tx, zone: Zone, pool: &Pool, now: Timestamp) -> Result<Zone, StoreError> {
+    let namesakes = deleted::serials_of_namesakes(tx, &zone).await?;
+    let check = serial_checks::of_zone(tx, &zone).await?.undeleted(zone.serial, namesakes);
+    serial_checks::put(tx, &zone, check).await?;
+    let mut writer = ZoneWriter::new(zone);
+    writer.change(now).put_pool_ns(tx, pool).await?;
+    let mut zone = writer.save(tx, now).await?;
+    if dnssec::undelete::resume(tx, &mut zone, now).await? {
+        return Ok(zone);
+    }
+    zone.serial = check.next_serial(zone.serial, now);
+    let soa = recordsets::by_name_type(tx, zone.id, &zone.name, RecordType::Soa).await?;
+    let text = soa_text(&zone, pool);
+    write_version(tx, &mut zone, soa, text, now).await?;
+    Ok(zone)
+}

@@ -1,0 +1,29 @@
+//! Zones that are deleted and not yet purged.
+
+use serde::{Deserialize, Serialize};
+
+use super::Zone;
+use crate::domain::time::Timestamp;
+
+/// A zone that can be undeleted.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DeletedZone {
+    pub(crate) zone: Zone,
+    /// When the name servers confirmed the deletion.
+    pub(crate) deleted_at: Timestamp,
+}
+
+/// The recordsets that a deleted zone still has.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Contents {
+    pub(crate) recordsets: u64,
+    /// The number of records in the largest unmanaged recordset.
+    pub(crate) largest_set: u64,
+}
+
+impl Contents {
+    /// True if the purge has not begun. It resets the zone's count, but that of release 0.2.0 only deletes rows.
+    pub(crate) const fn are_complete(self, zone: &Zone) -> bool {
+        zone.recordset_count > 0 && self.recordsets >= zone.recordset_count
+    }
+}

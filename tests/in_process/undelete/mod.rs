@@ -1,0 +1,272 @@
+//! Undeleting zones: what name servers serve afterwards. Signed zones are in `dnssec/undelete.rs`.
+
+mod refusals;
+
+use std::time::Duration;
+
+use actix_web::http::Method;
+use hickory_proto::rr::RecordType;
+use ordain::actors::central::pools::apply::{Options, apply};
+use ordain::config::NotificationDriver;
+use ordain::config::files::pool_file;
+use ordain::domain::dns::name::Name;
+use ordain::domain::dns::serial::Serial;
+use ordain::store::repo::outbox;
+use ordain::testing::{ApiClient, Failure, ServerBehaviour, Spec, World, run};
+use serde_json::{Value, json};
+
+const ORIGIN: &str = "example.org.";
+const WWW: &str = "www.example.org.";
+const SETTLE: Duration = Duration::from_secs(60);
+
+async fn get(api: &ApiClient, path: &str) -> Result<Value, Failure> {
+    Ok(api.json(Method::GET, path, None).await?.1)
+}
+
+/// Posts a request that must succeed.
+async fn post(api: &ApiClient, path: &str, body: Value) -> Result<Value, Failure> {
+    let (status, answer) = api.json(Method::POST, path, Some(&body)).await?;
+    assert!(status < 300, "{path}: {status} {answer}");
+    Ok(answer)
+}
+
+async fn try_undelete(api: &ApiClient, zone: &str) -> Result<(u16, Value), Failure> {
+    api.json(Method::POST, &format!("/v2/zones/{zone}/tasks/undelete"), None).await
+}
+
+/// Undeletes a zone and waits for its name servers.
+pub(crate) async fn undelete(world: &World, zone: &str) -> Result<(), Failure> {
+    let (status, answer) = try_undelete(world.api(), zone).await?;
+    assert_eq!(
+        (status, &answer["id"], &answer["status"]),
+        (202, &json!(zone), &json!("PENDING")),
+        "{answer}"
+    );
+    world.zone_becomes(zone, "ACTIVE").await
+}
+
+/// Deletes a zone and waits until it is gone.
+pub(crate) async fn delete(world: &World, zone: &str) -> Result<(), Failure> {
+    world.api().delete_zone(zone).await?;
+    world.zone_vanishes(zone).await
+}
+
+/// Creates [`ORIGIN`] with an address at [`WWW`].
+async fn create(world: &World) -> Result<String, Failure> {
+    let zone = world.api().create_zone(ORIGIN).await?.id;
+    world.api().create_recordset(&zone, WWW, "A", &["192.0.2.1"]).await?;
+    world.zone_becomes(&zone, "ACTIVE").await?;
+    Ok(zone)
+}
+
+async fn update_pools(world: &World, text: &str) -> Result<(), Failure> {
+    let options = Options { delete_absent: true, ..Options::default() };
+    apply(world.store(), world.clock(), &pool_file::parse(text)?, options).await?;
+    Ok(())
+}
+
+/// The data that a name server has in [`ORIGIN`].
+fn served(world: &World, server: usize, name: &str, kind: RecordType) -> Vec<String> {
+    let records = world.nameserver(server).zones().remove(&Name::parse(ORIGIN).unwrap()).unwrap_or_default();
+    let found =
+        records.iter().filter(|record| record.name.to_ascii() == name && record.record_type() == kind);
+    found.map(|record| record.data.to_string()).collect()
+}
+
+fn serial(world: &World, server: usize) -> Option<Serial> {
+    world.nameserver(server).serial(&Name::parse(ORIGIN).unwrap())
+}
+
+#[test]
+fn zone_returns_with_its_records_and_history_under_a_newer_serial() {
+    run(async {
+        let spec = Spec::all_in_one().nameservers(2).configured(|config| {
+            config.notifications.driver = NotificationDriver::Log;
+            config.notifications.interval = Duration::from_secs(100_000_000);
+        });
+        let world = World::start(spec).await?;
+        let (api, zone) = (world.api(), create(&world).await?);
+        let (path, first) = (format!("/v2/zones/{zone}"), serial(&world, 1).unwrap());
+        // The deletion overtakes this change.
+        let last = api.create_recordset(&zone, "last.example.org.", "A", &["192.0.2.2"]).await?;
+        delete(&world, &zone).await?;
+        assert_eq!(serial(&world, 1), None);
+        let listed = get(api, "/v2/deleted_zones?name=EXAMPLE.*").await?;
+        assert_eq!(
+            (&listed["zones"][0]["id"], &listed["metadata"]["total_count"]),
+            (&json!(zone), &json!(1))
+        );
+
+        undelete(&world, &zone).await?;
+        for server in [1, 2] {
+            assert_eq!(served(&world, server, WWW, RecordType::A), ["192.0.2.1"]);
+            assert_eq!(served(&world, server, &last.name, RecordType::A), ["192.0.2.2"]);
+            let last_serial = Serial::new(serde_json::from_value(listed["zones"][0]["serial"].clone())?);
+            assert!(serial(&world, server).unwrap().is_newer_than(last_serial));
+        }
+        assert_eq!(api.recordset(&zone, &last.id).await?.status, "ACTIVE");
+        assert_eq!(get(api, "/v2/deleted_zones").await?["zones"], json!([]));
+        assert_eq!(get(api, "/v2/zones").await?["metadata"]["total_count"], 1);
+        assert_eq!(get(api, "/v2/recordsets").await?["metadata"]["total_count"], 4);
+        let change = get(api, &format!("{path}/changes?sort_dir=desc")).await?["changes"][0].take();
+        assert_eq!(change["serial"], serial(&world, 1).unwrap().number());
+        assert!(change["request_id"].is_string(), "{change}");
+        let events = world.store().read(|tx| Box::pin(outbox::first(tx, "info", 1000))).await?;
+        let last_of = |kind| events.iter().rposition(|event| event.body.contains(kind)).unwrap();
+        assert!(last_of("dns.zone.create") > last_of("dns.zone.delete"));
+
+        post(api, &format!("{path}/tasks/rollback"), json!({"serial": first.number()})).await?;
+        world.zone_becomes(&zone, "ACTIVE").await?;
+        assert_eq!(served(&world, 1, &last.name, RecordType::A), [""; 0]);
+        Ok(())
+    });
+}
+
+#[test]
+fn pending_deletion_is_undone_at_any_moment() {
+    run(async {
+        let world = World::start(Spec::all_in_one().nameservers(2)).await?;
+        let zone = create(&world).await?;
+        for delay in [0, 1, 20, 2_000, 400_000].map(Duration::from_millis) {
+            let before = serial(&world, 1).unwrap();
+            world.nameserver(2).behave(ServerBehaviour::Silent);
+            world.api().delete_zone(&zone).await?;
+            world.advance(delay).await;
+            assert_eq!(world.api().zone(&zone).await?.action, "DELETE");
+            world.nameserver(2).behave(ServerBehaviour::Normal);
+            undelete(&world, &zone).await?;
+            world.advance(SETTLE).await;
+            for server in [1, 2] {
+                assert_eq!(served(&world, server, WWW, RecordType::A), ["192.0.2.1"], "{delay:?}");
+                assert!(serial(&world, server).unwrap().is_newer_than(before), "{delay:?}");
+            }
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn serial_passes_that_of_a_later_zone_of_the_name() {
+    run(async {
+        let world = World::start(Spec::all_in_one().nameservers(1)).await?;
+        let (api, zone) = (world.api(), create(&world).await?);
+        delete(&world, &zone).await?;
+        let file = "$ORIGIN example.org.\n$TTL 60\n@ SOA ns a.example.org. 2026010100 1 2 3 4\n@ NS ns.example.\n\
+                    www A 192.0.2.9\n";
+        post(api, "/v2/zones/tasks/imports", json!({"zonefile": file})).await?;
+        world.advance(SETTLE).await;
+        let other = get(api, "/v2/zones").await?["zones"][0]["id"].take();
+        // The name server keeps an abandoned zone.
+        let abandon = format!("/v2/zones/{}/tasks/abandon", other.as_str().unwrap());
+        assert_eq!(api.json(Method::POST, &abandon, None).await?.0, 204);
+        assert_eq!(served(&world, 1, WWW, RecordType::A), ["192.0.2.9"]);
+
+        assert_eq!(try_undelete(api, &zone).await?.1["serial"], 2_026_010_101);
+        world.zone_becomes(&zone, "ACTIVE").await?;
+        assert_eq!(served(&world, 1, WWW, RecordType::A), ["192.0.2.1"]);
+        Ok(())
+    });
+}
+
+#[test]
+fn zone_gets_the_current_ns_records_catalog_and_neighbours() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (api, zone) = (world.api(), world.api().create_zone("mid.example.org.").await?.id);
+        delete(&world, &zone).await?;
+        let pool = "[{name: default, ns_records: [{hostname: ns.new.example., priority: 1}], \
+                    catalog_zone: {catalog_zone_fqdn: cat.example.}}]";
+        update_pools(&world, pool).await?;
+        let parent = api.create_zone(ORIGIN).await?.id;
+        let child = api.create_zone("low.mid.example.org.").await?.id;
+        world.advance(SETTLE).await;
+
+        undelete(&world, &zone).await?;
+        world.advance(SETTLE).await;
+        assert_eq!(world.resolve("mid.example.org.", RecordType::NS).await?, ["ns.new.example."]);
+        assert!(world.resolve("mid.example.org.", RecordType::SOA).await?[0].starts_with("ns.new.example. "));
+        let member = format!("{zone}.zones.cat.example.");
+        assert_eq!(world.resolve(&member, RecordType::PTR).await?, ["mid.example.org."]);
+        assert!(api.delete_zone(&zone).await.unwrap_err().to_string().contains("zone_has_sub_zone"));
+        delete(&world, &child).await?;
+        assert!(api.delete_zone(&parent).await.unwrap_err().to_string().contains("zone_has_sub_zone"));
+        Ok(())
+    });
+}
+
+#[test]
+fn secondary_zone_is_served_only_after_a_new_transfer() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let file = |serial: u32| {
+            format!(
+                "$TTL 60\n@ SOA ns.example. a.example. {serial} 60 10 300 60\n@ NS ns.example.\nwww A 192.0.2.{serial}\n"
+            )
+        };
+        let master = world.master("192.0.2.10")?;
+        master.serve(ORIGIN, &file(5))?;
+        let new = json!({"name": ORIGIN, "type": "SECONDARY", "masters": ["192.0.2.10"]});
+        let zone = post(world.api(), "/v2/zones", new).await?["id"].as_str().unwrap().to_owned();
+        world.zone_becomes(&zone, "ACTIVE").await?;
+        delete(&world, &zone).await?;
+
+        master.serve(ORIGIN, &file(6))?;
+        assert_eq!(try_undelete(world.api(), &zone).await?.0, 202);
+        let is_served = async || {
+            let found = world.resolve(WWW, RecordType::A).await?;
+            assert_ne!(found, ["192.0.2.5"]);
+            Ok(found == ["192.0.2.6"])
+        };
+        world.until("the new version", is_served).await?;
+        world.zone_becomes(&zone, "ACTIVE").await?;
+        master.serve(ORIGIN, &file(7))?;
+        world.until("a refresh", async || Ok(world.resolve(WWW, RecordType::A).await? == ["192.0.2.7"])).await
+    });
+}
+
+#[test]
+fn other_projects_keep_no_access() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let (api, guest, zone) = (world.api(), world.api().clone().member_of("guest"), create(&world).await?);
+        let path = format!("/v2/zones/{zone}");
+        post(api, &format!("{path}/shares"), json!({"target_project_id": "guest"})).await?;
+        post(api, &format!("{path}/update_keys"), json!({"name": "certbot"})).await?;
+        let offer = post(api, &format!("{path}/tasks/transfer_requests"), json!({})).await?;
+        let set = guest.create_recordset(&zone, "guest.example.org.", "A", &["192.0.2.3"]).await?;
+        api.clone().with("X-Designate-Delete-Shares", "true").delete_zone(&zone).await?;
+        world.zone_vanishes(&zone).await?;
+        assert_eq!(get(&guest, "/v2/deleted_zones").await?["zones"], json!([]));
+        assert_eq!(try_undelete(&guest, &zone).await?.0, 404);
+
+        undelete(&world, &zone).await?;
+        assert_eq!(world.resolve(&set.name, RecordType::A).await?, ["192.0.2.3"]);
+        assert_eq!(api.recordset(&zone, &set.id).await?.rest["project_id"], "noauth-project");
+        assert_eq!(get(&guest, &path).await?["code"], 404);
+        assert_eq!(get(&guest, "/v2/recordsets").await?["metadata"]["total_count"], 0);
+        assert_eq!(get(api, &format!("{path}/update_keys")).await?["update_keys"], json!([]));
+        let accept = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
+        assert_eq!(guest.json(Method::POST, "/v2/zones/tasks/transfer_accepts", Some(&accept)).await?.0, 404);
+        Ok(())
+    });
+}
+
+#[test]
+fn list_continues_after_an_undeleted_marker() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        for name in ["c.example.", "a.example.", "b.example."] {
+            delete(&world, &world.api().create_zone(name).await?.id).await?;
+        }
+        let (mut names, mut marker) = (Vec::new(), String::new());
+        loop {
+            let page = get(world.api(), &format!("/v2/deleted_zones?limit=1{marker}")).await?;
+            let Some(id) = page["zones"][0]["id"].as_str() else { break };
+            undelete(&world, id).await?;
+            names.push(page["zones"][0]["name"].clone());
+            marker = format!("&marker={id}");
+        }
+        assert_eq!(names, ["a.example.", "b.example.", "c.example."]);
+        Ok(())
+    });
+}
