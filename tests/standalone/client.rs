@@ -1,6 +1,7 @@
 //! `ordain zone` and `ordain record` against a running server.
 
-use std::process::Command;
+use std::io::Write as _;
+use std::process::{Command, Stdio};
 
 use hickory_proto::rr::RecordType;
 use serde_json::Value;
@@ -9,6 +10,7 @@ use crate::support::dns::answer;
 use crate::support::part::program;
 use crate::support::ports::free_port;
 use crate::support::server::{Server, run};
+use crate::support::wait::until;
 
 struct Shell {
     server: Server,
@@ -20,7 +22,8 @@ impl Shell {
     /// Pages have two items, so that most lists take several.
     fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let settings = "auth.strategy = \"token\"\napi.max_limit_v2 = 2\napi.default_limit_v2 = 2\n";
+        let settings = "auth.strategy = \"token\"\napi.max_limit_v2 = 2\napi.default_limit_v2 = 2\n\
+                        dnssec.margin = \"0s\"\n";
         let server = Server::serve_natively(folder.path(), settings);
         let config = folder.path().join("ordain.toml");
         let token =
@@ -49,6 +52,22 @@ impl Shell {
     fn expect(&self, code: i32, arguments: &str, expected: &str) {
         let text = self.run(code, arguments);
         assert!(text.contains(expected), "{arguments}: {text}");
+    }
+
+    /// Runs a command on a pseudo-terminal, types a line, and returns what the terminal shows.
+    fn on_terminal(&self, arguments: &str, typed: &str) -> String {
+        let mut script = Command::new("script")
+            .args(["--quiet", "--command", &format!("\"$PROGRAM\" {arguments}"), "/dev/null"])
+            .env("PROGRAM", program())
+            .env("ORDAIN_URL", format!("http://{}", self.server.api()))
+            .env("ORDAIN_TOKEN", &self.token)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let mut keyboard = script.stdin.take().unwrap();
+        writeln!(keyboard, "{typed}").unwrap();
+        String::from_utf8(script.wait_with_output().unwrap().stdout).unwrap()
     }
 
     #[track_caller]
@@ -99,6 +118,37 @@ async fn zone_and_records_are_changed_and_rolled_back() {
     shell.expect(1, "zone delete *.org", "there is no zone *.org.");
     shell.expect(0, "zone delete example.org --wait", "example.org. is deleted\n");
     assert_eq!(shell.run(0, "zone list"), "NAME  TYPE  SERIAL  STATUS  ID\n");
+}
+
+#[tokio::test]
+async fn deletion_of_a_signed_zone_warns_on_a_terminal_and_can_be_undone() {
+    const WARNING: &str = "its parent may have its DS record";
+    let shell = Shell::new();
+    let keys = async || answer(&shell.server.dns(), "example.org.", RecordType::DNSKEY, false).await.ok();
+    shell.expect(1, "zone undelete example.org", "there is no deleted zone example.org.");
+    shell.run(0, "zone create example.org");
+    let shown = shell.on_terminal("zone delete example.org --wait", "n");
+    assert!(shown.contains("is deleted") && !shown.contains(WARNING), "{shown}");
+
+    let file = "$ORIGIN example.org.\n$TTL 1\n@ SOA ns.example. a.example.org. 1 3600 600 86400 1\n@ NS ns.example.\n";
+    std::fs::write(shell.folder.path().join("file"), file).unwrap();
+    shell.run(0, "zone import file --wait");
+    shell.run(0, "zone dnssec enable example.org");
+    until("the DS record", || shell.json("zone dnssec show example.org")["ds_was_offered"] == true);
+    let (id, before) = (shell.json("zone show example.org")["id"].take(), keys().await.unwrap());
+    let shown = shell.on_terminal("zone delete example.org", "");
+    assert!(shown.contains(WARNING) && shown.contains("was not deleted"), "{shown}");
+    assert_eq!(keys().await.unwrap(), before);
+    let shown = shell.on_terminal("zone delete example.org --wait", "y");
+    assert!(shown.contains(WARNING) && shown.contains("is deleted"), "{shown}");
+    assert_eq!(shell.run(0, "zone list --deleted --name example.org").lines().count(), 3);
+
+    assert_eq!(shell.json("zone undelete Example.org --wait")["id"], id, "the last deleted one");
+    assert_eq!(keys().await.unwrap(), before);
+    assert!(shell.on_terminal("zone delete example.org --yes", "n").contains("is being deleted"));
+    assert_eq!(shell.json("zone undelete example.org --wait")["id"], id);
+    assert_eq!(shell.run(0, "zone delete example.org --wait"), "example.org. is deleted\n");
+    shell.expect(0, &format!("zone undelete {} --wait", id.as_str().unwrap()), "ACTIVE");
 }
 
 #[test]

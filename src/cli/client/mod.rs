@@ -4,6 +4,7 @@
 //! - The token is sent only to `--url`: links in responses are not followed.
 //! - A zone name selects exactly one zone, and is never a pattern.
 
+mod deletion;
 mod dnssec;
 mod output;
 pub(super) mod record;

@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use clap::Subcommand;
 use hyper::Method;
 use ordain::remote::http::encoded;
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::dnssec::DnssecRequest;
 use super::output::{Column, fields, printable, table, text};
-use super::{Changing, Client, Connection, absolute, path};
+use super::{Changing, Client, Connection, absolute, deletion, path};
 
 const IMPORTS: &str = "/zones/tasks/imports";
 const EXPORTS: &str = "/zones/tasks/exports";
@@ -34,6 +34,9 @@ pub(in crate::cli) enum ZoneRequest {
         /// Only this name; * matches any characters.
         #[arg(long)]
         name: Option<String>,
+        /// List the deleted zones that can be undeleted.
+        #[arg(long)]
+        deleted: bool,
         #[command(flatten)]
         api: Connection,
     },
@@ -66,6 +69,16 @@ pub(in crate::cli) enum ZoneRequest {
     /// Delete a zone with all its records.
     Delete {
         /// The zone's name or id.
+        zone: String,
+        /// On a terminal, do not ask before deleting a zone whose DS record was offered.
+        #[arg(long)]
+        yes: bool,
+        #[command(flatten)]
+        options: Changing,
+    },
+    /// Bring back a deleted zone with its records and DNSSEC keys, until it is purged.
+    Undelete {
+        /// The zone's id, or its name for the last deleted zone of that name.
         zone: String,
         #[command(flatten)]
         options: Changing,
@@ -119,8 +132,11 @@ pub(in crate::cli) enum ZoneRequest {
 impl ZoneRequest {
     pub(in crate::cli) fn run(self) -> anyhow::Result<()> {
         match self {
-            Self::List { name, api } => api.run(async |client| {
+            Self::List { name, deleted, api } => api.run(async |client| {
                 let name = name.as_deref().map(absolute);
+                if deleted {
+                    return deletion::list(client, name.as_deref()).await;
+                }
                 let filters = [("name", name.as_deref()), ("sort_key", Some("name"))];
                 let zones = client.list("/zones", &filters, ("zones", "id")).await?;
                 client.print(&zones, || table(&COLUMNS, &zones))
@@ -148,9 +164,13 @@ impl ZoneRequest {
                     client.print(&zone, || table(&COLUMNS, std::slice::from_ref(&zone)))
                 })
             }
-            Self::Delete { zone, options } => {
-                options.api.run(async |client| delete(client, &zone, options.wait).await)
+            Self::Delete { zone, yes, options } => {
+                options.api.run(async |client| deletion::delete(client, &zone, yes, options.wait).await)
             }
+            Self::Undelete { zone, options } => options.api.run(async |client| {
+                let zone = deletion::undelete(client, &zone, options.wait).await?;
+                client.print(&zone, || table(&COLUMNS, std::slice::from_ref(&zone)))
+            }),
             Self::Import { files, name, options } => {
                 ensure!(name.is_none() || files.len() == 1, "--name needs exactly one file");
                 options
@@ -171,16 +191,6 @@ impl ZoneRequest {
             }),
         }
     }
-}
-
-async fn delete(client: &Client, zone: &str, wait: bool) -> anyhow::Result<()> {
-    let path = path("/zones", &client.zone(zone).await?);
-    let zone = client.call(Method::DELETE, &path, None).await?;
-    if wait && let Some(left) = client.poll(&path).await? {
-        bail!("accepted, but the zone is {}: a name server still has it", text(&left, "status"));
-    }
-    let state = if wait { "is deleted" } else { "is being deleted" };
-    client.print(&zone, || format!("{} {state}\n", printable(&text(&zone, "name"))))
 }
 
 async fn import_all(

@@ -1,0 +1,79 @@
+//! `ordain zone delete`, `ordain zone undelete` and the list of deleted zones.
+//!
+//! Invariant: only a user at a terminal is asked for confirmation, so scripts never wait for input.
+
+use std::io::{self, IsTerminal as _, Write as _};
+
+use anyhow::{Context as _, bail, ensure};
+use hyper::Method;
+use ordain::domain::ids::ZoneId;
+use serde_json::Value;
+
+use super::output::{Column, printable, table, text};
+use super::{Client, absolute, path};
+
+const DELETED_ZONES: &str = "/deleted_zones";
+const COLUMNS: [Column; 5] =
+    [("NAME", "name"), ("TYPE", "type"), ("SERIAL", "serial"), ("DELETED", "deleted_at"), ("ID", "id")];
+
+pub(super) async fn list(client: &Client, name: Option<&str>) -> anyhow::Result<()> {
+    let zones = client.list(DELETED_ZONES, &[("name", name)], ("zones", "id")).await?;
+    client.print(&zones, || table(&COLUMNS, &zones))
+}
+
+pub(super) async fn delete(client: &Client, zone: &str, yes: bool, wait: bool) -> anyhow::Result<()> {
+    let zone = client.zone(zone).await?;
+    let path = path("/zones", &zone);
+    if !yes && io::stdin().is_terminal() && io::stderr().is_terminal() {
+        match client.get(&format!("{path}/dnssec")).await {
+            Ok(dnssec) if text(&dnssec, "ds_was_offered") == "true" => confirm(&text(&zone, "name"))?,
+            Ok(_) => {}
+            // Policy may allow the deletion and not this request.
+            Err(error) => crate::cli::warn(format_args!("failed to read the zone's DNSSEC state: {error}")),
+        }
+    }
+    let zone = client.call(Method::DELETE, &path, None).await?;
+    if wait && let Some(left) = client.poll(&path).await? {
+        bail!("accepted, but the zone is {}: a name server still has it", text(&left, "status"));
+    }
+    let state = if wait { "is deleted" } else { "is being deleted" };
+    client.print(&zone, || format!("{} {state}\n", printable(&text(&zone, "name"))))
+}
+
+fn confirm(name: &str) -> anyhow::Result<()> {
+    crate::cli::warn(format_args!(
+        "{} is signed, and its parent may have its DS record. Until that is removed, any other zone of this name \
+         fails validation. `ordain zone undelete` brings back the keys only until the zone is purged.",
+        printable(name)
+    ));
+    write!(io::stderr(), "Delete the zone? [y/N] ").context("failed to write to the terminal")?;
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer).context("failed to read the answer")?;
+    ensure!(["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str()), "the zone was not deleted");
+    Ok(())
+}
+
+/// Undeletes a zone and returns it.
+pub(super) async fn undelete(client: &Client, zone: &str, wait: bool) -> anyhow::Result<Value> {
+    let path = match zone.parse::<ZoneId>() {
+        Ok(id) => format!("/zones/{id}"),
+        Err(_) => path("/zones", &last_deleted(client, &absolute(zone)).await?),
+    };
+    let zone = client.call(Method::POST, &format!("{path}/tasks/undelete"), None).await?;
+    if wait { client.until_active(&path).await } else { Ok(zone) }
+}
+
+/// The zone of this name that is being deleted, or else the one that was deleted last.
+async fn last_deleted(client: &Client, name: &str) -> anyhow::Result<Value> {
+    let named = async |list| {
+        let mut found = client.list(list, &[("name", Some(name))], ("zones", "id")).await?;
+        found.retain(|zone| text(zone, "name").eq_ignore_ascii_case(name));
+        anyhow::Ok(found)
+    };
+    // In this order, a deletion that completes between the two requests is not missed.
+    if let Some(zone) = named("/zones").await?.into_iter().find(|zone| text(zone, "action") == "DELETE") {
+        return Ok(zone);
+    }
+    let last = named(DELETED_ZONES).await?.into_iter().max_by_key(|zone| text(zone, "deleted_at"));
+    last.with_context(|| format!("there is no deleted zone {name}"))
+}
