@@ -36,6 +36,7 @@ const FILES: &[(&str, &str)] = embedded! {
     "lib/live.js"
     "lib/ui.js"
     "pages/charts.js"
+    "pages/deleted.js"
     "pages/import.js"
     "pages/reference.js"
     "pages/sign-in.js"

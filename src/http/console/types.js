@@ -47,6 +47,8 @@
  * @property {string | null} updated_at
  */
 
+/** @typedef {Pick<Zone, 'id' | 'name' | 'project_id' | 'description' | 'serial' | 'type'> & {deleted_at: string}} DeletedZone */
+
 /**
  * @typedef {{ttl: number | null, records: string[], description?: string | null}} Content
  * @typedef {Content & {id: string, zone_id: string, zone_name: string, name: string, type: string, status: string,
@@ -77,6 +79,7 @@
  * @property {{id: string, role: string, algorithm: string, key_tag: number, state: string, dnskey: string,
  *   created_at: string}[]} keys
  * @property {string[]} ds
+ * @property {boolean} ds_was_offered
  * @property {{action: string, at: string | null, waits_for: string | null} | null} next_step
  * @property {string | null} signatures_expire_at
  * @property {string | null} error

@@ -165,4 +165,21 @@ export function zoneTests() {
       await server.resolves('gone.example', 'SOA');
     });
   });
+
+  test('deleting a zone whose DS record was offered warns, and undeleting brings back its key', async () => {
+    const zone = await server.shortLivedZone('back.example.');
+    await server.api('PUT', `${zone}/dnssec`, { enabled: true });
+    await eventually(async () => assert.ok((await server.api('GET', `${zone}/dnssec`)).ds_was_offered));
+    const keys = await server.dig('back.example', 'DNSKEY');
+    await open(server, `${zone}/settings`, async (page) => {
+      await click(page, 'Delete…');
+      await shows(page, 'its parent may have its DS record');
+      await complete(page, { 'Type the zone’s name to confirm': 'back.example' }, 'Delete zone');
+      await server.resolves('back.example', 'SOA');
+      await click(page, 'Deleted zones', 'link');
+      await click(page, 'Undelete back.example.');
+      await complete(page, {}, 'Undelete zone');
+      await server.resolves('back.example', 'DNSKEY', ...keys);
+    });
+  });
 }

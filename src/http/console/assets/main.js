@@ -6,6 +6,7 @@ import { ApiError, request } from './lib/api.js';
 import { fill, h } from './lib/dom.js';
 import { refreshTimes } from './lib/format.js';
 import { button, dialog, empty, failure, iconButton, loading } from './lib/ui.js';
+import { deletedPage } from './pages/deleted.js';
 import { importPage } from './pages/import.js';
 import { referencePage } from './pages/reference.js';
 import { signInPage } from './pages/sign-in.js';
@@ -98,6 +99,7 @@ function route([name, id, tab], context) {
   const page = { ...context, session };
   if (name === 'zones' && !id) return zonesPage(page);
   if (name === 'zones' && id && /^[0-9a-f-]{36}$/.test(id)) return zonePage(page, id, tab ?? 'records');
+  if (name === 'deleted') return deletedPage(page);
   if (name === 'import') return importPage(page);
   if (name === 'status') return statusPage(page);
   return [h('h1', {}, 'Not found'), empty('There is no such page', h('a', { href: '#/zones' }, 'Go to the zones'))];

@@ -6,6 +6,7 @@ import { h, icon } from '../lib/dom.js';
 import { absolute, pattern, time, words } from '../lib/format.js';
 import { live, paged, searchBox } from '../lib/live.js';
 import { ask, badge, button, empty, field, input, section, select, statusBadge, table } from '../lib/ui.js';
+import { undelete } from './deleted.js';
 import { acceptDrops, importFile } from './import.js';
 
 const MAX_FOUND_RECORDS = 20;
@@ -41,7 +42,10 @@ function zoneTable(zones, withProject) {
   return table('zones', ['Zone', 'Status', withProject ? 'Project' : 'Type', 'Serial', 'Changed'], zones.map((zone) => ({
     cells: [
       [h('a', { href: `#/zones/${zone.id}`, 'data-key': zone.id }, zone.name), h('small', {}, zone.description)],
-      zone.action === 'DELETE' && zone.status === 'PENDING' ? badge('Deleting', 'busy') : statusBadge(zone.status),
+      h('div', { class: 'row' },
+        zone.action === 'DELETE' && zone.status === 'PENDING' ? badge('Deleting', 'busy') : statusBadge(zone.status),
+        zone.action === 'DELETE' && button('Undelete', () => undelete(zone, withProject),
+          { class: 'quiet small', 'aria-label': `Undelete ${zone.name}`, 'data-key': `undelete ${zone.id}` })),
       withProject ? zone.project_id : zone.type.charAt(0) + zone.type.slice(1).toLowerCase(),
       h('code', {}, zone.serial),
       time(zone.updated_at ?? zone.created_at),
@@ -105,7 +109,8 @@ export function zonesPage({ session, query, signal }) {
       h('h1', {}, 'Zones'),
       h('a', { class: 'button', href: '#/import' }, icon('upload'), 'Import'),
       button([icon('plus'), 'New zone'], createZone, { class: 'primary', 'aria-keyshortcuts': 'n' })),
-    h('div', { class: 'toolbar' }, search.element, session.is_admin && h('label', { class: 'check' }, all, 'All projects')),
+    h('div', { class: 'toolbar' }, search.element, session.is_admin && h('label', { class: 'check' }, all, 'All projects'),
+      h('a', { href: '#/deleted' }, 'Deleted zones')),
     zones.element,
     records.element,
   ];

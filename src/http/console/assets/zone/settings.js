@@ -1,15 +1,20 @@
 // A zone's own fields, and its deletion.
 
-/** @import {ZonePage} from '../../types.js' */
+/** @import {Dnssec, ZonePage} from '../../types.js' */
 import { h } from '../lib/dom.js';
 import { absolute, words } from '../lib/format.js';
-import { ask, button, field, form, input, submit, toast } from '../lib/ui.js';
+import { ask, button, field, form, input, notice, submit, toast } from '../lib/ui.js';
 
 /** @param {ZonePage} page */
-function remove({ zone, call }) {
+async function remove({ zone, call }) {
+  // Policy may allow the deletion and not this request.
+  /** @type {Dnssec | null} */
+  const dnssec = await call('GET', '/dnssec').catch(() => null);
   const typed = input({ required: true, autofocus: true });
   ask({ title: `Delete ${zone.name}`, label: 'Delete zone', danger: true }, [
-    h('p', {}, 'The zone and all its records are removed from the name servers. This cannot be undone.'),
+    h('p', {}, 'The zone and all its records are removed from the name servers. You can undelete it until it is purged.'),
+    dnssec?.ds_was_offered && notice('warn', 'This zone is signed, and its parent may have its DS record. Until that is removed, '
+      + 'any other zone of this name fails validation. The keys are lost when the zone is purged.'),
     field('Type the zone’s name to confirm', typed),
   ], async () => {
     if (absolute(typed.value).toLowerCase() !== zone.name.toLowerCase()) throw new Error('That is not this zone’s name.');
@@ -54,6 +59,6 @@ export function settingsTab(page) {
       field('Description', description),
     ], submit('Save'), save)),
     h('div', { class: 'card setting' },
-      h('div', {}, h('h2', {}, 'Delete this zone'), h('p', { class: 'hint' }, 'Export it first if you may need it again.')),
+      h('div', {}, h('h2', {}, 'Delete this zone'), h('p', { class: 'hint' }, 'It can be undeleted until it is purged. Export it first to keep it longer.')),
       button('Delete…', () => remove(page), { class: 'danger' })));
 }
