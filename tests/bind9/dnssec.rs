@@ -122,6 +122,35 @@ fn unbound_validates_our_server_and_bind() {
     }
 }
 
+/// Below an insecure delegation, a signed zone needs no delegation of its own.
+#[test]
+fn signed_child_of_an_unsigned_parent_is_insecure() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = Server::serve_natively(folder.path(), "");
+    let names = [ORIGIN, "plain.example.org.", "kid.plain.example.org."];
+    let zones = names.map(|name| create_zone(&server, name));
+    let sign =
+        |zone: &str| server.expect(200, "PUT", &format!("{zone}/dnssec"), Some(&json!({"enabled": true})));
+    let key = sign(&zones[0])["keys"][0]["dnskey"].as_str().unwrap().to_owned();
+    sign(&zones[2]);
+    for zone in &zones {
+        server.until_status(zone, "ACTIVE");
+    }
+    let port = server.dns().port;
+    let unbound = Unbound::start(port, &format!("{ORIGIN} DNSKEY {key}"), &names);
+    assert_eq!(unbound.verdict("kid.plain.example.org SOA"), "NOERROR");
+    assert_eq!(unbound.verdict("kid.plain.example.org DS"), "NOERROR");
+
+    // BIND's validator starts from the child's signatures, and asks for its DS records.
+    let (fields, public) = key.rsplit_once(' ').unwrap();
+    let anchors = folder.path().join("anchors.conf");
+    std::fs::write(&anchors, format!("trust-anchors {{ {ORIGIN} static-key {fields} \"{public}\"; }};"))
+        .unwrap();
+    let options = format!("@127.0.0.1 -p {port} -a {} +root={ORIGIN}", anchors.display());
+    let said = output("delv", &format!("{options} kid.plain.example.org SOA"));
+    assert!(said.contains("; unsigned answer"), "{said}");
+}
+
 /// Also the command line, and the keys' dependence on `[secrets] keys`.
 #[test]
 fn lost_sealing_key_keeps_the_previous_version() {

@@ -17,6 +17,7 @@ pub mod zone_table;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use self::lookup::{Found, find};
 use self::reply::Reply;
 pub(crate) use self::search::Need;
 use self::search::Search;
@@ -317,11 +318,12 @@ impl Authority {
         let (name, labels) = (&question.name, question.name.labels());
         let zone = search.enclosing(name, labels)?.ok_or(Rcode::Refused)?;
         if question.kind == kind::DS && zone.view().origin_labels() == labels && labels > 0 {
-            // A parent without the delegation does not know that the name exists.
-            let has_cut = |parent: &Arc<Cached>| {
-                parent.view().node(name.key()).is_some_and(|node| node.set(kind::NS).is_some())
+            // The DS set is the parent's (RFC 4035, section 3.1.4.1). With a zone cut between, that is not hosted here.
+            let is_parent = |above: &Arc<Cached>| {
+                above.view().is_complete()
+                    && !matches!(find(above.view(), name), (Found::Cut(_), cut) if cut < labels)
             };
-            return Ok(search.enclosing(name, labels - 1)?.filter(has_cut).unwrap_or(zone));
+            return Ok(search.enclosing(name, labels - 1)?.filter(is_parent).unwrap_or(zone));
         }
         Ok(zone)
     }

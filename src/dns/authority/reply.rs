@@ -83,6 +83,13 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
             if at == 0 && !matches!(found, Found::Cut(_)) && self.is_missing(search, &name) {
                 return Ok(Ending::Nothing(Rcode::ServFail));
             }
+            if at == 0 && wanted == kind::DS && self.is_undelegated_child(search, found) {
+                self.prove(|proofs| match found {
+                    Found::Here(_) => proofs.no_data(&name, labels),
+                    _ => proofs.no_match(&name, labels),
+                });
+                return Ok(Ending::Negative(Rcode::NoError));
+            }
             let (node, is_wildcard) = match found {
                 Found::Here(node) => (node, false),
                 Found::Wildcard(node) => (node, true),
@@ -149,6 +156,29 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
         Ok(Ending::Nothing(Rcode::NoError))
     }
 
+    /// True if the query name is the apex of another hosted zone, for which this one has no NS or DS records. The name
+    /// exists and is no alias, whatever this zone holds for it.
+    fn is_undelegated_child(&mut self, search: Search<'_>, found: Found<'_>) -> bool {
+        let name = &self.request.question.name;
+        let is_delegated = match found {
+            Found::Cut(_) => true,
+            Found::Here(node) => node.set(kind::DS).is_some(),
+            _ => false,
+        };
+        !is_delegated
+            && name.labels() > self.zone.origin_labels()
+            && self.nearest_zone(search, name) == Some(name.labels())
+    }
+
+    /// The label count of the closest hosted zone that encloses a name.
+    fn nearest_zone(&mut self, search: Search<'_>, name: &QName) -> Option<usize> {
+        let nearest = search.enclosing(name, name.labels()).unwrap_or_else(|need| {
+            self.need = Some(need);
+            None
+        });
+        nearest.map(|nearest| nearest.view().origin_labels())
+    }
+
     /// True if this zone answers for the target of an alias. Otherwise the resolver continues from there.
     fn is_here(&mut self, search: Search<'_>, target: &QName) -> bool {
         let labels = self.zone.origin_labels();
@@ -156,11 +186,7 @@ impl<'z, 'w, 'o> Reply<'z, 'w, 'o> {
         if is_parents || target.last(labels) != self.zone.origin_key() || self.is_missing(search, target) {
             return false;
         }
-        let nearest = search.enclosing(target, target.labels()).unwrap_or_else(|need| {
-            self.need = Some(need);
-            None
-        });
-        nearest.is_some_and(|nearest| nearest.view().origin_labels() == labels)
+        self.nearest_zone(search, target) == Some(labels)
     }
 
     /// True if the name belongs to a closer zone that is unavailable.
@@ -323,6 +349,8 @@ fn choose(node: NodeView<'_>, wanted: u16) -> Option<SetView<'_>> {
             let is_data = |set: &SetView<'_>| !matches!(set.kind, kind::RRSIG | kind::NSEC | kind::NSEC3);
             node.sets().filter(is_data).min_by_key(|set| set.packed.len())
         }
+        // These may share a name with a CNAME, so they are not looked for at its target (RFC 4035, section 2.5).
+        kind::RRSIG | kind::NSEC => node.set(wanted),
         _ => node.set(wanted).or_else(|| node.set(kind::CNAME)),
     }
 }

@@ -124,15 +124,34 @@ mod section_4_3_2 {
         check(&dns, "example.org.", "DS", denial);
     }
 
-    /// If the parent has no delegation, only the child knows that the name exists.
+    /// A resolver takes a denial from the child as a sign of a broken chain, and NXDOMAIN as the end of the child.
     #[test]
-    fn ds_without_a_cut_is_denied_by_the_child() {
-        let dns = authority([
-            zone("example.org.", "www 60 A 192.0.2.1"),
-            zone("sub.example.org.", "www 60 A 192.0.2.2"),
-        ]);
-        let answer = ask(&dns, "sub.example.org.", "DS");
-        assert!(answer.starts_with("NoError aa\nns sub.example.org."), "{answer}");
+    fn ds_without_a_cut_is_denied_by_the_parent() {
+        for lines in [
+            "www 60 A 192.0.2.1",
+            "ns.kid.sub 60 A 192.0.2.1",
+            "kid.sub 60 CNAME example.net.",
+            "* 60 CNAME example.net.",
+            "sub 60 DNAME example.net.",
+        ] {
+            let dns = authority([zone("example.org.", lines), zone("kid.sub.example.org.", "")]);
+            let denial = "NoError aa
+                 ns example.org. 300 SOA ns1.example.org. admin.example.org. 7 3600 600 86400 300";
+            check(&dns, "kid.sub.example.org.", "DS", denial);
+        }
+        let dns = authority([zone("example.org.", ""), zone("kid.example.org.", "")]);
+        for other in ["other.example.org.", "no.kid.example.org."] {
+            assert!(ask(&dns, other, "DS").starts_with("NXDomain"), "{other}");
+        }
+    }
+
+    /// RFC 4035, section 3.1.4.1: a server that is not authoritative for the parent answers from the child.
+    #[test]
+    fn ds_is_denied_by_the_child_if_its_parent_is_elsewhere() {
+        let dns =
+            authority([zone("example.org.", "sub 60 NS ns.example.net."), zone("kid.sub.example.org.", "")]);
+        let answer = ask(&dns, "kid.sub.example.org.", "DS");
+        assert!(answer.starts_with("NoError aa\nns kid.sub.example.org."), "{answer}");
     }
 
     /// Section 4.3.2, step 2: after a CNAME, the closest zone is authoritative.

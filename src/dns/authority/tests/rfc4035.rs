@@ -87,6 +87,17 @@ fn ds_comes_from_the_parent_when_both_zones_are_served() {
     assert_eq!(alias, "up.org. 60 CNAME, up.org. 60 RRSIG", "a zone cannot deny its own DS");
 }
 
+/// Section 2.5: RRSIG and NSEC records belong to the name of a CNAME, not to its target.
+#[test]
+fn nsec_and_rrsig_queries_do_not_follow_a_cname() {
+    let signed = authority([parent(64)]);
+    assert_eq!(outline(&signed, &with_do("up.org.", "NSEC")), "up.org. 300 NSEC, up.org. 300 RRSIG");
+    let unsigned = authority([zone("org.", "up 60 CNAME org.")]);
+    for qtype in ["NSEC", "RRSIG"] {
+        assert_eq!(outline(&unsigned, &with_do("up.org.", qtype)), "org. 300 SOA", "{qtype}");
+    }
+}
+
 #[test]
 fn proofs_follow_edits_and_earlier_versions_keep_theirs() {
     let before = parent(64);
