@@ -78,6 +78,24 @@ fn templates(texts: &[&str]) -> Vec<ordain::domain::sink::Template> {
 }
 
 #[test]
+fn rollback_does_not_restore_the_record_of_a_deleted_instance() {
+    run(async {
+        let cloud = Cloud::start().await?;
+        let Cloud { world, zone } = &cloud;
+        cloud.send(&instance_created("a", "web", &["10.0.0.1"])).await?;
+        world.zone_becomes(zone, "ACTIVE").await?;
+        let back = json!({"serial": world.api().zone(zone).await?.serial});
+        cloud.send(&instance_deleted("a")).await?;
+        let path = format!("/v2/zones/{zone}/tasks/rollback");
+        assert_eq!(world.api().json(Method::POST, &path, Some(&back)).await?.0, 200);
+        cloud.send(&instance_created("b", "web", &["10.0.0.2"])).await?;
+        world.zone_becomes(zone, "ACTIVE").await?;
+        assert_eq!(world.resolve("web.vm.example.", RecordType::A).await?, ["10.0.0.2"]);
+        Ok(())
+    });
+}
+
+#[test]
 fn instances_share_a_recordset_and_reach_the_name_server() {
     run(async {
         let cloud = Cloud::start().await?;

@@ -25,6 +25,9 @@ use crate::store::value::{Value, args, json};
 const INSERT: &str = "INSERT INTO zone_journal (zone_id, generation, seq, name, kind, before_ttl, before_records, \
      after_ttl, after_records, at, request_id, user_id, project_id, managed) VALUES";
 
+/// Whether an entry's recordset was managed. Entries of earlier releases do not say, but the service's have no author.
+pub(super) const IS_MANAGED: &str = "COALESCE(managed, user_id IS NULL AND project_id IS NULL)";
+
 /// A journal entry to insert, for a generation that has no stored entry yet.
 #[derive(Debug)]
 pub struct Line {
@@ -148,6 +151,22 @@ pub async fn between(
 ) -> Result<Vec<JournalEntry>, StoreError> {
     let (sql, args) = between_query(zone, after, upto, limit);
     tx.rows(sql, args).await?.into_iter().map(entry).collect()
+}
+
+/// Like [`between`], without the entries of managed recordsets and of the SOA record.
+pub(crate) async fn unmanaged_between(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    after: Generation,
+    upto: Generation,
+    limit: u64,
+) -> Result<Vec<JournalEntry>, StoreError> {
+    let sql = format!(
+        "SELECT generation, name, kind, before_ttl, before_records, after_ttl, after_records FROM zone_journal \
+         WHERE zone_id = $1 AND generation > $2 AND generation <= $3 AND kind <> 'SOA' AND NOT {IS_MANAGED} \
+         ORDER BY generation, seq LIMIT $4"
+    );
+    tx.rows(sql, args![zone, after, upto, limit]).await?.into_iter().map(entry).collect()
 }
 
 /// Builds the query for [`between`]. Decode its rows with [`entry`].

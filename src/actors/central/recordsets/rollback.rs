@@ -1,6 +1,9 @@
 //! Rolls a zone back to an earlier serial.
 //!
-//! Invariants: a rollback is an ordinary change set with a new generation and serial. It skips managed recordsets.
+//! Invariants:
+//! - A rollback is an ordinary change set with a new generation and serial.
+//! - It undoes only the changes of users' recordsets. Managed ones belong to their source, so it never restores, changes
+//!   or removes one, whoever the caller is.
 
 use std::collections::HashSet;
 
@@ -47,18 +50,14 @@ impl CentralService {
             recordsets::load_changeset_context(tx, &zone, names, &[], self.config.quota_rules()).await?;
         let managed: HashSet<&Place> =
             existing.rows.iter().filter(|(_, set)| set.managed).map(|(place, _)| place).collect();
-        let may_touch = cx.caller.flags.edit_managed_records;
-        // PTR records in the service's own zones belong to floating IPs, even if already deleted.
+        // PTR records in the service's own zones belong to floating IPs, whose older journal entries are not marked.
         let is_service_zone = zone.project_id.as_ref() == Some(&self.config.managed_resource_tenant_id);
         let wanted = differences.into_iter().filter(|entry| {
             let apex_ns = entry.kind == RecordType::Ns && entry.name == zone.name;
             let place = Place::of(&entry.name, entry.kind);
             let exists = existing.rows.contains_key(&place);
             // A set that did not exist then and does not exist now needs no change.
-            entry.kind != RecordType::Soa
-                && !apex_ns
-                && (may_touch
-                    || !(managed.contains(&place) || is_service_zone && entry.kind == RecordType::Ptr))
+            !(apex_ns || managed.contains(&place) || is_service_zone && entry.kind == RecordType::Ptr)
                 && (entry.before.is_some() || exists)
         });
         let wanted: Vec<JournalEntry> = wanted.collect();
@@ -104,7 +103,7 @@ fn conflicting(existing: &ChangesetContext, wanted: &[JournalEntry]) -> Vec<Subj
     found.into_iter().map(|set| Subject::Named(set.name.clone(), set.kind)).collect()
 }
 
-/// Net changes since a generation, one entry per recordset.
+/// Net changes of users' recordsets since a generation, one entry per recordset.
 async fn differences(
     tx: &mut dyn Tx,
     zone: ZoneId,
@@ -115,13 +114,13 @@ async fn differences(
     let mut folded: Vec<JournalEntry> = Vec::new();
     let mut after = since;
     loop {
-        let mut page = journal::between(tx, zone, after, newest, PAGE_SIZE).await?;
+        let mut page = journal::unmanaged_between(tx, zone, after, newest, PAGE_SIZE).await?;
         let is_last = u64::try_from(page.len()).is_ok_and(|count| count < PAGE_SIZE);
         if let Some(last) = page.last().map(|entry| entry.generation).filter(|_| !is_last) {
             // The last generation may continue past this page.
             let whole = page.iter().take_while(|entry| entry.generation < last).count();
             if whole == 0 {
-                page = journal::between(tx, zone, after, last, u64::MAX).await?;
+                page = journal::unmanaged_between(tx, zone, after, last, u64::MAX).await?;
                 after = last;
             } else {
                 after = page.get(whole.saturating_sub(1)).map_or(last, |entry| entry.generation);
@@ -130,7 +129,7 @@ async fn differences(
         }
         // Folding drops a set that was created and deleted; a later entry can add it again.
         folded = delta::fold(folded.into_iter().chain(page));
-        if folded.len() > max_recordsets.saturating_add(1) {
+        if folded.len() > max_recordsets {
             return Err(refusals::changeset_size(max_recordsets).into());
         }
         if is_last {
