@@ -2,6 +2,7 @@
 //!
 //! Invariants:
 //! - The SOA comes first, then recordsets by name and type.
+//! - Managed DS records are comments. They name keys that no export contains, so an imported copy could never be right.
 //! - All chunks show the generation that the first one saw, across concurrent changes and central instances.
 
 use std::fmt::Write as _;
@@ -26,6 +27,8 @@ use crate::transport::{Cx, Fault, Handle};
 const CHUNK_BYTES: usize = 256 * 1024;
 /// Recordsets per query.
 const PAGE_SIZE: u32 = 1000;
+/// Starts the line of a record that an import must not copy.
+const MANAGED: &str = "; managed: ";
 
 impl Handle<ReadExport> for CentralService {
     async fn handle(&self, cx: &Cx, m: ReadExport) -> Result<ExportPart, Fault> {
@@ -61,6 +64,7 @@ impl CentralService {
                         if let Some(soa) = soa {
                             write(
                                 &mut text,
+                                "",
                                 &soa.name,
                                 soa.kind,
                                 &RrSet { ttl: soa.ttl, records: soa.records },
@@ -73,8 +77,16 @@ impl CentralService {
                     let cursor = after.as_ref().map(|(name, kind)| Place::of(name, *kind));
                     let page = recordsets::page_at(tx, &zone, generation, cursor.as_ref(), PAGE_SIZE).await?;
                     let page = page.ok_or_else(refusals::export_outdated)?;
+                    let managed = recordsets::managed_ds_at(tx, &zone, generation, &page).await?;
                     for past in page.sets.into_iter().filter(|past| past.kind != RecordType::Soa) {
-                        write(&mut text, &past.name, past.kind, &past.set);
+                        let is_comment = past.kind == RecordType::DS && managed.contains(&past.name.key());
+                        write(
+                            &mut text,
+                            if is_comment { MANAGED } else { "" },
+                            &past.name,
+                            past.kind,
+                            &past.set,
+                        );
                         if text.len() >= CHUNK_BYTES {
                             let next = ExportPlace { generation, name: past.name, kind: past.kind };
                             return Ok(ExportPart { text, next: Some(next) });
@@ -92,9 +104,9 @@ impl CentralService {
 }
 
 /// Writes one line per record.
-fn write(out: &mut String, name: &Name, kind: RecordType, set: &RrSet) {
+fn write(out: &mut String, prefix: &str, name: &Name, kind: RecordType, set: &RrSet) {
     let ttl = set.ttl.map(|ttl| ttl.to_string()).unwrap_or_default();
     for data in &set.records {
-        let _ = writeln!(out, "{name} {ttl} IN {kind} {}", to_zone_file(kind, data));
+        let _ = writeln!(out, "{prefix}{name} {ttl} IN {kind} {}", to_zone_file(kind, data));
     }
 }

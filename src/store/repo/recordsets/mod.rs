@@ -26,6 +26,7 @@ pub(crate) use self::find::Listing;
 pub use self::find::{Within, find, find_in_zone};
 pub use self::generated::{Generated, generated, set_generated, set_generated_over};
 pub use self::located::{Located, locate};
+pub(crate) use self::past::managed_ds_at;
 pub use self::past::{PastPage, PastSet, page_at};
 pub use self::row::Place;
 pub(super) use self::row::{COLUMNS, FROM, recordset as read};

@@ -4,7 +4,7 @@
 //! - Pages are ordered by name and type, and form one consistent state even if read in different transactions.
 //! - A page reads at most `limit` recordsets and `limit` changes from the journal.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::row::Place;
 use crate::domain::dns::name::Name;
@@ -17,6 +17,7 @@ use crate::store::error::StoreError;
 use crate::store::repo::{journal, versions};
 use crate::store::row::Row;
 use crate::store::sql::Query;
+use crate::store::value::Value;
 
 /// An RRset as of an earlier generation.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,6 +83,42 @@ pub async fn page_at(
         }
     }
     Ok(Some(PastPage { sets: sets.into_values().collect(), next }))
+}
+
+/// The name keys of the DS sets on a page that were managed at generation `at`.
+pub(crate) async fn managed_ds_at(
+    tx: &mut dyn Tx,
+    zone: &Zone,
+    at: Generation,
+    page: &PastPage,
+) -> Result<HashSet<String>, StoreError> {
+    let keys = page.sets.iter().filter(|past| past.kind == RecordType::DS).map(|past| past.name.key().into());
+    let keys: Vec<Value> = keys.collect();
+    if keys.is_empty() {
+        return Ok(HashSet::new());
+    }
+    let mut current = Query::new("SELECT name_key, managed FROM recordsets WHERE zone_id = ");
+    current
+        .bind(zone.id)
+        .push(" AND kind = ")
+        .bind(RecordType::DS)
+        .push(" AND name_key IN ")
+        .bind_set(keys.clone());
+    let mut changes = Query::new(&format!(
+        "SELECT lower(name) AS name_key, {} AS managed FROM zone_journal WHERE zone_id = ",
+        journal::IS_MANAGED
+    ));
+    changes.bind(zone.id).push(" AND generation > ").bind(at).push(" AND kind = ").bind(RecordType::DS);
+    changes.push(" AND lower(name) IN ").bind_set(keys);
+    changes.push(" ORDER BY generation DESC, seq DESC");
+    // The oldest change comes last, and describes the recordset as it was at the generation.
+    let mut managed = HashMap::new();
+    for query in [current, changes] {
+        for mut row in tx.rows(query.sql, query.args).await? {
+            managed.insert(row.text("name_key")?, row.bool("managed")?);
+        }
+    }
+    Ok(managed.into_iter().filter_map(|(key, is_managed)| is_managed.then_some(key)).collect())
 }
 
 fn present(mut row: Row) -> Result<(Place, PastSet), StoreError> {
