@@ -118,6 +118,9 @@ fn describe(status: &Value) -> String {
         summary.extend((!value.is_empty()).then(|| (name.to_owned(), Value::String(value))));
     }
     let mut out = fields(&summary.into());
+    for warning in list("warnings").iter().filter_map(Value::as_str) {
+        let _never_fails = writeln!(out, "\nwarning: {}", printable(warning));
+    }
     if !list("keys").is_empty() {
         let _never_fails = write!(out, "\n{}", table(&KEY_COLUMNS, list("keys")));
     }

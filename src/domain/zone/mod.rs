@@ -4,6 +4,7 @@
 //! [`Progress`].
 
 pub mod changeset;
+pub(crate) mod delegation;
 pub mod delta;
 pub(crate) mod edit;
 pub mod floating_ip;

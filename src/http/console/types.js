@@ -81,6 +81,7 @@
  * @property {string | null} signatures_expire_at
  * @property {string | null} error
  * @property {string[]} undelegated_children
+ * @property {string[]} [warnings]
  */
 
 /**

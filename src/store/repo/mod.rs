@@ -20,6 +20,7 @@ mod shards;
 pub mod admin;
 pub(crate) mod catalogs;
 pub mod claims;
+pub(crate) mod delegations;
 pub mod differences;
 pub(crate) mod dnssec;
 pub mod fences;

@@ -8,6 +8,8 @@
 pub mod audit;
 pub mod blacklists;
 pub mod changes;
+#[doc(hidden)]
+pub mod delegations;
 pub mod dnssec;
 pub mod floating_ips;
 pub mod imports;
@@ -53,6 +55,7 @@ tables! {
     audit,
     blacklists,
     changes,
+    delegations,
     dnssec,
     floating_ips,
     imports,

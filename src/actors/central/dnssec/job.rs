@@ -61,8 +61,6 @@ pub(super) struct Version {
     /// The SOA record that was signed.
     pub(super) soa: Option<String>,
     pub(super) changes: Vec<Change>,
-    /// The names at which a delegation came or went.
-    pub(super) cuts: Vec<Name>,
     /// `changes` replace all stored signatures.
     pub(super) is_whole: bool,
     /// The earliest expiry in `signed` is out of date.
@@ -106,7 +104,6 @@ pub(super) async fn sign(mut transaction: Box<dyn Tx>, snapshot: Snapshot) -> Re
         (snapshot, &mut *transaction);
     let serial = serial_checks::of_zone(tx, &zone).await?.next_serial(zone.serial, now);
     let is_whole = changed.is_none();
-    let cuts = changed.iter().flatten().filter(|(_, is_cut)| *is_cut).map(|(name, _)| name.clone()).collect();
     let pool = pools::get(tx, zone.pool_id).await?;
     let soa = pool.and_then(|pool| soa_text(&Zone { serial, ..zone.clone() }, &pool));
     let mut greatest_ttl = old.as_ref().map_or(0, |old| old.greatest_ttl);
@@ -118,7 +115,6 @@ pub(super) async fn sign(mut transaction: Box<dyn Tx>, snapshot: Snapshot) -> Re
             serial,
             soa,
             changes: Vec::new(),
-            cuts,
             is_whole,
             renews: false,
             signed: None,
@@ -163,7 +159,7 @@ pub(super) async fn sign(mut transaction: Box<dyn Tx>, snapshot: Snapshot) -> Re
     let changes = blocking(move || sign_all(draft.tasks(&parameters, predecessors), &parameters)).await?;
     let signed =
         Some(Signed { basis, greatest_ttl, expires_at, renew_at: schedule.renewal(zone.id, expires_at) });
-    Ok(Version { zone, serial, soa, changes, cuts, is_whole, renews, signed, schedule })
+    Ok(Version { zone, serial, soa, changes, is_whole, renews, signed, schedule })
 }
 
 /// Reads what [`Draft::new`] needs for the changed names, and for a slice of those that expire before `renew_before`.

@@ -10,6 +10,7 @@ mod handlers;
 mod job;
 pub(super) mod signer;
 mod steps;
+mod warnings;
 
 use crate::domain::dnssec::canonical::fits_nsec3;
 use crate::domain::dnssec::key::SigningError;

@@ -155,10 +155,7 @@ async fn commit(tx: &mut dyn Tx, version: &Version, now: Timestamp) -> Result<()
     let progress = Progress { generation, ..context.zone.progress };
     let mut zone = Zone { serial: *serial, ttl: read.ttl, progress, ..context.zone };
     write_version(tx, &mut zone, context.soa, soa.clone(), now).await?;
-    // The owner may have deleted or added NS records of its own for a hosted child.
-    for name in &version.cuts {
-        delegations::update_parents(tx, name, now).await?;
-    }
+    delegations::update_edited(tx, read, now).await?;
 
     let mut signed = signed.clone();
     if let Some(signed) = signed.as_mut().filter(|_| version.renews)

@@ -119,9 +119,7 @@ impl CentralService {
         let must_renew = renew_at.is_some_and(|due| due <= at.now) && !zone.progress.is_unpublished();
         let event = step.or(must_renew.then_some("renewed signatures"));
         begin_version(tx, &mut zone, event, &author, at.now).await?;
-        if step.is_some() && lifecycle.keys.is_empty() {
-            delegations::update_all(tx, &mut zone, false, at.now).await?;
-        }
+        delegations::update_all(tx, &mut zone, !lifecycle.keys.is_empty(), at.now).await?;
         let renew_at = renew_at.map(|due| if due <= at.now { at.now.plus(RENEWAL_RETRY) } else { due });
         let due = lifecycle.next_check(at.now, &at.policy).into_iter().chain(renew_at).min();
         dnssec::put(tx, id, &state, due).await?;
@@ -167,7 +165,7 @@ async fn observe(
 async fn hosted_parent(tx: &mut dyn Tx, zone: &Zone) -> Result<Option<(Zone, Vec<Vec<u8>>)>, StoreError> {
     let Some(id) = zone.parent_id else { return Ok(None) };
     let Some(parent) = zones::get_any(tx, id).await? else { return Ok(None) };
-    let [ns, ds] = delegations::stored(tx, &parent, &zone.name).await?;
+    let [ns, ds] = delegations::visible(tx, &parent, &zone.name).await?;
     if ns.is_none() || !delegations::is_signed(tx, &parent).await? {
         return Ok(None);
     }

@@ -4,6 +4,7 @@
 
 use super::transfer_requests::target;
 use crate::actors::central::api::transfers::{AcceptTransfer, FindTransferAccepts, GetTransferAccept};
+use crate::actors::central::dnssec::delegations;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::authorize::scope;
@@ -111,6 +112,7 @@ impl CentralService {
         zone.project_id = Some(owner.clone());
         zones::update(tx, &mut zone, now).await?;
         recordsets::reassign_all(tx, zone.id, owner).await?;
+        delegations::update_around(tx, &zone, Vec::new(), now).await?;
         // A zone cannot be shared with its owner.
         shares::delete_with(tx, zone.id, owner).await?;
         request.status = TransferStatus::Complete;

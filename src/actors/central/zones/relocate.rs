@@ -2,7 +2,7 @@
 //!
 //! Invariants: an abandoned zone is deleted immediately, without touching name servers. A moved zone gets the new
 //! pool's NS set and is reparented within that pool. Both leave the old pool's catalog zone and
-//! update the delegation in a signed parent. Recovery publishes those.
+//! update the delegations in the signed zones that they affect. Recovery publishes those.
 
 use super::handlers::lock_visible;
 use super::writes;
@@ -142,7 +142,8 @@ impl CentralService {
         let adopted: Vec<_> = adopted.map(|z| z.id).collect();
         zones::reparent(tx, &adopted, Some(zone.id), now).await?;
         zones::update(tx, &mut zone, now).await?;
-        delegations::update_parents(tx, &zone.name, now).await?;
+        let former_children = below.into_iter().filter(|z| z.parent_id == Some(zone.id)).map(|z| z.name);
+        delegations::update_around(tx, &zone, former_children.collect(), now).await?;
         publishing::catalog::remove_member(tx, &before, now).await?;
         self.emit(tx, cx, Event::ZoneUpdated(&before, &zone), now).await?;
         Ok(())

@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::status::ReportZone;
 use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
+use crate::actors::central::dnssec::delegations;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::repair::serials;
 use crate::domain::auth::policy::Target;
@@ -23,6 +24,7 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::domain::zone::serial_check::SerialCheck;
 use crate::domain::zone::status::{Outcome, Verdict};
+use crate::store::repo::delegations::child_names;
 use crate::store::repo::nameserver_states::{self, NameserverState};
 use crate::store::repo::{claims, serial_checks, zone_problems, zones};
 use crate::store::{StoreError, Tx};
@@ -176,13 +178,23 @@ async fn apply_reports(
             }
             Verdict::Gone(progress) => {
                 zone.progress = progress;
-                zones::mark_gone(tx, &zone, now).await?;
+                remove(tx, &zone, now).await?;
             }
         }
     }
     zones::advance_all(tx, &mut updated, now).await?;
     claims::release(tx, &settled, now).await?;
     Ok(to_wake)
+}
+
+/// Ends a deletion. Children that were created meanwhile pass to the zone's parent, which must delegate them.
+async fn remove(tx: &mut dyn Tx, zone: &Zone, now: Timestamp) -> Result<(), StoreError> {
+    let children = if zone.parent_id.is_some() { child_names(tx, zone.id).await? } else { Vec::new() };
+    zones::mark_gone(tx, zone, now).await?;
+    if !children.is_empty() {
+        delegations::update_around(tx, zone, children, now).await?;
+    }
+    Ok(())
 }
 
 fn shows_serial(answer: Answer, zone: &Zone) -> bool {

@@ -7,6 +7,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Serialize;
 use uuid::Uuid;
 
+use crate::actors::central::api::delegations::FindDelegationWarnings;
 use crate::actors::central::api::dnssec::{
     Awaited, ChangeDnssec, Command, DnssecStatus, GetDnssec, KeyStatus,
 };
@@ -101,12 +102,15 @@ pub(super) fn routes(routes: &mut Routes) {
 
 async fn show(ctx: Ctx, path: ZonePath) -> Answer {
     let status = ctx.central(GetDnssec(path.zone_id)).await?;
-    Ok(json(&mut HttpResponse::Ok(), &View::of(path.zone_id, &status)))
+    let warnings = ctx.central(FindDelegationWarnings(path.zone_id)).await?;
+    Ok(json(&mut HttpResponse::Ok(), &View::of(path.zone_id, &status, &warnings)))
 }
 
 async fn change(ctx: &Ctx, zone_id: ZoneId, command: Command) -> Answer {
     let status = ctx.central(ChangeDnssec { zone_id, command }).await?;
-    Ok(json(&mut HttpResponse::Ok(), &View::of(zone_id, &status)))
+    // The change is committed, so the response must not be an error.
+    let warnings = ctx.central(FindDelegationWarnings(zone_id)).await.unwrap_or_default();
+    Ok(json(&mut HttpResponse::Ok(), &View::of(zone_id, &status, &warnings)))
 }
 
 fn choice<T>(input: Input<'_>, names: &[&str], read: fn(&str) -> Option<T>) -> Result<T, ApiError> {
@@ -154,6 +158,8 @@ struct View<'a> {
     error: Option<&'a str>,
     /// Up to 100 hosted child zones that fail validation until this zone has NS records for them.
     undelegated_children: Vec<&'a str>,
+    /// What an owner must correct in the zone's parent, if that is hosted here.
+    warnings: &'a [String],
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -201,7 +207,7 @@ enum WaitsFor {
 }
 
 impl<'a> View<'a> {
-    fn of(zone_id: ZoneId, status: &'a DnssecStatus) -> Self {
+    fn of(zone_id: ZoneId, status: &'a DnssecStatus, warnings: &'a [String]) -> Self {
         let key = |key: &'a KeyStatus| KeyView {
             id: key.id,
             role: key.role,
@@ -238,6 +244,7 @@ impl<'a> View<'a> {
             signatures_expire_at: status.expires_at.map(ApiTime),
             error: status.error.as_deref(),
             undelegated_children: status.undelegated.iter().map(Name::as_str).collect(),
+            warnings,
         }
     }
 }

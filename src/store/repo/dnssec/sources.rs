@@ -95,14 +95,6 @@ pub(crate) async fn all(tx: &mut dyn Tx, zone: &Zone) -> Result<Sources, StoreEr
     }
 }
 
-/// The names of a zone's direct children, and of the delegations that the service manages in it.
-pub(crate) async fn delegation_names(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<Name>, StoreError> {
-    let sql = "SELECT name_key FROM zones WHERE parent_id = $1 AND deleted = '0' UNION SELECT name_key FROM recordsets \
-               WHERE zone_id = $1 AND managed AND kind IN ($2, $3) AND name_key <> $4";
-    let rows = tx.rows(sql, args![zone.id, RecordType::Ns, RecordType::DS, zone.name.key()]).await?;
-    rows.into_iter().map(|mut row| row.name("name_key")).collect()
-}
-
 /// Up to 100 direct children for which a zone has no NS records.
 pub(crate) async fn undelegated(tx: &mut dyn Tx, zone: ZoneId) -> Result<Vec<Name>, StoreError> {
     let sql = "SELECT c.name FROM zones c WHERE c.parent_id = $1 AND c.deleted = '0' AND c.action <> 'DELETE' \

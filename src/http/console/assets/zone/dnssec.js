@@ -102,6 +102,7 @@ export function dnssecTab({ call, changed, signal }) {
           button(null, () => toggle(dnssec, send), control)),
         error && notice('bad', error),
         children.length > 0 && notice('warn', `These child zones need NS records here, or they fail validation: ${children.join(', ')}`),
+        ...(dnssec.warnings ?? []).map((warning) => notice('warn', warning)),
         step && nextStep(step, send),
         ds.length > 0 && snippet(`DS record${ds.length > 1 ? 's' : ''} for your registrar`, ds.join('\n'))),
       keyList(dnssec, send),

@@ -1,0 +1,148 @@
+//! The delegation of a hosted child zone: what a signed parent should hold, and what its owner must correct.
+//!
+//! A signed zone proves that a name without NS records is no zone, so validators would reject an undelegated child.
+//!
+//! Invariants:
+//! - The result depends only on the present state of the zones, not on the event that led to it.
+//! - A delegation is added only within one pool and project. It is then maintained while both zones share a pool, and
+//!   handed to the parent's owner once they do not.
+//! - The DS records are those that the child offers, which its rollover has made safe.
+
+#[cfg(test)]
+mod tests;
+
+use super::Zone;
+use super::managed::{Mode, Wanted};
+use super::recordset::Recordset;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
+use crate::domain::dns::zonefile::read_stored;
+use crate::domain::dnssec::key::Key;
+use crate::domain::ids::{PoolId, ProjectId, ZoneId};
+
+/// A hosted zone, as far as its delegation depends on it.
+#[derive(Debug, Clone)]
+pub(crate) struct Child {
+    pub(crate) name: Name,
+    pub(crate) pool_id: PoolId,
+    pub(crate) project_id: Option<ProjectId>,
+    pub(crate) parent_id: Option<ZoneId>,
+    /// The NS records at its apex.
+    pub(crate) servers: Vec<String>,
+    /// The data of the DS records that it offers.
+    pub(crate) offered: Vec<String>,
+    /// The keys that sign its DNSKEY set.
+    pub(crate) keys: Vec<Key>,
+}
+
+/// One name in a parent zone, with the hosted zones of that name.
+#[derive(Debug, Clone)]
+pub(crate) struct Delegation {
+    /// The parent's recordsets at the name.
+    pub(crate) sets: Vec<Recordset>,
+    /// The parent's highest zone cut or DNAME above the name. Resolvers never see what is below it.
+    pub(crate) occluded_by: Option<(Name, RecordType)>,
+    /// A name between the parent's apex and this one with DS records. Validators expect a signed zone there.
+    pub(crate) ds_above: Option<Name>,
+    /// At most one per pool, oldest first, without those that are being deleted.
+    pub(crate) zones: Vec<Child>,
+}
+
+impl Child {
+    fn is_served_by(&self, host: &str) -> bool {
+        self.servers.iter().any(|server| server.eq_ignore_ascii_case(host))
+    }
+
+    fn has_key_for(&self, ds: &str) -> bool {
+        let names_a_key = |ds: Vec<u8>| self.keys.iter().any(|key| key.is_named_by(&ds, &self.name));
+        read_stored(RecordType::DS, ds).is_ok_and(|data| names_a_key(data.to_wire()))
+    }
+}
+
+impl Delegation {
+    pub(crate) fn set(&self, kind: RecordType) -> Option<&Recordset> {
+        self.sets.iter().find(|set| set.kind == kind)
+    }
+
+    /// The parent's NS and DS recordsets.
+    pub(crate) fn stored(&self) -> impl Iterator<Item = &Recordset> {
+        self.sets.iter().filter(|set| matches!(set.kind, RecordType::Ns | RecordType::DS))
+    }
+
+    /// The managed recordsets that a signed parent should have at the name.
+    pub(crate) fn wanted(&self, parent: &Zone) -> Vec<Wanted> {
+        let Some((child, mode)) = self.source(parent) else { return Vec::new() };
+        // A tenant's NS records may lead to other servers, which do not have the child's keys.
+        let leads_here = self.set(RecordType::Ns).is_none_or(|set| {
+            set.managed
+                || (!set.records.is_empty() && set.records.iter().all(|host| child.is_served_by(host)))
+        });
+        let digests = if leads_here { child.offered.clone() } else { Vec::new() };
+        let wanted =
+            |(kind, records)| Wanted { mode: mode.clone(), ..Wanted::new(child.name.clone(), kind, records) };
+        [(RecordType::Ns, child.servers.clone()), (RecordType::DS, digests)].map(wanted).into()
+    }
+
+    /// The zone from which the delegation is derived.
+    fn source(&self, parent: &Zone) -> Option<(&Child, Mode)> {
+        if self.set(RecordType::Cname).is_some() {
+            return None;
+        }
+        let is_managed = self.stored().any(|set| set.managed);
+        let is_own = |child: &&Child| child.project_id == parent.project_id;
+        // Below a zone cut, a closer zone has taken the delegation over.
+        let is_in_use = is_managed && self.occluded_by.is_none();
+        match self.zones.iter().find(|child| child.pool_id == parent.pool_id) {
+            Some(child) if child.parent_id == Some(parent.id) => {
+                (is_managed || is_own(&child)).then_some((child, Mode::Maintain))
+            }
+            Some(child) => is_in_use.then_some((child, Mode::Maintain)),
+            None => {
+                let child = self.zones.iter().find(is_own).or_else(|| self.zones.first())?;
+                is_in_use.then_some((child, Mode::HandOver))
+            }
+        }
+    }
+
+    /// What keeps `child` from validating, as sentences for its owner. `parent` is the closest hosted zone above it.
+    pub(crate) fn warnings(&self, child: &Child, parent: &Name, is_signed: bool) -> Vec<String> {
+        match &self.occluded_by {
+            Some(_) if !is_signed => return Vec::new(),
+            Some((at, RecordType::Ns)) => {
+                return vec![format!(
+                    "{parent} delegates {at} to a zone that is not hosted here. Delegate this zone in that one, \
+                     or delete those NS records"
+                )];
+            }
+            Some((at, kind)) => {
+                return vec![format!("The {kind} record at {at} in {parent} hides this zone. Delete it")];
+            }
+            None => {}
+        }
+        let served = |kind| self.set(kind).filter(|set| !set.records.is_empty());
+        let stray = |at| format!("{parent} has DS records at {at}, which is no zone. Delete them");
+        let mut warnings = Vec::from_iter(self.ds_above.as_ref().filter(|_| is_signed).map(stray));
+        let servers = child.servers.join(" ");
+        match served(RecordType::Ns) {
+            _ if !is_signed => {}
+            None if self.set(RecordType::Cname).is_some() => warnings.push(format!(
+                "{parent} is signed and has a CNAME recordset instead of NS records for this zone. Delete it"
+            )),
+            None => warnings.push(format!(
+                "{parent} is signed and has no NS records for this zone. Add them there: {servers}"
+            )),
+            Some(set) if set.managed || set.records.iter().all(|host| child.is_served_by(host)) => {}
+            Some(_) => warnings.push(format!(
+                "The NS records for this zone in {parent} name other servers. Replace them with: {servers}"
+            )),
+        }
+        let is_stale = |set: &Recordset| !set.managed && !set.records.iter().any(|ds| child.has_key_for(ds));
+        if served(RecordType::DS).is_some_and(is_stale) {
+            let remedy = if child.offered.is_empty() { "" } else { ", or replace them with those in ds" };
+            warnings.push(format!(
+                "The DS records for this zone in {parent} match none of its keys. Delete them{remedy}"
+            ));
+        }
+        warnings
+    }
+}

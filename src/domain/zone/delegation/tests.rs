@@ -1,0 +1,115 @@
+//! Tests of the rules for delegations.
+
+use super::*;
+use crate::domain::time::Timestamp;
+use crate::domain::zone::edit::tests::zone;
+use crate::domain::zone::managed;
+
+const DS: &str = "1 13 99 00";
+
+fn name() -> Name {
+    Name::parse("kid.sub.example.org.").unwrap()
+}
+
+fn child(parent: &Zone) -> Child {
+    Child {
+        name: name(),
+        pool_id: parent.pool_id,
+        project_id: parent.project_id.clone(),
+        parent_id: Some(parent.id),
+        servers: vec!["ns.here.".into()],
+        offered: vec![DS.into()],
+        keys: Vec::new(),
+    }
+}
+
+/// `sets` are type and data, where `*` marks a managed recordset.
+fn delegation(parent: &Zone, sets: &[(&str, &str)], child: Option<Child>) -> Delegation {
+    let set = |(kind, data): &(&str, &str)| Recordset {
+        records: vec![(*data).to_owned()],
+        managed: kind.ends_with('*'),
+        ..Recordset::managed(
+            parent,
+            name(),
+            kind.trim_end_matches('*').parse().unwrap(),
+            Timestamp::default(),
+        )
+    };
+    Delegation {
+        sets: sets.iter().map(set).collect(),
+        occluded_by: None,
+        ds_above: None,
+        zones: Vec::from_iter(child),
+    }
+}
+
+/// The types that are written, where `*` marks a managed recordset and `-` a deletion.
+fn writes(parent: &Zone, delegation: &Delegation) -> String {
+    let stored = delegation.stored().cloned().collect();
+    let show = |write: managed::Write| match write.after {
+        Some(set) => format!("{}{}", set.kind, if set.managed { "*" } else { "" }),
+        None => format!("-{}", write.before.unwrap().kind),
+    };
+    let planned = managed::plan(parent, stored, delegation.wanted(parent), Timestamp::default());
+    planned.into_iter().map(show).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn delegation_follows_the_pool_and_project_of_the_child() {
+    let parent = zone();
+    let own = child(&parent);
+    let foreign = Child { project_id: Some(ProjectId::new("other")), ..own.clone() };
+    let moved = |child: &Child| Child { pool_id: PoolId::random(), parent_id: None, ..child.clone() };
+    let outdated = [("NS*", "ns.old."), ("DS*", "2 13 99 00")];
+    for (child, if_missing, if_outdated) in [
+        (Some(moved(&own)), "", "NS DS"),
+        (Some(moved(&foreign)), "", "NS DS"),
+        (Some(own), "NS* DS*", "NS* DS*"),
+        (Some(foreign), "", "NS* DS*"),
+        (None, "", "-DS -NS"),
+    ] {
+        assert_eq!(writes(&parent, &delegation(&parent, &[], child.clone())), if_missing, "{child:?}");
+        assert_eq!(writes(&parent, &delegation(&parent, &outdated, child.clone())), if_outdated, "{child:?}");
+    }
+}
+
+#[test]
+fn own_recordsets_stay_and_decide_about_the_ds() {
+    let parent = zone();
+    for (sets, expected) in [
+        (&[("NS", "NS.here.")][..], "DS*"),
+        (&[("NS", "ns.elsewhere."), ("DS*", DS)], "-DS"),
+        (&[("DS", "2 13 99 00")], "NS*"),
+        (&[("CNAME", "example.net.")], ""),
+    ] {
+        assert_eq!(writes(&parent, &delegation(&parent, sets, Some(child(&parent)))), expected, "{sets:?}");
+    }
+}
+
+#[test]
+fn delegation_of_a_grandchild_ends_once_a_zone_cut_occludes_it() {
+    let parent = zone();
+    let grandchild = Child { parent_id: Some(ZoneId::random()), ..child(&parent) };
+    let mut delegation = delegation(&parent, &[("NS*", "ns.here."), ("DS*", DS)], Some(grandchild));
+    assert_eq!(writes(&parent, &delegation), "");
+    delegation.occluded_by = Some((name().parent().unwrap(), RecordType::Ns));
+    assert_eq!(writes(&parent, &delegation), "-DS -NS");
+}
+
+#[test]
+fn warnings_name_what_to_correct() {
+    let parent = zone();
+    for (sets, is_signed, expected) in [
+        (&[][..], false, None),
+        (&[], true, Some("no NS records")),
+        (&[("CNAME", "example.net.")], true, Some("CNAME")),
+        (&[("NS", "ns.elsewhere.")], true, Some("name other servers")),
+        (&[("NS", "ns.here."), ("DS*", DS)], true, None),
+        (&[("NS*", "ns.here."), ("DS", DS)], true, Some("match none of its keys")),
+        (&[("DS", DS)], false, Some("match none of its keys")),
+    ] {
+        let warnings = delegation(&parent, sets, None).warnings(&child(&parent), &parent.name, is_signed);
+        assert_eq!(warnings.len(), usize::from(expected.is_some()), "{sets:?}: {warnings:?}");
+        assert!(warnings.concat().contains(expected.unwrap_or_default()), "{sets:?}: {warnings:?}");
+    }
+}
