@@ -26,6 +26,7 @@ use crate::dns::authority::{Peer, TransportProtocol};
 use crate::dns::fake_server::{FakeNet, FakeServer};
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
+use crate::domain::time::Timestamp;
 use crate::http::LocalApi;
 use crate::store::Store;
 use crate::transport::{Cx, Faked, Service, ServiceRef, TransportExt as _};
@@ -103,6 +104,21 @@ impl World {
             tokio::time::sleep(outage).await;
         }
         Self::begin(spec, time, net, store).await
+    }
+
+    /// Like [`Self::crash`], on a machine whose wall clock shows `now`, which may be in the past.
+    ///
+    /// # Errors
+    /// If the restart fails.
+    pub async fn crash_and_set_clock(self, now: Timestamp) -> Result<Self, Failure> {
+        let time = match self.time.hand {
+            Some(_) => {
+                let (clock, hand) = Clock::by_hand(now);
+                Time { clock, hand: Some(hand) }
+            }
+            None => Time { clock: Clock::following_tokio(now), hand: None },
+        };
+        Self { time, ..self }.crash().await
     }
 
     /// Restarts the services with a sink that runs the handlers in `enabled`, whose zones exist by now. The sink gets

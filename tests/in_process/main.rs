@@ -43,4 +43,10 @@ mod slow {
     fn a_year_of_dnssec_rollovers_and_crashes_stays_valid() {
         crate::dnssec::timeline::simulate(365, 12);
     }
+
+    #[test]
+    fn zones_validate_under_many_mixes_of_features() {
+        let accepted = crate::dnssec::model::run_seeds(4..104);
+        assert!(accepted.values().all(|count| *count > 0), "an operation never took effect: {accepted:?}");
+    }
 }

@@ -1,7 +1,11 @@
 //! DNSSEC on the paused clock: the API, hosted children, and time.
 
 mod caches;
+mod delegations;
+mod family;
+pub(crate) mod model;
 pub(crate) mod timeline;
+mod validator;
 
 use std::time::Duration;
 
