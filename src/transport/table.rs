@@ -7,7 +7,7 @@
 //!
 //! The macro generates the [`Message`] impls, a `Handlers` trait that requires a handler for every row,
 //! `routes::<H>()`, and `describe`, which passes every row to a [`Visit`]. A table whose messages are
-//! `pub(crate)` starts with `@visibility pub(crate),`, so that only `describe` is public.
+//! `pub(crate)` starts with `@visibility pub(crate),`.
 //!
 //! Invariants: a row without a struct, a handler without a row and a mounted row without a handler do not compile.
 
@@ -53,7 +53,7 @@ macro_rules! rpcs {
         }
 
         /// Passes every message type of this table to `visit`.
-        pub fn describe<V: $crate::transport::Visit>(visit: &mut V) {
+        $visibility fn describe<V: $crate::transport::Visit>(visit: &mut V) {
             $(visit.message::<$message>();)+
         }
     };

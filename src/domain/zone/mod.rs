@@ -4,6 +4,8 @@
 //! [`Progress`].
 
 pub mod changeset;
+pub(crate) mod delegation;
+pub(crate) mod deleted;
 pub mod delta;
 pub(crate) mod edit;
 pub mod floating_ip;

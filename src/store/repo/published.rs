@@ -38,9 +38,10 @@ pub struct PublishedZone {
     pub serial: Serial,
     /// The generation published under `serial`.
     pub generation: Generation,
-    /// The zone must not be served: it is being deleted, has never been transferred from its masters, or has expired.
+    /// The zone must not be served: it is being deleted, has never been transferred from its masters, has expired, or
+    /// was undeleted and is not signed yet.
     pub withheld: bool,
-    /// The zone is withheld only until the next transfer from its masters.
+    /// The zone is withheld only until the next transfer from its masters, or until it is signed.
     pub missing: bool,
 }
 

@@ -2,9 +2,14 @@
 
 mod caches;
 mod clocks;
+mod delegations;
+mod family;
+pub(crate) mod model;
 mod move_in;
 mod served;
 pub(crate) mod timeline;
+mod undelete;
+mod validator;
 
 use std::time::Duration;
 

@@ -4,10 +4,10 @@
 //! - Message values are already syntactically valid.
 //! - A reply reflects the database after the change, and is sent only once the change is durable.
 
-#[doc(hidden)]
-pub mod audit;
+pub(crate) mod audit;
 pub mod blacklists;
 pub mod changes;
+pub(crate) mod deleted_zones;
 pub mod dnssec;
 pub mod floating_ips;
 pub mod imports;
@@ -20,13 +20,11 @@ pub mod pools;
 pub mod propagation;
 pub mod quotas;
 pub mod recordsets;
-#[doc(hidden)]
-pub mod refresh;
+pub(crate) mod refresh;
 pub mod reports;
 pub mod services;
 pub mod shares;
-#[doc(hidden)]
-pub mod signing;
+pub(crate) mod signing;
 pub mod sink;
 pub mod static_tokens;
 pub mod status;
@@ -55,6 +53,7 @@ tables! {
     audit,
     blacklists,
     changes,
+    deleted_zones,
     dnssec,
     floating_ips,
     imports,

@@ -57,6 +57,8 @@ pub(crate) struct Signing {
     pub(crate) may_have_ds: bool,
     /// Why no rollover is planned, if the owner can change that.
     pub(crate) pause: Option<String>,
+    /// What an owner must correct in the zone's hosted parent.
+    pub(crate) warnings: Vec<String>,
 }
 
 /// Starts an import whose zone is signed from its first version on.

@@ -12,6 +12,8 @@ mod job;
 pub(super) mod signer;
 mod status;
 mod steps;
+pub(super) mod undelete;
+mod warnings;
 
 use crate::domain::dnssec::canonical::fits_nsec3;
 use crate::domain::dnssec::key::SigningError;

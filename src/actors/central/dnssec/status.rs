@@ -1,5 +1,6 @@
 //! The DNSSEC state of a zone, as its owner sees it.
 
+use super::warnings;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::dnssec::{Awaited, DnssecStatus, KeyStatus};
 use crate::actors::central::api::signing::Signing;
@@ -14,7 +15,10 @@ use crate::store::{StoreError, Tx};
 
 impl CentralService {
     pub(super) async fn signing(&self, tx: &mut dyn Tx, zone: &Zone) -> Result<Signing, StoreError> {
-        let Some(state) = dnssec::get(tx, zone.id).await? else { return Ok(Signing::default()) };
+        let warnings = warnings::of_zone(tx, zone).await?;
+        let Some(state) = dnssec::get(tx, zone.id).await? else {
+            return Ok(Signing { warnings, ..Signing::default() });
+        };
         let State { lifecycle, signed, error, .. } = &state;
         let key = |(key, cohort): &(Key, Cohort)| KeyStatus {
             id: key.id,
@@ -51,6 +55,7 @@ impl CentralService {
         };
         Ok(Signing {
             status,
+            warnings,
             extra: lifecycle.extra.iter().map(ToString::to_string).collect(),
             may_have_ds: lifecycle.may_have_ds(),
             pause: lifecycle.pause().filter(|_| lifecycle.enabled).map(str::to_owned),

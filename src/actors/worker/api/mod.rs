@@ -3,8 +3,7 @@
 //! Invariant: any message may be lost, duplicated or delayed. A message only names what to check; the work to do is in
 //! the database.
 
-#[doc(hidden)]
-pub mod audit;
+pub(crate) mod audit;
 pub mod dnssec;
 
 use serde::{Deserialize, Serialize};

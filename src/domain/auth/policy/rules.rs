@@ -235,4 +235,5 @@ rules! {
     GetZoneDnssec "get_zone_dnssec" = "rule:get_zone";
     UpdateZoneDnssec "update_zone_dnssec" = "rule:update_zone";
     ImportZoneDnssecKeys "import_zone_dnssec_keys" = "rule:update_zone_dnssec";
+    UndeleteZone "undelete_zone" = "rule:create_zone and rule:delete_zone";
 }

@@ -117,6 +117,8 @@ struct View<'a> {
     extra_dnskeys: &'a [String],
     /// The DS records that the parent zone should have. Empty until it is safe to add one.
     ds: &'a [String],
+    /// The parent zone may have a DS record of these keys, even if `ds` is empty now.
+    ds_was_offered: bool,
     next_step: Option<StepView<'a>>,
     /// No signature expires earlier.
     signatures_expire_at: Option<ApiTime>,
@@ -124,6 +126,8 @@ struct View<'a> {
     error: Option<&'a str>,
     /// Up to 100 hosted child zones that fail validation until this zone has NS records for them.
     undelegated_children: Vec<&'a str>,
+    /// What an owner must correct in the zone's parent, if that is hosted here.
+    warnings: &'a [String],
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -209,10 +213,12 @@ impl<'a> View<'a> {
             keys: status.keys.iter().map(key).collect(),
             extra_dnskeys: &signing.extra,
             ds: &status.ds,
+            ds_was_offered: signing.may_have_ds,
             next_step: status.next_step.as_ref().map(step).or(pause),
             signatures_expire_at: status.expires_at.map(ApiTime),
             error: status.error.as_deref(),
             undelegated_children: status.undelegated.iter().map(Name::as_str).collect(),
+            warnings: &signing.warnings,
         }
     }
 }
