@@ -41,7 +41,7 @@ pub(crate) async fn check_served(
     let ask = async |name: &Name, kind: RecordType| {
         let name = wire_name(name).map_err(|_| Finding::NotServed)?;
         let ask = Ask { message: query(&name, kind), tcp, signed_by: signed_by.clone(), timeout };
-        Answer::of(name, kind, exchange.exchange(server, &ask).await.map_err(|_| Finding::Silent)?)
+        Answer::of(name, kind, &exchange.exchange(server, &ask).await.map_err(|_| Finding::Silent)?)
     };
     // The SOA record comes first, so that the other answers are of at least its version.
     let soa = ask(&expected.zone, RecordType::SOA).await?;
@@ -88,7 +88,7 @@ fn decode(kind: RecordType, data: &[u8]) -> Option<DNSSECRData> {
 }
 
 impl Answer {
-    fn of(name: rr::Name, kind: RecordType, message: Message) -> Result<Self, Finding> {
+    fn of(name: rr::Name, kind: RecordType, message: &Message) -> Result<Self, Finding> {
         let code = message.metadata.response_code;
         if !message.metadata.authoritative || !matches!(code, ResponseCode::NoError | ResponseCode::NXDomain)
         {

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::key::Key;
 use super::lifecycle::Lifecycle;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
@@ -33,8 +34,8 @@ pub(crate) struct Expected {
 impl Expected {
     pub(crate) fn new(zone: Name, serial: Serial, lifecycle: Option<&Lifecycle>, now: Timestamp) -> Self {
         let signers = || lifecycle.into_iter().flat_map(Lifecycle::signing_keys);
-        let key_signers = signers().filter(|key| key.role.signs_keys()).map(|key| key.dnskey()).collect();
-        let data_signers = signers().filter(|key| key.role.signs_data()).map(|key| key.dnskey()).collect();
+        let key_signers = signers().filter(|key| key.role.signs_keys()).map(Key::dnskey).collect();
+        let data_signers = signers().filter(|key| key.role.signs_data()).map(Key::dnskey).collect();
         let mut dnskeys = lifecycle.map(Lifecycle::dnskeys).unwrap_or_default();
         dnskeys.sort_unstable();
         Self { zone, serial, dnskeys, key_signers, data_signers, delegation: None, now }

@@ -121,6 +121,7 @@ fn child(mut row: Row) -> Result<Child, StoreError> {
         servers: if row.is_null("records")? { Vec::new() } else { row.json("records")? },
         offered: lifecycle.iter().flat_map(Lifecycle::offered).map(|key| key.ds_text(&name)).collect(),
         keys: keys.cloned().collect(),
+        has_extra_keys: lifecycle.as_ref().is_some_and(|lifecycle| !lifecycle.extra.is_empty()),
         name,
     })
 }

@@ -282,3 +282,21 @@ fn next_step_hands_over_a_delegation_that_nothing_maintains() {
         Ok(())
     });
 }
+
+#[test]
+fn rollover_waits_for_the_owner_of_a_closer_zone_in_another_pool() {
+    run(async {
+        let (middle, name) = ("a.example.org.", "b.a.example.org.");
+        let family = Family::start(&[middle, name]).await?;
+        family.move_pool(&family.zone(middle).await).await.unwrap();
+        family.settle().await?;
+        // Without this cut, the top zone's delegation of the child looks as if resolvers used it.
+        let cut = [delete(middle, "DS"), delete(middle, "NS")];
+        family.change(&family.zone(TOP).await, &cut).await.unwrap();
+        let child = family.zone(name).await;
+        family.roll_over(&child).await.unwrap();
+        family.settle().await?;
+        assert_eq!(family.status(&child).await.unwrap()["next_step"]["waits_for"], "ds_added");
+        Ok(())
+    });
+}

@@ -276,7 +276,8 @@ impl Family {
                 }
             }
             if start.elapsed() > Duration::from_secs(1800) {
-                return Err(format!("the zones do not settle: {busy:?}").into());
+                let status = self.status(busy.as_ref().unwrap_or(&zones[0])).await;
+                return Err(format!("the zones do not settle: {busy:?}, {status:?}").into());
             } else if busy.is_some() || zones != last {
                 (last, since) = (zones, Instant::now());
             } else if since.elapsed() >= QUIET {

@@ -118,13 +118,12 @@ async fn of_parent(
     (parent, generation): (ZoneId, Generation),
     now: Timestamp,
 ) -> Result<Option<(Expected, Vec<Nameserver>)>, StoreError> {
-    let Some(parent) = zones::get_any(tx, parent).await? else { return Ok(None) };
+    let hosted = hosted_parent(tx, child).await?.filter(|(hosted, _)| hosted.id == parent);
+    let Some((parent, mut ds)) = hosted else { return Ok(None) };
     let Some((mut expected, servers)) = expected(tx, &parent, generation, now).await? else {
         return Ok(None);
     };
-    if let Some((_, mut ds)) = hosted_parent(tx, child).await?.filter(|(found, _)| found.id == parent.id) {
-        ds.sort_unstable();
-        expected.delegation = Some((child.name.clone(), ds));
-    }
+    ds.sort_unstable();
+    expected.delegation = Some((child.name.clone(), ds));
     Ok(Some((expected, servers)))
 }

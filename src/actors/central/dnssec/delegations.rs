@@ -6,15 +6,16 @@
 //! - Recordsets that a tenant wrote are never changed.
 //! - Recovery publishes a changed zone, unless the caller does.
 
+use std::cmp::Reverse;
+
 use crate::actors::central::recordsets::writer::ZoneWriter;
 use crate::domain::dns::name::Name;
-use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
-use crate::domain::zone::Zone;
 use crate::domain::zone::delegation::Delegation;
 use crate::domain::zone::managed::{self, Wanted};
 use crate::domain::zone::recordset::Recordset;
+use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::{delegations, dnssec, zones};
 use crate::store::{StoreError, Tx};
 
@@ -70,15 +71,27 @@ pub(super) async fn is_signed(tx: &mut dyn Tx, zone: &Zone) -> Result<bool, Stor
     Ok(!zone.progress.is_deleting() && state.is_some_and(|state| !state.lifecycle.keys.is_empty()))
 }
 
-/// The parent's NS and DS recordsets at a name, unless a zone cut or DNAME above it hides them from resolvers.
-pub(super) async fn visible(
+/// The hosted zone, in any pool, in which resolvers find the delegation of `zone`, and what it holds for it.
+pub(super) async fn closest_above(
     tx: &mut dyn Tx,
-    parent: &Zone,
-    name: &Name,
-) -> Result<[Option<Recordset>; 2], StoreError> {
-    let found = delegations::load(tx, parent, std::slice::from_ref(name)).await?.pop();
-    let found = found.filter(|delegation| delegation.occluded_by.is_none());
-    Ok([RecordType::Ns, RecordType::DS].map(|kind| found.as_ref()?.set(kind).cloned()))
+    zone: &Zone,
+) -> Result<Option<(Zone, Delegation)>, StoreError> {
+    let mut above = zones::ancestors(tx, &zone.name).await?;
+    above.retain(|parent| parent.kind != ZoneKind::Catalog && !parent.progress.is_deleting());
+    above.sort_by_key(|parent| (Reverse(parent.name.label_count()), parent.pool_id != zone.pool_id));
+    for parent in above {
+        let Some(delegation) = delegations::load(tx, &parent, std::slice::from_ref(&zone.name)).await?.pop()
+        else {
+            continue;
+        };
+        // With split horizon, a parent in another pool delegates to the zone of this name in its own pool.
+        if parent.pool_id == zone.pool_id
+            || delegation.zones.iter().all(|child| child.pool_id != parent.pool_id)
+        {
+            return Ok(Some((parent, delegation)));
+        }
+    }
+    Ok(None)
 }
 
 /// Updates the delegations of `names` in the zones above `name`, in any pool. Returns the zones that changed.

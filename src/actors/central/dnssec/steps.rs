@@ -167,8 +167,10 @@ async fn observe_parent(
     at: &Moment,
 ) -> Result<(), StoreError> {
     match (lifecycle.wait, seen) {
-        (Wait::Servers { zone: parent, .. }, _) if parent != zone.id && zone.parent_id != Some(parent) => {
-            lifecycle.begin(Wait::Parent, at.now);
+        (Wait::Servers { zone: parent, .. }, _) if parent != zone.id => {
+            if hosted_parent(tx, zone).await?.is_none_or(|(hosted, _)| hosted.id != parent) {
+                lifecycle.begin(Wait::Parent, at.now);
+            }
         }
         (Wait::Parent, Some(Observation::Ds { records, ttl })) => {
             lifecycle.saw_ds_ttl(ttl.map(|ttl| ttl.min(MAX_CACHE_SECONDS)));
@@ -189,17 +191,20 @@ async fn observe_parent(
 }
 
 /// The zone's parent with the data of its DS records for the zone, if it is signed here and delegates the zone.
+/// A closer zone in another pool is the real parent, which only its owner can speak for.
 pub(super) async fn hosted_parent(
     tx: &mut dyn Tx,
     zone: &Zone,
 ) -> Result<Option<(Zone, Vec<Vec<u8>>)>, StoreError> {
     let Some(id) = zone.parent_id else { return Ok(None) };
-    let Some(parent) = zones::get_any(tx, id).await? else { return Ok(None) };
-    let [ns, ds] = delegations::visible(tx, &parent, &zone.name).await?;
-    if ns.is_none() || !delegations::is_signed(tx, &parent).await? {
+    let closest = delegations::closest_above(tx, zone).await?;
+    let Some((parent, delegation)) = closest.filter(|(parent, _)| parent.id == id) else { return Ok(None) };
+    let is_visible = delegation.occluded_by.is_none() && delegation.set(RecordType::Ns).is_some();
+    if !is_visible || !delegations::is_signed(tx, &parent).await? {
         return Ok(None);
     }
-    let ds = ds.iter().flat_map(|set| &set.records).filter_map(|text| read_stored(RecordType::DS, text).ok());
+    let ds = delegation.set(RecordType::DS).into_iter().flat_map(|set| &set.records);
+    let ds = ds.filter_map(|text| read_stored(RecordType::DS, text).ok());
     let ds = ds.map(|data| data.to_wire()).collect();
     // Read again, so that its generation includes the DS records that were just read.
     Ok(zones::get_any(tx, id).await?.map(|parent| (parent, ds)))

@@ -33,6 +33,8 @@ pub(crate) struct Child {
     pub(crate) offered: Vec<String>,
     /// The keys that sign its DNSKEY set.
     pub(crate) keys: Vec<Key>,
+    /// It publishes the keys of another signer, whose DS records may still be needed.
+    pub(crate) has_extra_keys: bool,
 }
 
 /// One name in a parent zone, with the hosted zones of that name.
@@ -138,10 +140,13 @@ impl Delegation {
         }
         let is_stale = |set: &Recordset| !set.managed && !set.records.iter().any(|ds| child.has_key_for(ds));
         if served(RecordType::DS).is_some_and(is_stale) {
-            let remedy = if child.offered.is_empty() { "" } else { ", or replace them with those in ds" };
-            warnings.push(format!(
-                "The DS records for this zone in {parent} match none of its keys. Delete them{remedy}"
-            ));
+            let remedy = match (child.has_extra_keys, child.offered.is_empty()) {
+                (true, _) => "Add those in ds before its name servers change",
+                (false, true) => "Delete them",
+                (false, false) => "Delete them, or replace them with those in ds",
+            };
+            warnings
+                .push(format!("The DS records for this zone in {parent} match none of its keys. {remedy}"));
         }
         warnings
     }

@@ -20,6 +20,7 @@ fn child(parent: &Zone) -> Child {
         servers: vec!["ns.here.".into()],
         offered: vec![DS.into()],
         keys: Vec::new(),
+        has_extra_keys: false,
     }
 }
 
