@@ -96,6 +96,9 @@ impl Upgraded {
         let pools = output(ordain(&["pool", "generate", "--config"]).arg(server.config()));
         let yaml = |text: &str| serde_yaml_ng::from_str::<Value>(text).unwrap();
         found.extend(differences("pools", &yaml(self.facts["pools"].as_str().unwrap()), &yaml(&pools)));
+        // The fixture's signatures have expired since it was recorded.
+        found
+            .retain(|difference| !difference.contains("dnssec.error was null, is \"Signatures have expired"));
         assert!(found.is_empty(), "{}", found.join("\n"));
 
         // The name server decrypts the sealed secrets, too.
@@ -172,6 +175,13 @@ impl Upgraded {
         eventually(async || {
             let lines = dig(self.dns, &["_acme-new.signed.example.net.", "TXT", "+dnssec"]);
             if key_tag(&lines).as_ref() == Some(&released_tag) { Ok(()) } else { Err(format!("{lines:?}")) }
+        })
+        .await;
+        let zone = self.list("/v2/zones?name=signed.example.net.", "zones").remove(0);
+        let path = format!("/v2/zones/{}/dnssec", zone["id"].as_str().unwrap());
+        eventually(async || {
+            let status = self.request("admin", "GET", &path, "").1;
+            if status["error"].is_null() { Ok(()) } else { Err(status.to_string()) }
         })
         .await;
     }
