@@ -167,10 +167,11 @@ async fn observe_parent(
     at: &Moment,
 ) -> Result<(), StoreError> {
     match (lifecycle.wait, seen) {
-        (Wait::Servers { zone: parent, .. }, _) if parent != zone.id => {
-            if hosted_parent(tx, zone).await?.is_none_or(|(hosted, _)| hosted.id != parent) {
-                lifecycle.begin(Wait::Parent, at.now);
-            }
+        (Wait::Servers { zone: parent, .. }, _)
+            if parent != zone.id
+                && hosted_parent(tx, zone).await?.is_none_or(|(hosted, _)| hosted.id != parent) =>
+        {
+            lifecycle.begin(Wait::Parent, at.now);
         }
         (Wait::Parent, Some(Observation::Ds { records, ttl })) => {
             lifecycle.saw_ds_ttl(ttl.map(|ttl| ttl.min(MAX_CACHE_SECONDS)));
