@@ -7,6 +7,7 @@ use serde_json::json;
 use crate::support::nameserver::CATALOG;
 use crate::support::server::Server;
 use crate::support::update::create_zone;
+use crate::support::wait::until_some;
 
 /// Writes members straight into the catalog, because creating their zones would take minutes.
 const ADD_MEMBERS: &str = "
@@ -37,7 +38,8 @@ fn new_member_of_a_large_catalog_travels_by_ixfr() {
         dig.args(["@127.0.0.1", "-p", &port, "+noall", "+answer", "+time=60", CATALOG, kind]);
         String::from_utf8(dig.output().unwrap().stdout).unwrap()
     };
-    let whole = dig("AXFR");
+    // On a busy machine, loading the catalog takes longer than a request waits for it.
+    let whole = until_some("a transfer", || Some(dig("AXFR")).filter(|text| text.contains("SOA")));
     assert_eq!(whole.matches("PTR").count(), 100_000);
     let serial = whole.split_whitespace().nth(6).unwrap();
 

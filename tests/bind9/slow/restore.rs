@@ -92,7 +92,10 @@ fn audit_brings_back_a_zone_that_was_removed_by_hand() {
     for server in &cloud.servers {
         server.shell(match server.product {
             Product::Bind => "rndc -s 192.0.2.11 -p 953 -k /etc/bind/rndc.key delzone example.org",
-            Product::PowerDns => "pdnsutil --config-dir=/etc/powerdns delete-zone example.org",
+            Product::PowerDns => {
+                // Otherwise it answers from its cache, and counts as current before it has the zone again.
+                "pdnsutil --config-dir=/etc/powerdns delete-zone example.org; pdns_control --config-dir=/etc/powerdns purge"
+            }
             Product::Nsd => "nsd-control -c /etc/nsd/nsd.conf delzone example.org",
             Product::Knot => "knotc -c /etc/knot/knot.conf -b -f zone-purge example.org",
         });
