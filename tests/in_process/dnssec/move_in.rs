@@ -64,7 +64,7 @@ fn imported_zone_is_never_served_unsigned() {
         let task = import(&world, &format!("@ DNSKEY {}\n", public(1, 257)), keys).await?.1;
         let task = finished(&world, &task).await?;
         assert!(
-            task["status"] == "COMPLETE" && task["message"].as_str().unwrap().contains("signed anew"),
+            task["status"] == "COMPLETE" && task["message"].as_str().unwrap().contains("signed again"),
             "{task}"
         );
         let zone = task["zone_id"].as_str().unwrap();

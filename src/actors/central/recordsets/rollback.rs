@@ -3,7 +3,7 @@
 //! Invariants:
 //! - A rollback is an ordinary change set with a new generation and serial.
 //! - It undoes only the changes of users' recordsets. Managed ones belong to their source, so it never restores, changes
-//!   or removes one, whoever the caller is.
+//!   or removes one, even for an administrator.
 
 use std::collections::HashSet;
 

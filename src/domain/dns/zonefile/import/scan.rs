@@ -232,7 +232,7 @@ impl Scan<'_> {
             let counts: Vec<String> = counts.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
             let subject = if total == 1 { "record was" } else { "records were" };
             let outcome = match self.check_key {
-                Some(_) => "the zone is signed anew",
+                Some(_) => "the zone is signed again",
                 None => {
                     "the zone is served unsigned, so remove its DS record from the parent zone first, or import it with its keys"
                 }
