@@ -18,7 +18,7 @@ pub(super) const DEFAULT_START_TIME: Timestamp = Timestamp::from_micros(1_767_22
 /// Broker timeouts, generous enough for a busy machine.
 const BROKER_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Where a world differs from the defaults of `ordain serve`.
+/// The settings in which a world differs from `ordain serve`.
 const PRESETS: &str = r#"
     database.url = "sqlite::memory:"
     database.acquire_timeout = "30s"
@@ -37,9 +37,9 @@ pub struct Spec {
     pub(super) held: bool,
     pub(super) beginning: Timestamp,
     pub(super) real_time: bool,
-    /// What the world's own client sends as `X-Auth-Token`.
+    /// The `X-Auth-Token` of the world's own client.
     pub(super) token: Option<SecretToken>,
-    /// The texts of [`Self::with_toml`] so far.
+    /// The configuration layers added by [`Self::with_toml`].
     toml: Vec<String>,
 }
 
@@ -76,7 +76,7 @@ impl Spec {
         self
     }
 
-    /// Sets any keys of the configuration file, over those of earlier calls.
+    /// Sets any keys of the configuration file. Later calls override earlier ones.
     ///
     /// # Errors
     /// If a key is unknown or a value invalid. Also after [`Self::over`], [`Self::configured`] or
@@ -153,7 +153,7 @@ impl Spec {
         self
     }
 
-    /// Modifies the keys of [`Config`]. [`Self::with_toml`] reaches all keys.
+    /// Modifies the keys of [`Config`]. Use [`Self::with_toml`] for the others.
     #[must_use]
     pub fn configured(mut self, change: impl FnOnce(&mut Config)) -> Self {
         change(&mut self.settings);
@@ -183,7 +183,7 @@ fn load(texts: &[String]) -> Result<Settings, Failure> {
     let layers = layers.build()?;
     let mut settings = Settings::from_tree(layers.clone().try_deserialize()?)
         .map_err(|mistakes| ConfigError::Mistakes { mistakes })?;
-    // A world listens only where it is told to. The presets cannot say so, because a file must name an address.
+    // Remove the default listen addresses here, because a configuration file cannot leave them empty.
     if layers.get::<Value>("api.listen").is_err() {
         settings.api.listen.clear();
     }

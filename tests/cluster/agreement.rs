@@ -202,7 +202,7 @@ async fn stray_central_that_started_first_is_named_and_replaced_by_stopping_it()
     central.start_again();
     for part in [&mut central, &mut mdns] {
         let health = part.until_wants(|health| health.contains("stop the central on stray"));
-        assert!(health.contains("1 zones") && health.contains("a.db"), "{health}");
+        assert!(health.contains(", 1 zone)") && health.contains("a.db"), "{health}");
     }
     assert!(ns_set(plan.dns).await.is_ok(), "a stray central must not take DNS down");
     plan.until_finding("health", "stop the central on stray");

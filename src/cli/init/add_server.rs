@@ -138,6 +138,7 @@ async fn await_zones(
     let (store, deadline, host) = (open_store(config).await?, Instant::now() + limit, server.host());
     loop {
         match served_zones(&store, config, &host_port(dns)).await? {
+            Ok(1) => return print_stdout(format_args!("{host} serves the zone.\n")),
             Ok(count) => return print_stdout(format_args!("{host} serves all {count} zones.\n")),
             Err(reason) if Instant::now() >= deadline => bail!(
                 "{host} is in the pool, but {reason}. Ordain keeps trying; see `ordain zone show` and the logs of both \

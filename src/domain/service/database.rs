@@ -45,6 +45,7 @@ impl fmt::Display for DatabaseUser {
         write!(f, "on {} uses {}", self.host, self.location)?;
         let id = self.state.id.as_deref().unwrap_or("none");
         match self.state.zones {
+            Some(1) => write!(f, " (id {id}, 1 zone)"),
             Some(zones) => write!(f, " (id {id}, {zones} zones)"),
             None => write!(f, " (id {id})"),
         }

@@ -125,16 +125,19 @@ impl<'a> Poller<'a> {
 
     /// Reports each server that did not answer or is behind.
     pub(super) fn report(&self, findings: &Findings<'_>) {
+        let zones = |count| if count == 1 { String::from("1 zone") } else { format!("{count} zones") };
         for Server { at, unanswered, behind, .. } in &self.servers {
             let (unanswered, behind) = (unanswered.load(Ordering::Relaxed), behind.load(Ordering::Relaxed));
             if unanswered > 0 {
                 let problem = format!(
-                    "did not answer for {unanswered} zones; where it is ahead of the database, it will ignore changes"
+                    "did not answer for {}; where it is ahead of the database, it will ignore changes",
+                    zones(unanswered)
                 );
                 findings.warn(format!("name server {at}"), problem);
             }
             if behind > 0 {
-                let problem = format!("lacks {behind} zones or has older serials; they will be propagated");
+                let problem =
+                    format!("lacks {} or has older serials; they will be propagated", zones(behind));
                 findings.warn(format!("name server {at}"), problem);
             }
         }

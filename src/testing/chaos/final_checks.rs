@@ -46,7 +46,7 @@ impl FinalChecks<'_> {
         self.region.wait_all_serving().await;
         let Some((api, _)) = self.region.api(0) else { return Err("no API is running".into()) };
         self.settled(&api).await?;
-        // The writers around a restore delete any zone, and nobody knows what they leave.
+        // The writers that run during a restore may delete any zone, including the alias's.
         super::aliases::check_resolved(self.region, &api, self.known.is_empty()).await?;
         // Only the audit finds a zone that a server lost while it was ACTIVE.
         sleep(AUDIT_INTERVAL + AUDIT_SLACK).await;
