@@ -185,12 +185,7 @@ impl Kind {
         }
         let undone = load.now();
         sleep(self.aftermath()).await;
-        let restarted = match self {
-            Self::Kill(_) | Self::Drain(_) => vec![victim],
-            Self::Restore => restore::STOPPED.to_vec(),
-            _ => Vec::new(),
-        };
-        Ok(Injected { title: self.title(), victim, restarted, at, undone, until: load.now() })
+        Ok(Injected { title: self.title(), victim, at, undone, until: load.now() })
     }
 }
 

@@ -172,16 +172,11 @@ async fn run(options: &Options, folder: &Path) -> anyhow::Result<()> {
     watching.await?;
     log("waiting until all is settled, then comparing");
     let findings = judge::judge(&load, &nova, &serials, &binds).await?;
-    let after = memory(&cluster);
-    let memory = SERVICES.iter().zip(before).zip(after).map(|((name, before), after)| {
-        let ended = injected.iter().filter(|fault| fault.restarted.contains(name)).count();
-        ((*name).to_owned(), before, after, ended)
-    });
     let report = Report {
         command,
         rate: options.rate,
         notifications: Notifications::of(&nova, options.instances),
-        memory: memory.collect(),
+        memory: [before, memory(&cluster)],
         faults: injected,
         samples: std::mem::take(&mut *load.samples.lock()),
         serial_checks: serials.questions(),
@@ -231,9 +226,7 @@ fn command(options: &Options) -> anyhow::Result<String> {
 
 fn write_report(file: &Path, text: &str) -> anyhow::Result<()> {
     let old = std::fs::read_to_string(file).unwrap_or_default();
-    let time = now();
-    let date = time.get(..10).unwrap_or_default();
-    std::fs::write(file, page::with_run(&old, &format!("On {date}: {text}")))?;
+    std::fs::write(file, page::with_run(&old, text))?;
     Ok(())
 }
 

@@ -19,8 +19,6 @@ const USUAL: Duration = Duration::from_secs(1);
 pub(crate) struct Injected {
     pub(crate) title: String,
     pub(crate) victim: &'static str,
-    /// The services that the fault ended.
-    pub(crate) restarted: Vec<&'static str>,
     pub(crate) at: Duration,
     pub(crate) undone: Duration,
     pub(crate) until: Duration,
@@ -62,8 +60,8 @@ pub(crate) struct Report {
     pub(crate) notifications: Notifications,
     pub(crate) findings: Findings,
     pub(crate) serial_checks: u64,
-    /// Process name, MiB before the first fault, MiB at the end, restarts.
-    pub(crate) memory: Vec<(String, u64, u64, usize)>,
+    /// The resident MiB of each process, before the first fault and at the end.
+    pub(crate) memory: [Vec<u64>; 2],
     pub(crate) took: Duration,
 }
 
@@ -111,6 +109,12 @@ impl Report {
             "| from the last fault until every zone was ACTIVE or gone | {:.1} s |",
             f.settled.as_secs_f64()
         )?;
+        let [before, after] =
+            self.memory.each_ref().map(|each| each.iter().max().copied().unwrap_or_default());
+        writeln!(
+            out,
+            "| memory of the largest process before the faults / at the end | {before} / {after} MiB |"
+        )?;
         writeln!(out, "| lost, doubled, stuck or otherwise wrong | **{}** |\n", f.wrong.len())?;
         if !f.wrong.is_empty() {
             writeln!(out, "```text")?;
@@ -137,17 +141,14 @@ impl Report {
                 self.samples.iter().filter(|s| (fault.at..fault.until).contains(&s.at)).collect::<Vec<_>>()
             };
             let samples: Vec<_> = those.iter().flat_map(|fault| during(fault)).collect();
-            let recovery: Vec<_> = those.iter().map(|fault| recovery(fault, &during(fault))).collect();
+            let slowest = those.iter().filter_map(|fault| recovery(fault, &during(fault))).max();
+            let recovery = slowest.map_or_else(
+                || String::from("none"),
+                |(began, ended)| format!("{:.1} / {:.1}", began.as_secs_f64(), ended.as_secs_f64()),
+            );
             let notified =
                 n.until_active(|at| those.iter().any(|fault| (fault.at..fault.until).contains(at)));
-            line(out, title, those.len(), &samples, &notified, &recovery.join(", "))?;
-        }
-        writeln!(
-            out,
-            "\n| process | MiB before the faults | MiB at the end | restarts |\n|---|---|---|---|"
-        )?;
-        for (name, before, after, ended) in &self.memory {
-            writeln!(out, "| {name} | {before} | {after} | {ended} |")?;
+            line(out, title, those.len(), &samples, &notified, &recovery)?;
         }
         Ok(())
     }
@@ -181,13 +182,10 @@ impl Report {
 }
 
 /// When the last affected change was sent, relative to the start and the end of the fault.
-fn recovery(fault: &Injected, samples: &[&Sample]) -> String {
+fn recovery(fault: &Injected, samples: &[&Sample]) -> Option<(Duration, Duration)> {
     let met = |sample: &&&Sample| sample.failure.is_some() || sample.active.is_some_and(|took| took > USUAL);
-    let Some(last) = samples.iter().filter(met).map(|sample| sample.at).max() else {
-        return String::from("none");
-    };
-    let since = |from: Duration| last.saturating_sub(from).as_secs_f64();
-    format!("{:.1} / {:.1}", since(fault.at), since(fault.undone))
+    let last = samples.iter().filter(met).map(|sample| sample.at).max()?;
+    Some((last.saturating_sub(fault.at), last.saturating_sub(fault.undone)))
 }
 
 fn line(

@@ -16,7 +16,7 @@ use crate::nova::Nova;
 use crate::oracle::Oracle;
 
 /// The services that use the database.
-pub(crate) const STOPPED: [&str; 4] = ["central1", "central2", "mdns1", "mdns2"];
+const STOPPED: [&str; 4] = ["central1", "central2", "mdns1", "mdns2"];
 /// The time between the backup and the restore.
 const BACKUP_AGE: Duration = Duration::from_secs(5);
 
