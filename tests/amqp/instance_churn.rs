@@ -14,8 +14,8 @@ use ordain::config::{AmqpConfig, BrokerUrl, Config};
 use ordain::transport::suite::patient;
 use ordain::transport::suite::probe::{InLane, Nudge, PassGate, Probe, ProbeState, routes};
 use ordain::transport::{
-    Amqp, Cx, Drained, Fault, FaultCode, Host, HostConfig, Place, RetryPolicy, Service, ServiceRef, Serving,
-    Transport, run_threaded,
+    Amqp, Cx, Drained, Fault, FaultCode, Host, HostConfig, Place, QueueLimits, RetryPolicy, Service,
+    ServiceRef, Serving, Transport, run_threaded,
 };
 use tokio::time::{Instant, timeout};
 
@@ -168,7 +168,9 @@ fn assert_casts_wait_for_next_instance(quorum: bool, stall: bool) {
     run_threaded(async move {
         let wire = Wire::to(Rabbit::shared().address());
         let on = node_at(&at(wire.address()), &unique_prefix(), quorum).await;
-        let permits = HostConfig { permits: 1, ..HostConfig::default() };
+        // One cast waits in the instance for the only permit. On a slow machine it must not be shed as overload.
+        let queue = QueueLimits { patience: LIMIT, ..HostConfig::default().queue };
+        let permits = HostConfig { permits: 1, queue, ..HostConfig::default() };
         let (state, place) = (ProbeState::new(), Place::current().unwrap());
         let inbox = Host::start(Arc::clone(&state), routes(), permits, &place);
         let serving = on.serve(Probe::endpoint(), inbox).await.unwrap();
