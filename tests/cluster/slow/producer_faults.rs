@@ -83,7 +83,7 @@ async fn killed(region: &mut Region) {
         let asked = other(victim);
         let round = region.begin_round().await;
         region.parts[victim].kill();
-        let what = if leads { "kill -9 of the leader" } else { "kill -9 of another" };
+        let what = if leads { "kill -9 of the leader" } else { "kill -9 of a follower" };
         let (_, took) = region
             .settled(asked, what, |settled| !settled.members.iter().any(|name| name.starts_with(&of(victim))))
             .await;
@@ -93,7 +93,7 @@ async fn killed(region: &mut Region) {
         let (_, took) = region
             .settled(asked, "the producer to rejoin", |settled| settled.members.len() == PRODUCERS)
             .await;
-        region.note(&format!("{what}, started again, until it has its share"), took);
+        region.note(&format!("{what}, restarted, until it has its share"), took);
     }
 }
 
@@ -210,7 +210,7 @@ async fn cut_off(region: &mut Region) {
         let (_, took) = region
             .settled(asked, "the producer to rejoin", |settled| settled.members.len() == PRODUCERS)
             .await;
-        region.note(&format!("{what}, mended, until it has its share"), took);
+        region.note(&format!("{what}, reconnected, until it has its share"), took);
     }
 }
 
@@ -278,7 +278,7 @@ async fn disk_full(region: &mut Region) {
     region.disks[victim].empty();
     let (_, took) =
         region.settled(asked, "the producer to rejoin", |settled| settled.members.len() == PRODUCERS).await;
-    region.note("room on the disk again, until it has its share", took);
+    region.note("disk space freed, until it has its share", took);
 }
 
 /// SIGTERM to a follower, then to the leader.
@@ -290,7 +290,7 @@ async fn drained(region: &mut Region) {
         let round = region.begin_round().await;
         let asked_to_go = Instant::now();
         region.parts[victim].terminate();
-        let what = if leads { "SIGTERM to the leader" } else { "SIGTERM to another" };
+        let what = if leads { "SIGTERM to the leader" } else { "SIGTERM to a follower" };
         region
             .settled(asked, what, |settled| !settled.members.iter().any(|name| name.starts_with(&of(victim))))
             .await;
@@ -337,7 +337,7 @@ async fn restarted(region: &mut Region) {
             sleep(Duration::from_millis(10)).await;
         };
         let after = serving(region).await;
-        region.note(&format!("{how} and started, until every shard has a living owner"), begun.elapsed());
+        region.note(&format!("{how} and started, until every shard has a live owner"), begun.elapsed());
         assert!(after.epoch > before.epoch, "fencing tokens did not increase");
         region.end_round(round).await;
     }
