@@ -2,7 +2,7 @@
 //! span's fields under `span`.
 //!
 //! Every API request logs a line and every RPC opens a span, so fields are streamed to the output without the
-//! intermediate values and maps of `tracing-subscriber`'s formatter. `docs/performance.md` has the measurements.
+//! intermediate values and maps of `tracing-subscriber`'s formatter.
 //!
 //! Invariants:
 //! - A line is valid JSON for any field value. Booleans and numbers of up to 64 bits keep their type; everything else
