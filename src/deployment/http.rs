@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use tokio::net::TcpSocket;
 use tokio_util::sync::CancellationToken;
 
 use super::StartError;
@@ -18,8 +19,17 @@ use crate::transport::{Fault, TransportExt as _};
 
 /// Fails if a health check address cannot be bound. Runs before anything is started that would need stopping.
 pub(super) fn check_addresses_free(listen: &[SocketAddr]) -> Result<(), StartError> {
-    let bound = listen.iter().try_for_each(|at| std::net::TcpListener::bind(at).map(drop));
+    let bound = listen.iter().try_for_each(|at| bind_without_listening(*at).map(drop));
     bound.map_err(|source| StartError::Health { addresses: join_addresses(listen), source })
+}
+
+/// A listener would accept connections, so a TCP probe would see the port open before the process has started.
+fn bind_without_listening(at: SocketAddr) -> std::io::Result<TcpSocket> {
+    let socket = if at.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    // As the real listener does: connections of the last process may still be in TIME_WAIT.
+    socket.set_reuseaddr(true)?;
+    socket.bind(at)?;
+    Ok(socket)
 }
 
 /// Loads the API's certificate, if it has one.
@@ -157,4 +167,26 @@ impl Assembly {
 fn join_addresses(addresses: &[SocketAddr]) -> String {
     let addresses: Vec<_> = addresses.iter().map(ToString::to_string).collect();
     addresses.join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::ErrorKind;
+    use std::net::{TcpListener, TcpStream};
+
+    use super::*;
+
+    #[test]
+    fn checked_address_accepts_no_connection() {
+        let socket = bind_without_listening("127.0.0.1:0".parse().unwrap()).unwrap();
+        let error = TcpStream::connect(socket.local_addr().unwrap()).unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::ConnectionRefused);
+    }
+
+    #[test]
+    fn address_with_a_listener_is_not_free() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let error = check_addresses_free(&[listener.local_addr().unwrap()]).unwrap_err();
+        assert!(matches!(error, StartError::Health { source, .. } if source.kind() == ErrorKind::AddrInUse));
+    }
 }
