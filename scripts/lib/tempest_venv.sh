@@ -5,9 +5,11 @@ venv=$(cd "$(dirname "$0")/../.." && pwd)/target/tempest-venv
 mkdir -p "${venv%/*}"
 exec 9>"$venv.lock"
 flock 9
-if [ ! -e "$venv/complete" ]; then
+# scripts/tempest knows how many tests of this plugin must pass.
+packages=(tempest==47.0.0 designate-tempest-plugin==0.30.0)
+if [ "$(cat "$venv/complete" 2>/dev/null)" != "${packages[*]}" ]; then
     python3 -m venv --clear "$venv" >&2
-    "$venv/bin/pip" install --quiet --disable-pip-version-check tempest designate-tempest-plugin >&2
-    touch "$venv/complete"
+    "$venv/bin/pip" install --quiet --disable-pip-version-check "${packages[@]}" >&2
+    echo "${packages[*]}" >"$venv/complete"
 fi
 echo "$venv"
