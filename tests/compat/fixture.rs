@@ -17,9 +17,14 @@ pub(crate) struct Release(pub(crate) &'static str);
 
 pub(crate) const V0_1: Release = Release("0.1.0");
 pub(crate) const V0_2: Release = Release("0.2.0");
-pub(crate) const RELEASES: [Release; 2] = [V0_1, V0_2];
+pub(crate) const V0_3: Release = Release("0.3.0");
+pub(crate) const RELEASES: [Release; 3] = [V0_1, V0_2, V0_3];
 
 impl Release {
+    pub(crate) fn is_since_0_3(self) -> bool {
+        ![V0_1, V0_2].contains(&self)
+    }
+
     fn path(self, name: &str) -> PathBuf {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures").join(self.0).join(name)
     }

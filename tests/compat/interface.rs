@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
-use crate::fixture::{self, V0_2, ordain, output, released_lines};
+use crate::fixture::{self, V0_3, ordain, output, released_lines};
 use crate::support::http::ask;
 use crate::support::part::Part;
 use crate::support::ports::free_port;
@@ -72,7 +72,7 @@ async fn released_routes_exist() {
         "api.listen = [\"{api}\"]\ndatabase.url = \"sqlite:{0}/ordain.db\"\n\
          coordinator.state_path = \"{0}/coordinator\"\n{1}",
         folder.path().display(),
-        V0_2.text("ordain.toml")
+        V0_3.text("ordain.toml")
     );
     let mut server = Part::start(folder.path(), "api", "api,central", &settings);
     fixture::until_serving(&mut server, api).await;

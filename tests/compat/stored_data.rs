@@ -3,13 +3,13 @@
 //! Each is first served without worker and producer, as when it was recorded, so that its pending changes stay
 //! pending. Then all services start and must finish what the release left.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Value, json};
 
-use crate::fixture::{self, Release, V0_1, V0_2, differences, dig, ordain, output};
+use crate::fixture::{self, Release, V0_1, V0_2, V0_3, differences, dig, ordain, output};
 use crate::raft_folder;
 use crate::support::events::instance_deleted;
 use crate::support::http::ask;
@@ -17,11 +17,18 @@ use crate::support::neutron::Neutron;
 use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
+use crate::support::unbound::Unbound;
 use crate::support::wait::eventually;
 
 const GREATEST_FENCE: &str = "SELECT MAX(token) FROM fences";
 /// As in the pool file of 0.2.0.
 const CATALOG_KEY: &str = "hmac-sha256:catalog.example.net:Y2F0YWxvZy1zZWNyZXQtb2YtdGhlLWZpeHR1cmU=";
+/// Differences that come from the time since a fixture was recorded.
+const EFFECTS_OF_AGE: [&str; 3] = [
+    "dnssec.error was null, is \"Signatures have expired",
+    "alias.error was null, is \"The lookup is overdue",
+    "alias.state was \"resolved\", is \"failing\"",
+];
 
 /// The current binary on a copy of a fixture.
 struct Upgraded {
@@ -34,6 +41,7 @@ struct Upgraded {
     facts: Value,
     answers: Vec<Value>,
     _neutron: Neutron,
+    _resolver: Option<Unbound>,
 }
 
 impl Upgraded {
@@ -45,20 +53,35 @@ impl Upgraded {
         neutron.has(&[("R1", &[(ip("id"), ip("floating_ip_address"), ip("project_id"))])]);
         let api = free_port();
         let dns = free_port();
-        let settings = format!(
+        let mut settings = format!(
             "api.listen = [\"{api}\"]\nmdns.listen = [\"{dns}\"]\ndatabase.url = \"{database}\"\n\
              coordinator.state_path = \"{}/coordinator\"\nneutron.endpoints = [\"R1|{}\"]\n{}",
             folder.display(),
             neutron.url("R1"),
             release.text("ordain.toml")
         );
-        Self { release, folder: folder.to_owned(), settings, api, dns, facts, answers, _neutron: neutron }
+        let resolver = release.is_since_0_3().then(|| Unbound::start(dns.port(), "", &[]));
+        if let Some(resolver) = &resolver {
+            settings = format!("alias.resolvers = [\"127.0.0.1:{}\"]\n{settings}", resolver.port());
+        }
+        Self {
+            release,
+            folder: folder.to_owned(),
+            settings,
+            api,
+            dns,
+            facts,
+            answers,
+            _neutron: neutron,
+            _resolver: resolver,
+        }
     }
 
     fn request(&self, caller: &str, method: &str, path: &str, body: &str) -> (u16, Value) {
         let token = self.facts["tokens"][caller].as_str().unwrap();
         let all_projects = if caller == "admin" { "True" } else { "False" };
-        let headers = [("X-Auth-Token", token), ("X-Auth-All-Projects", all_projects)];
+        let token_header = if path.starts_with("/api/") { "X-API-Key" } else { "X-Auth-Token" };
+        let headers = [(token_header, token), ("X-Auth-All-Projects", all_projects)];
         let answer = ask(self.api, method, path, &headers, body).unwrap();
         (answer.status, serde_json::from_str(&answer.body).unwrap_or_else(|_| answer.body.into()))
     }
@@ -96,9 +119,7 @@ impl Upgraded {
         let pools = output(ordain(&["pool", "generate", "--config"]).arg(server.config()));
         let yaml = |text: &str| serde_yaml_ng::from_str::<Value>(text).unwrap();
         found.extend(differences("pools", &yaml(self.facts["pools"].as_str().unwrap()), &yaml(&pools)));
-        // The fixture's signatures have expired since it was recorded.
-        found
-            .retain(|difference| !difference.contains("dnssec.error was null, is \"Signatures have expired"));
+        found.retain(|difference| !EFFECTS_OF_AGE.iter().any(|effect| difference.contains(effect)));
         assert!(found.is_empty(), "{}", found.join("\n"));
 
         // The name server decrypts the sealed secrets, too.
@@ -152,6 +173,11 @@ impl Upgraded {
         self.until_all_active().await;
         assert!(serves("gone.example.org.", "A") && !serves("set1.example.org.", "TXT"));
 
+        if self.release.is_since_0_3() {
+            self.assert_tokens_keep_their_limits();
+            self.assert_alias_follows_its_target().await;
+            self.assert_deleted_zone_returns().await;
+        }
         if self.release != V0_1 {
             self.assert_signing_and_updates_continue().await;
             self.assert_catalog_gets_new_member().await;
@@ -159,6 +185,36 @@ impl Upgraded {
             return self.assert_sink_knows_its_resource();
         }
         stop(server);
+    }
+
+    fn assert_tokens_keep_their_limits(&self) {
+        let fact = |name: &str| self.facts[name].as_str().unwrap();
+        assert_eq!(self.request("limited", "GET", fact("alias"), "").0, 200);
+        assert_eq!(self.request("limited", "DELETE", fact("alias"), "").0, 403);
+        assert_eq!(self.request("limited", "GET", fact("main_zone"), "").0, 404);
+        assert_eq!(self.request("remote", "GET", fact("main_zone"), "").0, 403);
+    }
+
+    async fn assert_alias_follows_its_target(&self) {
+        let target = self.facts["alias_target"].as_str().unwrap();
+        let (status, answer) = self.request("limited", "PUT", target, r#"{"records": ["192.0.2.21"]}"#);
+        assert_eq!(status, 202, "{answer}");
+        self.until_address_is("site.example.net.", Ipv4Addr::new(192, 0, 2, 21)).await;
+    }
+
+    async fn assert_deleted_zone_returns(&self) {
+        let zone = self.facts["deleted_zone"].as_str().unwrap();
+        self.write("red", &format!("{zone}/tasks/undelete"), &json!({}));
+        self.until_address_is("www.removed.example.net.", Ipv4Addr::new(192, 0, 2, 22)).await;
+    }
+
+    async fn until_address_is(&self, name: &str, address: Ipv4Addr) {
+        let data = format!(" {:08X}", u32::from(address));
+        eventually(async || match &dig(self.dns, &[name, "A"])[..] {
+            [line] if line.ends_with(&data) => Ok(()),
+            lines => Err(format!("{name}: {lines:?}")),
+        })
+        .await;
     }
 
     /// The stored update key authorizes a change, which the stored zone key signs.
@@ -251,6 +307,11 @@ async fn sqlite_folder_opens_with_all_its_content_from_0_2_0() {
     assert_sqlite_folder_opens(V0_2).await;
 }
 
+#[tokio::test]
+async fn sqlite_folder_opens_with_all_its_content_from_0_3_0() {
+    assert_sqlite_folder_opens(V0_3).await;
+}
+
 async fn assert_sqlite_folder_opens(release: Release) {
     let folder = release.unpack("sqlite.tar.gz");
     let file = folder.path().join("ordain.db");
@@ -277,6 +338,11 @@ async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_2_0() 
     assert_postgres_dump_opens(V0_2).await;
 }
 
+#[tokio::test]
+async fn postgres_dump_and_raft_folder_open_with_all_their_content_from_0_3_0() {
+    assert_postgres_dump_opens(V0_3).await;
+}
+
 async fn assert_postgres_dump_opens(release: Release) {
     let url = Postgres::shared().database().await;
     let (database, connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls).await.unwrap();
@@ -284,6 +350,11 @@ async fn assert_postgres_dump_opens(release: Release) {
     database.batch_execute(&release.text("postgres.sql")).await.unwrap();
     // The dump clears it.
     database.batch_execute("RESET search_path").await.unwrap();
+    if release.is_since_0_3() {
+        // The dump stands for a database that is upgraded in place. A restore would make the catalog zone PENDING.
+        let keep_identity = "UPDATE database_identity SET identity = current_database_identity()";
+        assert_eq!(database.execute(keep_identity, &[]).await.unwrap(), 1);
+    }
     let folder = release.unpack("raft.tar.gz");
     let upgraded = Upgraded::new(release, folder.path(), "postgres.jsonl", &url);
 

@@ -12,3 +12,8 @@ async fn upgrading_one_producer_keeps_the_leases_of_the_others() {
 async fn upgrading_one_producer_keeps_the_leases_of_the_others_from_0_2_0() {
     replace_one_by_one(releases::binary("0.2.0")).await;
 }
+
+#[tokio::test]
+async fn upgrading_one_producer_keeps_the_leases_of_the_others_from_0_3_0() {
+    replace_one_by_one(releases::binary("0.3.0")).await;
+}

@@ -41,3 +41,8 @@ fn database_of_schema_11_starts_after_every_kill() {
 fn database_of_schema_17_starts_after_every_kill() {
     assert_starts_after_kills(LAST_NON_ATOMIC_VERSION);
 }
+
+#[test]
+fn database_of_schema_28_starts_after_every_kill() {
+    assert_starts_after_kills(28);
+}
