@@ -21,7 +21,7 @@ use crate::support::unbound::Unbound;
 use crate::support::wait::eventually;
 
 const GREATEST_FENCE: &str = "SELECT MAX(token) FROM fences";
-/// As in the pool file of 0.2.0.
+/// As in the pool files since 0.2.0.
 const CATALOG_KEY: &str = "hmac-sha256:catalog.example.net:Y2F0YWxvZy1zZWNyZXQtb2YtdGhlLWZpeHR1cmU=";
 /// Differences that come from the time since a fixture was recorded.
 const EFFECTS_OF_AGE: [&str; 3] = [
@@ -200,6 +200,11 @@ impl Upgraded {
         let (status, answer) = self.request("limited", "PUT", target, r#"{"records": ["192.0.2.21"]}"#);
         assert_eq!(status, 202, "{answer}");
         self.until_address_is("site.example.net.", Ipv4Addr::new(192, 0, 2, 21)).await;
+        eventually(async || {
+            let recordset = self.request("red", "GET", self.facts["alias"].as_str().unwrap(), "").1;
+            if recordset["alias"]["state"] == "resolved" { Ok(()) } else { Err(recordset.to_string()) }
+        })
+        .await;
     }
 
     async fn assert_deleted_zone_returns(&self) {
