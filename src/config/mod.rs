@@ -30,6 +30,7 @@ mod policy;
 mod powerdns;
 mod process;
 mod producer;
+mod proxies;
 mod schema_ceiling;
 mod searches;
 mod secrets;
@@ -77,6 +78,7 @@ pub use producer::{
     ExistsConfig, PoolWorkConfig, ProducerConfig, RecoveryConfig, RefreshConfig, TaskConfig, TaskName,
     ZoneTasksConfig,
 };
+pub(crate) use proxies::{ProxyConfig, ProxyHeader};
 pub use schema_ceiling::SchemaCeiling;
 pub use searches::SearchConfig;
 pub use secrets::{SecretKey, SecretsConfig};

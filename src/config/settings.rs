@@ -14,8 +14,8 @@ use super::{
     ConsoleConfig, CoordinatorConfig, CorsConfig, DatabaseConfig, DnssecConfig, HealthConfig,
     KeystoneOptions, LogConfig, LogFileConfig, MastersConfig, MdnsConfig, MdnsOptions, MdnsTlsConfig,
     MetricsConfig, NeutronConfig, NodeConfig, NotificationsConfig, OidcConfig, PolicyConfig, PowerdnsConfig,
-    ProducerConfig, SearchConfig, SecretsConfig, SinkConfig, TokenConfig, TracesConfig, TransportConfig,
-    ValidationError, WorkerConfig, ZonesConfig, notifications, sink,
+    ProducerConfig, ProxyConfig, SearchConfig, SecretsConfig, SinkConfig, TokenConfig, TracesConfig,
+    TransportConfig, ValidationError, WorkerConfig, ZonesConfig, notifications, sink,
 };
 
 /// The complete configuration. Dereferences to [`Config`].
@@ -52,6 +52,8 @@ pub struct Settings {
     pub(crate) oidc: OidcConfig,
     /// The PowerDNS API.
     pub powerdns: PowerdnsConfig,
+    /// The forwarding header that the API trusts.
+    pub(crate) proxies: ProxyConfig,
     /// The limits on lists that must scan.
     pub searches: SearchConfig,
     /// Records from the notifications of other services.
@@ -81,8 +83,14 @@ impl Settings {
         let mut masters = MastersConfig::default();
 
         let node = root.section("node", "Process identity and shutdown.", NodeConfig::read);
-        let (api, api_tls, console, powerdns) = root.section("api", "REST API.", |s| {
-            (ApiConfig::read(s), ApiTls::read(s), ConsoleConfig::read(s), PowerdnsConfig::read(s))
+        let (api, proxies, api_tls, console, powerdns) = root.section("api", "REST API.", |s| {
+            (
+                ApiConfig::read(s),
+                ProxyConfig::read(s),
+                ApiTls::read(s),
+                ConsoleConfig::read(s),
+                PowerdnsConfig::read(s),
+            )
         });
         let cors = root.section("cors", "Cross-origin (CORS) access to the API.", CorsConfig::read);
         let health = root.section("health", "The /healthcheck endpoint.", HealthConfig::read);
@@ -174,6 +182,7 @@ impl Settings {
             notification_quorum_queue,
             oidc,
             powerdns,
+            proxies,
             searches,
             zones,
             sink: root.section("sink", "Records from the notifications of Nova and Neutron.", sink::read),

@@ -13,7 +13,6 @@ use super::Api;
 use super::error::{ApiError, BodyFormat, UPGRADE_INCOMPLETE};
 use super::extract::accept::{DNS, HTML, JSON, JSON_PATCH, Media, TEXT, accepts};
 use super::extract::query::Query;
-use super::links;
 use super::middleware::connections::Connection;
 use crate::actors::central::api::Central;
 use crate::domain::auth::credentials::Catalogue;
@@ -136,7 +135,7 @@ impl Ctx {
             }));
         }
         Ok(Self {
-            base: links::base(request, &api.settings),
+            base: api.link_base(request),
             api: api.clone(),
             connection: request.conn_data().cloned(),
             cx,

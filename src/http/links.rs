@@ -13,8 +13,7 @@ use super::settings::ApiSettings;
 pub(super) struct ServedOverTls;
 
 /// Returns a URL such as `http://dns.example:9001` or `https://cloud.example/dns`.
-pub(super) fn base(request: &HttpRequest, settings: &ApiSettings) -> String {
-    let origin = Origin::of(request.headers(), request.peer_addr(), &settings.trusted_proxies);
+pub(super) fn base(request: &HttpRequest, origin: &Origin<'_>, settings: &ApiSettings) -> String {
     let prefix = origin.prefix.unwrap_or_default();
     if !settings.enable_host_header {
         return format!("{}{prefix}", settings.base_uri);
@@ -55,6 +54,11 @@ mod tests {
     use actix_web::test::TestRequest;
 
     use super::*;
+
+    fn base(request: &HttpRequest, settings: &ApiSettings) -> String {
+        let origin = Origin::of(request.headers(), request.peer_addr(), &settings.trusted_proxies, None);
+        super::base(request, &origin, settings)
+    }
 
     fn settings() -> ApiSettings {
         ApiSettings { base_uri: "http://127.0.0.1:9001".into(), ..ApiSettings::default() }

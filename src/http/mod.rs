@@ -33,7 +33,8 @@ mod v2;
 
 use std::sync::Arc;
 
-use actix_web::web;
+use actix_web::dev::RequestHead;
+use actix_web::{HttpRequest, web};
 
 pub use auth::{Authentication, RevocationWatch};
 pub use health::HealthCheck;
@@ -44,10 +45,12 @@ pub use server::{ApiServer, ServerHandle};
 pub use settings::ApiSettings;
 
 pub(crate) use self::console::Console;
+use self::middleware::forwarded::Origin;
 use self::middleware::rate_limit::RateLimiter;
 use self::middleware::traffic::Counters;
 use crate::actors::central::api::Central;
 use crate::actors::producer::api::Producer;
+use crate::config::ProxyHeader;
 use crate::remote::neutron::Neutron;
 use crate::remote::policy::PolicyEnforcer;
 use crate::telemetry::Telemetry;
@@ -71,6 +74,8 @@ pub struct Api {
     served_metrics: Metrics,
     console: Console,
     serves_powerdns: bool,
+    /// The header that the trusted proxies write, if the operator has named it.
+    proxy_header: Option<ProxyHeader>,
     /// Reports the state of the coordinator.
     producer: Option<ServiceRef<Producer>>,
     /// Permits to hold a zone file and its zone in memory.
@@ -118,6 +123,7 @@ impl Api {
             served_metrics,
             console,
             serves_powerdns: false,
+            proxy_header: None,
             producer,
             plans: Arc::new(tokio::sync::Semaphore::new(v2::MAX_RUNNING_PLANS)),
         }
@@ -131,6 +137,21 @@ impl Api {
     /// Switches the PowerDNS API on or off.
     pub(crate) fn with_powerdns(self, serves_powerdns: bool) -> Self {
         Self { serves_powerdns, ..self }
+    }
+
+    /// Trusts only this forwarding header.
+    pub(crate) fn with_proxy_header(self, proxy_header: Option<ProxyHeader>) -> Self {
+        Self { proxy_header, ..self }
+    }
+
+    /// The client of a request and the URL that it used, as far as trusted proxies report them.
+    fn origin<'h>(&self, request: &'h RequestHead) -> Origin<'h> {
+        Origin::of(request.headers(), request.peer_addr, &self.settings.trusted_proxies, self.proxy_header)
+    }
+
+    /// The base URL for the links in the response to `request`.
+    fn link_base(&self, request: &HttpRequest) -> String {
+        links::base(request, &self.origin(request.head()), &self.settings)
     }
 
     /// Records metrics and spans. With `serve_metrics`, also serves `/metrics`.

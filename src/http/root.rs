@@ -10,7 +10,7 @@ use super::error::{ApiError, json};
 use super::openapi::{self, Operation};
 use super::routes::Routes;
 use super::settings::ApiSettings;
-use super::{Api, admin, console, health, links, v2};
+use super::{Api, admin, console, health, v2};
 
 /// Id, status and release date of each API version.
 const VERSIONS: [(&str, &str, &str); 6] = [
@@ -85,7 +85,7 @@ async fn versions(request: HttpRequest, api: web::Data<Api>) -> HttpResponse {
     if ![Method::GET, Method::HEAD].contains(request.method()) {
         return not_allowed("OPTIONS, GET, HEAD");
     }
-    let own = format!("{}/v2", links::base(&request, &api.settings));
+    let own = format!("{}/v2", api.link_base(&request));
     let versions = VERSIONS.map(|(id, status, updated)| Version {
         id,
         status,

@@ -63,6 +63,8 @@ listen = {api}
 console = {console}
 # No load balancer needs time to notice a shutdown.
 drain_delay = "0s"
+# Behind a reverse proxy, also set enable_proxy_headers_parsing and trusted_proxies. Only this header then names the client.
+trusted_proxy_header = "X-Forwarded-For"
 
 [mdns]
 # The name server. If you change an address or a port, change it under `nameservers` in the pool file too.

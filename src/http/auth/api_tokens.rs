@@ -13,7 +13,7 @@ use crate::config::Network;
 use crate::domain::auth::credentials::Verified;
 use crate::domain::auth::identity::Identity;
 use crate::domain::auth::static_token::TokenHash;
-use crate::http::middleware::forwarded::Origin;
+use crate::http::Api;
 use crate::transport::{Cx, Fault, ServiceRef};
 
 #[derive(Debug)]
@@ -42,19 +42,15 @@ impl TokenSource for ApiTokens {
 }
 
 /// Refuses a request from outside the networks of the caller's token, and one whose address is unknown.
-pub(super) fn check_networks(
-    caller: &Identity,
-    request: &RequestHead,
-    proxies: &[Network],
-) -> Result<(), Fault> {
+pub(super) fn check_networks(api: &Api, caller: &Identity, request: &RequestHead) -> Result<(), Fault> {
     if caller.networks().next().is_none() {
         return Ok(());
     }
     let mut networks = caller.networks().filter_map(|network| network.parse::<Network>().ok());
-    let from = match Origin::of(request.headers(), request.peer_addr, proxies).client {
+    let from = match api.origin(request).client {
         Some(client) if networks.any(|network| network.contains(client)) => return Ok(()),
         Some(client) => client.to_string(),
-        None => String::from("an unknown address"),
+        None => String::from("an unknown address: check the Forwarded and X-Forwarded-For headers"),
     };
     Err(Fault::forbidden("forbidden", format!("This token may not be used from {from}")))
 }

@@ -243,7 +243,7 @@ impl Api {
             }),
             Kind::Tokens(gate) => {
                 let caller = gate.caller(request, header).await?;
-                api_tokens::check_networks(&caller.identity, request, &self.settings.trusted_proxies)?;
+                api_tokens::check_networks(self, &caller.identity, request)?;
                 Ok(caller)
             }
         }

@@ -21,7 +21,6 @@ use crate::http::Api;
 use crate::http::auth::noauth::header;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::{Streamed, unsupported};
-use crate::http::middleware::forwarded::Origin;
 use crate::http::middleware::rate_limit::RateLimiter;
 use crate::http::openapi::{Body, Operation};
 use crate::http::routes::Routes;
@@ -131,7 +130,7 @@ fn keystone(api: &Api) -> Result<&Keystone, ApiError> {
 
 /// Counts one request to Keystone or the OpenID Connect provider against the limits.
 pub(super) fn admit<'a>(api: &'a Api, request: &HttpRequest) -> Result<SemaphorePermit<'a>, ApiError> {
-    let client = Origin::of(request.headers(), request.peer_addr(), &api.settings.trusted_proxies).client;
+    let client = api.origin(request.head()).client;
     let bucket = Identity { user: client.map(|address| address.to_string()), ..Identity::default() };
     let Limits { per_client, in_flight } = &api.console.logins;
     if let Some(Err(wait)) = per_client.as_ref().map(|limiter| limiter.take(&bucket)) {

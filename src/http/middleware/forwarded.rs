@@ -1,22 +1,27 @@
-//! Determines the client's address and original URL from `Forwarded` (RFC 7239) or, if it is absent, `X-Forwarded-*`.
+//! Determines the client's address and original URL from `Forwarded` (RFC 7239) or `X-Forwarded-*`.
 //!
 //! Each proxy appends one item, so the last item comes from the direct peer. Items are trusted from right to left for
 //! as long as a trusted proxy wrote them. The leftmost trusted item describes the client's request.
 //!
 //! Invariants:
 //! - A value is used only if it passed through trusted proxies alone.
-//! - Malformed headers are ignored. Only well-formed hosts, schemes, ports and paths are returned.
+//! - A request with a forwarding header is never attributed to the proxy because that header could not be used. Its
+//!   client is unknown, since a client can make a header unreadable or add the one that the proxy does not write.
+//! - Only well-formed hosts, schemes, ports and paths are returned.
 
 use std::net::{IpAddr, SocketAddr};
 
 use actix_web::http::header::HeaderMap;
 
-use crate::config::Network;
+use crate::config::{Network, ProxyHeader};
+
+const FORWARDED: &str = "forwarded";
+const X_FORWARDED_FOR: &str = "x-forwarded-for";
 
 /// The client's view of a request. All fields except `client` are set only if a trusted proxy supplies them.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Origin<'h> {
-    /// `None` if a proxy obfuscates the address.
+    /// `None` if a proxy obfuscates the address, or if the headers are unreadable or contradict each other.
     pub(crate) client: Option<IpAddr>,
     /// `http` or `https`.
     pub(crate) scheme: Option<&'static str>,
@@ -28,28 +33,45 @@ pub(crate) struct Origin<'h> {
 }
 
 impl<'h> Origin<'h> {
-    pub(crate) fn of(headers: &'h HeaderMap, peer: Option<SocketAddr>, trusted: &[Network]) -> Self {
+    /// `written` is the header that the `trusted` proxies write. If it is `None`, either is read.
+    pub(crate) fn of(
+        headers: &'h HeaderMap,
+        peer: Option<SocketAddr>,
+        trusted: &[Network],
+        written: Option<ProxyHeader>,
+    ) -> Self {
         let peer = peer.map(|peer| peer.ip().to_canonical());
         let is_trusted = |address: IpAddr| trusted.iter().any(|network| network.contains(address));
         if !peer.is_some_and(is_trusted) {
             return Self { client: peer, ..Self::default() };
         }
-        let mut origin = match lines(headers, "forwarded").map(|list| elements(&list)) {
-            Some(elements) => Self::from_elements(&elements.unwrap_or_default(), peer, &is_trusted),
-            None => Self::from_lists(headers, peer, &is_trusted),
+        let (has_elements, has_list) =
+            (headers.contains_key(FORWARDED), headers.contains_key(X_FORWARDED_FOR));
+        let direct_client = peer.filter(|_| !has_elements && !has_list);
+        let from_lists = || Self::from_lists(headers, direct_client, &is_trusted);
+        let from_elements = || {
+            let elements = lines(headers, FORWARDED).and_then(|lines| elements(&lines));
+            Self::from_elements(&elements.unwrap_or_default(), direct_client, &is_trusted)
         };
-        let hops = origin.hops;
-        origin.found.prefix = trusted_item(headers, "x-forwarded-prefix", hops).and_then(prefix);
-        origin.found
+        let Walked { mut found, hops } = match written {
+            Some(ProxyHeader::Forwarded) => from_elements(),
+            None if has_elements => from_elements(),
+            Some(ProxyHeader::XForwardedFor) | None => from_lists(),
+        };
+        if written.is_none() && has_elements && has_list && from_lists().found.client != found.client {
+            found.client = None;
+        }
+        found.prefix = trusted_item(headers, "x-forwarded-prefix", hops).and_then(prefix);
+        found
     }
 
     fn from_elements(
         elements: &[Element<'h>],
-        peer: Option<IpAddr>,
+        direct_client: Option<IpAddr>,
         is_trusted: &impl Fn(IpAddr) -> bool,
     ) -> Walked<'h> {
         let clients = elements.iter().map(|element| element.client.and_then(address));
-        let (client, hops) = walk(clients.rev(), peer, is_trusted);
+        let (client, hops) = walk(clients.rev(), direct_client, is_trusted);
         let trusted_elements = || elements.iter().skip(elements.len().saturating_sub(hops));
         let found = Self {
             client,
@@ -63,13 +85,13 @@ impl<'h> Origin<'h> {
 
     fn from_lists(
         headers: &'h HeaderMap,
-        peer: Option<IpAddr>,
+        direct_client: Option<IpAddr>,
         is_trusted: &impl Fn(IpAddr) -> bool,
     ) -> Walked<'h> {
-        let clients: Vec<_> = lines(headers, "x-forwarded-for").unwrap_or_default();
+        let clients: Vec<_> = lines(headers, X_FORWARDED_FOR).unwrap_or_default();
         let clients = clients.iter().flat_map(|line| line.split(',')).map(|item| address(item.trim()));
         let clients: Vec<_> = clients.collect();
-        let (client, hops) = walk(clients.into_iter().rev(), peer, is_trusted);
+        let (client, hops) = walk(clients.into_iter().rev(), direct_client, is_trusted);
         let found = Self {
             client,
             scheme: trusted_item(headers, "x-forwarded-proto", hops).and_then(scheme),
@@ -88,13 +110,13 @@ struct Walked<'h> {
 }
 
 /// Follows the proxy chain from the trusted peer towards the client. `clients` is in right-to-left order. Returns the
-/// client address and the number of items written by trusted proxies.
+/// client address, which is `direct_client` if there is no item, and the number of items written by trusted proxies.
 fn walk(
     clients: impl Iterator<Item = Option<IpAddr>>,
-    peer: Option<IpAddr>,
+    direct_client: Option<IpAddr>,
     is_trusted: &impl Fn(IpAddr) -> bool,
 ) -> (Option<IpAddr>, usize) {
-    let (mut client, mut hops) = (peer, 0);
+    let (mut client, mut hops) = (direct_client, 0);
     for named in clients {
         hops += 1;
         client = named;
@@ -165,8 +187,8 @@ fn pair<'h>(text: &'h str, element: &mut Element<'h>) -> Option<&'h str> {
         None => {
             let end = value.find([',', ';']).unwrap_or(value.len());
             let (value, rest) = value.split_at_checked(end)?;
-            let value = value.trim_end();
-            (Some(value).filter(|value| !value.contains(['"', ' '])), rest)
+            // A stray quote means that a client's unclosed string may have swallowed the proxy's element.
+            (Some(Some(value.trim_end()).filter(|value| !value.contains(['"', ' ']))?), rest)
         }
         Some(quoted) => {
             let mut escaped = false;
@@ -224,13 +246,21 @@ mod tests {
         peer: &str,
         headers: &[(&str, &str)],
     ) -> (Option<String>, Option<&'static str>, Option<String>) {
+        origin_by(None, peer, headers)
+    }
+
+    fn origin_by(
+        written: Option<ProxyHeader>,
+        peer: &str,
+        headers: &[(&str, &str)],
+    ) -> (Option<String>, Option<&'static str>, Option<String>) {
         let mut map = HeaderMap::new();
         for (name, value) in headers {
             let name: HeaderName = name.parse().unwrap();
             map.append(name, HeaderValue::from_bytes(value.as_bytes()).unwrap());
         }
         let trusted = ["10.0.0.0/8", "2001:db8::/32"].map(|network| network.parse().unwrap());
-        let origin = Origin::of(&map, Some(SocketAddr::new(peer.parse().unwrap(), 4711)), &trusted);
+        let origin = Origin::of(&map, Some(SocketAddr::new(peer.parse().unwrap(), 4711)), &trusted, written);
         (origin.client.map(|ip| ip.to_string()), origin.scheme, origin.host.map(str::to_owned))
     }
 
@@ -321,6 +351,47 @@ mod tests {
             let expected = (None, Some("https"), Some("cloud.example".to_owned()));
             assert_eq!(origin("10.0.0.1", &[("Forwarded", &text)]), expected, "{hidden}");
         }
+    }
+
+    #[test]
+    fn unreadable_header_means_an_unknown_client() {
+        let appended = ("X-Forwarded-For", "192.0.2.1");
+        for headers in [
+            [("X-Forwarded-For", "\u{e9}"), appended],
+            [("X-Forwarded-For", "\u{e9}, 192.0.2.1"), ("Host", "a")],
+            [("X-Forwarded-For", ""), ("Host", "a")],
+            [("Forwarded", "x"), appended],
+            [("Forwarded", "x"), ("Forwarded", "for=192.0.2.1")],
+            [("Forwarded", "for=\u{e9}"), ("Forwarded", "for=192.0.2.1")],
+            [("Forwarded", "for=10.1.1.1;a=\", for=192.0.2.1;host=\";b=c\""), ("Host", "a")],
+        ] {
+            assert_eq!(origin("10.0.0.1", &headers).0, None, "{headers:?}");
+        }
+        assert_eq!(origin("10.0.0.1", &[]), from("10.0.0.1"));
+    }
+
+    #[test]
+    fn only_the_named_header_counts_and_otherwise_both_must_agree() {
+        let (elements, list) = (("Forwarded", "for=192.0.2.1"), ("X-Forwarded-For", "192.0.2.2"));
+        let (by_elements, by_list) = (Some(ProxyHeader::Forwarded), Some(ProxyHeader::XForwardedFor));
+        for (written, headers, client) in [
+            (by_elements, vec![elements, list], Some("192.0.2.1")),
+            (by_list, vec![elements, list], Some("192.0.2.2")),
+            (by_list, vec![("Forwarded", "x"), list], Some("192.0.2.2")),
+            (None, vec![elements, list], None),
+            (None, vec![elements, ("X-Forwarded-For", "192.0.2.1")], Some("192.0.2.1")),
+            (by_elements, vec![list], None),
+            (by_list, vec![elements], None),
+            (by_list, vec![], Some("10.0.0.1")),
+        ] {
+            assert_eq!(
+                origin_by(written, "10.0.0.1", &headers).0.as_deref(),
+                client,
+                "{written:?} {headers:?}"
+            );
+        }
+        let link = [("Forwarded", "for=192.0.2.1;host=other.example"), list];
+        assert_eq!(origin_by(by_list, "10.0.0.1", &link), from("192.0.2.2"));
     }
 
     #[test]

@@ -16,7 +16,6 @@ use actix_web::middleware::Next;
 use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
 use tokio::time::Instant;
 
-use super::forwarded::Origin;
 use super::observe::Observation;
 use crate::actors::central::api::outbox::EmitFault;
 use crate::domain::ids::RequestId;
@@ -27,7 +26,6 @@ use crate::http::context::Prepared;
 use crate::http::error::ApiError;
 use crate::http::extract::flags;
 use crate::http::extract::query::Query;
-use crate::http::links;
 use crate::transport::{Cx, Fault, TraceParent};
 
 /// Tracing target of the access log.
@@ -65,7 +63,7 @@ pub(crate) async fn run(
         Ok(Step::Answer(response)) => request.into_response(response),
         Ok(Step::Serve(prepared)) => {
             let fault_context = api.as_ref().filter(|api| api.settings.tell_faults).map(|api| {
-                let url = format!("{}{}", links::base(request.request(), &api.settings), request.uri());
+                let url = format!("{}{}", api.link_base(request.request()), request.uri());
                 (api.clone(), prepared.cx.clone(), url)
             });
             request.extensions_mut().insert(prepared);
@@ -172,7 +170,7 @@ async fn prepare(
 /// Returns the client's address, taking trusted proxies into account.
 fn client(request: &HttpRequest) -> Option<IpAddr> {
     let api = request.app_data::<web::Data<Api>>()?;
-    Origin::of(request.headers(), request.peer_addr(), &api.settings.trusted_proxies).client
+    api.origin(request.head()).client
 }
 
 /// Removes trailing slashes from the path before routing.

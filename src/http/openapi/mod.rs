@@ -29,9 +29,9 @@ pub(super) use schemas::{
     link_properties,
 };
 
+use super::Api;
 use super::root::not_allowed;
 use super::routes::Routes;
-use super::{Api, links};
 
 const CACHE: HeaderValue = HeaderValue::from_static("public, max-age=300");
 const VARY_HEADERS: HeaderValue = HeaderValue::from_static(
@@ -75,7 +75,7 @@ async fn serve(request: HttpRequest, api: web::Data<Api>) -> HttpResponse {
     if ![Method::GET, Method::HEAD].contains(request.method()) {
         return not_allowed("GET, HEAD");
     }
-    let base = links::base(&request, &api.settings);
+    let base = api.link_base(&request);
     let text = api.document.text(&base, || api.tables(), api.doc_options());
     let digest: String = Sha256::digest(&text).iter().take(16).map(|byte| format!("{byte:02x}")).collect();
     let tag = EntityTag::new_strong(digest).to_string();

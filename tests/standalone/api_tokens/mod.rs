@@ -40,6 +40,29 @@ fn networks_are_checked_against_the_client_behind_trusted_proxies() {
 }
 
 #[test]
+fn client_cannot_pass_for_its_proxy_or_choose_the_header() {
+    let folder = tempfile::tempdir().unwrap();
+    let settings = format!("{BY_TOKEN}api.enable_proxy_headers_parsing = true\n");
+    let mut server = Server::serve_natively(folder.path(), &settings);
+    let owner = Holder::of_static(server.api(), &folder.path().join("ordain.toml"), "p1", "member");
+    let internal = owner.token(&json!({"name": "internal", "networks": ["127.0.0.0/8", "192.0.2.0/24"]}));
+    // The proxy appends the second header to whatever the client has sent.
+    let through_proxy = |sent: (&str, &str), client: &str| {
+        let headers = [("X-Auth-Token", internal.secret.as_str()), sent, ("X-Forwarded-For", client)];
+        send(internal.api, "GET", "/v2/zones", &headers, None).status
+    };
+    let forged = [("X-Forwarded-For", "\u{e9}"), ("Forwarded", "x"), ("Forwarded", "for=192.0.2.7")];
+    assert_eq!(forged.map(|sent| through_proxy(sent, "198.51.100.1")), [403; 3]);
+    assert_eq!(through_proxy(("Forwarded", "for=198.51.100.1"), "192.0.2.7"), 403);
+
+    server.kill();
+    server.set("ORDAIN__API__TRUSTED_PROXY_HEADER", "x-forwarded-for".into());
+    server.start_again();
+    assert_eq!(forged.map(|sent| through_proxy(sent, "198.51.100.1")), [403; 3]);
+    assert_eq!(through_proxy(("Forwarded", "for=198.51.100.1"), "192.0.2.7"), 200);
+}
+
+#[test]
 fn beside_keystone_they_work_only_if_allowed_and_never_reach_it() {
     let folder = tempfile::tempdir().unwrap();
     let keystone = TcpListener::bind("127.0.0.1:0").unwrap();
