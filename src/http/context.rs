@@ -97,6 +97,11 @@ impl Ctx {
         Ok(self.api.policy.decide_rule(rule, caller, &target).await? == Decision::Allowed)
     }
 
+    /// Fails unless the caller may create a token or a key, which would outlast its Keystone token.
+    pub(super) async fn check_delegation(&self) -> Result<(), ApiError> {
+        self.api.auth.check_delegation(self.token.as_ref()).await
+    }
+
     /// Fails if the identity service reports that the project does not exist.
     pub(super) async fn expect_project(&self, project: &ProjectId) -> Result<(), ApiError> {
         match self.api.auth.may_have_project(self.token.as_ref(), project).await {

@@ -9,6 +9,10 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use ordain::clock::Clock;
+use ring::hmac;
 use serde_json::{Value, json};
 
 use super::http::{Answer, send};
@@ -91,6 +95,29 @@ impl Keystone {
     /// Issues a project-scoped token.
     pub(crate) fn project_token(&self, user: &str, project: &str) -> String {
         self.token(user, &in_project(project))
+    }
+
+    /// Has the holder of `token` create an EC2 credential, and exchanges that for a token.
+    pub(crate) fn ec2_token(&self, token: &str, user: &str, project: &str) -> String {
+        let (path, scope) = (format!("/v3/users/{user}/credentials/OS-EC2"), json!({"tenant_id": project}));
+        let made = self.send("POST", &path, &[("X-Auth-Token", token)], Some(&scope));
+        assert_eq!(made.status, 201, "{}", made.body);
+        let made = made.json()["credential"].clone();
+        // Signature version 0 covers only the action and the time stamp.
+        let now = Clock::system().now().seconds();
+        let now = jiff::Timestamp::from_second(now).unwrap().to_string();
+        let key =
+            hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, made["secret"].as_str().unwrap().as_bytes());
+        let signed = json!({"credentials": {
+            "access": made["access"],
+            "signature": STANDARD.encode(hmac::sign(&key, format!("Test{now}").as_bytes())),
+            "params": {"SignatureVersion": "0", "Action": "Test", "Timestamp": now},
+            "host": "localhost", "verb": "GET", "path": "/",
+        }});
+        let admin = self.project_token("admin", "admin");
+        let answer = self.send("POST", "/v3/ec2tokens", &[("X-Auth-Token", &admin)], Some(&signed));
+        assert_eq!(answer.status, 200, "{}", answer.body);
+        answer.header("X-Subject-Token").unwrap().to_owned()
     }
 
     /// Sends a request as the administrator and returns the response body.

@@ -45,9 +45,10 @@ const MAX_LOOKUPS: usize = 64;
 const STATIC_TTL: Duration = Duration::from_secs(5);
 /// Longer tokens are rejected without a lookup.
 const MAX_TOKEN_BYTES: usize = 4096;
-const MAY_NOT_DELEGATE: &str = "A restricted application credential, a trust or other delegated access cannot make \
-                                tokens. Sign in as the user, or use an unrestricted application credential without \
-                                access rules";
+const MAY_NOT_DELEGATE: &str = "A restricted application credential, a trust, an EC2 credential or other delegated \
+                                access cannot make tokens or keys, and neither can an unknown authentication method. \
+                                Sign in as the user, or use an unrestricted application credential without access \
+                                rules";
 
 /// The API's authentication strategy.
 #[derive(Debug, Clone)]

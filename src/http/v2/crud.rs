@@ -47,6 +47,8 @@ pub(super) trait Resource: Sized + 'static {
     const SORT_KEYS: [(&'static str, NamedSortKey); 4] = BY_NAME;
     /// The status of a successful update.
     const UPDATED: StatusCode = StatusCode::OK;
+    /// Whether the resource gives access that outlasts its creator's token.
+    const IS_CREDENTIAL: bool = false;
 
     fn id(&self) -> Uuid;
     fn view<'a>(&'a self, links: Links<'a>) -> Self::View<'a>;
@@ -122,6 +124,9 @@ fn view<'a, R: Resource>(resource: &'a R, base: &'a str) -> R::View<'a> {
 async fn create<R: Resource>(ctx: Ctx, object: Object) -> Answer {
     let given = R::FIELDS.read(&object)?;
     R::check(&ctx, &given)?;
+    if R::IS_CREDENTIAL {
+        ctx.check_delegation().await?;
+    }
     let created = ctx.central(R::create(given).ok_or_else(|| R::FIELDS.missing(&object))?).await?;
     let link = Link::new(&ctx.base, R::PATH, created.id());
     Ok(json(link.locate(&mut HttpResponse::Created()), &view(&created, &ctx.base)))

@@ -130,7 +130,7 @@ async fn create(ctx: Ctx, object: Object) -> Answer {
     else {
         return Err(FIELDS.missing(&object));
     };
-    ctx.api.auth.check_delegation(ctx.token.as_ref()).await?;
+    ctx.check_delegation().await?;
     let warnings = ctx.api.policy.role_warnings(roles.as_deref().unwrap_or_default());
     let secret = SecretToken::for_api(rand::random());
     let hash = TokenHash::of(secret.reveal());

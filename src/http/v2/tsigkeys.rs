@@ -57,6 +57,7 @@ impl Resource for TsigKey {
         ],
     };
     const FILTERS: &'static [&'static str] = &["name", "algorithm", "scope"];
+    const IS_CREDENTIAL: bool = true;
 
     fn check(ctx: &Ctx, given: &TsigKeyChanges) -> Result<(), ApiError> {
         let is_empty = given.secret.as_ref().is_some_and(|secret| secret.reveal().is_empty());

@@ -121,24 +121,34 @@ pub(super) fn parse(body: &[u8]) -> Option<Verified> {
     })
 }
 
+/// The methods of Keystone by which users authenticate themselves.
+const DIRECT_METHODS: &[&str] =
+    &["password", "totp", "external", "kerberos", "x509", "mapped", "openid", "saml2"];
+
 /// Whether the token's holder may create credentials that outlast it. False for a body that does not say so clearly.
 ///
 /// A trust, an OAuth grant, an EC2 credential and a restricted application credential lend a user's roles until they are
-/// withdrawn. Access rules would not bind the new credential.
+/// withdrawn. Access rules would not bind the new credential. Some releases of Keystone list no method for such a token,
+/// and only `token` once it is exchanged for another, so that method alone proves nothing.
 pub(super) fn may_delegate(body: &[u8]) -> bool {
     let body: Value = serde_json::from_slice(body).unwrap_or_default();
     let Some(token) = body.get("token") else { return false };
     let Some(methods) = token.get("methods").and_then(Value::as_array) else { return false };
-    let used = |method: &str| methods.iter().any(|one| one == method);
-    let is_unrestricted = match token.get("application_credential") {
-        Some(credential) => {
-            credential.get("restricted").and_then(Value::as_bool) == Some(false)
-                && credential.get("access_rules").is_none_or(Value::is_null)
-        }
-        None => !used("application_credential"),
+    let credential = token.get("application_credential");
+    let is_unrestricted = |credential: &Value| {
+        credential.get("restricted").and_then(Value::as_bool) == Some(false)
+            && credential.get("access_rules").is_none_or(Value::is_null)
+    };
+    let is_direct = |method: &Value| match method.as_str() {
+        Some("application_credential") => credential.is_some(),
+        Some(method) => DIRECT_METHODS.contains(&method),
+        None => false,
     };
     let is_lent = ["OS-TRUST:trust", "OS-OAUTH1"].into_iter().any(|key| token.get(key).is_some());
-    is_unrestricted && !is_lent && !used("oauth1") && !used("ec2credential")
+    methods.iter().any(is_direct)
+        && methods.iter().all(|method| is_direct(method) || method == "token")
+        && credential.is_none_or(is_unrestricted)
+        && !is_lent
 }
 
 #[derive(Deserialize)]
@@ -229,6 +239,14 @@ mod tests {
             (json!({"methods": ["oauth1"]}), false),
             (json!({"methods": ["ec2credential"]}), false),
             (json!({}), false),
+            (json!({"methods": ["token", "openid"]}), true),
+            (json!({"methods": ["password", "totp"]}), true),
+            (json!({"methods": []}), false),
+            (json!({"methods": ["token"]}), false),
+            (json!({"methods": ["password", "oauth2_credential"]}), false),
+            (json!({"methods": ["password", null]}), false),
+            (json!({"methods": [], "application_credential": {"restricted": false}}), false),
+            (json!({"methods": ["password"], "application_credential": {"restricted": true}}), false),
         ] {
             assert_eq!(may_delegate(json!({"token": token}).to_string().as_bytes()), expected, "{token}");
         }

@@ -182,10 +182,21 @@ fn users_make_lasting_tokens_and_delegated_access_does_not() {
     assert_eq!((&made["project_id"], &made["created_by"]), (&json!(one), &json!(ada)));
     let lasting = made["token"].as_str().unwrap();
     assert_eq!(make(&credential("unrestricted", true), "ci").status, 201);
-    for delegated in [credential("restricted", false), trusted] {
+    let zone = json!({"name": "example.org.", "email": "a@example.org"});
+    let zone = ask(&server, "POST", "/v2/zones", &own, &[], Some(&zone)).json()["id"].clone();
+    let update_keys = format!("/v2/zones/{}/update_keys", zone.as_str().unwrap());
+    let named = json!({"name": "k"});
+    let tsig_key = json!({"name": "k", "algorithm": "hmac-sha256", "secret": "c2VjcmV0", "scope": "ZONE", "resource_id": zone});
+    assert_eq!(ask(&server, "POST", &update_keys, &own, &[], Some(&named)).status, 201);
+    for delegated in [credential("restricted", false), trusted, keystone.ec2_token(&own, &ada, &one)] {
         assert_eq!(zones(&server, &delegated, &[]).status, 200);
-        let refused = make(&delegated, "delegated");
-        assert!(refused.status == 403 && refused.body.contains("delegated access"), "{refused:?}");
+        for (path, body) in [("/v2/tokens", &named), (&update_keys, &named), ("/v2/tsigkeys", &tsig_key)] {
+            let refused = ask(&server, "POST", path, &delegated, &[], Some(body));
+            assert!(
+                refused.status == 403 && refused.body.contains("delegated access"),
+                "{path}: {refused:?}"
+            );
+        }
     }
     assert_eq!(make(lasting, "second").status, 403);
 

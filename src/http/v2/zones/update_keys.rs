@@ -83,6 +83,7 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
     let Given { name: Some(name), grant, same_as } = FIELDS.read(&object).map_err(plain)? else {
         return Err(FIELDS.missing(&object));
     };
+    ctx.check_delegation().await?;
     let zone_id = path.zone_id;
     let (key, secret) = if let Some(same_as) = same_as {
         (ctx.central(CopyUpdateKey { zone_id, same_as, name, grant }).await?, None)
