@@ -40,8 +40,9 @@ section! {
         pub cache_negative_ttl: Duration = get(Duration::from_secs(5));
         /// Maximum cached tokens, counted separately for valid and invalid tokens.
         pub cache_capacity: usize = within(10_000, 1..=10_000_000);
-        /// How long after its last validation a cached token is accepted while token validation is
-        /// unavailable. Expired tokens are never accepted, and requests with other tokens get 503.
+        /// How long after its last validation a cached Keystone token is accepted while Keystone is
+        /// unavailable. Expired tokens are never accepted, and requests with other tokens get 503. Ordain's own
+        /// tokens get no such grace.
         pub outage_grace: Duration = get(Duration::from_secs(86_400));
         /// Keystone client settings, used by the keystone strategy.
         pub keystone: KeystoneConfig = subsection(|s| read_keystone(s, strategy, options));

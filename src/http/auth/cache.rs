@@ -3,8 +3,10 @@
 //! Invariants:
 //! - Tokens are stored only as salted hashes.
 //! - A valid token is cached for `ttl` but never past its expiry, an invalid one for `negative_ttl`.
-//! - Concurrent lookups of the same token share one validation request.
-//! - Memory use, requests in flight and waiting time are bounded.
+//! - `ttl` counts from the start of the validation, so a slow source does not delay a revocation.
+//! - Concurrent lookups of the same token share one validation request, unless that began before a revocation in this
+//!   process or more than `ttl` ago.
+//! - Memory use, requests in flight and waiting time are bounded. Unknown tokens cannot take all permits.
 //! - While the source is unavailable, a cached valid token is accepted for `grace`. A failure never validates any other
 //!   token.
 
@@ -73,14 +75,30 @@ struct CacheInner {
     runtime: Handle,
     salt: [u8; 32],
     permits: Semaphore,
+    /// Tokens that are not cached as valid need one of these as well, because anyone can send any number of them.
+    unknown_permits: Semaphore,
     state: Mutex<State>,
 }
 
 struct State {
     valid: Bounded<Key, ValidEntry>,
     invalid: Bounded<Key, Instant>,
-    in_flight: HashMap<Key, Shared<BoxFuture<'static, Outcome>>>,
+    in_flight: HashMap<Key, Validation>,
     /// Incremented on every revocation. Results of requests started in an earlier epoch are not cached.
+    epoch: u64,
+}
+
+/// A validation request in flight.
+#[derive(Clone)]
+struct Validation {
+    outcome: Shared<BoxFuture<'static, Outcome>>,
+    started: Start,
+}
+
+/// The time and the epoch at which a validation began. Its result may be as old as that.
+#[derive(Clone, Copy)]
+struct Start {
+    at: Instant,
     epoch: u64,
 }
 
@@ -107,24 +125,34 @@ impl TokenCache {
             in_flight: HashMap::new(),
             epoch: 0,
         };
-        let (salt, permits) = (rand::random(), Semaphore::new(limits.max_in_flight.max(1)));
-        Self(Arc::new(CacheInner { source, limits, clock, runtime, salt, permits, state: Mutex::new(state) }))
+        let max = limits.max_in_flight.max(1);
+        Self(Arc::new(CacheInner {
+            source,
+            limits,
+            clock,
+            runtime,
+            salt: rand::random(),
+            permits: Semaphore::new(max),
+            unknown_permits: Semaphore::new(max - max / 4),
+            state: Mutex::new(state),
+        }))
     }
 
     /// Returns the cached result, or validates the token with the source.
     pub(crate) async fn look_up(&self, token: &str, allow_expired: bool) -> Outcome {
         let key = self.0.key(token, allow_expired);
+        if let Some(outdated) = self.0.outdated_validation(&key) {
+            // Its result may miss a revocation. The next validation begins after this call did.
+            outdated.await?;
+        }
         let (validation, known) = {
             let mut state = self.0.state.lock();
             if let Some(known) = self.0.cached(&mut state, &key, allow_expired) {
                 return Ok(known);
             }
-            let pending = state.in_flight.get(&key).cloned();
-            let validation = pending.unwrap_or_else(|| {
-                let validation = self.spawn_validation(key, token.to_owned(), allow_expired, state.epoch);
-                state.in_flight.insert(key, validation.clone());
-                validation
-            });
+            let pending = state.in_flight.get(&key).map(|pending| pending.outcome.clone());
+            let validation = pending
+                .unwrap_or_else(|| self.spawn_validation(&mut state, key, token.to_owned(), allow_expired));
             let known = state.valid.get_mut(&key).filter(|entry| self.0.in_grace(entry));
             (validation, known.map(|entry| entry.source_failed))
         };
@@ -168,32 +196,38 @@ impl TokenCache {
     /// Validates in a separate task, so that a cancelled caller does not cancel the request for the others.
     fn spawn_validation(
         &self,
+        state: &mut State,
         key: Key,
         token: String,
         allow_expired: bool,
-        epoch: u64,
     ) -> Shared<BoxFuture<'static, Outcome>> {
-        let cache = Arc::clone(&self.0);
+        let (cache, is_known) = (Arc::clone(&self.0), state.valid.get_mut(&key).is_some());
+        let started = Start { at: Instant::now(), epoch: state.epoch };
         let task = self.0.runtime.spawn(async move {
-            let answer = match timeout(cache.limits.request_timeout, cache.permits.acquire()).await {
+            let permits = async {
+                let share = if is_known { None } else { Some(cache.unknown_permits.acquire().await.ok()?) };
+                Some((share, cache.permits.acquire().await.ok()?))
+            };
+            let answer = match timeout(cache.limits.request_timeout, permits).await {
                 // One validation may need several HTTP requests, each with its own timeout.
-                Ok(Ok(_permit)) => {
+                Ok(Some(_permits)) => {
                     let pending = cache.source.validate(&token, allow_expired);
                     timeout(cache.limits.request_timeout * 3, pending).await.unwrap_or(Err(SourceUnavailable))
                 }
                 _ => Err(SourceUnavailable),
             };
-            cache.store(key, answer, allow_expired, epoch)
+            cache.store(key, answer, allow_expired, started)
         });
         let cache = Arc::clone(&self.0);
-        task.map(move |ended| {
+        let outcome = task.map(move |ended| {
             ended.unwrap_or_else(|_| {
                 cache.state.lock().in_flight.remove(&key);
                 Err(SourceUnavailable)
             })
-        })
-        .boxed()
-        .shared()
+        });
+        let outcome = outcome.boxed().shared();
+        state.in_flight.insert(key, Validation { outcome: outcome.clone(), started });
+        outcome
     }
 }
 
@@ -201,6 +235,15 @@ impl CacheInner {
     fn key(&self, token: &str, allow_expired: bool) -> Key {
         let hash = Sha256::new().chain_update(self.salt).chain_update([u8::from(allow_expired)]);
         hash.chain_update(token).finalize().into()
+    }
+
+    /// Returns the validation in flight if it is too old for a new caller, who has no entry to fall back on either.
+    fn outdated_validation(&self, key: &Key) -> Option<Shared<BoxFuture<'static, Outcome>>> {
+        let mut state = self.state.lock();
+        let Validation { outcome, started } = state.in_flight.get(key)?.clone();
+        let is_outdated = started.epoch != state.epoch || started.at.elapsed() > self.limits.ttl;
+        let has_fallback = state.valid.get_mut(key).is_some_and(|entry| self.in_grace(entry));
+        (is_outdated && !has_fallback).then_some(outcome)
     }
 
     /// Returns the cached result if it is still fresh.
@@ -231,7 +274,7 @@ impl CacheInner {
         key: Key,
         answer: Result<Option<Verified>, SourceUnavailable>,
         allow_expired: bool,
-        epoch: u64,
+        started: Start,
     ) -> Outcome {
         let (now, wall) = (Instant::now(), self.clock.now());
         let mut state = self.state.lock();
@@ -239,9 +282,9 @@ impl CacheInner {
         match answer {
             Ok(Some(verified)) if allow_expired || !verified.is_over(wall) => {
                 let verified = Arc::new(verified);
-                state.invalid.remove(&key);
-                if state.epoch == epoch {
-                    let fresh_until = now + self.limits.ttl;
+                if state.epoch == started.epoch {
+                    state.invalid.remove(&key);
+                    let fresh_until = started.at + self.limits.ttl;
                     let verified = Arc::clone(&verified);
                     state.valid.put(
                         key,

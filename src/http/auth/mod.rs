@@ -327,9 +327,11 @@ const fn limits(config: &AuthConfig, max_in_flight: usize, request_timeout: Dura
 }
 
 /// The limits for tokens that central stores. Lookups are cheap and there are no revocation events, so the TTL is short.
+///
+/// There is no grace: a request needs central anyway, so serving a stale entry could only help a revoked token.
 fn lookup_limits(config: &AuthConfig) -> Limits {
     let limits = limits(config, MAX_LOOKUPS, LOOKUP_TIMEOUT);
-    Limits { ttl: limits.ttl.min(STATIC_TTL), ..limits }
+    Limits { ttl: limits.ttl.min(STATIC_TTL), grace: Duration::ZERO, ..limits }
 }
 
 /// Config validation has already checked that `text` is a valid header value.

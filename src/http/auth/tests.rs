@@ -32,11 +32,12 @@ impl TokenSource for FakeIdentity {
     async fn validate(&self, token: &str, _: bool) -> Result<Option<Verified>, SourceUnavailable> {
         self.lookups.fetch_add(1, Ordering::SeqCst);
         let (latency, unavailable) = (*self.latency.lock(), *self.unavailable.lock());
+        // The answer is as old as the request, which is the worst case for a revocation.
+        let end = self.valid.lock().get(token).copied();
         sleep(latency).await;
         if unavailable {
             return Err(SourceUnavailable);
         }
-        let end = self.valid.lock().get(token).copied();
         Ok(end.map(|end| Verified {
             identity: Identity {
                 user: Some(token.to_owned()),
@@ -64,9 +65,6 @@ struct Fixture {
 
 /// Uses a 60 s TTL, a 5 s negative TTL and a 600 s grace period.
 fn fixture(valid: &[(&'static str, u64)]) -> Fixture {
-    let source = Arc::new(FakeIdentity::default());
-    source.valid.lock().extend(valid.iter().copied());
-    let clock = Clock::following_tokio(Timestamp::default());
     let limits = Limits {
         ttl: Duration::from_secs(60),
         negative_ttl: Duration::from_secs(5),
@@ -75,6 +73,18 @@ fn fixture(valid: &[(&'static str, u64)]) -> Fixture {
         max_in_flight: 2,
         request_timeout: Duration::from_secs(5),
     };
+    fixture_with(valid, limits)
+}
+
+/// Uses the default limits of the tokens that central stores.
+fn own_tokens(valid: &[(&'static str, u64)]) -> Fixture {
+    fixture_with(valid, lookup_limits(&crate::config::Config::default().auth))
+}
+
+fn fixture_with(valid: &[(&'static str, u64)], limits: Limits) -> Fixture {
+    let source = Arc::new(FakeIdentity::default());
+    source.valid.lock().extend(valid.iter().copied());
+    let clock = Clock::following_tokio(Timestamp::default());
     let cache = TokenCache::new(Arc::clone(&source) as _, limits, clock, Handle::current());
     let challenge = HeaderValue::from_static("Keystone uri=\"u\"");
     let (service_roles, runtime) = (vec!["service".to_owned()].into(), Handle::current());
@@ -266,6 +276,63 @@ async fn outage_grace_covers_only_cached_unexpired_tokens() {
     assert_eq!(fixture.with_token("long").await, 503, "the grace period is over");
     *fixture.source.unavailable.lock() = false;
     assert_eq!(fixture.with_token("long").await, 200);
+}
+
+#[tokio::test(start_paused = true)]
+async fn own_token_gets_no_grace_from_a_slow_or_failing_lookup() {
+    let fixture = own_tokens(&[("revoked", 1000), ("good", 1000)]);
+    assert_eq!((fixture.with_token("revoked").await, fixture.with_token("good").await), (200, 200));
+    fixture.source.valid.lock().remove("revoked");
+    advance_secs(60).await;
+    *fixture.source.latency.lock() = Duration::from_millis(800);
+    assert_eq!((fixture.with_token("revoked").await, fixture.with_token("good").await), (401, 200));
+    advance_secs(5).await;
+    *fixture.source.unavailable.lock() = true;
+    assert_eq!(fixture.with_token("good").await, 503);
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_answer_does_not_delay_a_revocation() {
+    for latency in [4, 9] {
+        let fixture = own_tokens(&[("good", 1000)]);
+        *fixture.source.latency.lock() = Duration::from_secs(latency);
+        let statuses = tokio::join!(fixture.with_token("good"), async {
+            sleep(Duration::from_millis(100)).await;
+            fixture.source.valid.lock().clear();
+            sleep(STATIC_TTL).await;
+            fixture.with_token("good").await
+        });
+        assert_eq!(statuses, (200, 401), "{latency} s");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn request_after_a_revocation_does_not_share_an_earlier_lookup() {
+    let fixture = own_tokens(&[("good", 1000)]);
+    *fixture.source.latency.lock() = Duration::from_secs(1);
+    let statuses = tokio::join!(fixture.with_token("good"), async {
+        sleep(Duration::from_millis(100)).await;
+        fixture.source.valid.lock().clear();
+        fixture.token_auth.cache.evict_revoked(&[Revocation::default()]);
+        fixture.with_token("good").await
+    });
+    assert_eq!(statuses, (200, 401));
+}
+
+#[tokio::test(start_paused = true)]
+async fn unknown_tokens_leave_permits_for_known_ones() {
+    let fixture = own_tokens(&[("good", 1000)]);
+    assert_eq!(fixture.with_token("good").await, 200);
+    advance_secs(6).await;
+    *fixture.source.latency.lock() = Duration::from_secs(1);
+    let unknown: Vec<String> = (0..10 * MAX_LOOKUPS).map(|number| number.to_string()).collect();
+    let flood =
+        futures::future::join_all(unknown.iter().map(|token| fixture.token_auth.cache.look_up(token, false)));
+    let (_, status) = tokio::join!(flood, async {
+        sleep(Duration::from_millis(100)).await;
+        fixture.with_token("good").await
+    });
+    assert_eq!(status, 200);
 }
 
 #[tokio::test(start_paused = true)]
