@@ -10,6 +10,9 @@ use crate::domain::ids::{ProjectId, StaticTokenId, ZoneId};
 use crate::domain::time::Timestamp;
 use crate::domain::zone::update::key::Grant;
 
+/// Begins the user of an API token. Its name follows in logs and the history, and its id in policy rules.
+pub(super) const USER_PREFIX: &str = "token:";
+
 /// A token, without its secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ApiToken {
@@ -55,7 +58,7 @@ impl ApiToken {
     pub(crate) fn identity(&self) -> Identity {
         let (mut user, mut roles) = (self.name.clone(), self.roles.clone());
         if !self.is_sign_in {
-            user = format!("token:{user}");
+            user = format!("{USER_PREFIX}{user}");
             roles.extend(restrictions::entries(self));
         }
         Identity { user: Some(user), project: Some(self.project_id.clone()), roles, ..Identity::default() }

@@ -13,10 +13,14 @@
 //! ```
 //!
 //! Invariants:
-//! - An entry only takes permissions away, so a forged one gains nothing. An unreadable rule grants nothing.
+//! - An entry only takes permissions away, except that policy rules can name a token's id. No client can forge one: a
+//!   header cannot hold a control character, and a new token gets only its creator's role names.
+//! - An unreadable rule grants nothing.
 //! - The format is part of header schema 3. A new kind of entry needs a new schema, or earlier releases would ignore it.
 
-use super::api_token::{ApiToken, TokenRule};
+use std::borrow::Cow;
+
+use super::api_token::{ApiToken, TokenRule, USER_PREFIX};
 use super::identity::Identity;
 use super::policy::rules::Rule;
 use crate::domain::dns::name::Name;
@@ -72,6 +76,14 @@ impl Identity {
     /// The id of the caller's token, if it was made through the API.
     pub(crate) fn token_id(&self) -> Option<&str> {
         self.entries("token ").next()
+    }
+
+    /// The user id that policy rules see. `user` has the name of an API token, which any project can choose too.
+    pub(crate) fn policy_user(&self) -> Option<Cow<'_, str>> {
+        match self.token_id() {
+            Some(id) => Some(format!("{USER_PREFIX}{id}").into()),
+            None => self.user.as_deref().map(Cow::Borrowed),
+        }
     }
 
     /// The CIDR blocks that the caller's token may be used from. Empty if there is no such restriction.

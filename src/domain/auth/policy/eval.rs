@@ -1,7 +1,7 @@
 //! Evaluates a compiled rule for a caller and a target.
 //!
-//! Invariants: evaluation short-circuits from left to right and allocates only for remote checks and joined values. It
-//! terminates because references are resolved and checked for cycles at load time.
+//! Invariants: evaluation short-circuits from left to right and allocates only for remote checks, joined values and
+//! the users of API tokens. It terminates because references are resolved and checked for cycles at load time.
 
 use std::borrow::Cow;
 
@@ -35,7 +35,7 @@ impl Policy {
             Check::Unclear => return Ok(None),
             Check::Role(role) => value(role, caller, target).is_some_and(|role| caller.has_role(&role)),
             Check::Equal(subject, expected) => {
-                equals(subject, caller, value(expected, caller, target).as_deref())
+                return Ok(equals(subject, caller, value(expected, caller, target).as_deref()));
             }
             Check::Remote(server) => {
                 let question = server.question(rule, caller, target);
@@ -69,19 +69,21 @@ impl Policy {
     }
 }
 
-fn equals(subject: &Subject, caller: &Identity, expected: Option<&str>) -> bool {
-    let Some(expected) = expected else { return *subject == Subject::Nothing };
+fn equals(subject: &Subject, caller: &Identity, expected: Option<&str>) -> Option<bool> {
+    let Some(expected) = expected else { return Some(*subject == Subject::Nothing) };
     let actual = match subject {
         Subject::Literal(text) => Some(text.as_str()),
         Subject::Project => caller.project.as_ref().map(ProjectId::as_str),
-        Subject::User => caller.user.as_deref(),
+        Subject::User if caller.policy_user().as_deref() == Some(expected) => return Some(true),
+        // An API token's name proves nothing. False would make a rule that excludes the token by its name admit it.
+        Subject::User => return (caller.user.as_deref() != Some(expected)).then_some(false),
         Subject::IsAdmin => Some(bool_literal(caller.has_role("admin"))),
         Subject::SystemScope => (caller.scope == TokenScope::System).then_some("all"),
-        Subject::Roles => return caller.roles.iter().any(|role| role == expected),
+        Subject::Roles => return Some(caller.roles.iter().any(|role| role == expected)),
         Subject::AllProjects => Some(bool_literal(caller.flags.all_projects)),
         Subject::Nothing => None,
     };
-    actual == Some(expected)
+    Some(actual == Some(expected))
 }
 
 fn value<'a>(given: &'a Value, caller: &Identity, target: &Target<'a>) -> Option<Cow<'a, str>> {

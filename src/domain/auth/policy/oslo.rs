@@ -6,6 +6,8 @@
 use super::parse::{Check, Subject, Token, Value, expression, unquoted};
 use super::question::Template;
 use super::target::Attribute;
+use crate::domain::auth::api_token::USER_PREFIX;
+use crate::domain::ids::StaticTokenId;
 
 /// Credentials that OpenStack services have, and that an [`super::Identity`] does not carry.
 #[rustfmt::skip]
@@ -108,7 +110,23 @@ fn check(text: &str, references: &References<'_>) -> (Check, Option<String>) {
             }
         },
     };
-    (Check::Equal(subject, expected), None)
+    let problem = (subject == Subject::User && names_a_token(&expected)).then(|| {
+        format!(
+            "grants nothing to an API token of that name, because any project can choose it; write \
+             {kind}:{USER_PREFIX}ID with the id that `ordain token show` prints"
+        )
+    });
+    (Check::Equal(subject, expected), problem)
+}
+
+/// Whether a user id has the form `token:NAME` and not `token:ID`.
+fn names_a_token(user: &Value) -> bool {
+    let is_id = |text: &str| text.parse::<StaticTokenId>().is_ok_and(|id| id.to_string() == text);
+    match user {
+        Value::Literal(user) => user.strip_prefix(USER_PREFIX).is_some_and(|rest| !is_id(rest)),
+        Value::Joined(parts) => parts.first().is_some_and(names_a_token),
+        Value::Attribute(_) => false,
+    }
 }
 
 fn is_identifier(text: &str) -> bool {

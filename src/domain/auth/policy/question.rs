@@ -111,9 +111,9 @@ impl Template {
             target_tenant_id: target.target_project_id,
             all_tenants: caller.flags.all_projects,
         };
-        let roles = caller.role_names();
+        let (user, roles) = (caller.policy_user(), caller.role_names());
         let credentials = Credentials {
-            user_id: caller.user.as_deref(),
+            user_id: user.as_deref(),
             project_id: caller.project.as_ref().map(ProjectId::as_str),
             roles: &roles,
             is_admin: caller.has_role("admin"),
