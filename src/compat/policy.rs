@@ -95,7 +95,7 @@ impl Policy {
         target: &Target<'_>,
         answers: &dyn Fn(&Question) -> Option<bool>,
     ) -> Result<Decision, Box<Question>> {
-        self.judge_rule(rule.in_table(), caller, target, answers)
+        self.judge_rule(rule.in_table(), caller, target, &|question| answers(question).map(Some))
     }
 
     /// Like [`Self::judge`], but denies access if a remote check would be needed.

@@ -1,7 +1,8 @@
 //! Policy enforcement, including remote `http:` and `https:` checks.
 //!
 //! Invariants:
-//! - Only the response `True` grants access. A server failure is an error, not a denial.
+//! - Only the response `True` grants access. Under `not`, only `False` does. A server failure is an error, not a
+//!   denial.
 //! - Results are cached for `CACHE_TTL`. Cache size, requests in flight and request time are bounded.
 //! - An unreachable server is skipped for `FAILURE_BACKOFF`, so that its checks do not hold up others.
 
@@ -23,7 +24,7 @@ pub use crate::compat::names::Referee;
 use crate::config::{PolicyConfig, QuestionForm};
 use crate::domain::auth::identity::Identity;
 use crate::domain::auth::policy::rules::Rule;
-use crate::domain::auth::policy::{AnyRule, Decision, PolicyInForce, Question, Target};
+use crate::domain::auth::policy::{AnyRule, Decision, PolicyInForce, Question, RemoteResult, Target};
 
 /// Must exceed the duration of any operation that relies on a cached result.
 const CACHE_TTL: Duration = Duration::from_secs(10);
@@ -49,7 +50,7 @@ struct RemoteChecks {
     form: QuestionForm,
     runtime: Handle,
     permits: Semaphore,
-    cache: Mutex<HashMap<Question, (bool, Instant)>>,
+    cache: Mutex<HashMap<Question, (RemoteResult, Instant)>>,
     /// The origin of the last unreachable server and the end of its backoff.
     backoff: Mutex<Option<(String, Instant)>>,
 }
@@ -170,7 +171,7 @@ impl PolicyEnforcer {
 }
 
 impl RemoteChecks {
-    fn cached(&self, question: &Question) -> Option<bool> {
+    fn cached(&self, question: &Question) -> Option<RemoteResult> {
         let cache = self.cache.lock();
         cache.get(question).filter(|(_, until)| Instant::now() < *until).map(|(answer, _)| *answer)
     }
@@ -202,8 +203,11 @@ impl RemoteChecks {
                 return Err(NoAnswer::Silent { url, cause });
             }
         };
-        let allowed = answer.trim_ascii().strip_prefix(b"\"").unwrap_or(answer.trim_ascii());
-        let allowed = allowed.strip_suffix(b"\"").unwrap_or(allowed) == b"True";
+        let word = answer.trim_ascii().strip_prefix(b"\"").unwrap_or(answer.trim_ascii());
+        let allowed = match word.strip_suffix(b"\"").unwrap_or(word) {
+            b"True" => Some(true),
+            word => word.eq_ignore_ascii_case(b"False").then_some(false),
+        };
         let (now, mut cache) = (Instant::now(), self.cache.lock());
         if cache.len() >= CACHE_CAPACITY {
             cache.retain(|_, (_, until)| now < *until);

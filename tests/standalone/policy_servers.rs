@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 
 use crate::support::http::send;
 
-/// A policy server that allows paths containing `/yes`, denies `/no` and fails otherwise. It runs until the test
-/// process exits.
+/// A policy server that allows paths containing `/yes`, denies `/no`, sends a web page for `/page` and fails
+/// otherwise. It runs until the test process exits.
 struct Judge {
     at: SocketAddr,
     /// Path, content type and body of each request.
@@ -60,6 +60,7 @@ fn answer(mut stream: &TcpStream, asked: &Mutex<Vec<[String; 3]>>) -> Option<()>
     let (status, says) = match (path.contains("/yes"), path.contains("/no")) {
         (true, _) => ("200 OK", "\"True\""),
         (_, true) => ("200 OK", "False"),
+        _ if path == "/page" => ("200 OK", "<html>Under maintenance</html>"),
         _ => ("500 Broken", "True"),
     };
     asked.lock().unwrap().push([path, kind, String::from_utf8(body).ok()?]);
@@ -77,6 +78,14 @@ fn create(server: &Server, name: &str, project: &str, more: &[(&str, &str)]) -> 
     let headers = [&[("X-Roles", "member,reader"), ("X-Auth-Project-ID", project)], more].concat();
     let answer = send(server.api(), "POST", "/v2/zones", &headers, Some(&new));
     (answer.status, answer.json())
+}
+
+#[test]
+fn unknown_response_grants_nothing_even_after_not() {
+    let (folder, at) = (tempfile::tempdir().unwrap(), Judge::start().at);
+    let server = serve(folder.path(), &format!("create_zone: 'not http://{at}/%(project_id)s'\n"), "");
+    assert_eq!(create(&server, "a.example.", "no", &[]).0, 202);
+    assert_eq!(create(&server, "b.example.", "page", &[]).0, 403);
 }
 
 #[test]

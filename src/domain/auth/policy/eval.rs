@@ -7,7 +7,7 @@ use std::borrow::Cow;
 
 use super::Policy;
 use super::parse::{Check, Subject, Value};
-use super::question::Question;
+use super::question::{Question, RemoteResult};
 use super::target::{Attribute, Target, bool_literal};
 use crate::domain::auth::identity::{Identity, TokenScope};
 use crate::domain::ids::ProjectId;
@@ -17,7 +17,7 @@ pub(super) struct EvalContext<'a> {
     pub(super) rule: &'a str,
     pub(super) caller: &'a Identity,
     pub(super) target: &'a Target<'a>,
-    pub(super) answers: &'a dyn Fn(&Question) -> Option<bool>,
+    pub(super) answers: &'a dyn Fn(&Question) -> Option<RemoteResult>,
 }
 
 impl Policy {
@@ -39,7 +39,7 @@ impl Policy {
             }
             Check::Remote(server) => {
                 let question = server.question(rule, caller, target);
-                answers(&question).ok_or_else(|| Box::new(question))?
+                return answers(&question).ok_or_else(|| Box::new(question));
             }
             Check::Rule(at) => {
                 return self.checks.get(*at).map_or(Ok(None), |check| self.evaluate(check, context));

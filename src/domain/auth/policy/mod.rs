@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 pub use in_force::PolicyInForce;
 pub use parse::{ParseError, ParseErrorKind};
 pub use question::Question;
+pub(crate) use question::RemoteResult;
 pub use rules::AnyRule;
 pub use target::{Attribute, Target};
 
@@ -234,7 +235,7 @@ impl Policy {
         rule: rules::Rule,
         caller: &Identity,
         target: &Target<'_>,
-        answers: &dyn Fn(&Question) -> Option<bool>,
+        answers: &dyn Fn(&Question) -> Option<RemoteResult>,
     ) -> Result<Decision, Box<Question>> {
         let wrong_scope = caller.scope != TokenScope::Project && rule.wants_project_scope();
         if caller.system {

@@ -34,6 +34,9 @@ pub struct Question {
     pub credentials: String,
 }
 
+/// A policy server's response. `None` if it is neither true nor false, so that its negation grants nothing either.
+pub(crate) type RemoteResult = Option<bool>;
+
 #[derive(Serialize)]
 struct Facts<'a> {
     project_id: Option<&'a str>,
