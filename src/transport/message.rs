@@ -28,6 +28,15 @@ pub trait Service: Send + Sync + 'static {
     {
         Endpoint::new::<Self>()
     }
+
+    /// Decides whether the caller may send the message with this wire name. Every route of the service calls it before
+    /// the handler. By default all callers may.
+    ///
+    /// # Errors
+    /// Returns the fault that the caller gets instead of a reply.
+    fn admit(_cx: &Cx, _message: &str) -> Result<(), Fault> {
+        Ok(())
+    }
 }
 
 /// A request to a service. Implement it with [`rpcs!`](crate::rpcs).

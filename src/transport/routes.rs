@@ -2,6 +2,7 @@
 //!
 //! Invariants:
 //! - The compiler checks that every route has a handler.
+//! - No handler runs unless [`Service::admit`] allows it.
 //! - Decoding, handling and wrapping the reply happen in one future, so no input-dependent work runs on an actor's
 //!   thread.
 
@@ -117,6 +118,7 @@ impl<H: Send + Sync + 'static> Routes<H> {
     {
         self.insert::<M>(Arc::new(|state: Arc<H>, cx, body| {
             async move {
+                M::To::admit(&cx, M::NAME)?;
                 let (message, schema) = body.into_message::<M>()?;
                 let reply = state.handle(&cx, message).await?;
                 Ok(Payload::reply::<M>(reply, schema))

@@ -1,16 +1,20 @@
 //! Central enforces a token's rules by itself, whatever an API sends it. These tests also pin how rules are encoded.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::recordsets::{DeleteRecordset, GetRecordset};
 use ordain::actors::central::api::zones::{DeleteZone, GetQuotas, GetZone};
+use ordain::config::Config;
 use ordain::domain::auth::identity::Identity;
 use ordain::domain::ids::ProjectId;
+use ordain::store::Store;
 use ordain::testing::run;
-use ordain::transport::{Cx, FaultCode, OnceKey, Parcel, Want, frame};
+use ordain::transport::{Cx, FaultCode, InProcess, OnceKey, Parcel, Want, frame};
 
 use super::Site;
+use crate::support::central::{member, rig};
 
 /// An admin of `p1` whose token has one rule.
 fn caller(token: &str, zone: &str, names: &str) -> Identity {
@@ -43,6 +47,19 @@ fn other_messages_and_flags_are_refused() {
             central.call(&context(caller), GetZone { id }).await.unwrap_err().code,
             FaultCode::Forbidden
         );
+        Ok(())
+    });
+}
+
+#[test]
+fn central_that_a_program_mounts_has_the_gate_too() {
+    run(async {
+        let store = Store::open("sqlite::memory:").await.unwrap();
+        let rig = rig(store, Arc::new(InProcess::through_codec()), Config::default().central).await;
+        rig.central.call(&member("p1"), GetQuotas { project: None }).await.unwrap();
+        let cx = context(caller("a", &uuid::Uuid::nil().to_string(), "*"));
+        let refused = rig.central.call(&cx, GetQuotas { project: None }).await.unwrap_err();
+        assert_eq!(refused.code, FaultCode::Forbidden);
         Ok(())
     });
 }

@@ -36,6 +36,7 @@ pub mod status;
 pub(crate) mod survey;
 pub mod tasks;
 pub mod tlds;
+mod token_gate;
 pub(crate) mod tokens;
 pub mod transfers;
 pub mod tsig_keys;
@@ -48,7 +49,7 @@ pub mod zones;
 use crate::actors::tables::tables;
 #[doc(hidden)]
 pub use crate::compat::messages::*;
-use crate::transport::Service;
+use crate::transport::{Cx, Fault, Service};
 
 /// Marker type that addresses the central service.
 #[derive(Debug, Clone, Copy)]
@@ -56,6 +57,10 @@ pub struct Central;
 
 impl Service for Central {
     const NAME: &'static str = "central";
+
+    fn admit(cx: &Cx, message: &str) -> Result<(), Fault> {
+        token_gate::admit(cx, message)
+    }
 }
 
 tables! {

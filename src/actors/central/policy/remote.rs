@@ -5,7 +5,6 @@
 
 use futures::future::BoxFuture;
 
-use super::token_rules;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Question;
 use crate::transport::{Cx, Fault, FaultCode, Handle, Message};
@@ -13,8 +12,7 @@ use crate::transport::{Cx, Fault, FaultCode, Handle, Message};
 /// Kind of the fault that carries a policy query to [`WithRemotePolicy`].
 const PENDING_QUERY: &str = "policy_question";
 
-/// Wraps a central and performs the remote policy queries that its handlers need. It also refuses the messages that a
-/// caller's token rules do not allow.
+/// Wraps a central and performs the remote policy queries that its handlers need.
 #[derive(Debug)]
 pub struct WithRemotePolicy(CentralService);
 
@@ -45,7 +43,6 @@ where
     CentralService: Handle<M>,
 {
     async fn handle(&self, cx: &Cx, message: M) -> Result<M::Reply, Fault> {
-        token_rules::admit(cx, M::NAME)?;
         // One call site for the handler, so that its code is not inlined twice.
         let mut message = message;
         loop {

@@ -1,0 +1,60 @@
+//! The messages that central accepts from a caller whose token has rules.
+//!
+//! Invariant: the gate belongs to the service [`super::Central`], so every route to it has the gate, whatever state is
+//! mounted. A message that is not in [`WITHIN_RULES`], such as a new one, is closed to such a caller.
+
+use super::apex::{GetZoneNs, GetZoneSoa};
+use super::changes::{ApplyChangeset, FindZoneChanges};
+use super::details::{FindPreviousSerials, FindSigningStates, GetNameserverNames};
+use super::dnssec::FindDnssecEvents;
+use super::lookups::{CancelSearch, FindExactFirst};
+use super::outbox::EmitFault;
+use super::powerdns::{FindPowerdnsZones, GetPowerdnsZone, PatchRrsets};
+use super::propagation::GetPropagation;
+use super::recordsets::{CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset};
+use super::warnings::GetZoneWarnings;
+use super::zones::{FindZones, GetZone, GetZoneNameservers};
+use crate::domain::auth::identity::CallerFlags;
+use crate::domain::auth::restrictions::BEYOND_RULES;
+use crate::transport::{Cx, Fault, Message as _};
+
+/// The messages whose handlers apply a caller's rules. Such a handler gets its zone through `visible`, `lock_visible` or
+/// `visible_zone`, limits a list to `rule_zones`, and writes through a change set or after `check_write`.
+const WITHIN_RULES: &[&str] = &[
+    FindZones::NAME,
+    GetZone::NAME,
+    GetZoneNameservers::NAME,
+    GetZoneSoa::NAME,
+    GetZoneNs::NAME,
+    GetNameserverNames::NAME,
+    FindSigningStates::NAME,
+    FindPreviousSerials::NAME,
+    GetZoneWarnings::NAME,
+    GetPropagation::NAME,
+    FindZoneChanges::NAME,
+    FindDnssecEvents::NAME,
+    FindRecordsets::NAME,
+    FindExactFirst::NAME,
+    GetRecordset::NAME,
+    CreateRecordset::NAME,
+    UpdateRecordset::NAME,
+    DeleteRecordset::NAME,
+    ApplyChangeset::NAME,
+    FindPowerdnsZones::NAME,
+    GetPowerdnsZone::NAME,
+    PatchRrsets::NAME,
+    // These two concern only the request that sends them.
+    CancelSearch::NAME,
+    EmitFault::NAME,
+];
+
+/// Refuses a caller with rules any other message, and any request flag.
+pub(super) fn admit(cx: &Cx, message: &str) -> Result<(), Fault> {
+    let caller = &cx.caller;
+    let is_plain =
+        caller.flags == CallerFlags::default() && caller.original_project.is_none() && !caller.system;
+    match !caller.has_rules() || (is_plain && WITHIN_RULES.contains(&message)) {
+        true => Ok(()),
+        false => Err(Fault::forbidden("forbidden", BEYOND_RULES)),
+    }
+}
