@@ -16,6 +16,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::single_sign_on;
 use crate::domain::auth::identity::Identity;
+use crate::domain::auth::static_token::SecretToken;
 use crate::domain::ids::RequestId;
 use crate::http::Api;
 use crate::http::auth::noauth::header;
@@ -187,7 +188,9 @@ async fn log_out(api: web::Data<Api>, request: HttpRequest) -> HttpResponse {
             return Ok(HttpResponse::NoContent().finish());
         }
         let keystone = keystone(&api)?;
+        // Keystone must not see an API token. Signing out leaves that valid, as it does with single sign-on.
         if let Some(text) = header(request.headers(), "x-auth-token")
+            && !SecretToken::is_for_api(text.trim())
             && let Some(token) = Token::new(&text)
         {
             let _permit = admit(&api, &request)?;

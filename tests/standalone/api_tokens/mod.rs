@@ -69,7 +69,7 @@ fn beside_keystone_they_work_only_if_allowed_and_never_reach_it() {
     let keystone = TcpListener::bind("127.0.0.1:0").unwrap();
     keystone.set_nonblocking(true).unwrap();
     let settings = format!(
-        "{BY_TOKEN}[auth.keystone]\nauth_url = \"http://{}\"\npassword = \"x\"\nrevocation_interval = \"0s\"\n\
+        "{BY_TOKEN}api.console = true\n[auth.keystone]\nauth_url = \"http://{}\"\npassword = \"x\"\nrevocation_interval = \"0s\"\n\
          timeout = \"200ms\"\n",
         keystone.local_addr().unwrap()
     );
@@ -87,6 +87,8 @@ fn beside_keystone_they_work_only_if_allowed_and_never_reach_it() {
     }
     token.recordset(&zone, "a.example.org.", "TXT", "x");
     token.expect(403, "DELETE", &format!("/v2/zones/{zone}"), None);
+    assert_eq!(token.send("DELETE", "/console/login", None).status, 204);
+    token.expect(200, "GET", "/v2/zones", None);
     assert!(keystone.accept().is_err(), "keystone was asked");
     // A static token is Keystone's to judge, and that does not answer.
     owner.expect(503, "GET", "/v2/zones", None);
