@@ -172,6 +172,7 @@ fn wrong_answers_are_refused_with_their_cause() {
         (json!({"id_token": {"iss": "https://other.example"}}), 401, "has the issuer"),
         (json!({"id_token": {"aud": ["other"]}}), 401, "has the audience"),
         (json!({"id_token": {"aud": ["ordain", "other"], "azp": "other"}}), 401, "azp"),
+        (json!({"id_token": {"aud": ["ordain", "other"]}}), 401, "no claim azp"),
         (json!({"id_token": {"nonce": "other"}}), 401, "nonce"),
         (json!({"id_token": {"exp": 1}}), 401, "expired"),
         (json!({"userinfo": {"sub": "u-18", "groups": ["operators"]}}), 401, "another user"),

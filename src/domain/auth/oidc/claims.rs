@@ -40,6 +40,8 @@ pub(crate) enum ClaimError {
     Issuer(Value),
     #[error("The ID token has the audience {0}, which does not include [auth.oidc] client_id")]
     Audience(Value),
+    #[error("The ID token has the audience {0}, and no claim azp that says for which of these clients it is")]
+    SharedAudience(Value),
     #[error("The ID token was issued to the client {0} (azp), which differs from [auth.oidc] client_id")]
     AuthorizedParty(Value),
     #[error("The ID token has expired, or the clocks of the API and the identity provider differ")]
@@ -90,6 +92,11 @@ impl Claims {
         }
         if !party.is_null() && party != expected.client_id {
             return Err(ClaimError::AuthorizedParty(party.clone()));
+        }
+        if party.is_null()
+            && strings(audience).into_iter().flatten().any(|client| client != expected.client_id)
+        {
+            return Err(ClaimError::SharedAudience(audience.clone()));
         }
         let now = expected.now.seconds() as f64;
         if self.get("exp").as_f64().is_none_or(|end| end + CLOCK_TOLERANCE_SECONDS <= now) {
@@ -190,6 +197,7 @@ mod tests {
             (json!({"aud": "dns2"}), ClaimError::Audience(json!("dns2"))),
             (json!({"aud": []}), ClaimError::Audience(json!([]))),
             (json!({"aud": ["api", "dns"], "azp": "api"}), ClaimError::AuthorizedParty(json!("api"))),
+            (json!({"aud": ["dns", "api"]}), ClaimError::SharedAudience(json!(["dns", "api"]))),
             (json!({"exp": 940}), ClaimError::Expired),
             (json!({"exp": null}), ClaimError::Expired),
             (json!({"nonce": "m"}), ClaimError::Nonce),
