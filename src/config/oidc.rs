@@ -35,6 +35,12 @@ section! {
         check("client_id", !client_id.is_empty(), "must not be empty");
         /// Client secret. Empty for a public client.
         pub(crate) client_secret: Password = get(Password::default());
+        /// How the client secret is sent: client_secret_basic or client_secret_post. It must be the method that
+        /// the client is registered for. By default it is the first of these that the provider supports.
+        pub(crate) token_endpoint_auth_method: Option<String> = optional("client_secret_post");
+        check("token_endpoint_auth_method",
+            matches!(token_endpoint_auth_method.as_deref(), None | Some("client_secret_basic" | "client_secret_post")),
+            "must be client_secret_basic or client_secret_post");
         /// Scopes to request. Some providers send groups only with a further scope, such as groups.
         pub(crate) scopes: Vec<String> = get(vec!["openid".into(), "profile".into(), "email".into()]);
         check("scopes", scopes.iter().any(|scope| scope == "openid"), "must be a list that includes openid");
@@ -153,6 +159,7 @@ mod tests {
             ("groups", group("p", json!([]))),
             ("groups", group("p", json!(["member,reader"]))),
             ("token_lifetime", json!("8d")),
+            ("token_endpoint_auth_method", json!("private_key_jwt")),
         ] {
             let errors = Settings::from_tree(tree(key, value.clone())).unwrap_err();
             assert!(

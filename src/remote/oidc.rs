@@ -22,6 +22,8 @@ use crate::domain::auth::oidc::claims::{ClaimError, Claims, Expected, User};
 use crate::domain::url::encode;
 
 const MAX_RESPONSE_BYTES: usize = 1024 * 1024;
+const MAX_DESCRIPTION_CHARS: usize = 600;
+const BASIC_METHOD: &str = "client_secret_basic";
 
 /// The configured identity provider.
 #[derive(Debug)]
@@ -66,6 +68,8 @@ struct Tokens {
 #[derive(Deserialize)]
 struct ErrorResponse {
     error: String,
+    #[serde(default)]
+    error_description: serde_json::Value,
 }
 
 impl Provider {
@@ -160,23 +164,30 @@ impl Provider {
             ("code_verifier", verifier),
         ];
         let methods = metadata.token_endpoint_auth_methods_supported.as_deref();
+        let is_basic = match &self.config.token_endpoint_auth_method {
+            Some(method) => method == BASIC_METHOD,
+            None => methods.is_none_or(|methods| methods.iter().any(|method| method == BASIC_METHOD)),
+        };
+        // RFC 6749, section 2.3.1: both parts are URL-encoded first.
+        let credentials = STANDARD.encode(format!("{}:{}", encode(client), encode(secret)));
         if secret.is_empty() {
             fields.push(("client_id", client));
-        } else if methods.is_none_or(|methods| methods.iter().any(|method| method == "client_secret_basic")) {
-            // RFC 6749, section 2.3.1: both parts are URL-encoded first.
-            let credentials = STANDARD.encode(format!("{}:{}", encode(client), encode(secret)));
+        } else if is_basic {
             headers.extend(authorization("Basic", &credentials));
         } else {
             fields.extend([("client_id", client), ("client_secret", secret)]);
         }
         let (url, body) = (metadata.token_endpoint.clone(), Some(form(&fields).into()));
         let Answer { status, body, .. } = self.send(Ask { method: Method::POST, url, headers, body }).await?;
-        if let Ok(ErrorResponse { error }) = serde_json::from_slice(&body) {
+        if let Ok(ErrorResponse { error, error_description }) = serde_json::from_slice(&body) {
+            let description = error_description.as_str().map_or_else(String::new, |text| {
+                format!(" ({:?})", without_secrets(text, &[&credentials, secret, code, verifier]))
+            });
             return match error.as_str() {
                 "invalid_grant" => Err(OidcError::CodeRefused),
                 _ => misconfigured(format!(
-                    "The identity provider refused the token request with {error:?}; check [auth.oidc] client_id \
-                     and client_secret"
+                    "The identity provider refused the token request with {error:?}{description}; check [auth.oidc] \
+                     client_id, client_secret and token_endpoint_auth_method"
                 )),
             };
         }
@@ -218,6 +229,19 @@ impl Provider {
 /// provider that ignores PKCE.
 fn nonce(verifier: &str) -> String {
     URL_SAFE_NO_PAD.encode(Sha256::new().chain_update("ordain nonce\0").chain_update(verifier).finalize())
+}
+
+/// Shortens a provider's error description, which may quote the request. It is withheld if it contains a secret,
+/// because anyone who tries to sign in sees it.
+fn without_secrets(description: &str, secrets: &[&str]) -> String {
+    let is_quoted = |secret: &&str| {
+        !secret.is_empty()
+            && (description.contains(secret) || description.contains(&encode(secret).to_string()))
+    };
+    match secrets.iter().any(is_quoted) {
+        true => String::from("the description quotes a secret"),
+        false => description.chars().take(MAX_DESCRIPTION_CHARS).collect(),
+    }
 }
 
 fn form(fields: &[(&str, &str)]) -> String {

@@ -33,7 +33,7 @@ pub(crate) struct Provider {
 #[derive(Debug, Default)]
 struct State {
     /// The keys `discovery`, `id_token` and `userinfo` replace fields of those. `token_error` is an OAuth error
-    /// code, and `userinfo_status` an HTTP status.
+    /// code, `token_error_description` its text, and `userinfo_status` an HTTP status.
     script: Value,
     /// The authorization request of each unused code.
     codes: BTreeMap<String, Fields>,
@@ -125,7 +125,10 @@ impl Provider {
                 let (Some(authorized), None) = (authorized, script.get("token_error")) else {
                     return (
                         400,
-                        json!({"error": script["token_error"].as_str().unwrap_or("invalid_grant")}),
+                        json!({
+                            "error": script["token_error"].as_str().unwrap_or("invalid_grant"),
+                            "error_description": script["token_error_description"],
+                        }),
                     );
                 };
                 let claims = json!({

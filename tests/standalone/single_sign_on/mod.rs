@@ -205,6 +205,31 @@ fn wrong_answers_are_refused_with_their_cause() {
 }
 
 #[test]
+fn client_secret_is_sent_by_the_configured_method_and_never_quoted() {
+    let provider = Provider::start(free_port(), None);
+    let settings =
+        "auth.oidc.client_secret = \"s&t\"\nauth.oidc.token_endpoint_auth_method = \"client_secret_post\"";
+    let site = Site::start(&provider.issuer, settings);
+    let both = ["client_secret_basic", "client_secret_post"];
+    provider.script(json!({"discovery": {"token_endpoint_auth_methods_supported": both}}));
+    token(&site.sign_in(&provider, None));
+    let request = provider.token_request();
+    assert_eq!((&*request["client_secret"], request.get("authorization")), ("s&t", None));
+
+    for (description, shown) in [
+        ("registered for another method", "registered for another method"),
+        ("s&t is wrong", "quotes a secret"),
+        ("bad form: client_secret=s%26t", "quotes a secret"),
+    ] {
+        provider.script(json!({"token_error": "invalid_client", "token_error_description": description}));
+        let refused = site.sign_in(&provider, None);
+        assert_refused(&refused, 503, shown);
+        assert_refused(&refused, 503, "token_endpoint_auth_method");
+    }
+    assert!(!site.server.log().contains("s&t"));
+}
+
+#[test]
 fn groups_decide_the_projects_and_roles() {
     let provider = Provider::start(free_port(), None);
     let site = Site::start(&provider.issuer, "auth.oidc.groups_claim = \"realm_access.roles\"");
