@@ -21,6 +21,7 @@ mod responder;
 mod signed;
 mod spoofing;
 mod tcp;
+mod transfers;
 mod udp;
 
 use std::io;
