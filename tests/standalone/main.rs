@@ -7,6 +7,7 @@ mod api_tokens;
 mod backup;
 mod client;
 mod command_line;
+mod dead_aliases;
 mod designate_conf;
 mod designate_names;
 mod dev;

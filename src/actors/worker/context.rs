@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::aliases::AliasLookups;
 use super::api::Worker;
 use super::audit::Listings;
 use super::backends::pool_cache::PoolCache;
@@ -13,7 +14,6 @@ use super::task_registry::TaskRegistry;
 use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
 use crate::config::RecoveryConfig;
-use crate::dns::client::AddressClient;
 use crate::domain::ids::{InstanceId, PoolId};
 use crate::sync::keyed_semaphore::KeyedSemaphore;
 use crate::telemetry::Telemetry;
@@ -33,7 +33,7 @@ pub(super) struct WorkerContext {
     pub(super) permits: KeyedSemaphore<PoolId>,
     pub(super) secondaries: Secondaries,
     pub(super) listings: Listings,
-    pub(super) addresses: AddressClient,
+    pub(super) aliases: AliasLookups,
     pub(super) central: ServiceRef<Central>,
     pub(super) mdns: ServiceRef<Mdns>,
     pub(super) workers: ServiceRef<Worker>,

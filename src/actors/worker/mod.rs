@@ -46,7 +46,7 @@ use crate::actors::central::api::Central;
 use crate::actors::mdns::api::Mdns;
 use crate::clock::Clock;
 use crate::config::{NotificationsConfig, RecoveryConfig, WorkerConfig};
-use crate::dns::client::{AddressClient, Exchange, Transfers};
+use crate::dns::client::{Exchange, Transfers};
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::store::Store;
 use crate::sync::keyed_semaphore::KeyedSemaphore;
@@ -141,7 +141,7 @@ impl WorkerService {
             permits: KeyedSemaphore::new(limit),
             secondaries,
             listings: audit::Listings::default(),
-            addresses: AddressClient::default(),
+            aliases: aliases::AliasLookups::default(),
             central: parts.central,
             mdns: parts.mdns,
             workers: parts.workers.retrying(RetryPolicy::NEVER),

@@ -3,6 +3,7 @@
 //! Invariants:
 //! - Only addresses at the end of the name's CNAME chain count, whatever else a response holds.
 //! - Errors do not name a resolver, because the owner of an alias sees them.
+//! - A query that could not be sent is no result, and so no failure of its name.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -33,15 +34,16 @@ pub(crate) struct AddressClient {
 }
 
 impl AddressClient {
+    /// `None` if a query could not be sent.
     pub(crate) async fn look_up(
         &self,
         exchange: &dyn Exchange,
         resolvers: &[HostPort],
         name: &Name,
-    ) -> Lookup {
+    ) -> Option<Lookup> {
         let query = |kind| self.query(exchange, resolvers, name, kind);
         let (a, aaaa) = join(query(RecordType::A), query(RecordType::AAAA)).await;
-        Lookup { a, aaaa }
+        Some(Lookup { a: a?, aaaa: aaaa? })
     }
 
     async fn query(
@@ -50,8 +52,11 @@ impl AddressClient {
         resolvers: &[HostPort],
         name: &Name,
         kind: RecordType,
-    ) -> Result<Answer, String> {
-        let (owner, count) = (wire_name(name).map_err(|error| error.to_string())?, resolvers.len());
+    ) -> Option<Result<Answer, String>> {
+        let (owner, count) = match wire_name(name) {
+            Ok(owner) => (owner, resolvers.len()),
+            Err(error) => return Some(Err(error.to_string())),
+        };
         let timeout = QUERY_TIMEOUT.min(TOTAL_TIMEOUT / u32::try_from(count).unwrap_or(u32::MAX).max(1));
         let (first, mut error) = (self.first.load(Ordering::Relaxed), String::from("no resolver answered"));
         for at in (first..first + count).map(|at| at % count) {
@@ -60,14 +65,18 @@ impl AddressClient {
             match exchange.exchange(resolver, &ask).await.map(|response| read(&response, &owner, kind)) {
                 Ok(Ok(answer)) => {
                     self.first.store(at, Ordering::Relaxed);
-                    return Ok(answer);
+                    return Some(Ok(answer));
                 }
                 Ok(Err(why)) => error = why,
                 Err(ExchangeError::TimedOut { .. }) => {}
+                Err(error) if error.is_unsent() => {
+                    tracing::debug!(%resolver, %error, "failed to send a query to a resolver");
+                    return None;
+                }
                 Err(error) => tracing::debug!(%resolver, %error, "failed to query a resolver"),
             }
         }
-        Err(error)
+        Some(Err(error))
     }
 }
 

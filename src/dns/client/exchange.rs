@@ -41,6 +41,13 @@ pub enum ExchangeError {
     BadAnswer { reason: String },
 }
 
+impl ExchangeError {
+    /// True if this process had no socket for the request, which says nothing about the server or the name.
+    pub(crate) fn is_unsent(&self) -> bool {
+        matches!(self, Self::Io { source } if source.kind() == io::ErrorKind::ResourceBusy)
+    }
+}
+
 /// A request and how to send it.
 #[derive(Debug, Clone)]
 pub struct Ask {

@@ -8,8 +8,11 @@
 //! - Open sockets are bounded, and waiting for one counts against the request's timeout.
 //! - An unresponsive server gets only a few sockets, so it cannot starve others. This is tracked per opcode, because a
 //!   server may ignore NOTIFY and still answer queries.
+//! - Recursive queries have sockets of their own and never wait for one. Their timeouts say nothing about the server,
+//!   because a resolver is as slow as the name that it is asked for.
 
 use std::collections::HashMap;
+use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,6 +20,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use hickory_proto::op::{Message, OpCode};
+use nix::libc;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UdpSocket};
@@ -41,6 +45,7 @@ const MAX_DATAGRAM: usize = 4096;
 #[derive(Debug)]
 pub struct SocketExchange {
     sockets: Semaphore,
+    resolver_sockets: Semaphore,
     servers: Mutex<HashMap<(HostPort, OpCode), Arc<ServerState>>>,
 }
 
@@ -53,13 +58,22 @@ struct ServerState {
 
 impl Default for SocketExchange {
     fn default() -> Self {
-        Self { sockets: Semaphore::new(MAX_SOCKETS), servers: Mutex::default() }
+        Self {
+            sockets: Semaphore::new(MAX_SOCKETS),
+            resolver_sockets: Semaphore::new(MAX_SOCKETS),
+            servers: Mutex::default(),
+        }
     }
 }
 
 #[async_trait]
 impl Exchange for SocketExchange {
     async fn exchange(&self, server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
+        if ask.message.metadata.recursion_desired {
+            let _permit = self.resolver_sockets.try_acquire().map_err(|_| no_socket("all are in use"))?;
+            let outcome = timeout(ask.timeout, send(server, ask)).await;
+            return outcome.unwrap_or(Err(ExchangeError::TimedOut { limit: ask.timeout }));
+        }
         let (limit, state): (Duration, _) =
             (ask.timeout, self.server_state(server, ask.message.metadata.op_code));
         let mut has_begun = false;
@@ -68,7 +82,9 @@ impl Exchange for SocketExchange {
                 true => state.sockets.acquire().await.ok(),
                 false => None,
             };
-            self.ask(server, ask, &mut has_begun).await
+            let _permit = self.sockets.acquire().await;
+            has_begun = true;
+            send(server, ask).await
         };
         let outcome = timeout(limit, asked).await;
         let outcome = outcome.unwrap_or(Err(ExchangeError::TimedOut { limit }));
@@ -115,22 +131,19 @@ impl SocketExchange {
         servers.insert(of, Arc::clone(&state));
         state
     }
+}
 
-    /// Waits for a socket permit, sets `has_begun`, and sends the request.
-    async fn ask(
-        &self,
-        server: &HostPort,
-        ask: &Ask,
-        has_begun: &mut bool,
-    ) -> Result<Message, ExchangeError> {
-        let (question, answers) = written(ask)?;
-        let no_address = || ExchangeError::NoAddress { host: server.host.clone() };
-        let _permit = self.sockets.acquire().await.map_err(|_| no_address())?;
-        *has_begun = true;
-        let found = tokio::net::lookup_host((server.host.as_str(), server.port)).await?;
-        let addresses: Vec<SocketAddr> = found.collect();
-        ask_any(&addresses, ask, &question, answers.as_ref()).await.unwrap_or_else(|| Err(no_address()))
-    }
+/// The error for a request that was not sent; see [`ExchangeError::is_unsent`].
+fn no_socket(reason: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::ResourceBusy, format!("no socket is available: {reason}"))
+}
+
+async fn send(server: &HostPort, ask: &Ask) -> Result<Message, ExchangeError> {
+    let (question, answers) = written(ask)?;
+    let found = tokio::net::lookup_host((server.host.as_str(), server.port)).await?;
+    let addresses: Vec<SocketAddr> = found.collect();
+    let outcome = ask_any(&addresses, ask, &question, answers.as_ref()).await;
+    outcome.unwrap_or_else(|| Err(ExchangeError::NoAddress { host: server.host.clone() }))
 }
 
 /// Tries each address in turn, since a server may listen on only some. `None` if there is no address.
@@ -179,7 +192,10 @@ async fn over_udp(
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
         SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
     };
-    let socket = UdpSocket::bind(local).await?;
+    let socket = UdpSocket::bind(local).await.map_err(|error| match error.raw_os_error() {
+        Some(libc::EMFILE | libc::ENFILE | libc::EADDRINUSE) => no_socket(&error.to_string()),
+        _ => error,
+    })?;
     socket.connect(server).await?;
     socket.send(question).await?;
     let mut buffer = [0; MAX_DATAGRAM];

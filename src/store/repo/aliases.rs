@@ -76,25 +76,30 @@ pub(crate) async fn save(tx: &mut dyn Tx, id: RecordsetId, state: &State) -> Res
     tx.defer(sql, args).await
 }
 
-/// Returns up to `limit` aliases in these shards that are due by `now` or after `horizon`, most overdue first.
+/// Returns up to `limit` aliases in these shards that are due by `now` or after `horizon`. Projects take turns.
+/// Within one, aliases whose last lookup failed come last, and otherwise the most overdue come first.
 pub(crate) async fn due(
     tx: &mut dyn Tx,
     ranges: &[RangeInclusive<Shard>],
     (now, horizon): (Timestamp, Timestamp),
     limit: u32,
 ) -> Result<Vec<Due>, StoreError> {
-    let queries = [(" <= ", now), (" > ", horizon)].map(|(comparison, time)| {
-        let mut query = Query::new(&format!(
-            "SELECT a.recordset_id, a.revision, a.failures, a.name_key, \
-             (SELECT r.records FROM recordsets r WHERE r.id = a.recordset_id) AS records FROM {LIVE} AND a.due_at"
-        ));
-        query.push(comparison).bind(time);
+    let mut query = Query::new(
+        "SELECT c.recordset_id, c.revision, c.failures, c.name_key, \
+         (SELECT r.records FROM recordsets r WHERE r.id = c.recordset_id) AS records FROM (SELECT d.*, \
+         row_number() OVER (PARTITION BY d.project_id ORDER BY d.failures > 0, d.due_at, d.recordset_id) AS turn FROM (",
+    );
+    for (before, comparison, time) in [("", " <= ", now), (" UNION ALL ", " > ", horizon)] {
+        query
+            .push(before)
+            .push("SELECT a.recordset_id, a.revision, a.failures, a.name_key, a.due_at, z.project_id FROM ");
+        query.push(LIVE).push(" AND a.due_at").push(comparison).bind(time);
         shards::and_in(&mut query, "a.shard", ranges);
-        query.push(" ORDER BY a.due_at LIMIT ").bind(limit);
-        (query.sql.into(), query.args)
-    });
+    }
+    query.push(") d ORDER BY turn, d.failures > 0, d.due_at LIMIT ").bind(limit);
+    query.push(") c ORDER BY c.turn, c.due_at, c.recordset_id");
     let mut found = Vec::new();
-    for mut row in tx.query_all(queries.into()).await?.into_iter().flatten().take(limit as usize) {
+    for mut row in tx.rows(query.sql, query.args).await? {
         if let Ok(target) = alias::target(&row.name("name_key")?, &row.json::<Vec<String>>("records")?) {
             let (id, revision) = (row.id("recordset_id")?, row.number("revision")?);
             found.push(Due { id, revision, target, failures: row.number("failures")? });

@@ -142,6 +142,7 @@ fn late_addresses_of_an_old_target_are_never_published() {
         resolver.behave(ServerBehaviour::Normal);
 
         assert_eq!(site.becomes(APEX, "resolved").await["addresses"], json!(["192.0.2.2"]));
+        site.world.advance(Duration::from_secs(10)).await;
         assert_eq!(resolver.queries(), 6, "the old target was answered too");
         site.serial().await;
         assert_eq!(site.served(APEX).await, ["192.0.2.2"]);

@@ -41,7 +41,7 @@ impl Handle<FindDueAliases> for CentralService {
         let times = (now, self.alias.intervals().horizon(now));
         let due = self.store.read(|tx| Box::pin(aliases::due(tx, ranges, times, m.limit))).await;
         let mut due = due.map_err(CentralError::Store)?;
-        // After a timeout, few queries go to a resolver concurrently. Dead targets must not hold up the others.
+        // A worker of release 0.3.0 sends few queries concurrently after a timeout, so dead targets come last.
         due.sort_by_key(|one| one.failures);
         let mut targets: Vec<DueTarget> = Vec::new();
         for one in due {

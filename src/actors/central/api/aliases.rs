@@ -16,7 +16,8 @@ rpcs! { @visibility pub(crate), Central;
     "get_alias_statuses"   GetAliasStatuses   => Vec<(RecordsetId, Status)>, repeatable;
 }
 
-/// Returns up to `limit` aliases in these shards whose lookup is due. They stay due until it is reported.
+/// Returns up to `limit` aliases in these shards whose lookup is due, shared evenly between their projects. They stay
+/// due until it is reported.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FindDueAliases {
     pub(crate) leases: Vec<ShardLease>,

@@ -10,8 +10,8 @@ rpcs! { @visibility pub(crate), Worker;
     "resolve_aliases" ResolveAliases => Option<u32>, repeatable;
 }
 
-/// Looks up the targets of up to `limit` aliases that are due in these shards. Returns the number of aliases, or `None`
-/// if they are switched off.
+/// Looks up the targets of up to `limit` aliases that are due in these shards. Slow lookups go on after the reply.
+/// Returns the number of due aliases, but 0 if no lookup has ended, or `None` if aliases are switched off.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ResolveAliases {
     pub(crate) leases: Vec<ShardLease>,

@@ -208,3 +208,16 @@ async fn unsent_request_does_not_mark_server_silent() {
     assert!(!exchange.server_state(&at, OpCode::Query).is_silent.load(Ordering::Relaxed));
     drop(all);
 }
+
+#[tokio::test]
+async fn recursive_queries_neither_wait_nor_mark_the_resolver_silent() {
+    let (exchange, at) = (SocketExchange::default(), server(Udp::Silent, |_| Vec::new()).await);
+    let mut recursive = ask(10);
+    recursive.message.metadata.recursion_desired = true;
+    assert!(matches!(exchange.exchange(&at, &recursive).await, Err(ExchangeError::TimedOut { .. })));
+    assert!(!exchange.server_state(&at, OpCode::Query).is_silent.load(Ordering::Relaxed));
+
+    let _all = exchange.resolver_sockets.acquire_many(u32::try_from(MAX_SOCKETS).unwrap()).await.unwrap();
+    let (client, target) = (super::super::AddressClient::default(), "example.org.".parse().unwrap());
+    assert_eq!(client.look_up(&exchange, &[at], &target).await, None, "an unsent query is no failure");
+}
