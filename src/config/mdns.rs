@@ -34,16 +34,18 @@ section! {
         pub max_message_size: u16 = within(16_384, 512..=u16::MAX);
         /// Maximum UDP response size in bytes, even if the client advertises more.
         pub max_udp_size: u16 = within(1232, 512..=u16::MAX);
-        /// Maximum concurrent TCP connections.
+        /// Maximum concurrent TCP connections. Listed workers and secondaries have as many of their own.
         pub tcp_max_connections: usize = within(1000, 1..=usize::MAX);
         /// Timeout for receiving a query over TCP, which is also the idle connection timeout.
         pub tcp_recv_timeout: Duration = get(Duration::from_secs(10));
         /// Timeout for sending one message to a client over TCP.
         pub tcp_send_timeout: Duration = get(Duration::from_secs(10));
-        /// Maximum UDP queries processed concurrently. Further queries are dropped. A request counts once for
-        /// every 4096 bytes.
+        /// UDP requests that may wait for the database. Signed requests and listed workers and secondaries have
+        /// as many of their own, and each group has a reserve of this size for its other clients and zones.
+        /// Further requests are dropped. A request counts once for every 4096 bytes.
         pub udp_max_in_flight: usize = within(1000, 1..=usize::MAX);
-        /// Maximum concurrent outbound zone transfers. Further requests are refused.
+        /// Maximum concurrent outbound zone transfers, of which one client may run three quarters. Further
+        /// requests wait for up to 10s.
         pub max_transfers: usize = within(100, 1..=usize::MAX);
         /// Window in which NOTIFY messages for a SECONDARY zone are coalesced into one refresh.
         pub notify_window: Duration = get(Duration::from_millis(500));

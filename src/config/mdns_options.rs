@@ -47,13 +47,14 @@ section! {
     #[derive(Debug, Clone, PartialEq, Eq)]
     #[non_exhaustive]
     pub struct RateLimitConfig {
-        /// Equivalent responses per second to one IPv4 /24 or IPv6 /56; 0 disables limiting. TCP, signed
-        /// queries and valid cookies are never limited.
+        /// Equivalent responses per second to one IPv4 /24 or IPv6 /56; 0 disables limiting. TCP, correctly
+        /// signed queries and valid cookies are never limited.
         pub responses_per_second: u32 = get(0);
         /// One in this many limited responses is sent empty and truncated, so that real clients retry; the
         /// others are dropped. 0 drops all.
         pub slip: u32 = get(2);
-        /// CIDR blocks that are never limited. List the workers and the pools' name servers.
+        /// CIDR blocks that are never limited. List the workers and the pools' name servers. They also get a
+        /// share of the database of their own, even if limiting is disabled.
         pub exempt: Vec<Network> = get(Vec::new());
     }
 }

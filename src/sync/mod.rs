@@ -5,4 +5,5 @@ pub(crate) mod batcher;
 pub(crate) mod bounded;
 pub(crate) mod keyed_semaphore;
 pub(crate) mod token_buckets;
+pub(crate) mod turns;
 pub(crate) mod uploads;

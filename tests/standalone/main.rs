@@ -11,6 +11,7 @@ mod dead_aliases;
 mod designate_conf;
 mod designate_names;
 mod dev;
+mod dns_limits;
 mod doctor;
 mod floating_ip_routes;
 mod floating_ips;

@@ -26,8 +26,7 @@ use crate::domain::ids::ZoneId;
 use crate::sync::batcher::{Batcher, Runner};
 
 const DATABASE_TIMEOUT: Duration = Duration::from_secs(1);
-/// Queries beyond this limit are answered from memory.
-const MAX_WAITERS: usize = 4096;
+const QUERIES_PER_READ: usize = 1024;
 
 /// Signalled once memory is current; dropped on failure.
 type Waiter = oneshot::Sender<()>;
@@ -38,6 +37,8 @@ type WaitersByName = BTreeMap<Box<[u8]>, (QName, Vec<Waiter>)>;
 pub(super) struct Freshness {
     loader: Arc<Loader>,
     queue: Batcher<(), (QName, Waiter)>,
+    /// The listeners admit no more requests than this, so the queue is full only of those that have timed out.
+    max_waiters: usize,
     notify_handler: Option<NotifyHandler>,
     keys: Arc<Keys>,
     changes: IxfrReader,
@@ -46,17 +47,18 @@ pub(super) struct Freshness {
 impl Freshness {
     pub(super) fn new(
         loader: Arc<Loader>,
+        max_waiters: usize,
         notify_handler: Option<NotifyHandler>,
         keys: Arc<Keys>,
         changes: IxfrReader,
     ) -> Self {
-        Self { loader, queue: Batcher::default(), notify_handler, keys, changes }
+        Self { loader, queue: Batcher::default(), max_waiters, notify_handler, keys, changes }
     }
 
     /// Queues a freshness check. The receiver resolves once memory is current.
     fn enqueue(&self, name: &QName) -> Option<oneshot::Receiver<()>> {
         let (done, current) = oneshot::channel();
-        if let Some(runner) = self.queue.push(&(), (name.clone(), done), MAX_WAITERS).ok()? {
+        if let Some(runner) = self.queue.push(&(), (name.clone(), done), self.max_waiters).ok()? {
             // Run in a separate task, because any waiter may be cancelled.
             tokio::spawn(run_batches(Arc::clone(&self.loader), runner));
         }
@@ -109,15 +111,21 @@ impl Backing for Freshness {
 
 /// Processes batches until the queue is empty.
 async fn run_batches(loader: Arc<Loader>, mut runner: Runner<(), (QName, Waiter)>) {
-    while let Some(batch) = runner.next_batch(usize::MAX) {
+    while let Some(batch) = runner.next_batch(QUERIES_PER_READ) {
         let mut by_name = WaitersByName::new();
-        for (name, done) in batch {
+        for (name, done) in batch.into_iter().filter(|(_, done)| !done.is_closed()) {
             by_name.entry(name.key().into()).or_insert_with(|| (name, Vec::new())).1.push(done);
         }
         let (names, waiters): (Vec<QName>, Vec<_>) = by_name.into_values().unzip();
         match loader.stale(&names).await {
             Ok(stale) => {
+                // Many names can be in one zone, which is loaded once for all of them.
+                let mut by_zones = BTreeMap::<Vec<ZoneId>, (Vec<Stale>, Vec<Waiter>)>::new();
                 for (zones, waiters) in stale.into_iter().zip(waiters) {
+                    let ids = zones.iter().map(|zone| zone.id).collect();
+                    by_zones.entry(ids).or_insert_with(|| (zones, Vec::new())).1.extend(waiters);
+                }
+                for (zones, waiters) in by_zones.into_values() {
                     if zones.is_empty() {
                         wake(waiters);
                     } else {

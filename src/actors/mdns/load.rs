@@ -84,7 +84,7 @@ enum LoadMethod {
 /// A zone whose in-memory version differs from the published one.
 #[derive(Debug)]
 pub(super) struct Stale {
-    id: ZoneId,
+    pub(super) id: ZoneId,
     published: Option<PublishedZone>,
 }
 
@@ -150,13 +150,21 @@ impl Loader {
         self.load_unless(id, || published.is_some_and(has) && self.is_trusted(id)).await
     }
 
-    /// Loads a zone, unless any version of it is in memory.
-    pub(super) async fn ensure_loaded(self: &Arc<Self>, id: ZoneId) -> Result<(), StoreError> {
-        self.load_unless(id, || self.catalog.is_loaded(id)).await
-    }
-
-    /// Loads a stale zone, unless memory has caught up in the meantime.
+    /// Loads a stale zone, unless memory has caught up in the meantime. An evicted zone is left to the request
+    /// that needs it, which loads it within its own share.
     pub(super) async fn load_stale(self: &Arc<Self>, stale: &Stale) -> Result<(), StoreError> {
+        if let Some(zone) = stale.published.as_ref().filter(|zone| !zone.withheld)
+            && self.catalog.is_evicted(zone.id)
+            && let Some(zone_lock) = self.zone_lock(zone.id)
+        {
+            let mut loads = zone_lock.lock().await;
+            if self.catalog.is_evicted(zone.id) {
+                // The count makes a batch that was read earlier discard the zone.
+                *loads += 1;
+                self.catalog.list(zone.id, zone.pool_id, &zone.name);
+                return Ok(());
+            }
+        }
         self.load_unless(stale.id, || stale.published.as_ref().is_some_and(|zone| self.is_current(zone)))
             .await
     }
@@ -173,7 +181,11 @@ impl Loader {
         self.load_single(id, is_done).await
     }
 
-    async fn load_single(&self, id: ZoneId, is_done: impl Fn() -> bool + Send) -> Result<(), StoreError> {
+    pub(super) async fn load_single(
+        &self,
+        id: ZoneId,
+        is_done: impl Fn() -> bool + Send,
+    ) -> Result<(), StoreError> {
         let mut zone_lock = match self.zone_lock(id) {
             Some(zone_lock) => Some(zone_lock.lock().await),
             None => None,
@@ -295,14 +307,10 @@ impl Loader {
                     let has_new_pool =
                         found.iter().flatten().any(|zone| visibility.is_undecided(zone.pool_id));
                     let mut found = found.into_iter();
-                    let mut stale = Vec::with_capacity(names.len());
-                    for (qname, name) in names.iter().zip(read) {
-                        stale.push(match name.and_then(|_| found.next()) {
-                            Some(published) => self.stale_of(tx, qname, published).await?,
-                            None => Vec::new(),
-                        });
-                    }
-                    Ok::<_, StoreError>((stale, has_new_pool))
+                    let published =
+                        read.iter().map(|name| name.as_ref().and_then(|_| found.next()).unwrap_or_default());
+                    let names = names.iter().zip(published).collect();
+                    Ok::<_, StoreError>((self.stale_of(tx, names).await?, has_new_pool))
                 })
             })
             .await?;
@@ -313,23 +321,28 @@ impl Loader {
         Ok(stale)
     }
 
-    /// Returns the stale zones among those published at `qname` and the enclosing zones in memory.
+    /// Returns, for each name, the stale zones among those published at it and the enclosing zones in memory.
     async fn stale_of(
         &self,
         tx: &mut dyn Tx,
-        qname: &QName,
-        published: Vec<PublishedZone>,
-    ) -> Result<Vec<Stale>, StoreError> {
+        names: Vec<(&QName, Vec<PublishedZone>)>,
+    ) -> Result<Vec<Vec<Stale>>, StoreError> {
         // A negative answer carries the enclosing zone's serial, and that zone may have been deleted.
-        let mut enclosing = self.catalog.enclosing_per_pool(qname);
-        enclosing.retain(|id| !published.iter().any(|zone| zone.id == *id));
-        let mut seen: Vec<Stale> =
-            published.into_iter().map(|zone| Stale { id: zone.id, published: Some(zone) }).collect();
-        for id in enclosing {
-            seen.push(Stale { id, published: published::published_zone(tx, id).await? });
-        }
-        seen.retain(|stale| !stale.published.as_ref().is_some_and(|zone| self.is_current(zone)));
-        Ok(seen)
+        let enclosing = |(qname, published): &(&QName, Vec<PublishedZone>)| {
+            let mut ids = self.catalog.enclosing_per_pool(qname);
+            ids.retain(|id| !published.iter().any(|zone| zone.id == *id));
+            ids
+        };
+        let enclosing: Vec<Vec<ZoneId>> = names.iter().map(enclosing).collect();
+        let found = published::by_ids(tx, &enclosing.iter().flatten().copied().collect()).await?;
+        let stale = names.into_iter().zip(enclosing).map(|((_, published), enclosing)| {
+            let named = published.into_iter().map(|zone| Stale { id: zone.id, published: Some(zone) });
+            let above = enclosing.into_iter().map(|id| Stale { id, published: found.get(&id).cloned() });
+            let is_current =
+                |stale: &Stale| stale.published.as_ref().is_some_and(|zone| self.is_current(zone));
+            named.chain(above).filter(|stale| !is_current(stale)).collect()
+        });
+        Ok(stale.collect())
     }
 
     /// Returns true if memory has exactly the published version, or nothing if the zone must not be served.

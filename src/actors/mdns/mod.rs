@@ -111,15 +111,22 @@ impl MdnsService {
         });
         let keys = Arc::new(Keys::new(loader.store().clone()));
         let changes = IxfrReader::new(loader.store().clone(), Arc::clone(loader.ixfr_cache()), &config);
-        let backing =
-            Arc::new(Freshness::new(Arc::clone(&loader), notify_handler, Arc::clone(&keys), changes));
+        let max_waiters = Limits::from(&config).max_waiting();
+        let backing = Arc::new(Freshness::new(
+            Arc::clone(&loader),
+            max_waiters,
+            notify_handler,
+            Arc::clone(&keys),
+            changes,
+        ));
         // A transfer from the database holds a connection until its client has read it all.
         let transfers = if config.answer_queries { usize::MAX } else { MAX_DATABASE_TRANSFERS };
         let transfers = config.max_transfers.min(transfers);
         let responder = Responder::new(authority, backing, transfers, config.max_message_size)
             .with_clock(clock)
             .with_options(options)
-            .with_source(Arc::new(OnDemand::new(Arc::clone(&loader))))
+            .with_listed(config.allow_transfer.iter().chain(&options.rate_limit.exempt))
+            .with_sources(|| OnDemand::new(Arc::clone(&loader)))
             .with_expiries(Arc::new(ExpiryReader::new(loader.store().clone(), clock)))
             .with_updates(updates);
         let follower = Arc::new(Follower::new(Arc::clone(&loader), keys));

@@ -4,7 +4,8 @@
 //! - Only a zone's own masters are accepted, identified by source address, whatever its pool.
 //! - Other senders do not learn that a hidden pool has the zone.
 //! - A zone's refresh is requested at most once per `notify_window`, and again at its end if more NOTIFYs arrived.
-//! - Database reads and debounce state are bounded.
+//! - Database reads, name lookups and debounce state are bounded. A sender waits behind its own earlier reads, and a
+//!   zone behind its own name lookups.
 //! - The response does not wait for the worker.
 
 use std::collections::HashMap;
@@ -15,7 +16,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::time::error::Elapsed;
 use tokio::time::{sleep, timeout};
 
 use crate::actors::worker::api::{RefreshZone, Worker};
@@ -28,11 +29,16 @@ use crate::domain::ids::ZoneId;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::{refreshes, zones};
 use crate::store::{Store, StoreError};
+use crate::sync::turns::{Turn, Turns};
 use crate::transport::{Cx, ServiceRef};
 
-/// NOTIFYs beyond this limit get SERVFAIL.
-const MAX_CONCURRENT_LOOKUPS: usize = 64;
-/// Applies to database reads and to resolving a master's host name.
+/// Concurrent database reads: for one sender, and in all.
+const READS_PER_SENDER: usize = 2;
+const MAX_READS: usize = 3;
+/// Concurrent lookups of the host names of a zone's masters: for one zone, and in all.
+const LOOKUPS_PER_ZONE: usize = 2;
+const MAX_LOOKUPS: usize = 64;
+/// Applies to database reads, to resolving a master's host name, and to the wait for that.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_DEBOUNCED_ZONES: usize = 100_000;
 const RPC_TIMEOUT: Duration = Duration::from_secs(5);
@@ -47,7 +53,7 @@ pub(super) struct NotifyHandler {
     worker: ServiceRef<Worker>,
     window: Duration,
     debounced: DebounceMap,
-    lookups: Semaphore,
+    turns: Turns,
 }
 
 impl NotifyHandler {
@@ -57,23 +63,17 @@ impl NotifyHandler {
         worker: ServiceRef<Worker>,
         window: Duration,
     ) -> Self {
-        Self {
-            store,
-            catalog,
-            worker,
-            window,
-            debounced: DebounceMap::default(),
-            lookups: Semaphore::new(MAX_CONCURRENT_LOOKUPS),
-        }
+        Self { store, catalog, worker, window, debounced: DebounceMap::default(), turns: Turns::default() }
     }
 
     /// Handles a NOTIFY with an optional serial hint, and returns the response code.
     pub(super) async fn handle(&self, name: &QName, serial: Option<Serial>, from: IpAddr) -> Rcode {
-        let (Ok(_permit), Ok((name, _))) = (self.lookups.try_acquire(), Name::from_wire(name.key())) else {
-            return Rcode::ServFail;
-        };
+        let Ok((name, _)) = Name::from_wire(name.key()) else { return Rcode::ServFail };
         let zone_name = &name;
-        let lookup = self.store.read(|tx| Box::pin(async move { zones::by_name(tx, zone_name).await }));
+        let lookup = async {
+            let _turns = self.read_turn(from).await;
+            self.store.read(|tx| Box::pin(async move { zones::by_name(tx, zone_name).await })).await
+        };
         let found: Vec<Zone> = match timeout(LOOKUP_TIMEOUT, lookup).await {
             Ok(Ok(found)) => found,
             Ok(Err(error)) => {
@@ -88,11 +88,12 @@ impl NotifyHandler {
         for zone in found.into_iter().filter(is_ours) {
             any = true;
             is_visible |= self.catalog.filter().rank(None, zone.id, zone.pool_id).is_some();
-            let Some(master) = master_at(&zone.masters, from.to_canonical()).await else { continue };
+            let Ok(master) = self.master_of(&zone, from.to_canonical()).await else { return Rcode::ServFail };
+            let Some(master) = master else { continue };
             from_master = true;
             let is_known = zone.transferred_at.is_some()
                 && serial.is_some_and(|serial| !serial.is_newer_than(zone.serial));
-            if !is_known || self.needs_refresh(zone.id).await {
+            if !is_known || self.needs_refresh(zone.id, from).await {
                 self.request_refresh(zone.id, master);
             }
         }
@@ -106,9 +107,32 @@ impl NotifyHandler {
         }
     }
 
+    async fn read_turn(&self, from: IpAddr) -> [Turn<'_>; 2] {
+        [self.turns.take(("sender", from), READS_PER_SENDER).await, self.turns.take("read", MAX_READS).await]
+    }
+
+    /// Finds the zone's master with this address. Fails if too many host names are being looked up.
+    async fn master_of(&self, zone: &Zone, address: IpAddr) -> Result<Option<HostPort>, Elapsed> {
+        let turns = async {
+            [
+                self.turns.take(("zone", zone.id), LOOKUPS_PER_ZONE).await,
+                self.turns.take("lookup", MAX_LOOKUPS).await,
+            ]
+        };
+        let is_literal = |master: &HostPort| master.host.parse::<IpAddr>().is_ok();
+        let _turns = match zone.masters.iter().all(is_literal) {
+            true => None,
+            false => Some(timeout(LOOKUP_TIMEOUT, turns).await?),
+        };
+        Ok(master_at(&zone.masters, address).await)
+    }
+
     /// Returns true if the zone needs a refresh regardless of the serial: it has expired or a transfer is forced.
-    async fn needs_refresh(&self, zone: ZoneId) -> bool {
-        let lookup = self.store.read(|tx| Box::pin(async move { refreshes::get(tx, zone).await }));
+    async fn needs_refresh(&self, zone: ZoneId, from: IpAddr) -> bool {
+        let lookup = async {
+            let _turns = self.read_turn(from).await;
+            self.store.read(|tx| Box::pin(async move { refreshes::get(tx, zone).await })).await
+        };
         match timeout(LOOKUP_TIMEOUT, lookup).await {
             Ok(Ok::<_, StoreError>(refresh)) => {
                 refresh.is_some_and(|refresh| refresh.expired || refresh.forced)

@@ -1,17 +1,18 @@
 //! Reads zones that queries need and memory lacks.
 //!
 //! Invariants:
-//! - Queries for one zone share a load, which continues if they time out.
+//! - Queries for one zone share a load, which continues if they time out after it has begun.
 //! - Names are looked up only while the directory is incomplete, with one read in flight.
-//! - Waiting queries and running loads are bounded.
+//! - Waiting queries are bounded. One batch of small zones and one large zone are read at a time, in queues that the
+//!   loads of published changes do not wait in.
 
 use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use async_trait::async_trait;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
+use super::initial_load::InitialLoads;
 use super::load::Loader;
 use crate::dns::authority::Need;
 use crate::dns::server::ZoneSource;
@@ -21,8 +22,6 @@ use crate::store::StoreError;
 use crate::store::repo::published;
 use crate::sync::batcher::{Batcher, Runner};
 
-/// Resolvers have tried another server by then.
-const TIMEOUT: Duration = Duration::from_secs(4);
 const MAX_WAITERS: usize = 4096;
 const MAX_LOADS: usize = 4096;
 const NAMES_PER_READ: usize = 512;
@@ -36,12 +35,20 @@ pub(super) struct OnDemand {
     zones: Batcher<ZoneId, Waiter>,
     names: Batcher<(), (Name, Waiter)>,
     loads: Arc<Semaphore>,
+    queues: Arc<LoadQueues>,
+}
+
+#[derive(Debug)]
+struct LoadQueues {
+    batches: InitialLoads,
+    singles: Semaphore,
 }
 
 impl OnDemand {
     pub(super) fn new(loader: Arc<Loader>) -> Self {
         let loads = Arc::new(Semaphore::new(MAX_LOADS));
-        Self { loader, zones: Batcher::default(), names: Batcher::default(), loads }
+        let queues = Arc::new(LoadQueues { batches: InitialLoads::default(), singles: Semaphore::new(1) });
+        Self { loader, zones: Batcher::default(), names: Batcher::default(), loads, queues }
     }
 
     /// Drops the waiter if a limit is reached. The reads run in their own tasks, because any waiter may be cancelled.
@@ -52,7 +59,7 @@ impl OnDemand {
                 if let Ok(Some(runner)) = self.zones.push(id, waiter, MAX_WAITERS)
                     && let Ok(permit) = Arc::clone(&self.loads).try_acquire_owned()
                 {
-                    tokio::spawn(load(loader, *id, runner, permit));
+                    tokio::spawn(load(loader, Arc::clone(&self.queues), *id, runner, permit));
                 }
             }
             Need::Listing(name) => {
@@ -71,18 +78,28 @@ impl ZoneSource for OnDemand {
     async fn fetch(&self, need: &Need) -> bool {
         let (waiter, done) = oneshot::channel();
         self.enqueue(need, waiter);
-        matches!(tokio::time::timeout(TIMEOUT, done).await, Ok(Ok(())))
+        done.await.is_ok()
     }
 }
 
 async fn load(
     loader: Arc<Loader>,
+    queues: Arc<LoadQueues>,
     id: ZoneId,
     mut runner: Runner<ZoneId, Waiter>,
     _permit: OwnedSemaphorePermit,
 ) {
     while let Some(waiters) = runner.next_batch(usize::MAX) {
-        wake(waiters, loader.ensure_loaded(id).await);
+        let is_done = || loader.catalog().is_loaded(id) || waiters.iter().all(Waiter::is_closed);
+        let loading = async {
+            if is_done() || queues.batches.load(&loader, id).await? {
+                return Ok(());
+            }
+            let _permit = queues.singles.acquire().await;
+            loader.load_single(id, is_done).await
+        };
+        let outcome = loading.await;
+        wake(waiters, outcome);
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - A deleted key passes verification for at most [`CACHE_TIME`]. Central checks the key of each update itself.
-//! - Database reads and the cache are bounded, whatever key names clients send.
+//! - The caches are bounded, whatever key names clients send. The responder bounds the concurrent reads.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
 use super::brakes::UpdateBrakes;
@@ -25,12 +24,11 @@ use crate::domain::dns::name::Name;
 use crate::domain::zone::update::Update;
 use crate::store::Store;
 use crate::store::repo::zones::update_keys;
+use crate::sync::bounded::Bounded;
 use crate::transport::{Cx, ServiceRef};
 
 const CACHE_TIME: Duration = Duration::from_secs(1);
 const MAX_CACHE_ENTRIES: usize = 4096;
-const MAX_CONCURRENT_LOOKUPS: usize = 4;
-/// Includes the wait for other lookups.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -42,8 +40,9 @@ pub(super) struct UpdateForwarder {
     store: Store,
     central: ServiceRef<Central>,
     catch_up: CatchUp,
-    lookups: Semaphore,
     cache: Mutex<Cache>,
+    /// By zone name followed by key name, both in wire form. Made-up names add no entry, so they evict none.
+    known: Mutex<Bounded<Vec<u8>, Vec<Arc<ZoneKey>>>>,
     brakes: Arc<UpdateBrakes>,
 }
 
@@ -58,8 +57,8 @@ impl UpdateForwarder {
             store,
             central,
             catch_up,
-            lookups: Semaphore::new(MAX_CONCURRENT_LOOKUPS),
             cache: Mutex::default(),
+            known: Mutex::new(Bounded::new(MAX_CACHE_ENTRIES)),
             brakes,
         }
     }
@@ -76,15 +75,20 @@ impl Updates for UpdateForwarder {
             .unwrap_or_default()
     }
 
+    fn known_keys(&self, key_name: &[u8], name: &QName) -> Vec<Arc<ZoneKey>> {
+        let (whole, mut known) = ([name.key(), key_name].concat(), self.known.lock());
+        let entries = (0..=name.labels()).rev().filter_map(|labels| {
+            known.get_mut(whole.get(name.key().len() - name.last(labels).len()..)?).cloned()
+        });
+        entries.flatten().collect()
+    }
+
     async fn load_keys(&self, key_name: &[u8], name: &QName) -> Result<Vec<Arc<ZoneKey>>, BackingError> {
         let (Ok((key, _)), Ok((within, _))) = (Name::from_wire(key_name), Name::from_wire(name.key())) else {
             return Ok(Vec::new());
         };
         let started = Instant::now();
-        let lookup = async {
-            let _permit = self.lookups.acquire().await;
-            self.store.read(|tx| Box::pin(update_keys::enclosing(tx, &key, &within))).await
-        };
+        let lookup = self.store.read(|tx| Box::pin(update_keys::enclosing(tx, &key, &within)));
         let found = match timeout(LOOKUP_TIMEOUT, lookup).await {
             Ok(found) => found.map_err(|error| BackingError { reason: error.to_string() })?,
             Err(_) => return Err(BackingError { reason: "the database did not answer in time".to_owned() }),
@@ -100,6 +104,10 @@ impl Updates for UpdateForwarder {
                 project: stored.project_id,
                 ring,
             }));
+        }
+        for namesakes in keys.chunk_by(|one, other| one.zone == other.zone) {
+            let zone = namesakes.first().map_or(&[][..], |key| name.last(key.zone.label_count()));
+            self.known.lock().put([zone, key_name].concat(), namesakes.to_vec());
         }
         if !keys.is_empty() {
             let mut cache = self.cache.lock();

@@ -31,6 +31,14 @@ impl Network {
     pub fn contains(&self, address: IpAddr) -> bool {
         self.0.contains(&address.to_canonical())
     }
+
+    /// Returns true if the block can belong to one organisation: at most an IPv4 /8, an IPv6 /32, or private.
+    pub(crate) fn is_narrow(&self) -> bool {
+        match self.0 {
+            IpNet::V4(block) => block.prefix_len() >= 8,
+            IpNet::V6(block) => block.prefix_len() >= 32 || block.network().is_unique_local(),
+        }
+    }
 }
 
 /// The string is not a CIDR block.

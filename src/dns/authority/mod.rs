@@ -239,10 +239,10 @@ impl Authority {
         }
     }
 
-    /// True if a served zone answers the request.
-    pub(crate) fn has_zone_for(&self, request: &Request<'_>, listed: &[QName]) -> Result<bool, Need> {
+    /// True if the request names a served zone itself.
+    pub(crate) fn is_at_apex(&self, request: &Request<'_>, listed: &[QName]) -> Result<bool, Need> {
         match self.check(request, self.search(request, listed)) {
-            Ok(_) => Ok(true),
+            Ok(zone) => Ok(zone.view().origin_labels() == request.question.name.labels()),
             Err(Failure::Code(..)) => Ok(false),
             Err(Failure::Need(need)) => Err(need),
         }

@@ -249,6 +249,12 @@ impl Catalog {
         self.index.lock().loaded.contains(&id)
     }
 
+    /// True if a zone is in the directory, but not in memory.
+    pub(crate) fn is_evicted(&self, id: ZoneId) -> bool {
+        let index = self.index.lock();
+        index.hashes.contains_key(&id) && !index.loaded.contains(&id)
+    }
+
     /// The zones in memory, in ascending order.
     #[must_use]
     pub fn ids(&self) -> Vec<ZoneId> {

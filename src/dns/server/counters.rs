@@ -15,6 +15,8 @@ const RCODES: [&str; 11] = [
 pub(crate) struct Counters {
     udp: [AtomicU64; RCODES.len()],
     tcp: [AtomicU64; RCODES.len()],
+    rate_limited: AtomicU64,
+    overloaded: AtomicU64,
     axfr: Transfers,
     ixfr: Transfers,
 }
@@ -37,6 +39,14 @@ impl Counters {
         }
     }
 
+    pub(super) fn rate_limited(&self) {
+        self.rate_limited.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(super) fn overloaded(&self) {
+        self.overloaded.fetch_add(1, Ordering::Relaxed);
+    }
+
     pub(super) const fn transfers(&self, incremental: bool) -> &Transfers {
         if incremental { &self.ixfr } else { &self.axfr }
     }
@@ -48,6 +58,11 @@ impl Counters {
             for (rcode, count) in RCODES.iter().zip(by_rcode) {
                 queries.with(&[("transport", transport), ("rcode", rcode)], read(count));
             }
+        }
+        let dropped =
+            samples.counter("ordain_dns_dropped", "DNS requests that a limit left without their answer.");
+        for (reason, count) in [("rate_limit", &self.rate_limited), ("overload", &self.overloaded)] {
+            dropped.with(&[("reason", reason)], read(count));
         }
         for (kind, Transfers { complete, failed, disconnected, refused, octets }) in
             [("axfr", &self.axfr), ("ixfr", &self.ixfr)]

@@ -18,11 +18,13 @@ mod pending;
 mod rate_limit;
 mod refusals;
 mod responder;
+mod shares;
 mod signed;
 mod spoofing;
 mod tcp;
 mod transfers;
 mod udp;
+mod waiting_room;
 
 use std::io;
 use std::net::SocketAddr;
@@ -33,13 +35,13 @@ use rustls::server::ResolvesServerCert;
 use socket2::SockRef;
 use thiserror::Error;
 use tokio::net::{TcpListener, TcpSocket};
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use datagrams::Datagrams;
 use pending::Pending;
+use waiting_room::WaitingRoom;
 
 pub use backing::{Backing, BackingError, InMemory, Sets, ZoneReader};
 pub use connection::serve_connection;
@@ -61,14 +63,23 @@ const PORT_ATTEMPTS: usize = 32;
 /// Limits of the listeners.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {
-    /// Concurrent TCP connections. One client address may use half of them.
+    /// Concurrent TCP connections. One client address may use half of them. Workers and secondaries have as many
+    /// of their own.
     pub connections: usize,
     /// How long a connection may be idle, and how long a client may take to send a message.
     pub receive: Duration,
     /// How long one write to a client may take.
     pub send: Duration,
-    /// UDP queries that may wait for the database concurrently. Further ones are dropped.
+    /// UDP queries that may wait for the database concurrently. Signed requests and listed addresses have as many
+    /// of their own, and each group has a reserve of this size for its other clients and zones.
     pub udp_waiting: usize,
+}
+
+impl Limits {
+    /// The most requests that wait for the database, over all transports.
+    pub(crate) const fn max_waiting(&self) -> usize {
+        WaitingRoom::capacity(self.udp_waiting.saturating_add(responder::STREAM_PLACES))
+    }
 }
 
 impl From<&MdnsConfig> for Limits {
@@ -117,8 +128,8 @@ impl Server {
         }
         let mut server =
             Self { addresses: Vec::new(), stop: CancellationToken::new(), tasks: TaskTracker::new() };
-        let waiting = Arc::new(Semaphore::new(limits.udp_waiting.min(Semaphore::MAX_PERMITS)));
-        let admission = tcp::Admission::new(limits.connections);
+        let room = WaitingRoom::new(limits.udp_waiting);
+        let [admission, listed] = [limits.connections; 2].map(tcp::Admission::new);
         let receivers = std::thread::available_parallelism().map_or(1, usize::from).min(8);
         for (address, udp, tcp) in sockets {
             server.addresses.push(address);
@@ -129,8 +140,7 @@ impl Server {
                     socket: Arc::clone(&udp),
                     responder: Arc::clone(&responder),
                     pending: pending.clone(),
-                    waiting: Arc::clone(&waiting),
-                    max_waiting: limits.udp_waiting,
+                    room: Arc::clone(&room),
                 };
                 server.tasks.spawn(receiver.run(server.stop.clone()));
             }
@@ -139,6 +149,7 @@ impl Server {
                 tls: None,
                 responder: Arc::clone(&responder),
                 admission: Arc::clone(&admission),
+                listed: Arc::clone(&listed),
                 limits,
                 tasks: server.tasks.clone(),
             };
@@ -157,7 +168,7 @@ impl Server {
     ) -> Result<Self, BindError> {
         let mut server =
             Self { addresses: Vec::new(), stop: CancellationToken::new(), tasks: TaskTracker::new() };
-        let admission = tcp::Admission::new(limits.connections);
+        let [admission, listed] = [limits.connections; 2].map(tcp::Admission::new);
         for &address in listen {
             let failed = |source| BindError { address, protocol: "TLS", source };
             let config = crate::tls::server(Arc::clone(certificate), &[ALPN_DOT]).map_err(failed)?;
@@ -168,6 +179,7 @@ impl Server {
                 tls: Some(config.into()),
                 responder: Arc::clone(responder),
                 admission: Arc::clone(&admission),
+                listed: Arc::clone(&listed),
                 limits,
                 tasks: server.tasks.clone(),
             };

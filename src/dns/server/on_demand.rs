@@ -3,21 +3,27 @@
 //! Invariants: a zone that a request has loaded stays in memory until that request is answered. A request makes a
 //! bounded number of reads, and gets SERVFAIL if one fails.
 
+use std::time::Duration;
+
 use async_trait::async_trait;
+use tokio::time::timeout;
 
 use super::responder::Responder;
-use crate::dns::authority::zone_table::{Catalog, Pinned};
+use super::shares::Claim;
+use crate::dns::authority::zone_table::Pinned;
 use crate::dns::authority::{Need, Outcome, Peer, Subject, causes};
 use crate::dns::wire::{Opcode, QName, Rcode, Request, kind};
 use crate::domain::dns::name::Name;
 
 /// Enough for the longest alias chain, the parent zone and namesakes in many pools.
 const MAX_READS: usize = 64;
+/// For one read and the wait for its turn. Resolvers have tried another server by then.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The source of zones that are not in memory.
 #[async_trait]
 pub(crate) trait ZoneSource: Send + Sync + 'static {
-    /// Updates the catalog. Returns false on a failure or a timeout.
+    /// Updates the catalog. Returns false on a failure. It may be cancelled.
     async fn fetch(&self, need: &Need) -> bool;
 }
 
@@ -29,6 +35,7 @@ impl Responder {
         request: &Request<'_>,
         key_zone: Option<&Name>,
         peer: &Peer,
+        claim: Claim,
         out: &mut Vec<u8>,
     ) -> (Outcome, Subject) {
         let (authority, name) = (self.authority(), &request.question.name);
@@ -40,13 +47,20 @@ impl Responder {
             authority.acknowledge(request, rcode, out);
             return (Outcome::Answered, Subject::default());
         }
-        let mut fetched = Fetched::new(authority.catalog(), self.source.as_deref());
+        let not_ready = |out: &mut Vec<u8>| {
+            authority.fail(request, Rcode::ServFail, out);
+            (Outcome::Answered, Subject::failed(causes::NOT_READY))
+        };
+        let mut fetched = Fetched::new(self, claim);
         if let Some(zone) = key_zone.and_then(|zone| QName::read(&zone.to_wire())) {
             self.backing.refresh(&zone).await;
-        } else if shows_serial(request)
-            && fetched.retry(|listed| self.needs_refresh(request, peer, listed)).await == Some(true)
-        {
-            self.backing.refresh(name).await;
+        } else if shows_serial(request) {
+            match fetched.retry(|listed| self.needs_refresh(request, peer, listed)).await {
+                Some(true) => self.backing.refresh(name).await,
+                Some(false) => {}
+                // A load that ends just now may have begun before the last publish.
+                None => return not_ready(out),
+            }
         }
         let start = out.len();
         let attempt = |listed: &[QName]| {
@@ -55,16 +69,14 @@ impl Responder {
             }
             authority.try_answer(request, peer, listed, out)
         };
-        let outcome = fetched.retry(attempt).await.unwrap_or_else(|| {
-            authority.fail(request, Rcode::ServFail, out);
-            (Outcome::Answered, Subject::failed(causes::NOT_READY))
-        });
+        let outcome = fetched.retry(attempt).await.unwrap_or_else(|| not_ready(out));
         self.report_refusal(request, peer, out.get(start..).unwrap_or_default());
         outcome
     }
 
-    /// Whether a request that [shows a serial](shows_serial) is checked against the database. For a name outside the
-    /// served zones, only a secondary's is: it may ask for a new zone before the wake-up message arrives.
+    /// Whether a request that [shows a serial](shows_serial) is checked against the database. A SOA query at an
+    /// apex always is, because anyone may be a secondary. For other names, only a known secondary's or worker's request
+    /// is: it may ask for a new zone before the wake-up message arrives.
     pub(super) fn needs_refresh(
         &self,
         request: &Request<'_>,
@@ -72,9 +84,10 @@ impl Responder {
         listed: &[QName],
     ) -> Result<bool, Need> {
         let authority = self.authority();
-        Ok(self.source.is_none()
-            || authority.has_zone_for(request, listed)?
-            || authority.may_transfer(request, peer))
+        Ok(self.sources.is_none()
+            || authority.is_at_apex(request, listed)? && request.question.kind == kind::SOA
+            || authority.may_transfer(request, peer)
+            || self.is_listed(peer.address.ip()))
     }
 }
 
@@ -86,16 +99,15 @@ pub(super) const fn shows_serial(request: &Request<'_>) -> bool {
 
 /// What one request has read so far.
 struct Fetched<'r> {
-    catalog: &'r Catalog,
-    /// `None` after a failure.
-    source: Option<&'r dyn ZoneSource>,
+    responder: &'r Responder,
+    claim: Claim,
     listed: Vec<QName>,
     pins: Vec<Pinned<'r>>,
 }
 
 impl<'r> Fetched<'r> {
-    const fn new(catalog: &'r Catalog, source: Option<&'r dyn ZoneSource>) -> Self {
-        Self { catalog, source, listed: Vec::new(), pins: Vec::new() }
+    const fn new(responder: &'r Responder, claim: Claim) -> Self {
+        Self { responder, claim, listed: Vec::new(), pins: Vec::new() }
     }
 
     /// Repeats `attempt` until it needs nothing more. `None` if a need cannot be met.
@@ -105,15 +117,27 @@ impl<'r> Fetched<'r> {
                 Ok(done) => return Some(done),
                 Err(need) => need,
             };
-            if let Need::Zone(id) = &need {
-                self.pins.push(self.catalog.pin(vec![*id]));
+            if timeout(FETCH_TIMEOUT, self.fetch(&need)).await != Ok(true) {
+                return None;
             }
-            if !self.source?.fetch(&need).await {
-                self.source = None;
-            } else if let Need::Listing(name) = need {
+            if let Need::Listing(name) = need {
                 self.listed.push(*name);
             }
         }
         None
+    }
+
+    async fn fetch(&mut self, need: &Need) -> bool {
+        let responder = self.responder;
+        let Some(sources) = &responder.sources else { return false };
+        let _turn = match need {
+            Need::Zone(id) => {
+                let turn = responder.load_turn(self.claim, *id).await;
+                self.pins.push(responder.authority().catalog().pin(vec![*id]));
+                Some(turn)
+            }
+            Need::Listing(_) => None,
+        };
+        sources.of(self.claim.lane).fetch(need).await
     }
 }

@@ -1,15 +1,15 @@
 //! UDP requests that wait for the database. SOA queries are grouped by name, which saves a task and a timer per query.
 //!
 //! Invariants: a check starts after its queries arrived, and later queries wait for the next one. Names do not wait for
-//! each other. Each request holds a permit.
+//! each other. Each request holds a place in the waiting room.
 
 use std::sync::Arc;
 
-use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::task::TaskTracker;
 
 use super::datagrams::{Datagrams, Responses, Sender};
 use super::responder::{Reply, Responder};
+use super::waiting_room::Place;
 use crate::dns::authority::{Peer, TransportProtocol};
 use crate::dns::wire::QName;
 use crate::sync::batcher::{Batcher, Runner};
@@ -18,7 +18,7 @@ use crate::sync::batcher::{Batcher, Runner};
 struct PendingRequest {
     message: Box<[u8]>,
     from: Sender,
-    _permit: OwnedSemaphorePermit,
+    place: Place,
 }
 
 impl PendingRequest {
@@ -41,10 +41,12 @@ impl Pending {
         Self { socket, responder, tasks, by_name: Batcher::default() }
     }
 
-    pub(super) fn add(&self, message: &[u8], from: Sender, permit: OwnedSemaphorePermit) {
-        let request = PendingRequest { message: message.into(), from, _permit: permit };
-        let Some(name) = self.responder.only_outdated(message) else { return self.spawn(request) };
-        // The permits bound the queues.
+    pub(super) fn add(&self, message: &[u8], from: Sender, place: Place) {
+        let request = PendingRequest { message: message.into(), from, place };
+        let Some(name) = self.responder.only_outdated(message, &request.peer()) else {
+            return self.spawn(request);
+        };
+        // The places bound the queues.
         if let Ok(Some(runner)) = self.by_name.push(name.key(), request, usize::MAX) {
             self.tasks.spawn(self.clone().serve(name, runner));
         }
@@ -54,7 +56,10 @@ impl Pending {
     fn spawn(&self, request: PendingRequest) {
         let (socket, responder) = (Arc::clone(&self.socket), Arc::clone(&self.responder));
         self.tasks.spawn(async move {
-            if let Reply::Message(answer) = responder.respond(&request.message, &request.peer(), 0).await {
+            let (peer, claim) = (request.peer(), request.place.claim);
+            if let Reply::Message(answer) =
+                responder.respond_admitted(&request.message, &peer, claim, 0).await
+            {
                 let mut responses = Responses::default();
                 responses.add(request.from, |out| out.extend(answer));
                 socket.send(&mut responses);

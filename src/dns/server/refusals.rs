@@ -1,4 +1,4 @@
-//! Logs and counts the zone transfers that the name server refuses.
+//! Logs and counts the zone transfers that the name server refuses, and limits the log lines about bad signatures.
 //!
 //! Invariants:
 //! - Every refusal is counted, but the log lines are limited in rate.
@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::responder::Responder;
+use super::shares::{Lane, PerLane};
 use crate::dns::authority::Peer;
 use crate::dns::wire::{Opcode, Rcode, Request, kind};
 
@@ -20,6 +21,7 @@ const LINES_PER_WINDOW: u32 = 10;
 pub(super) struct RefusalLog {
     allowed_clients: Mutex<LineLimit>,
     other_clients: Mutex<LineLimit>,
+    signatures: PerLane<Mutex<LineLimit>>,
 }
 
 #[derive(Debug, Default)]
@@ -104,8 +106,13 @@ impl Responder {
         }
     }
 
+    /// `None` if a line about a signature must be suppressed, or else the number suppressed since the last one.
+    pub(super) fn admit_signature_line(&self, lane: Lane) -> Option<u64> {
+        self.refusals.signatures.of(lane).lock().admit()
+    }
+
     fn admit_line(&self, request: &Request<'_>, peer: &Peer) -> Option<u64> {
-        let RefusalLog { allowed_clients, other_clients } = &self.refusals;
+        let RefusalLog { allowed_clients, other_clients, .. } = &self.refusals;
         let limit =
             if self.authority().may_transfer(request, peer) { allowed_clients } else { other_clients };
         limit.lock().admit()

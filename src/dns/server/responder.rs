@@ -1,12 +1,12 @@
 //! Handles requests for the listeners, from memory or after a database check.
 //!
-//! Invariants: a response with a serial is at least as new as the last publish committed before the request, unless the
-//! database is unavailable.
+//! Invariants: a zone's SOA record or transfer is at least as new as the last publish committed before the request,
+//! unless the database is unavailable. No request reads the database without a place in a waiting room.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 
 use super::backing::Backing;
 use super::cookie::Cookies;
@@ -15,15 +15,21 @@ use super::edns::{ExpirySource, wants_expire};
 use super::on_demand::{ZoneSource, shows_serial};
 use super::rate_limit::RateLimiter;
 use super::refusals::RefusalLog;
+use super::shares::{Claim, PerLane};
 use super::signed::Updates;
+use super::waiting_room::WaitingRoom;
 use crate::clock::Clock;
+use crate::config::Network;
 use crate::dns::authority::{Authority, Outcome, Peer, TransportProtocol, causes};
 use crate::dns::wire::{Opcode, QName, Rcode, Request, Unreadable, kind};
 use crate::dns::xfr::axfr_cache::PackedZones;
 use crate::dns::xfr::{TransferRequest, in_one_datagram};
+use crate::sync::turns::Turns;
 
 /// The capacity of the message channel in [`Responder::exchange`].
 const EXCHANGE_QUEUE: usize = 16;
+/// The size of the waiting room for TCP, TLS, HTTPS and QUIC.
+pub(super) const STREAM_PLACES: usize = 1000;
 
 #[derive(Debug)]
 pub enum Reply {
@@ -40,14 +46,19 @@ pub struct Responder {
     pub(super) backing: Arc<dyn Backing>,
     /// Without it, updates get NOTIMP.
     pub(super) updates: Option<Arc<dyn Updates>>,
-    /// Without it, all zones must be in memory.
-    pub(super) source: Option<Arc<dyn ZoneSource>>,
+    /// Without them, all zones must be in memory.
+    pub(super) sources: Option<PerLane<Box<dyn ZoneSource>>>,
     /// Without it, all zones count as primary.
     pub(super) expiries: Option<Arc<dyn ExpirySource>>,
     pub(super) cookies: Option<Cookies>,
     pub(super) nsid: Option<Box<[u8]>>,
     pub(super) limiter: Option<RateLimiter>,
-    pub(super) transfers: Semaphore,
+    /// The networks of workers and secondaries.
+    pub(super) listed: Vec<Network>,
+    /// For the requests of [`Self::respond`]. The UDP listeners have their own.
+    room: Arc<WaitingRoom>,
+    pub(super) turns: Turns,
+    pub(super) max_transfers: usize,
     pub(super) message_size: u16,
     pub(super) clock: Clock,
     pub(super) packed: PackedZones,
@@ -65,17 +76,19 @@ impl std::fmt::Debug for Responder {
 impl Responder {
     /// Runs at most `transfers` transfers concurrently, in messages of about `message_size` octets.
     pub fn new(authority: Authority, backing: Arc<dyn Backing>, transfers: usize, message_size: u16) -> Self {
-        let transfers = Semaphore::new(transfers.min(Semaphore::MAX_PERMITS));
         Self {
             authority,
             backing,
             updates: None,
-            source: None,
+            sources: None,
             expiries: None,
             cookies: None,
             nsid: None,
             limiter: None,
-            transfers,
+            listed: Vec::new(),
+            room: WaitingRoom::new(STREAM_PLACES),
+            turns: Turns::default(),
+            max_transfers: transfers,
             message_size,
             clock: Clock::system(),
             packed: PackedZones::default(),
@@ -97,9 +110,9 @@ impl Responder {
         Self { updates, ..self }
     }
 
-    /// Sets the source of the zones that are not in memory.
-    pub(crate) fn with_source(self, source: Arc<dyn ZoneSource>) -> Self {
-        Self { source: Some(source), ..self }
+    /// Sets the source of the zones that are not in memory. Each lane gets one of its own, so that lanes share no queue.
+    pub(crate) fn with_sources<S: ZoneSource>(self, make: impl Fn() -> S) -> Self {
+        Self { sources: Some(PerLane::new(|| Box::new(make()) as Box<dyn ZoneSource>)), ..self }
     }
 
     /// While suspended, every request gets SERVFAIL, so that its sender asks another server.
@@ -174,13 +187,15 @@ impl Responder {
         Some(if is_dropped { Outcome::Silent } else { outcome })
     }
 
-    /// The name of an unsigned SOA query that [`Self::respond_inline`] can answer after a [`Self::refresh`].
-    pub(super) fn only_outdated(&self, message: &[u8]) -> Option<QName> {
+    /// The name of an unsigned SOA query that [`Self::respond_inline`] can answer after a [`Self::refresh`],
+    /// because its zone is in memory.
+    pub(super) fn only_outdated(&self, message: &[u8], peer: &Peer) -> Option<QName> {
         let mut options = &[][..];
         let request = Request::read_with_options(message, &mut options).ok()?;
         let is_soa_query =
             !request.signed && request.opcode == Opcode::Query && request.question.kind == kind::SOA;
-        (is_soa_query && !wants_expire(&request, options)).then_some(request.question.name)
+        (is_soa_query && !wants_expire(&request, options) && self.needs_refresh(&request, peer, &[]).is_ok())
+            .then_some(request.question.name)
     }
 
     /// See [`Backing::refresh`].
@@ -190,16 +205,33 @@ impl Responder {
 
     /// Answers a request, checking the database first if needed. The response starts after `prefix` unused octets.
     pub async fn respond(&self, message: &[u8], peer: &Peer, prefix: usize) -> Reply {
-        let reply = self.reply(message, peer, prefix).await;
+        let mut out = vec![0; prefix];
+        if matches!(self.respond_now(message, peer, &mut out), None | Some(Outcome::Transfer(_)))
+            && let Some(place) = self.admit(&self.room, message, peer, &mut out)
+        {
+            return self.respond_admitted(message, peer, place.claim, prefix).await;
+        }
+        if out.len() > prefix { Reply::Message(out) } else { Reply::Silent }
+    }
+
+    /// Like [`Self::respond`], for a request that has a place in a waiting room.
+    pub(super) async fn respond_admitted(
+        &self,
+        message: &[u8],
+        peer: &Peer,
+        claim: Claim,
+        prefix: usize,
+    ) -> Reply {
+        let reply = self.reply(message, peer, claim, prefix).await;
         if let Reply::Message(response) = &reply {
             self.counters.response(peer.carrier, response.get(prefix..).unwrap_or_default());
         }
         reply
     }
 
-    async fn reply(&self, message: &[u8], peer: &Peer, prefix: usize) -> Reply {
+    async fn reply(&self, message: &[u8], peer: &Peer, claim: Claim, prefix: usize) -> Reply {
         if let Some(updates) = self.updates.as_deref().filter(|_| Request::is_update(message)) {
-            return self.update(updates, message, peer, prefix).await;
+            return self.update(updates, message, peer, claim, prefix).await;
         }
         let (mut out, mut options) = (vec![0; prefix], &[][..]);
         let mut request = match Request::read_with_options(message, &mut options) {
@@ -216,7 +248,8 @@ impl Responder {
         }
         let (mut signer, mut update_key) = (None, None);
         if request.signed {
-            let Some((verified, key)) = self.authenticate(message, &request, peer, &mut out).await else {
+            let Some((verified, key)) = self.authenticate(message, &request, peer, claim, &mut out).await
+            else {
                 return Reply::Message(out);
             };
             request.scope = Some(verified.scope);
@@ -226,7 +259,7 @@ impl Responder {
         let key_zone = update_key.as_ref().map(|key| &key.zone);
         let outcome = match self.read_options(&mut request, options, peer, &mut out) {
             Some(mut client) => {
-                let (outcome, subject) = self.answer(&request, key_zone, peer, &mut out).await;
+                let (outcome, subject) = self.answer(&request, key_zone, peer, claim, &mut out).await;
                 self.read_expire(&mut client, subject).await;
                 match outcome {
                     Outcome::Answered
@@ -256,7 +289,7 @@ impl Responder {
                 if transfer.carrier() == TransportProtocol::Tcp {
                     return Reply::Transfer(transfer);
                 }
-                let difference = self.difference(&transfer).await;
+                let difference = self.difference(&transfer, claim).await;
                 out.extend(in_one_datagram(&transfer, difference.as_ref(), self.authority.payload()));
                 Reply::Message(out)
             }

@@ -11,8 +11,9 @@ use async_trait::async_trait;
 
 use super::backing::BackingError;
 use super::responder::{Reply, Responder};
+use super::shares::Claim;
 use crate::dns::authority::{Peer, causes};
-use crate::dns::tsig::{Keyring, Rejection, Signature, Verified, verify};
+use crate::dns::tsig::{Keyring, Rejection, Scope, Signature, Verified, verify};
 use crate::dns::update::{self, Failure};
 use crate::dns::wire::options::ExtendedError;
 use crate::dns::wire::{Opcode, QName, Rcode, Request, Unreadable, kind};
@@ -37,6 +38,10 @@ pub(crate) trait Updates: Send + Sync + 'static {
     /// The recent result of [`Self::load_keys`], if there is one.
     fn cached_keys(&self, key_name: &[u8], name: &QName) -> Vec<Arc<ZoneKey>>;
 
+    /// The keys with this name that were read for the zones that enclose `name`, however long ago. They tell a key's
+    /// holder from a forger, and authorize nothing.
+    fn known_keys(&self, key_name: &[u8], name: &QName) -> Vec<Arc<ZoneKey>>;
+
     /// Reads the keys with this name, in wire form, of the zones that enclose `name`, the closest first.
     async fn load_keys(&self, key_name: &[u8], name: &QName) -> Result<Vec<Arc<ZoneKey>>, BackingError>;
 
@@ -48,24 +53,38 @@ pub(crate) trait Updates: Send + Sync + 'static {
 type Signer = (Verified, Option<Arc<ZoneKey>>);
 
 impl Responder {
+    /// The scope of the request's key, if memory alone shows that its sender has or had that key.
+    pub(super) fn known_scope(&self, message: &[u8], request: &Request<'_>) -> Option<Scope> {
+        let signature = Signature::find(message).ok()??;
+        let known =
+            self.updates.as_ref().map(|updates| updates.known_keys(&signature.key, &request.question.name));
+        let (verified, _) = self.verify_with(message, request, &known.unwrap_or_default()).ok()?;
+        Some(verified.scope)
+    }
+
     /// Verifies a request's TSIG. If that fails, it appends the error response, which starts at the end of `out`.
     pub(super) async fn authenticate(
         &self,
         message: &[u8],
         request: &Request<'_>,
         peer: &Peer,
+        claim: Claim,
         out: &mut Vec<u8>,
     ) -> Option<Signer> {
-        let (rejection, start) = match self.verify(message, request).await {
+        let (rejection, start) = match self.verify(message, request, claim).await {
             Ok(Ok(signer)) => return Some(signer),
             Ok(Err(rejection)) => (rejection, out.len()),
             Err(error) => {
-                tracing::warn!(%error, "failed to load update keys");
+                if let Some(suppressed) = self.admit_signature_line(claim.lane) {
+                    tracing::warn!(%error, suppressed, "failed to load update keys");
+                }
                 self.fail(request, peer, Rcode::ServFail.number(), Some(*causes::NOT_READY), out);
                 return None;
             }
         };
-        tracing::info!(from = %peer.address, error = rejection.error(), "TSIG verification failed");
+        if let Some(suppressed) = self.admit_signature_line(claim.lane) {
+            tracing::info!(from = %peer.address, error = rejection.error(), suppressed, "TSIG verification failed");
+        }
         self.transfer_refused(request, peer, "its TSIG is invalid");
         let rcode = match &rejection {
             Rejection::Malformed => Rcode::FormErr,
@@ -81,6 +100,7 @@ impl Responder {
         &self,
         message: &[u8],
         request: &Request<'_>,
+        claim: Claim,
     ) -> Result<Result<Signer, Rejection>, BackingError> {
         let Ok(Some(signature)) = Signature::find(message) else { return Ok(Err(Rejection::Malformed)) };
         let (key_name, name) = (&*signature.key, &request.question.name);
@@ -97,7 +117,10 @@ impl Responder {
             return Ok(outcome);
         }
         let loaded = match updates {
-            Some(updates) => updates.load_keys(key_name, name).await,
+            Some(updates) => match self.read_turn(claim).await {
+                Some(_turn) => updates.load_keys(key_name, name).await,
+                None => Err(BackingError { reason: "too many keys are being looked up".to_owned() }),
+            },
             None => Ok(Vec::new()),
         };
         let zone_keys = loaded.as_deref().unwrap_or_default();
@@ -139,6 +162,7 @@ impl Responder {
         updates: &dyn Updates,
         message: &[u8],
         peer: &Peer,
+        claim: Claim,
         prefix: usize,
     ) -> Reply {
         let mut out = vec![0; prefix];
@@ -155,7 +179,7 @@ impl Responder {
             return Reply::Message(out);
         }
         let (verified, key) = match request.signed {
-            true => match self.authenticate(message, &request, peer, &mut out).await {
+            true => match self.authenticate(message, &request, peer, claim, &mut out).await {
                 Some((verified, key)) => (Some(verified), key),
                 None => return Reply::Message(out),
             },

@@ -1,12 +1,15 @@
 //! Applies cookies and rate limiting to a request and its response.
 //!
-//! Invariants: only UDP queries whose source address is unproven are limited. A slipped response has no option but
+//! Invariants: only UDP requests whose source address is unproven are limited. A slipped response has no option but
 //! the cookie.
+
+use std::hash::Hash;
 
 use super::cookie::Cookies;
 use super::edns::Client;
 use super::rate_limit::{RateLimiter, Verdict};
 use super::responder::Responder;
+use super::shares::{Topic, Work};
 use crate::config::MdnsOptions;
 use crate::dns::authority::{Peer, Subject, TransportProtocol};
 use crate::dns::wire::options::{COOKIE, Options};
@@ -33,29 +36,64 @@ impl Responder {
         out: &mut Vec<u8>,
         start: usize,
     ) -> bool {
-        let is_proven =
-            peer.carrier == TransportProtocol::Tcp || client.is_verified || request.scope.is_some();
-        if let Some(limiter) = self.limiter.as_ref().filter(|_| !is_proven && request.opcode == Opcode::Query)
-        {
+        if request.opcode == Opcode::Query {
             let class = (request.question.name.last(subject.labels), subject.kind);
-            match limiter.count(peer.address.ip(), class, self.second()) {
-                Verdict::Send => {}
-                Verdict::Slip => {
-                    out.truncate(start);
-                    self.authority().truncated(request, out);
-                    if let Some(cookie) = &client.cookie {
-                        append_cookie(cookie, out);
-                    }
-                    return true;
-                }
-                Verdict::Drop => {
-                    out.truncate(start);
-                    return false;
-                }
+            let verdict = self.verdict(request, (peer, client), class);
+            if verdict != Verdict::Send {
+                out.truncate(start);
+                return self.limit(request, client, verdict == Verdict::Slip, out);
             }
         }
         self.add_options(request, (peer, client), subject.cause.copied(), out, start);
         true
+    }
+
+    /// Applies the rate limit to a request that needs the database, whose response is not known yet. If it returns
+    /// false, a truncated response may have been appended.
+    pub(super) fn may_read(
+        &self,
+        request: &mut Request<'_>,
+        options: &[u8],
+        peer: &Peer,
+        topic: Topic,
+        out: &mut Vec<u8>,
+    ) -> bool {
+        if self.limiter.is_none() {
+            return true;
+        }
+        let client = self.read_options(request, options, peer, &mut Vec::new()).unwrap_or_default();
+        // Until the directory is complete, the last two labels stand in for the zone.
+        let name = &request.question.name;
+        let labels = if self.authority().catalog().is_listed() { 0 } else { 2 };
+        let verdict = self.verdict(request, (peer, &client), (topic, name.last(labels)));
+        if verdict != Verdict::Send {
+            // Only a plain query is retried over TCP after an unsigned, truncated response.
+            let is_query = matches!(topic.work, Work::Serial | Work::Records | Work::Transfer);
+            self.limit(request, &client, verdict == Verdict::Slip && is_query, out);
+        }
+        verdict == Verdict::Send
+    }
+
+    fn verdict(&self, request: &Request<'_>, (peer, client): (&Peer, &Client), class: impl Hash) -> Verdict {
+        let is_proven =
+            peer.carrier == TransportProtocol::Tcp || client.is_verified || request.scope.is_some();
+        match self.limiter.as_ref().filter(|_| !is_proven) {
+            Some(limiter) => limiter.count(peer.address.ip(), class, self.second()),
+            None => Verdict::Send,
+        }
+    }
+
+    /// Appends a truncated response if the request `slips`, and counts it as dropped otherwise. Returns `slips`.
+    fn limit(&self, request: &Request<'_>, client: &Client, slips: bool, out: &mut Vec<u8>) -> bool {
+        if slips {
+            self.authority().truncated(request, out);
+            if let Some(cookie) = &client.cookie {
+                append_cookie(cookie, out);
+            }
+        } else {
+            self.counters.rate_limited();
+        }
+        slips
     }
 
     /// Answers a malformed request, or one that asks only for a server cookie (RFC 7873, section 5.4).

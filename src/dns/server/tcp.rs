@@ -1,7 +1,7 @@
 //! Accepts TCP connections, with or without TLS.
 //!
-//! Invariants: connections are bounded, and one IPv4 address or IPv6 /64 (one subscriber) gets at most half of them.
-//! Excess connections are closed immediately.
+//! Invariants: connections are bounded, and one IPv4 address or IPv6 /64 (one subscriber) gets at most half of those
+//! that the others leave. Listed addresses have connections of their own. Excess connections are closed immediately.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
@@ -19,6 +19,7 @@ use tokio_util::task::TaskTracker;
 use super::Limits;
 use super::connection::{serve, serve_connection};
 use super::responder::Responder;
+use super::shares::subscriber;
 use crate::dns::authority::{Peer, TransportProtocol};
 
 /// The delay after a failed accept, for example when out of file descriptors.
@@ -50,13 +51,10 @@ impl Admission {
     }
 
     pub(super) fn admit(self: &Arc<Self>, address: IpAddr) -> Option<Admitted> {
-        let address = match address.to_canonical() {
-            IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
-            address @ IpAddr::V4(_) => address,
-        };
+        let address = subscriber(address);
         let mut open = self.open.lock();
         let of_address = open.by_address.get(&address).copied().unwrap_or(0);
-        if open.total >= self.max_connections || of_address >= self.max_connections.div_ceil(2) {
+        if of_address >= self.max_connections - open.total {
             return None;
         }
         open.total += 1;
@@ -86,6 +84,8 @@ pub(super) struct Acceptor {
     pub(super) tls: Option<TlsAcceptor>,
     pub(super) responder: Arc<Responder>,
     pub(super) admission: Arc<Admission>,
+    /// For the addresses of workers and secondaries.
+    pub(super) listed: Arc<Admission>,
     pub(super) limits: Limits,
     pub(super) tasks: TaskTracker,
 }
@@ -109,7 +109,8 @@ impl Acceptor {
     }
 
     fn serve(&self, stream: TcpStream, from: SocketAddr, stop: &CancellationToken) {
-        let Some(admitted) = self.admission.admit(from.ip()) else {
+        let admission = if self.responder.is_listed(from.ip()) { &self.listed } else { &self.admission };
+        let Some(admitted) = admission.admit(from.ip()) else {
             tracing::debug!(%from, "TCP connection closed: connection limit reached");
             return;
         };
@@ -154,6 +155,14 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_few_addresses_leave_connections_for_others() {
+        let admission = Admission::new(16);
+        let take_all =
+            |n| Vec::from_iter(std::iter::from_fn(|| admission.admit(IpAddr::from([192, 0, 2, n]))));
+        assert_eq!([1, 2, 3, 4].map(take_all).map(|open| open.len()), [8, 4, 2, 1]);
+    }
+
+    #[test]
     fn one_address_never_takes_all_connections() {
         let admission = Admission::new(4);
         let address = |n| IpAddr::from([192, 0, 2, n]);
@@ -163,9 +172,9 @@ mod tests {
         assert_eq!(others.len(), 2);
         drop(first);
         assert!(admission.admit(address(1)).is_some());
+        drop(others);
         let near = |n| IpAddr::from([0x2001, 0xdb8, 0, 1, 0, 0, 0, n]);
         assert_eq!((1..4).filter_map(|n| admission.admit(near(n))).collect::<Vec<_>>().len(), 2);
-        drop(others);
         let open = admission.open.lock();
         assert_eq!((open.total, open.by_address.len()), (0, 0));
     }

@@ -9,6 +9,7 @@ use tokio::sync::mpsc;
 
 use super::backing::BackingError;
 use super::responder::Responder;
+use super::shares::{Claim, Topic, Work};
 use crate::dns::authority::causes;
 use crate::dns::xfr::ixfr::Difference;
 use crate::dns::xfr::{Frames, Seal, TransferRequest, what_changed, whole_zone};
@@ -20,8 +21,9 @@ const TRANSFER_SLOT_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Responder {
     /// The difference for an IXFR request, if it is known and smaller than the zone.
-    pub(super) async fn difference(&self, request: &TransferRequest) -> Option<Difference> {
+    pub(super) async fn difference(&self, request: &TransferRequest, claim: Claim) -> Option<Difference> {
         let (zone, known) = (request.zone(), request.known()?);
+        let _turn = self.read_turn(claim).await?;
         match self.backing.difference(zone.version().id, known).await {
             Ok(found) => found.filter(|found| !zone.is_complete() || found.records() <= zone.records()),
             Err(error) => {
@@ -34,8 +36,10 @@ impl Responder {
     /// Sends the length-prefixed messages of a transfer. Stops if the client disconnects; a failure ends with SERVFAIL.
     pub async fn transfer(&self, request: &TransferRequest, sink: &mpsc::Sender<Vec<u8>>) {
         let zone = &request.zone().version().origin;
-        let permit = tokio::time::timeout(TRANSFER_SLOT_TIMEOUT, self.transfers.acquire()).await;
-        let Ok(Ok(_permit)) = permit else {
+        let topic = Topic { work: Work::Transfer, zone: Some(request.zone().version().id) };
+        let claim = self.claim(request.peer(), request.is_signed(), topic);
+        let turn = self.transfer_turn(claim, self.max_transfers);
+        let Ok(_turn) = tokio::time::timeout(TRANSFER_SLOT_TIMEOUT, turn).await else {
             tracing::warn!(%zone, "transfer refused: too many concurrent transfers");
             self.counters.transfers(request.known().is_some()).failed();
             let failure = request.failure_with(Some(*causes::TOO_MANY_TRANSFERS), self.authority().payload());
@@ -44,7 +48,7 @@ impl Responder {
             return;
         };
         let started = tokio::time::Instant::now();
-        let difference = self.difference(request).await;
+        let difference = self.difference(request, claim).await;
         let incremental = difference.is_some();
         let sent = if let Some(difference) = difference {
             self.transfer_changes(request, &difference, sink).await

@@ -39,7 +39,7 @@ pub struct TransferRequest {
     options: Vec<u8>,
     zone: Arc<ZoneData>,
     known: Option<Serial>,
-    carrier: TransportProtocol,
+    peer: Peer,
     udp_limit: u16,
     signer: Option<ReplySigner>,
 }
@@ -55,7 +55,7 @@ impl TransferRequest {
             options: Vec::new(),
             zone,
             known: request.known_serial.filter(|_| request.question.kind == kind::IXFR),
-            carrier: peer.carrier,
+            peer,
             udp_limit,
             signer: None,
         }
@@ -81,7 +81,15 @@ impl TransferRequest {
 
     #[must_use]
     pub const fn carrier(&self) -> TransportProtocol {
-        self.carrier
+        self.peer.carrier
+    }
+
+    pub(crate) const fn peer(&self) -> &Peer {
+        &self.peer
+    }
+
+    pub(crate) const fn is_signed(&self) -> bool {
+        self.signer.is_some()
     }
 
     /// The zone as it is in memory.

@@ -8,7 +8,7 @@
 //! - All pages of a transfer must be read in the transaction that opened it.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::dnssec::owners;
 use super::recordsets::Place;
@@ -117,6 +117,20 @@ pub async fn find(tx: &mut dyn Tx, name: &Name) -> Result<Vec<PublishedZone>, St
 pub async fn published_zone(tx: &mut dyn Tx, id: ZoneId) -> Result<Option<PublishedZone>, StoreError> {
     let (sql, args) = published_query(id);
     tx.row(sql, args).await?.map(header).transpose()
+}
+
+/// Like [`published_zone`], for many zones.
+pub(crate) async fn by_ids(
+    tx: &mut dyn Tx,
+    ids: &BTreeSet<ZoneId>,
+) -> Result<HashMap<ZoneId, PublishedZone>, StoreError> {
+    if ids.is_empty() {
+        return Ok(HashMap::new());
+    }
+    let mut query = Query::new(&format!("SELECT {} FROM zones WHERE deleted = '0' AND id IN ", columns()));
+    query.bind_set(ids.iter().copied().map(Value::from).collect());
+    let rows = tx.rows(query.sql, query.args).await?;
+    rows.into_iter().map(|row| header(row).map(|zone| (zone.id, zone))).collect()
 }
 
 fn published_query(id: ZoneId) -> (Cow<'static, str>, Vec<Value>) {

@@ -27,6 +27,7 @@ use crate::store::repo::{journal, recordsets, versions, zones};
 
 mod cache;
 mod change_feed;
+mod floods;
 mod pools;
 mod spoofing;
 mod transfers;

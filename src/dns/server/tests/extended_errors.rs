@@ -24,6 +24,10 @@ impl Updates for Outage {
         vec![Arc::new(ZoneKey { id: UpdateKeyId::random(), zone_id, zone, project, ring })]
     }
 
+    fn known_keys(&self, key_name: &[u8], name: &QName) -> Vec<Arc<ZoneKey>> {
+        self.cached_keys(key_name, name)
+    }
+
     async fn load_keys(&self, _key_name: &[u8], _name: &QName) -> Result<Vec<Arc<ZoneKey>>, BackingError> {
         Ok(Vec::new())
     }

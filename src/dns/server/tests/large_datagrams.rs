@@ -40,15 +40,14 @@ async fn a_waiting_request_takes_permits_by_its_size() {
     let socket = Arc::new(Datagrams::bind(([127, 0, 0, 1], 0).into(), false).unwrap());
     let (address, responder) = (socket.local_address(), responder([small()], Stalled));
     let pending = Pending::new(Arc::clone(&socket), Arc::clone(&responder), TaskTracker::new());
-    let waiting = Arc::new(Semaphore::new(100));
-    let receiver =
-        udp::Receiver { socket, responder, pending, waiting: Arc::clone(&waiting), max_waiting: 100 };
+    let room = WaitingRoom::new(100);
+    let receiver = udp::Receiver { socket, responder, pending, room: Arc::clone(&room) };
     tokio::spawn(receiver.run(CancellationToken::new()));
     let client = UdpSocket::bind("127.0.0.1:0").await.unwrap();
-    for (padding, left) in [(100, 99), (40_000, 89)] {
+    for (padding, taken) in [(100, 1), (40_000, 11)] {
         client.send_to(&padded("example.org.", "SOA", padding), address).await.unwrap();
         // Datagrams are handled in order.
         over_udp(address, &padded("www.example.org.", "A", 1)).await;
-        assert_eq!(waiting.available_permits(), left);
+        assert_eq!(room.taken(shares::Lane::Listed), taken);
     }
 }

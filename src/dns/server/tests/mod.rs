@@ -24,6 +24,7 @@ use crate::domain::dns::tsig_key::TsigAlgorithm;
 use crate::domain::ids::{PoolId, ZoneId};
 
 mod extended_errors;
+mod floods;
 mod large_datagrams;
 mod signed;
 
