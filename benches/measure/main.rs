@@ -2,7 +2,7 @@
 //!
 //! `cargo bench --profile ci --bench measure` runs everything. To select parts, name them after `--`: `changes`,
 //! `bind`, `nameservers`, `writes`, `dns`, `dnssec`, `large`, `files`, `start`, `import`, `metrics`, `migrate`, `peers`,
-//! `size`, `updates`, `lists`, `audit`, `tokens`.
+//! `size`, `updates`, `lists`, `audit`, `tokens`, `floods`.
 //! `bind`, `dns`, `large` and `updates` need BIND 9, and `migrate` needs MariaDB (`scripts/lib/install.sh`).
 //! The part `sizing` needs Knot and 10 GB of disk.
 //!
@@ -24,6 +24,7 @@ mod changes;
 mod dns;
 mod dnssec;
 mod files;
+mod floods;
 mod http;
 mod import;
 mod large;
@@ -69,6 +70,9 @@ async fn main() {
     }
     if wanted("dnssec") {
         dnssec::measure(&mut table).await;
+    }
+    if wanted("neighbours") || wanted("floods") {
+        floods::measure(&mut table).await;
     }
     if wanted("large") {
         large::one_change(&mut table).await;

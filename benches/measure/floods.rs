@@ -1,0 +1,291 @@
+//! Floods of DNS requests on loopback, and what another zone's changes and its secondary see meanwhile.
+//!
+//! Each flood has a fixed rate, stops by itself, and comes from addresses of 127.0.0.0/8 in different /24 networks.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use hickory_proto::op::{Message, OpCode, Query};
+use hickory_proto::rr::rdata::SOA;
+use hickory_proto::rr::{Name, RData, Record, RecordType};
+use ordain::clock::Clock;
+use ordain::dns::tsig::{Key, SignedBy};
+use ordain::domain::dns::tsig_key::TsigAlgorithm;
+use rustls::{ClientConfig, RootCertStore};
+use serde_json::{Value, json};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
+use tokio::net::{TcpSocket, UdpSocket};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout, timeout_at};
+use tokio_rustls::TlsConnector;
+
+use crate::changes::{UNLIMITED, until_active};
+use crate::http::Client;
+use crate::seed;
+use crate::support::ports::free_port;
+use crate::support::server::Server;
+use crate::support::update::{create_key, create_zone};
+use crate::table::{Table, millis};
+
+/// Requests a second. An unoptimised server cannot even receive the full rate.
+const RATE: usize = if cfg!(debug_assertions) { 1600 } else { 20_000 };
+const SPAN: Duration = Duration::from_secs(2);
+const TICK: Duration = Duration::from_millis(10);
+const SOURCES: u8 = 8;
+/// Zones of 20 addresses, few of which fit into [`CACHE`].
+const EVICTED_ZONES: usize = 1000;
+const CACHE: &str = "256KiB";
+const FLOODED: &str = "flooded.example.";
+const OTHER: &str = "other.example.";
+/// The update key of the flooded zone.
+const KEY: &str = "acme";
+const SECONDARY: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
+/// How long a change or an answer may take.
+const GOAL: Duration = Duration::from_secs(1);
+
+/// The headings and keys of the configurations. In the first two, the flood may transfer zones.
+const SETTINGS: [(&str, &str); 3] = [
+    ("defaults", ""),
+    ("`allow_transfer` for all", "mdns.allow_transfer = [\"0.0.0.0/0\"]\n"),
+    (
+        "rate limit, as from `init`",
+        "mdns.allow_transfer = [\"127.0.0.0/30\"]\n\
+         mdns.rate_limit = { responses_per_second = 100, exempt = [\"127.0.0.0/30\"] }\n",
+    ),
+];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Carrier {
+    Udp,
+    Tcp,
+    Tls,
+}
+
+/// Makes the request with a number.
+type Maker = fn(usize) -> Vec<u8>;
+
+const FLOODS: [(&str, Carrier, Maker); 15] = [
+    ("A, random names in a zone", Carrier::Udp, |n| query(&inside(n), RecordType::A)),
+    ("SOA, random names in a zone", Carrier::Udp, |n| query(&inside(n), RecordType::SOA)),
+    ("SOA of one zone", Carrier::Udp, |_| query(FLOODED, RecordType::SOA)),
+    ("SOA, names outside the zones", Carrier::Udp, |n| query(&outside(n), RecordType::SOA)),
+    ("A, evicted zones", Carrier::Udp, |n| query(&format!("host-1.{}", evicted(n)), RecordType::A)),
+    ("SOA, evicted zones", Carrier::Udp, |n| query(&evicted(n), RecordType::SOA)),
+    ("IXFR over UDP", Carrier::Udp, |_| query(FLOODED, RecordType::IXFR)),
+    ("NOTIFY, random names", Carrier::Udp, |n| request(OpCode::Notify, &outside(n), RecordType::SOA)),
+    ("unknown key names", Carrier::Udp, |n| forged(&format!("key{n}"), query(&inside(n), RecordType::A))),
+    ("UPDATE with a forged key", Carrier::Udp, |_| {
+        forged(KEY, request(OpCode::Update, FLOODED, RecordType::SOA))
+    }),
+    ("TCP: SOA, random names in a zone", Carrier::Tcp, |n| query(&inside(n), RecordType::SOA)),
+    ("TCP: SOA, evicted zones", Carrier::Tcp, |n| query(&evicted(n), RecordType::SOA)),
+    ("TCP: IXFR", Carrier::Tcp, |_| query(FLOODED, RecordType::IXFR)),
+    ("TCP: AXFR, evicted zones", Carrier::Tcp, |n| query(&evicted(n), RecordType::AXFR)),
+    ("TLS: unknown key names", Carrier::Tls, |n| {
+        forged(&format!("key{n}"), query(&inside(n), RecordType::SOA))
+    }),
+];
+
+fn inside(number: usize) -> String {
+    format!("n{number}.{FLOODED}")
+}
+
+fn outside(number: usize) -> String {
+    format!("n{number}.invalid.")
+}
+
+fn evicted(number: usize) -> String {
+    format!("z{}.example.", number % EVICTED_ZONES)
+}
+
+fn query(name: &str, kind: RecordType) -> Vec<u8> {
+    request(OpCode::Query, name, kind)
+}
+
+fn request(op_code: OpCode, name: &str, kind: RecordType) -> Vec<u8> {
+    let (mut message, name) = (Message::query(), Name::from_ascii(name).unwrap());
+    message.metadata.op_code = op_code;
+    message.add_query(Query::query(name.clone(), kind));
+    if kind == RecordType::IXFR {
+        // A serial from the past that is in no cache.
+        let serial = u32::try_from(Clock::system().now().seconds()).unwrap() - 86_400;
+        let soa = SOA::new(name.clone(), name.clone(), serial, 1, 1, 1, 1);
+        message.add_authority(Record::from_rdata(name, 0, RData::SOA(soa)));
+    }
+    message.to_vec().unwrap()
+}
+
+fn forged(key_name: &str, mut message: Vec<u8>) -> Vec<u8> {
+    let key = Key::new(key_name, TsigAlgorithm::HmacSha256, "Zm9yZ2Vk").unwrap();
+    drop(SignedBy::new(Arc::new(key), Clock::system()).sign(&mut message, 0));
+    message
+}
+
+/// A server on SQLite, whose own mdns is the pool's name server.
+struct Site {
+    server: Server,
+    dns: SocketAddr,
+    tls: SocketAddr,
+    connector: TlsConnector,
+    /// The path of the zone [`OTHER`].
+    other: String,
+}
+
+impl Site {
+    async fn start(folder: &Path, settings: &str) -> Self {
+        let (made, tls) =
+            (rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap(), free_port());
+        std::fs::write(folder.join("cert.pem"), made.cert.pem()).unwrap();
+        std::fs::write(folder.join("key.pem"), made.signing_key.serialize_pem()).unwrap();
+        let settings = format!(
+            "{settings}mdns.max_memory = \"{CACHE}\"\nmdns.tls = {{ listen_tls = [\"{tls}\"], \
+             cert_file = \"{0}/cert.pem\", key_file = \"{0}/key.pem\" }}\n{UNLIMITED}",
+            folder.display()
+        );
+        let mut server = Server::serve_natively(folder, &settings);
+        server.kill();
+        let store = seed::database(folder).await;
+        for number in 0..EVICTED_ZONES {
+            seed::zone(&store, &evicted(number), 20, true).await;
+        }
+        drop(store);
+        server.start_again();
+        let [flooded, other] = [FLOODED, OTHER].map(|name| create_zone(&server, name));
+        create_key(&server, &flooded, &json!({ "name": KEY }));
+        server.until_status(&other, "ACTIVE");
+
+        let mut roots = RootCertStore::empty();
+        roots.add(made.cert.der().clone()).unwrap();
+        let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+        let config = config.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots);
+        let connector = TlsConnector::from(Arc::new(config.with_no_client_auth()));
+        Self { dns: (Ipv4Addr::LOCALHOST, server.dns().port).into(), server, tls, connector, other }
+    }
+
+    /// Starts a flood, and returns its tasks and its end.
+    async fn flood(&self, carrier: Carrier, make: Maker) -> (JoinSet<()>, Instant) {
+        let per_tick = RATE * TICK.as_millis() as usize / 1000 / usize::from(SOURCES);
+        let ticks = (SPAN.as_millis() / TICK.as_millis()) as usize;
+        let mut numbers = 0..;
+        let mut burst = || numbers.by_ref().take(per_tick).map(make).collect();
+        let all: Vec<Vec<Vec<Vec<u8>>>> =
+            (0..SOURCES).map(|_| (0..ticks).map(|_| burst()).collect()).collect();
+        let (mut tasks, end) = (JoinSet::new(), Instant::now() + SPAN);
+        for (number, bursts) in (1..=SOURCES).zip(all) {
+            let from = SocketAddr::from(([127, 1, number, 1], 0));
+            if carrier == Carrier::Udp {
+                let socket = UdpSocket::bind(from).await.unwrap();
+                socket.connect(self.dns).await.unwrap();
+                tasks.spawn(send_datagrams(socket, bursts, end));
+                continue;
+            }
+            let socket = TcpSocket::new_v4().unwrap();
+            socket.bind(from).unwrap();
+            if carrier == Carrier::Tcp {
+                tasks.spawn(send_stream(socket.connect(self.dns).await.unwrap(), bursts, end));
+            } else {
+                let stream = socket.connect(self.tls).await.unwrap();
+                let stream = self.connector.connect("localhost".try_into().unwrap(), stream).await.unwrap();
+                tasks.spawn(send_stream(stream, bursts, end));
+            }
+        }
+        (tasks, end)
+    }
+
+    /// The serial of [`OTHER`] that its secondary gets within [`GOAL`], without a retry.
+    async fn serial(&self) -> Option<u32> {
+        let (socket, mut response) = (UdpSocket::bind((SECONDARY, 0)).await.unwrap(), [0; 512]);
+        socket.send_to(&query(OTHER, RecordType::SOA), self.dns).await.unwrap();
+        let length = timeout(GOAL, socket.recv(&mut response)).await.ok()?.unwrap();
+        match &Message::from_vec(&response[..length]).unwrap().answers.first()?.data {
+            RData::SOA(soa) => Some(soa.serial),
+            _ => None,
+        }
+    }
+
+    /// Changes [`OTHER`] until `end`, and returns the longest time to ACTIVE.
+    async fn changes(&self, label: usize, end: Instant) -> Duration {
+        let (mut client, mut slowest) = (Client::connect(self.server.api()).await, Duration::ZERO);
+        for number in 0.. {
+            sleep(SPAN / 4).await;
+            let posted = Instant::now();
+            if number > 0 && posted >= end {
+                break;
+            }
+            client.create_address(&self.other, &format!("c{label}-{number}.{OTHER}")).await;
+            until_active(&mut client, &self.other, posted).await;
+            slowest = slowest.max(posted.elapsed());
+            let zone: Value =
+                serde_json::from_slice(&client.expect(200, "GET", &self.other, "").await).unwrap();
+            assert!(self.serial().await.is_none_or(|serial| zone["serial"] == serial), "stale serial");
+        }
+        slowest
+    }
+
+    /// Asks for the serial of [`OTHER`] until `end`, and returns the numbers of answers and of queries.
+    async fn refreshes(&self, end: Instant) -> (usize, usize) {
+        let (mut answered, mut asked) = (0, 0);
+        while Instant::now() < end {
+            answered += usize::from(self.serial().await.is_some());
+            asked += 1;
+            sleep(2 * TICK).await;
+        }
+        (answered, asked)
+    }
+}
+
+async fn send_datagrams(socket: UdpSocket, bursts: Vec<Vec<Vec<u8>>>, end: Instant) {
+    let mut ticks = interval(TICK);
+    for burst in bursts {
+        if ticks.tick().await >= end {
+            return;
+        }
+        for message in burst {
+            socket.send(&message).await.unwrap();
+        }
+    }
+}
+
+/// The server's back pressure may keep a stream below the rate.
+async fn send_stream(stream: impl AsyncRead + AsyncWrite, bursts: Vec<Vec<Vec<u8>>>, end: Instant) {
+    let ((mut input, mut output), mut ticks) = (tokio::io::split(stream), interval(TICK));
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let framed =
+        |message: &Vec<u8>| [&u16::try_from(message.len()).unwrap().to_be_bytes(), &message[..]].concat();
+    let sending = async {
+        for burst in bursts {
+            ticks.tick().await;
+            let octets: Vec<u8> = burst.iter().flat_map(framed).collect();
+            output.write_all(&octets).await.unwrap();
+            output.flush().await.unwrap();
+        }
+    };
+    let mut discarded = tokio::io::sink();
+    let both = futures::future::join(sending, tokio::io::copy(&mut input, &mut discarded));
+    drop(timeout_at(end, both).await);
+}
+
+/// Reports, for each flood and configuration, the slowest change of another zone and its secondary's answers.
+pub(crate) async fn measure(table: &mut Table) {
+    let mut rows = FLOODS.map(|(what, ..)| vec![what.to_owned()]);
+    for (_, settings) in SETTINGS {
+        let folder = tempfile::tempdir().unwrap();
+        let site = Site::start(folder.path(), settings).await;
+        for (label, ((_, carrier, make), row)) in FLOODS.into_iter().zip(&mut rows).enumerate() {
+            let (flood, end) = site.flood(carrier, make).await;
+            let (slowest, (answered, asked), _) =
+                tokio::join!(site.changes(label, end), site.refreshes(end), flood.join_all());
+            let verdict = if slowest <= GOAL && answered == asked { "" } else { " **missed**" };
+            row.push(format!("{}, {answered} of {asked}{verdict}", millis(slowest)));
+        }
+    }
+    let what = format!(
+        "Flood of {RATE} a second: another zone's slowest change to ACTIVE, its SOA queries answered"
+    );
+    table.compare(&[&what, SETTINGS[0].0, SETTINGS[1].0, SETTINGS[2].0]);
+    for row in rows {
+        table.beside(row);
+    }
+}
