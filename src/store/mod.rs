@@ -18,6 +18,7 @@ mod migrate;
 pub mod repo;
 pub(crate) mod rights;
 mod row;
+mod slow_writes;
 mod sql;
 #[cfg(feature = "testing")]
 pub mod suite;
@@ -40,10 +41,12 @@ use self::disk_full::DiskFull;
 pub use self::driver::{Dialect, Driver, Mode, Must, Tx};
 pub use self::error::StoreError;
 pub use self::row::Row;
+use self::slow_writes::{SlowWrites, Timer};
 pub use self::value::Value;
 pub use self::vault::Vault;
 use crate::domain::rng;
 use crate::sync::backoff::Backoff;
+use crate::telemetry::metrics::Samples;
 
 /// Attempts per transaction before a conflict is returned to the caller.
 const MAX_ATTEMPTS: u32 = 20;
@@ -55,6 +58,7 @@ pub struct Store {
     driver: Arc<dyn Driver>,
     vault: Vault,
     disk_full: Arc<DiskFull>,
+    slow_writes: Arc<SlowWrites>,
 }
 
 impl Store {
@@ -100,7 +104,12 @@ impl Store {
 
     /// Creates a store on the given driver.
     pub fn new(driver: impl Driver) -> Self {
-        Self { driver: Arc::new(driver), vault: Vault::default(), disk_full: Arc::default() }
+        Self {
+            driver: Arc::new(driver),
+            vault: Vault::default(),
+            disk_full: Arc::default(),
+            slow_writes: Arc::default(),
+        }
     }
 
     /// Sets the keys used to encrypt and decrypt secrets.
@@ -165,6 +174,11 @@ impl Store {
         self.read(|tx| Box::pin(async move { tx.rows("SELECT 1 AS n", Vec::new()).await.map(drop) })).await
     }
 
+    /// Reports the store's metrics.
+    pub(crate) fn collect(&self, samples: &mut Samples) {
+        self.slow_writes.collect(samples);
+    }
+
     /// True if the database runs in a server, which has a clock of its own.
     pub(crate) fn is_remote(&self) -> bool {
         self.driver.is_remote()
@@ -218,8 +232,9 @@ impl Store {
         let mut attempts = Attempts { store: self, guard: Some(Box::new(guard)), finished: 0 };
         loop {
             let mut tx = self.begin_boxed(Mode::Write).await?;
+            let timer = self.slow_writes.start();
             let outcome = work(&mut *tx).await;
-            if attempts.finish(tx, outcome.is_ok()).await?.is_break() {
+            if attempts.finish(tx, timer, outcome.is_ok()).await?.is_break() {
                 return outcome;
             }
         }
@@ -258,11 +273,12 @@ struct Attempts<'a> {
 impl Attempts<'_> {
     /// Commits or rolls back. After a conflict it waits, and returns `Continue` for another attempt.
     #[inline(never)]
-    fn finish(
-        &mut self,
+    fn finish<'s>(
+        &'s mut self,
         tx: Box<dyn Tx>,
+        timer: Timer<'s>,
         commit: bool,
-    ) -> BoxFuture<'_, Result<ControlFlow<()>, StoreError>> {
+    ) -> BoxFuture<'s, Result<ControlFlow<()>, StoreError>> {
         Box::pin(async move {
             self.finished += 1;
             let mut conflicted = tx.doomed().is_some_and(StoreError::is_retry);
@@ -273,6 +289,7 @@ impl Attempts<'_> {
             if commit {
                 match tx.commit_soon().await {
                     Ok(wait_durable) => {
+                        drop(timer);
                         let guard = self.guard.take().unwrap_or_else(|| Box::new(()));
                         return wait_durable(guard).await.map(ControlFlow::Break);
                     }
@@ -285,6 +302,7 @@ impl Attempts<'_> {
             } else {
                 tx.rollback().await;
             }
+            drop(timer);
             if !conflicted || self.finished == MAX_ATTEMPTS {
                 return failure.map_or(Ok(ControlFlow::Break(())), Err);
             }

@@ -8,6 +8,7 @@
 mod buffer;
 mod json;
 pub(crate) mod metrics;
+pub(crate) mod operation;
 pub(crate) mod traces;
 
 use std::io::{self, IsTerminal};

@@ -37,7 +37,7 @@ use super::layers::trace;
 use super::payload::{Parcel, Payload};
 use super::routes::Routes;
 use crate::sync::backoff::Backoff;
-use crate::telemetry::Telemetry;
+use crate::telemetry::{Telemetry, operation};
 
 /// Concurrency and queue limits of one instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -373,8 +373,10 @@ impl<H: Send + Sync + 'static> Core<H> {
     /// Runs the handler, converting a panic or a hang into a fault.
     async fn run_guarded(&self, route: &super::routes::Route<H>, parcel: Parcel) -> Result<Payload, Fault> {
         let Parcel { cx, body, .. } = parcel;
+        let project = cx.caller.project.clone();
         // Call the handler inside the future, so that a panic in the call itself is also caught.
         let work = async { (route.run)(Arc::clone(&self.state), cx, body).await };
+        let work = operation::scope(route.name, project, work);
         let contained = AssertUnwindSafe(work).catch_unwind();
         match tokio::time::timeout(self.config.longest_run, contained).await {
             Ok(Ok(outcome)) => outcome,

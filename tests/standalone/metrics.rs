@@ -189,6 +189,28 @@ mod postgres {
     async fn gauges_follow_the_zones_in_postgres() {
         gauges_follow_the_zones(tempfile::tempdir().unwrap().path(), &Postgres::shared().database().await);
     }
+
+    #[tokio::test]
+    async fn slow_write_is_counted_and_logged_with_its_operation_and_project() {
+        let (folder, url) = (tempfile::tempdir().unwrap(), Postgres::shared().database().await);
+        let server = Server::on_database(folder.path(), &url);
+        let zone = create_zone(&server, "example.org.");
+        let (client, connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls).await.unwrap();
+        tokio::spawn(connection);
+        let slow = "CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS \
+                    'BEGIN PERFORM pg_sleep(1.1); RETURN NULL; END'; \
+                    CREATE TRIGGER slow AFTER INSERT ON recordsets EXECUTE FUNCTION slow()";
+        client.batch_execute(slow).await.unwrap();
+
+        let set = json!({"name": "www.example.org.", "type": "A", "records": ["192.0.2.1"]});
+        let created = server.expect(202, "POST", &format!("{zone}/recordsets"), Some(&set));
+        let count = Scrape::of(server.api())
+            .sum("ordain_slow_write_transactions_total", &["operation=change_recordsets"]);
+        assert!(count >= 1.0);
+        let parts = ["slow write transaction", "change_recordsets", created["project_id"].as_str().unwrap()];
+        let log = server.log();
+        assert!(log.lines().any(|line| parts.iter().all(|part| line.contains(part))), "{log}");
+    }
 }
 
 #[test]

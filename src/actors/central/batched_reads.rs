@@ -30,6 +30,8 @@ pub(super) enum Lookup {
 impl BatchKey for LookupQueue {
     type Item = Lookup;
 
+    const OPERATION: &'static str = "lookup";
+
     fn queues(central: &CentralService) -> &Queues<Self> {
         &central.lookups
     }

@@ -14,6 +14,7 @@ use super::CentralService;
 use super::error::CentralError;
 use crate::store::StoreError;
 use crate::sync::batcher::{Batcher, Runner};
+use crate::telemetry::operation;
 use crate::transport::{Cx, Fault};
 
 /// Keeps transactions short, so that other writers are not starved.
@@ -23,6 +24,9 @@ const MAX_BATCH_SIZE: usize = 32;
 pub(super) trait BatchKey: Clone + Eq + Hash + fmt::Debug + Send + Sync + 'static {
     /// A queued request with its reply channel.
     type Item: fmt::Debug + Send + 'static;
+
+    /// Names a batch in logs and metrics.
+    const OPERATION: &'static str;
 
     /// The queues of this kind.
     fn queues(central: &CentralService) -> &Queues<Self>;
@@ -52,7 +56,7 @@ impl<K: BatchKey> BatchGuard<K> {
             return;
         };
         let central = self.central.clone();
-        self.key.clone().serve(&central, batch, self).await;
+        operation::scope(K::OPERATION, None, self.key.clone().serve(&central, batch, self)).await;
     }
 }
 

@@ -291,6 +291,8 @@ impl Assembly {
         condition.fine();
         self.await_secret_keys(&store, only_reads).await?;
         self.state.lock().store = Some(store.clone());
+        let observed = store.clone();
+        self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
         let stop = CancellationToken::new();
         let probe = self.runtime().spawn(health_probe::database(store.clone(), condition, stop.clone()));
         self.state.lock().lifecycle.task(Tier::Ground, "database watch", stop, probe);

@@ -18,6 +18,7 @@ use crate::store::error::StoreError;
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::value::{Value, args};
+use crate::telemetry::operation;
 
 /// The publish context of a zone.
 #[derive(Debug)]
@@ -102,6 +103,8 @@ pub(crate) async fn load(
     let mut claim_ends = HashMap::new();
     let context = |row| {
         let zone = zones::read(row)?;
+        // The caller is a service, so only the zone shows whose work this is.
+        operation::add_project(zone.project_id.as_ref());
         let mut related = related.remove(&zone.id).ok_or_else(|| StoreError::corrupt("id", "no row"))?;
         let signing = Signing { own: related.bool("signed")?, parent: related.bool("parent_signed")? };
         let check = serial_checks::read(&zone, &mut related)?;

@@ -28,6 +28,7 @@ use crate::domain::zone::status::{Outcome, Progress, Verdict};
 use crate::store::repo::dnssec::{self, Signed, State, owners};
 use crate::store::repo::{publishing, versions, zones};
 use crate::store::{Mode, Store, StoreError, Tx};
+use crate::telemetry::operation;
 
 /// Zones that are being signed or wait for their turn.
 const MAX_JOBS: usize = 1024;
@@ -104,7 +105,9 @@ impl Signer {
         jobs.insert(id, Job { started: Instant::now(), repeats: false });
         drop(jobs);
         let registration = Registration(Arc::clone(self), id);
-        Start::Started(tokio::spawn(async move { registration.run().await }.in_current_span()))
+        Start::Started(tokio::spawn(
+            operation::scope("sign_zone", None, registration.run()).in_current_span(),
+        ))
     }
 
     async fn sign_and_publish(&self, id: ZoneId) -> Result<(), Failure> {

@@ -30,6 +30,7 @@ use crate::domain::zone::changeset::Applied;
 use crate::domain::zone::recordset::Recordset;
 use crate::store::repo::recordsets::{self, ChangeContext, ChangesetContext, Place};
 use crate::store::{StoreError, Tx};
+use crate::telemetry::operation;
 use crate::transport::{Cx, Fault};
 
 /// A queued job and its reply channel.
@@ -46,6 +47,8 @@ pub(crate) enum ChangeQueue {
 impl BatchKey for ChangeQueue {
     type Item = Queued;
 
+    const OPERATION: &'static str = "change_recordsets";
+
     fn queues(central: &CentralService) -> &Queues<Self> {
         &central.changes
     }
@@ -56,6 +59,9 @@ impl BatchKey for ChangeQueue {
         batch: Vec<Queued>,
         guard: BatchGuard<Self>,
     ) -> BoxFuture<'_, ()> {
+        for (job, _) in &batch {
+            operation::add_project(job.cx.caller.project.as_ref());
+        }
         match self {
             Self::Shared => Box::pin(central.change_free_zones(batch, guard)),
             Self::Zone(_) => Box::pin(central.change_zone(batch, guard)),

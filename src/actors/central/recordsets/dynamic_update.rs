@@ -51,6 +51,8 @@ pub(crate) struct UpdateQueue(ZoneId);
 impl BatchKey for UpdateQueue {
     type Item = Queued;
 
+    const OPERATION: &'static str = "apply_update";
+
     fn queues(central: &CentralService) -> &Queues<Self> {
         &central.updates
     }

@@ -32,6 +32,7 @@ use crate::store::Tx;
 use crate::store::repo::admin::quotas;
 use crate::store::repo::tasks::Held;
 use crate::store::repo::{fences, imports, tasks, zones};
+use crate::telemetry::operation;
 use crate::transport::{Cx, Fault, FaultCode, Handle, Message};
 
 /// Claims after which a job fails, since it may be crashing the process. Each written batch allows one more.
@@ -240,7 +241,7 @@ impl CentralService {
         tokio::spawn(async move {
             let _project_permit = central.jobs_per_project.acquire(project).await;
             let Ok(_permit) = central.jobs.acquire().await else { return };
-            if let Err(fault) = central.run(id).await {
+            if let Err(fault) = operation::scope("zone_file_job", None, central.run(id)).await {
                 tracing::info!(task = %id, %fault, "zone import or export interrupted; it will be resumed");
             }
         });
@@ -258,6 +259,7 @@ impl CentralService {
             })
             .await?;
         let Some(mut held) = held else { return Ok(false) };
+        operation::add_project(held.task.project_id.as_ref());
         let body = std::mem::take(&mut held.body);
         let order = match held.task.kind {
             _ if held.hold > MAX_ATTEMPTS + held.progress / import::BATCH_SIZE as u64 => {

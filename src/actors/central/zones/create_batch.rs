@@ -25,6 +25,7 @@ use crate::domain::ids::ProjectId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::store::{StoreError, Tx};
+use crate::telemetry::operation;
 use crate::transport::{Cx, Fault, Message as _};
 
 /// A zone creation with its request context.
@@ -44,6 +45,8 @@ pub(crate) struct CreateQueue(ProjectId);
 
 impl BatchKey for CreateQueue {
     type Item = Queued;
+
+    const OPERATION: &'static str = "create_zone";
 
     fn queues(central: &CentralService) -> &Queues<Self> {
         &central.new_zones
@@ -70,6 +73,7 @@ impl CentralService {
     }
 
     async fn create_zones(&self, project: ProjectId, batch: Vec<Queued>, guard: BatchGuard<CreateQueue>) {
+        operation::add_project(Some(&project));
         let jobs: Vec<_> = batch.iter().map(|(job, _)| Arc::clone(job)).collect();
         let mut done = Vec::new();
         if jobs.len() > 1 {

@@ -44,6 +44,8 @@ type Queued = (ReportZone, oneshot::Sender<Result<bool, Fault>>);
 impl BatchKey for ReportQueue {
     type Item = Queued;
 
+    const OPERATION: &'static str = "report_zone";
+
     fn queues(central: &CentralService) -> &Queues<Self> {
         &central.reports
     }
