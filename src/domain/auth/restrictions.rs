@@ -19,14 +19,16 @@
 //! - The format is part of header schema 3. A new kind of entry needs a new schema, or earlier releases would ignore it.
 
 use std::borrow::Cow;
+use std::collections::HashMap;
 
 use super::api_token::{ApiToken, TokenRule, USER_PREFIX};
 use super::identity::Identity;
 use super::policy::rules::Rule;
 use crate::domain::dns::name::Name;
+use crate::domain::dns::name_pattern::Candidate;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
-use crate::domain::zone::update::key::Grant;
+use crate::domain::zone::update::key::{Grant, Patterns};
 
 /// Begins each entry.
 const MARK: char = '\u{1f}';
@@ -121,8 +123,9 @@ impl Identity {
 
     /// What the caller may change in a zone, as far as its rules decide.
     pub(crate) fn write_access(&self, zone: ZoneId) -> WriteAccess {
-        let grants = || self.grant_texts(zone).filter_map(|text| serde_json::from_str(text).ok()).collect();
-        WriteAccess(self.has_rules().then(grants))
+        let read = |text| serde_json::from_str::<Grant>(text).ok().map(|grant| (grant.patterns(), grant));
+        let grants = self.has_rules().then(|| self.grant_texts(zone).filter_map(read).collect());
+        WriteAccess { grants, decided: HashMap::new() }
     }
 
     /// Why the caller is denied what a policy rule governs, whatever the policy says.
@@ -156,23 +159,39 @@ impl Identity {
     }
 }
 
-/// The grants of a caller's rules for one zone, or `None` for a caller without rules.
+/// What a caller's rules let it change in one zone.
 #[derive(Debug)]
-pub(crate) struct WriteAccess(Option<Vec<Grant>>);
+pub(crate) struct WriteAccess {
+    /// `None` for a caller without rules.
+    grants: Option<Vec<(Patterns, Grant)>>,
+    decided: HashMap<(Name, RecordType), bool>,
+}
 
 impl WriteAccess {
     /// Whether one rule covers both the name and the type.
     pub(crate) fn covers(&self, name: &Name, kind: RecordType) -> bool {
-        self.any(|grant| grant.covers_type(kind) && grant.covers_name(name))
+        let Some(grants) = &self.grants else { return true };
+        self.decided.get(&(name.clone(), kind)).copied().unwrap_or_else(|| {
+            let name = Candidate::of(name);
+            grants.iter().any(|(patterns, grant)| grant.covers_type(kind) && patterns.cover(&name))
+        })
+    }
+
+    /// Matches a recordset now, so that [`Self::covers`] need not.
+    pub(crate) fn decide(&mut self, name: &Name, kind: RecordType) {
+        self.decided.insert((name.clone(), kind), self.covers(name, kind));
+    }
+
+    /// The length of all patterns, with which the cost of matching one name grows.
+    pub(crate) fn pattern_bytes(&self) -> usize {
+        let grants = self.grants.iter().flatten();
+        grants.flat_map(|(_, grant)| grant.names.iter().flatten()).map(String::len).sum()
     }
 
     /// False if the rules give read access at most.
     pub(crate) fn covers_anything(&self) -> bool {
-        self.any(|grant| grant.types.as_ref().is_none_or(|types| !types.is_empty()))
-    }
-
-    fn any(&self, test: impl Fn(&Grant) -> bool) -> bool {
-        self.0.as_ref().is_none_or(|grants| grants.iter().any(test))
+        let writes = |grant: &Grant| grant.types.as_ref().is_none_or(|types| !types.is_empty());
+        self.grants.as_ref().is_none_or(|grants| grants.iter().any(|(_, grant)| writes(grant)))
     }
 }
 
@@ -217,6 +236,10 @@ mod tests {
         let covers = |name, kind| caller.write_access(zone).covers(&Name::parse(name).unwrap(), kind);
         assert!(covers("A.example.", RecordType::A) && covers("b.example.", RecordType::Txt));
         assert!(!covers("a.example.", RecordType::Txt) && !covers("a.example.", RecordType::Mx));
+
+        let (mut access, name) = (caller.write_access(zone), Name::parse("a.example.").unwrap());
+        access.decide(&name, RecordType::A);
+        assert!(access.covers(&name, RecordType::A) && !access.covers(&name, RecordType::Txt));
     }
 
     #[test]

@@ -332,8 +332,11 @@ impl Eq for Name {}
 
 impl Hash for Name {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        for octet in self.0.bytes() {
-            state.write_u8(octet.to_ascii_lowercase());
+        // A hasher takes many octets several times faster than single ones.
+        let mut lower = [0; 64];
+        for part in self.0.as_bytes().chunks(lower.len()) {
+            lower.iter_mut().zip(part).for_each(|(to, from)| *to = from.to_ascii_lowercase());
+            state.write(lower.get(..part.len()).unwrap_or_default());
         }
     }
 }

@@ -19,16 +19,37 @@ pub(crate) fn split_at_wildcards(pattern: &str) -> Vec<String> {
     literals
 }
 
-/// True if the pattern matches the whole name, with its final dot.
-pub(crate) fn matches(pattern: &str, name: &Name) -> bool {
-    let (literals, name) = (split_at_wildcards(&comparable(pattern)), comparable(name.as_str()));
-    match literals.as_slice() {
-        [first, middle @ .., last] => {
-            let rest = name.strip_prefix(first.as_str()).and_then(|rest| rest.strip_suffix(last.as_str()));
-            let skip = |rest, literal: &String| str::split_once(rest, literal.as_str()).map(|(_, rest)| rest);
-            rest.and_then(|rest| middle.iter().try_fold(rest, skip)).is_some()
-        }
-        _ => literals == [name],
+/// Stands for `*` in a [`Pattern`]. Comparable text has no capital letters.
+const WILDCARD: char = 'W';
+
+/// A pattern that is prepared for matching many names.
+#[derive(Debug, Clone)]
+pub(crate) struct Pattern(String);
+
+/// A name that is prepared for matching many patterns.
+#[derive(Debug)]
+pub(crate) struct Candidate(String);
+
+impl Candidate {
+    pub(crate) fn of(name: &Name) -> Self {
+        Self(comparable(name.as_str()))
+    }
+}
+
+impl Pattern {
+    pub(crate) fn new(text: &str) -> Self {
+        Self(split_at_wildcards(&comparable(text)).join(&WILDCARD.to_string()))
+    }
+
+    /// True if the pattern matches the whole name, with its final dot.
+    pub(crate) fn matches(&self, Candidate(name): &Candidate) -> bool {
+        let mut literals = self.0.split(WILDCARD);
+        let (Some(first), Some(last)) = (literals.next(), literals.next_back()) else {
+            return self.0 == *name;
+        };
+        let rest = name.strip_prefix(first).and_then(|rest| rest.strip_suffix(last));
+        let skip = |rest, literal: &str| str::split_once(rest, literal).map(|(_, rest)| rest);
+        rest.and_then(|rest| literals.try_fold(rest, skip)).is_some()
     }
 }
 
@@ -59,6 +80,9 @@ mod tests {
             ("_acme-challenge.*", "_acme-challenge.www.example.org.", true),
             ("_acme-challenge.*", "x._acme-challenge.example.org.", false),
             ("a*b*c.org.", "a1b2c.org.", true),
+            ("W.org.", "a.org.", false),
+            ("*", "W.org.", true),
+            ("a**.org.", "a.org.", true),
             ("a*b*c.org.", "a1c.org.", false),
             ("ab*ba.org.", "aba.org.", false),
             ("\\*.example.org.", "*.example.org.", true),
@@ -66,7 +90,8 @@ mod tests {
             ("*.lab.example.org.", "a\\.lab.example.org.", false),
             ("*.lab.example.org.", "a\\\\.lab.example.org.", true),
         ] {
-            assert_eq!(matches(pattern, &Name::parse(name).unwrap()), expected, "{pattern} {name}");
+            let candidate = Candidate::of(&Name::parse(name).unwrap());
+            assert_eq!(Pattern::new(pattern).matches(&candidate), expected, "{pattern} {name}");
         }
     }
 

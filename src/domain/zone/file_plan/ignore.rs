@@ -2,7 +2,7 @@
 
 use crate::domain::dns::idna::from_typed;
 use crate::domain::dns::name::Name;
-use crate::domain::dns::name_pattern;
+use crate::domain::dns::name_pattern::{Candidate, Pattern};
 use crate::domain::dns::record_type::RecordType;
 
 /// `PATTERN[:TYPE,…]`.
@@ -28,7 +28,7 @@ impl Ignore {
     }
 
     /// Completes a pattern that ends neither with a dot nor with `*` as a name in the zone.
-    pub(super) fn within(&self, zone: &Name) -> Self {
+    pub(super) fn within(&self, zone: &Name) -> Ignored {
         let (given, dotted) = (self.pattern.as_str(), format!("{}.", self.pattern));
         let is_open = given.ends_with('*') && !given.ends_with("\\*");
         let pattern = if given == "@" {
@@ -40,10 +40,18 @@ impl Ignore {
         } else {
             format!("{dotted}{zone}")
         };
-        Self { pattern, types: self.types.clone() }
+        Ignored { pattern: Pattern::new(&pattern), types: self.types.clone() }
     }
+}
 
-    pub(super) fn matches(&self, name: &Name, kind: RecordType) -> bool {
-        (self.types.is_empty() || self.types.contains(&kind)) && name_pattern::matches(&self.pattern, name)
+/// An [`Ignore`] for one zone.
+pub(super) struct Ignored {
+    pattern: Pattern,
+    types: Vec<RecordType>,
+}
+
+impl Ignored {
+    pub(super) fn matches(&self, name: &Candidate, kind: RecordType) -> bool {
+        (self.types.is_empty() || self.types.contains(&kind)) && self.pattern.matches(name)
     }
 }

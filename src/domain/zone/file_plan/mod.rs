@@ -18,6 +18,7 @@ use super::changeset::Step;
 use super::recordset::Recordset;
 use super::recordset_rules::{is_delegation, is_glue};
 use crate::domain::dns::name::Name;
+use crate::domain::dns::name_pattern::Candidate;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
@@ -104,8 +105,11 @@ pub(crate) fn plan<'a>(file: &Import, current: Option<&'a Current>, options: &Op
     let Current { zone, sets, children } = current;
     let mut plan = Plan::default();
     apex::warn(file, zone, sets, &mut plan.warnings);
-    let ignore: Vec<Ignore> = options.ignore.iter().map(|pattern| pattern.within(&zone.name)).collect();
-    let is_ignored = |name: &Name, kind| ignore.iter().any(|pattern| pattern.matches(name, kind));
+    let ignore: Vec<_> = options.ignore.iter().map(|pattern| pattern.within(&zone.name)).collect();
+    let is_ignored = |name: &Name, kind| {
+        let name = Candidate::of(name);
+        ignore.iter().any(|pattern| pattern.matches(&name, kind))
+    };
     let is_foreign = |set: &Recordset| {
         let owner = set.project_id.as_ref().or(zone.project_id.as_ref());
         options.only_project.as_ref().is_some_and(|project| owner != Some(project))

@@ -2,8 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::dns::name::Name;
-use crate::domain::dns::name_pattern;
+use crate::domain::dns::name_pattern::{Candidate, Pattern};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::tsig_key::TsigAlgorithm;
 use crate::domain::ids::{ProjectId, UpdateKeyId, ZoneId};
@@ -32,9 +31,19 @@ pub struct Grant {
     pub types: Option<Vec<RecordType>>,
 }
 
+/// The names of a [`Grant`], prepared for matching.
+#[derive(Debug)]
+pub(crate) struct Patterns(Option<Vec<Pattern>>);
+
+impl Patterns {
+    pub(crate) fn cover(&self, name: &Candidate) -> bool {
+        self.0.as_ref().is_none_or(|all| all.iter().any(|pattern| pattern.matches(name)))
+    }
+}
+
 impl Grant {
-    pub(crate) fn covers_name(&self, name: &Name) -> bool {
-        self.names.as_ref().is_none_or(|all| all.iter().any(|pattern| name_pattern::matches(pattern, name)))
+    pub(crate) fn patterns(&self) -> Patterns {
+        Patterns(self.names.as_ref().map(|all| all.iter().map(|text| Pattern::new(text)).collect()))
     }
 
     /// The types as the API shows them.

@@ -15,11 +15,12 @@ use std::collections::{HashMap, HashSet};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use self::key::Grant;
+use self::key::{Grant, Patterns};
 use self::node::Node;
 use super::changeset::Item;
 use super::recordset::Recordset;
 use crate::domain::dns::name::Name;
+use crate::domain::dns::name_pattern::Candidate;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
@@ -148,10 +149,12 @@ impl Update {
         rules: &Rules<'_>,
         nodes: &HashMap<&Name, Node<'_>>,
     ) -> Result<(), UpdateError> {
+        let (patterns, mut seen) = (rules.grant.patterns(), HashSet::new());
         for (name, operation) in &self.operations {
-            if !rules.grant.covers_name(name) {
-                return Err(UpdateError::Refused(format!("{name} is not among the key's names")));
+            if !seen.insert((name, operation.kind())) {
+                continue;
             }
+            check_name(&patterns, name)?;
             let present = nodes.get(name).into_iter().flat_map(Node::data_types);
             let deleted = present.filter(|kind| !rules.is_protected(name, *kind));
             let kinds = operation.kind().map_or_else(|| deleted.collect(), |kind| vec![kind]);
@@ -186,6 +189,14 @@ impl Update {
             nodes.get(name).is_some_and(|node| *records == node.records(*kind).collect())
         });
         if is_met { Ok(()) } else { Err(UpdateError::SetDiffers) }
+    }
+}
+
+/// Checks that a key with these patterns may change a name.
+pub(crate) fn check_name(patterns: &Patterns, name: &Name) -> Result<(), UpdateError> {
+    match patterns.cover(&Candidate::of(name)) {
+        true => Ok(()),
+        false => Err(UpdateError::Refused(format!("{name} is not among the key's names"))),
     }
 }
 
