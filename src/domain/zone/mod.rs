@@ -20,6 +20,7 @@ pub(crate) mod managed;
 pub(crate) mod occlusion;
 pub(crate) mod powerdns;
 pub mod problem;
+mod record_list;
 pub mod record_rules;
 pub mod recordset;
 pub mod recordset_rules;

@@ -132,7 +132,7 @@ impl Update {
             }
         }
         self.check_permission(rules, &nodes)?;
-        self.check_prerequisites(&nodes)?;
+        self.check_prerequisites(&mut nodes)?;
         for (name, operation) in &self.operations {
             nodes.entry(name).or_default().apply(rules, name, operation)?;
         }
@@ -166,18 +166,18 @@ impl Update {
     }
 
     /// RFC 2136, section 3.2.
-    fn check_prerequisites(&self, nodes: &HashMap<&Name, Node<'_>>) -> Result<(), UpdateError> {
-        let mut expected: HashMap<(&Name, RecordType), HashSet<Option<&RData>>> = HashMap::new();
+    fn check_prerequisites<'u>(&'u self, nodes: &mut HashMap<&'u Name, Node<'_>>) -> Result<(), UpdateError> {
+        let mut expected: HashMap<(&Name, RecordType), HashSet<&RData>> = HashMap::new();
         for (name, prerequisite) in &self.prerequisites {
             let is_in_use = || nodes.get(name).is_some_and(|node| node.data_types().next().is_some());
-            let exists = |kind| nodes.get(name).is_some_and(|node| node.records(kind).next().is_some());
+            let exists = |kind| nodes.get(name).is_some_and(|node| node.has_records(kind));
             let (holds, error) = match prerequisite {
                 Prerequisite::NameInUse => (is_in_use(), UpdateError::NameUnused),
                 Prerequisite::NameUnused => (!is_in_use(), UpdateError::NameInUse),
                 Prerequisite::SetExists(kind) => (exists(*kind), UpdateError::SetDiffers),
                 Prerequisite::SetAbsent(kind) => (!exists(*kind), UpdateError::SetExists),
                 Prerequisite::SetHolds(data) => {
-                    expected.entry((name, data.record_type())).or_default().insert(Some(data));
+                    expected.entry((name, data.record_type())).or_default().insert(data);
                     continue;
                 }
             };
@@ -186,7 +186,7 @@ impl Update {
             }
         }
         let is_met = expected.iter().all(|((name, kind), records)| {
-            nodes.get(name).is_some_and(|node| *records == node.records(*kind).collect())
+            nodes.get_mut(name).is_some_and(|node| node.holds(*kind, records))
         });
         if is_met { Ok(()) } else { Err(UpdateError::SetDiffers) }
     }

@@ -5,8 +5,9 @@
 //! - No item changes a managed recordset. An update that would is refused, unless only the TTL of the apex SOA or NS
 //!   or the serial would change.
 //! - The signer's RRsets neither conflict with a CNAME nor keep a name in use.
+//! - The cost of an operation does not grow with the records and types that earlier ones have added.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::fmt::Display;
 
 use super::{Operation, Rules, UpdateError};
@@ -14,8 +15,9 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::{RData, Soa};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::{read_stored, to_text};
+use crate::domain::dns::zonefile::to_text;
 use crate::domain::zone::changeset::{Item, Step, Subject};
+use crate::domain::zone::record_list::{self, Key, RecordList};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::recordset_rules::Volume;
 
@@ -26,29 +28,44 @@ const SIGNING_DATA: &str =
     "the service manages DNSSEC keys, signatures and denial records; use the zone's DNSSEC settings";
 
 #[derive(Debug, Default)]
-pub(super) struct Node<'a>(BTreeMap<RecordType, Set<'a>>);
+pub(super) struct Node<'a> {
+    sets: BTreeMap<RecordType, Set<'a>>,
+    /// The types that have records, except the signer's.
+    filled: BTreeSet<RecordType>,
+}
 
 #[derive(Debug)]
 struct Set<'a> {
     stored: Option<&'a Recordset>,
     ttl: Option<Ttl>,
-    /// Each record's text, and its data unless the stored text is unreadable.
-    records: Vec<(String, Option<RData>)>,
+    records: RecordList<'a>,
+    /// Once a WKS record is added: the records by their address and protocol, some of which may be deleted.
+    services: Option<HashMap<Vec<u8>, Vec<Key>>>,
 }
 
 impl<'a> Node<'a> {
     pub(super) fn insert(&mut self, stored: &'a Recordset) {
-        let records = stored.records.iter().map(|text| (text.clone(), read_stored(stored.kind, text).ok()));
-        self.0.insert(stored.kind, Set { stored: Some(stored), ttl: stored.ttl, records: records.collect() });
+        let records = RecordList::of(stored.kind, &stored.records);
+        self.sets.insert(stored.kind, Set { stored: Some(stored), ttl: stored.ttl, records, services: None });
+        self.update_filled(stored.kind);
     }
 
     /// The types that have records, except the signer's.
     pub(super) fn data_types(&self) -> impl Iterator<Item = RecordType> {
-        self.0.iter().filter(|(_, set)| !set.records.is_empty() && !set.is_generated()).map(|(kind, _)| *kind)
+        self.filled.iter().copied()
     }
 
-    pub(super) fn records(&self, kind: RecordType) -> impl Iterator<Item = Option<&RData>> {
-        self.0.get(&kind).into_iter().flat_map(|set| &set.records).map(|(_, data)| data.as_ref())
+    pub(super) fn has_records(&self, kind: RecordType) -> bool {
+        self.sets.get(&kind).is_some_and(|set| !set.records.is_empty())
+    }
+
+    /// True if the RRset consists of exactly these records.
+    pub(super) fn holds(&mut self, kind: RecordType, records: &HashSet<&RData>) -> bool {
+        self.sets.get_mut(&kind).is_some_and(|set| {
+            let mut keys = set.records.keys();
+            keys.len() == records.len()
+                && keys.all(|key| key.as_ref().is_ok_and(|data| records.contains(data)))
+        })
     }
 
     pub(super) fn apply(
@@ -62,7 +79,7 @@ impl<'a> Node<'a> {
             Operation::Add(ttl, data) => {
                 let kind = data.record_type();
                 // The RFC has a conflict between a CNAME and other data ignored, not refused.
-                if !self.data_types().any(|other| conflicts(kind, other)) {
+                if !conflicts(kind, &self.filled) {
                     check_record(rules, name, data).map_err(|why| refused(name, kind, why))?;
                     self.add(rules, name, *ttl, data);
                 }
@@ -71,40 +88,52 @@ impl<'a> Node<'a> {
                 let kind = data.record_type();
                 // The SOA and the last NS record of the apex stay (section 3.4.2.4).
                 let stays = |set: &Set<'_>| rules.is_protected(name, kind) && set.records.len() == 1;
-                if let Some(set) = self.0.get_mut(&kind).filter(|set| !stays(set)) {
-                    set.records.retain(|(_, held)| held.as_ref() != Some(data));
+                if let Some(set) = self.sets.get_mut(&kind).filter(|set| !stays(set)) {
+                    set.records.remove(&Ok(data.clone()));
+                    self.update_filled(kind);
                 }
             }
-            Operation::DeleteSet(kind) => {
-                if let Some(set) = self.0.get_mut(kind).filter(|_| !rules.is_protected(name, *kind)) {
-                    set.records.clear();
-                }
-            }
+            Operation::DeleteSet(kind) => self.delete(rules, name, *kind),
             Operation::DeleteName => {
-                let sets = self.0.iter_mut();
-                let deletable =
-                    sets.filter(|(kind, set)| !rules.is_protected(name, **kind) && !set.is_generated());
-                deletable.for_each(|(_, set)| set.records.clear());
+                for kind in self.filled.clone() {
+                    self.delete(rules, name, kind);
+                }
             }
         }
         Ok(())
     }
 
     fn add(&mut self, rules: &Rules<'_>, name: &Name, ttl: Ttl, data: &RData) {
-        let kind = data.record_type();
-        let set = self.0.entry(kind).or_insert(Set { stored: None, ttl: Some(ttl), records: Vec::new() });
+        let (kind, key) = (data.record_type(), Ok(data.clone()));
+        let empty = Set { stored: None, ttl: Some(ttl), records: RecordList::of(kind, &[]), services: None };
+        let set = self.sets.entry(kind).or_insert(empty);
         if set.ttl.unwrap_or(rules.default_ttl) != ttl && !rules.is_protected(name, kind) {
             set.ttl = Some(ttl);
         }
-        if !set.records.iter().any(|(_, held)| held.as_ref() == Some(data)) {
-            set.records.retain(|(_, held)| !replaces(data, held.as_ref()));
-            set.records.push((to_text(data), Some(data.clone())));
+        if !set.records.contains(&key) {
+            set.remove_replaced(data);
+            set.records.push(to_text(data).into(), key);
+        }
+        self.update_filled(kind);
+    }
+
+    fn delete(&mut self, rules: &Rules<'_>, name: &Name, kind: RecordType) {
+        if let Some(set) = self.sets.get_mut(&kind).filter(|_| !rules.is_protected(name, kind)) {
+            set.records.clear();
+            self.filled.remove(&kind);
         }
     }
 
+    fn update_filled(&mut self, kind: RecordType) {
+        match self.sets.get(&kind).is_some_and(|set| !set.records.is_empty() && !set.is_generated()) {
+            true => self.filled.insert(kind),
+            false => self.filled.remove(&kind),
+        };
+    }
+
     /// An added SOA record never has an effect. The RFC has it ignored below the apex and unless its serial is greater.
-    fn check_soa(&self, name: &Name, new: &Soa) -> Result<(), UpdateError> {
-        match self.records(RecordType::Soa).next().flatten() {
+    fn check_soa(&mut self, name: &Name, new: &Soa) -> Result<(), UpdateError> {
+        match self.sets.get_mut(&RecordType::Soa).and_then(|set| set.records.data().next()) {
             Some(RData::Soa(old))
                 if new.serial.is_newer_than(old.serial)
                     && (Soa { serial: old.serial, ..new.clone() }) != *old =>
@@ -120,13 +149,12 @@ impl<'a> Node<'a> {
 
     /// The items that store this state.
     pub(super) fn into_items(self, rules: &Rules<'_>, name: &Name) -> Result<Vec<Item>, UpdateError> {
-        let present: Vec<RecordType> = self.data_types().collect();
         let mut items = Vec::new();
-        for (kind, set) in self.0 {
+        for (kind, mut set) in self.sets {
             // A recordset without records does not exist for DNS, so it gives way in a CNAME conflict.
             let gives_way = set.stored.is_some_and(|stored| stored.records.is_empty() && !stored.managed)
                 && set.records.is_empty()
-                && present.iter().any(|other| conflicts(kind, *other))
+                && conflicts(kind, &self.filled)
                 && rules.grant.covers_type(kind);
             let step = match gives_way {
                 true => Some(Step::Delete),
@@ -140,7 +168,7 @@ impl<'a> Node<'a> {
                 subject: Subject::Named(name.clone(), kind),
                 ttl: set.ttl,
                 description: None,
-                records: set.records.into_iter().map(|(text, _)| text).collect(),
+                records: set.records.texts(),
                 if_version: None,
             }));
         }
@@ -153,18 +181,41 @@ impl Set<'_> {
         self.stored.is_some_and(|stored| stored.managed && stored.kind.is_signing_data())
     }
 
+    /// Removes the records that adding `new` replaces (RFC 2136, section 3.4.2.2; RFC 6672, section 5.2).
+    fn remove_replaced(&mut self, new: &RData) {
+        match new.record_type() {
+            RecordType::Cname | RecordType::DNAME => self.records.clear(),
+            WKS => {
+                let service = |data: &RData| Vec::from_iter(data.to_wire().into_iter().take(WKS_KEY_LEN));
+                let services = self.services.get_or_insert_with(|| {
+                    let mut services: HashMap<_, Vec<Key>> = HashMap::new();
+                    for held in self.records.data() {
+                        services.entry(service(held)).or_default().push(Ok(held.clone()));
+                    }
+                    services
+                });
+                for held in services.insert(service(new), vec![Ok(new.clone())]).unwrap_or_default() {
+                    self.records.remove(&held);
+                }
+            }
+            _ => {}
+        }
+    }
+
     /// The step that stores this state, or `None` if it is stored already.
-    fn step(&self, rules: &Rules<'_>, is_apex: bool) -> Result<Option<Step>, String> {
+    fn step(&mut self, rules: &Rules<'_>, is_apex: bool) -> Result<Option<Step>, String> {
+        if self.records.is_untouched() {
+            return Ok(None);
+        }
         let (old_ttl, old) = self.stored.map_or((None, &[][..]), |set| (set.ttl, set.records.as_slice()));
         let has_same_ttl = self.records.is_empty() || self.ttl == old_ttl;
-        let texts: HashSet<&String> = self.records.iter().map(|(text, _)| text).collect();
-        if has_same_ttl && texts == old.iter().collect() {
+        if has_same_ttl && self.records.texts().iter().collect::<HashSet<_>>() == old.iter().collect() {
             return Ok(None);
         }
         if is_apex || self.stored.is_some_and(|stored| stored.managed) {
-            let read = |text: &String| read_stored(self.stored?.kind, text).ok();
-            let data: HashSet<_> = self.records.iter().map(|(_, data)| data.clone()).collect();
-            return if has_same_ttl && data == old.iter().map(read).collect() {
+            let read = |text: &String| Some(record_list::key(self.stored?.kind, text));
+            let held: HashSet<Key> = old.iter().filter_map(read).collect();
+            return if has_same_ttl && held == self.records.keys().cloned().collect() {
                 Ok(None)
             } else if self.is_generated() {
                 Err(SIGNING_DATA.to_owned())
@@ -181,23 +232,17 @@ impl Set<'_> {
             return Err(format!("TTL {ttl} is below the minimum of {}", rules.min_ttl));
         }
         let mut volume = Volume::default();
-        self.records.iter().filter_map(|(_, data)| data.as_ref()).for_each(|data| volume.add(data));
+        self.records.data().for_each(|data| volume.add(data));
         volume.check().map_err(|error| error.to_string())?;
         Ok(Some(if self.stored.is_some() { Step::Replace } else { Step::Create }))
     }
 }
 
-/// True if the two types cannot share a name.
-fn conflicts(one: RecordType, other: RecordType) -> bool {
-    (one == RecordType::Cname) != (other == RecordType::Cname) && !one.is_signing_data()
-}
-
-/// True if adding `new` removes `held`, which has the same type (RFC 2136, section 3.4.2.2; RFC 6672, section 5.2).
-fn replaces(new: &RData, held: Option<&RData>) -> bool {
-    match new.record_type() {
-        RecordType::Cname | RecordType::DNAME => true,
-        WKS => held.is_some_and(|held| held.to_wire().get(..WKS_KEY_LEN) == new.to_wire().get(..WKS_KEY_LEN)),
-        _ => false,
+/// True if a type cannot share its name with the `present` ones.
+fn conflicts(kind: RecordType, present: &BTreeSet<RecordType>) -> bool {
+    match kind {
+        RecordType::Cname => present.iter().any(|other| *other != kind),
+        _ => !kind.is_signing_data() && present.contains(&RecordType::Cname),
     }
 }
 

@@ -10,6 +10,7 @@ use crate::domain::zone::status::{Action, Progress, Status};
 use Operation::{DeleteName, DeleteRecord, DeleteSet};
 use RecordType::{A, Cname, Mx, Ns, Soa, Txt};
 
+const WKS: RecordType = RecordType::Other(11);
 const NSEC: RecordType = RecordType::Other(47);
 const NSEC_DATA: &str = "\\# 4 00000140";
 
@@ -72,7 +73,7 @@ fn run(
         default_ttl: Ttl::from_wire(3600),
         grant,
         min_ttl: 60,
-        supported: &[A, Cname, Mx, Ns, Soa, Txt],
+        supported: &[A, Cname, Mx, Ns, Soa, Txt, WKS],
     };
     let print = |item: Item| {
         let Subject::Named(owner, kind) = &item.subject else { panic!("{item:?}") };
@@ -126,6 +127,23 @@ fn operations_apply_in_order_and_give_one_item_per_set() {
         ["delete empty A 0", "create empty CNAME 60 ."]
     );
     assert_eq!(changes(vec![("a-*", add(60, Txt, "x"))]), ["create a-* TXT 60 \"x\""]);
+}
+
+#[test]
+fn wks_record_replaces_the_one_with_its_address_and_protocol() {
+    let wks = |end: &str| ("new", add(60, WKS, &format!("\\# 6 c0000201{end}")));
+    let kept = changes(vec![wks("1180"), wks("0620")]);
+    assert_eq!(kept[0].matches(',').count(), 1, "{kept:?}");
+    assert_eq!(changes(vec![wks("0680"), wks("1180"), wks("0640"), wks("0620")]), kept);
+}
+
+#[test]
+fn cname_conflicts_follow_the_operations_before_them() {
+    let (address, cname) = (|| ("new", add(60, A, "192.0.2.1")), || ("new", add(60, Cname, ".")));
+    let emptied = ("new", DeleteRecord(data(A, "192.0.2.1")));
+    assert_eq!(changes(vec![address(), cname()]), ["create new A 60 192.0.2.1"]);
+    assert_eq!(changes(vec![address(), emptied, cname(), address()]), ["create new CNAME 60 ."]);
+    assert_eq!(changes(vec![cname(), ("new", DeleteSet(Cname)), address()]), ["create new A 60 192.0.2.1"]);
 }
 
 #[test]
