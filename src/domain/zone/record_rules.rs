@@ -5,6 +5,7 @@
 //! - A record that its recordset already holds is always accepted, so imported and older data can be sent back.
 //! - Every refusal names its rule.
 
+use std::cell::OnceCell;
 use std::collections::HashSet;
 
 use super::recordset_rules::{Volume, check_data};
@@ -49,12 +50,15 @@ pub fn check_records<'t>(
     held: Held<'_>,
 ) -> Checked {
     let (mut checked, mut seen) = (Checked::default(), HashSet::new());
+    let held_texts = OnceCell::<HashSet<&str>>::new();
     for (index, item) in (0_u32..).zip(texts) {
         let (Ok(text) | Err(text)) = item;
         let data = item.map_err(|_| "a record must be a string".to_owned()).and_then(|text| {
             check_record(kind, name, text).or_else(|rule| {
                 let is_held = match held {
-                    Held::Records(records) => records.iter().any(|record| record == text),
+                    Held::Records(records) => {
+                        held_texts.get_or_init(|| records.iter().map(String::as_str).collect()).contains(text)
+                    }
                     Held::Unknown => !text.contains('\0'),
                 };
                 read_stored(kind, text).ok().filter(|_| is_held).ok_or(rule)

@@ -6,6 +6,8 @@
 //! Invariants: the checks are pure, with stored data passed in by the caller; names compare case-insensitively. Not
 //! checked: other data at or below a zone cut, CNAME chains and missing glue. The rules for DNAME are in `occlusion`.
 
+use std::collections::HashSet;
+
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -168,9 +170,16 @@ pub fn is_delegation(name: &Name, rtype: RecordType, child: &Name) -> bool {
 /// Returns true if a recordset is the address of a server in `delegation`, the stored NS records of a child zone.
 #[must_use]
 pub fn is_glue(name: &Name, rtype: RecordType, delegation: &[String]) -> bool {
-    let names_it =
-        |text: &String| matches!(read_stored(RecordType::Ns, text), Ok(RData::Ns(server)) if server == *name);
-    matches!(rtype, RecordType::A | RecordType::Aaaa) && delegation.iter().any(names_it)
+    matches!(rtype, RecordType::A | RecordType::Aaaa) && name_servers(delegation).contains(name)
+}
+
+/// The servers that stored NS records name.
+pub(crate) fn name_servers(delegation: &[String]) -> HashSet<Name> {
+    let server = |text: &String| match read_stored(RecordType::Ns, text) {
+        Ok(RData::Ns(server)) => Some(server),
+        _ => None,
+    };
+    delegation.iter().filter_map(server).collect()
 }
 
 /// Checks owner-dependent rules for record data. A service-mode SVCB record under a `_dns` label needs `alpn`, and

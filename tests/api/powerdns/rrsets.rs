@@ -137,6 +137,10 @@ fn policy_quotas_and_limits_apply() {
         let many: Vec<String> = (0..21).map(|host| format!("192.0.2.{host}")).collect();
         let many: Vec<&str> = many.iter().map(String::as_str).collect();
         patch(owner, &[replace(WWW, "A", &many)]).await.fails(413, "recordset_records");
+        // The quota is checked before any record is.
+        patch(owner, &[replace(WWW, "A", &[&many[..], &["x"]].concat())])
+            .await
+            .fails(413, "recordset_records");
         patch(rig.of("p1", "reader"), &[delete(WWW, "A")]).await.fails(403, "forbidden");
 
         patch(owner, &[address]).await.is(204);

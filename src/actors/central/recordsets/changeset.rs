@@ -21,14 +21,14 @@ use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::RecordsetId;
-use crate::domain::tenancy::quota::Resource;
+use crate::domain::tenancy::quota::{Quotas, Resource};
 use crate::domain::time::Timestamp;
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::domain::zone::changeset::{Applied, Effect, Effected, Item, Step, Subject};
 use crate::domain::zone::edit::{self, Counts};
 use crate::domain::zone::record_rules::{Held, check_records};
 use crate::domain::zone::recordset::Recordset;
-use crate::domain::zone::recordset_rules::{PlacementError, check_creatable, check_owner, is_glue};
+use crate::domain::zone::recordset_rules::{PlacementError, check_creatable, check_owner, name_servers};
 use crate::domain::zone::{Zone, alias};
 use crate::store::Tx;
 use crate::store::repo::recordsets::{self, ChangesetContext, Place};
@@ -227,8 +227,8 @@ impl CentralService {
     ) -> Result<Option<Recordset>, Fault> {
         let cx = changeset.cx;
         let is_submitted = changeset.source == Source::Client;
-        let records = |name: &Name, kind, held: &[String]| match is_submitted {
-            true => validate_records(name, kind, &item.records, held),
+        let records = |set: &Recordset| match is_submitted {
+            true => validate_records(set, &item.records, changeset.existing.quotas),
             false => Ok(item.records.clone()),
         };
         let edits_managed = cx.caller.flags.edit_managed_records;
@@ -261,7 +261,7 @@ impl CentralService {
                 self.recordset_ttl(cx, item.ttl, None).map_err(Fault::from)?;
                 let mut set = Recordset::empty(RecordsetId::made_at(now), zone, name.clone(), *kind, now);
                 assign_owner(cx, zone, &mut set)?;
-                let records = records(name, *kind, &[])?;
+                let records = records(&set)?;
                 Ok(Some(Recordset {
                     ttl: item.ttl,
                     description: item.description.clone().flatten(),
@@ -273,7 +273,7 @@ impl CentralService {
                 edit::check_update(set, edits_managed)?;
                 self.allow_recordset(cx, Rule::UpdateRecordset, zone, set)?;
                 self.recordset_ttl(cx, item.ttl, set.ttl).map_err(Fault::from)?;
-                let records = records(&set.name, set.kind, &set.records)?;
+                let records = records(set)?;
                 let description = item.description.clone().unwrap_or_else(|| set.description.clone());
                 Ok(Some(Recordset { ttl: item.ttl, description, records, ..set.clone() }))
             }
@@ -309,6 +309,8 @@ impl CentralService {
             }
         }
         let mut counts = released.values().fold(Counts::of(zone), |counts, set| counts.with(Some(set), None));
+        let (children, mut servers): (HashSet<&Name>, _) =
+            (existing.children.iter().collect(), HashMap::new());
         for Transition { item, before, after } in transitions {
             counts = counts.with(before.as_ref(), after.as_ref());
             let Some(set) = after else { continue };
@@ -319,12 +321,16 @@ impl CentralService {
                 .copied()
                 .filter(|kind| *kind != set.kind)
                 .collect();
-            let child = existing.children.iter().find(|child| set.name.is_within(child));
-            let is_glue = child
-                .is_some_and(|child| is_glue(&set.name, set.kind, delegation(existing, transitions, child)));
+            let child = enclosing(&children, &set.name);
+            let is_glue = alias::ADDRESS_TYPES.contains(&set.kind)
+                && child.is_some_and(|child| {
+                    let read = || name_servers(delegation(existing, transitions, child));
+                    servers.entry(child).or_insert_with(read).contains(&set.name)
+                });
+            let child_zones = child.filter(|_| !is_glue).map(std::slice::from_ref).unwrap_or_default();
             let size = (Resource::RecordsetRecords, set.records.len() as u64);
             let checked = self
-                .check_among(set, &neighbours, if is_glue { &[] } else { &existing.children })
+                .check_among(set, &neighbours, child_zones)
                 .and_then(|()| self.check_alias(zone, before.as_ref(), set, &neighbours))
                 .and_then(|()| check_quotas(existing.quotas.filter(|_| !set.managed), &[size]));
             errors.extend(checked.err().map(|fault| (Some(*item), fault)));
@@ -357,6 +363,12 @@ fn released_addresses<'a>(changeset: &Changeset<'a>) -> Released<'a> {
         .collect()
 }
 
+/// The child zone that contains a name.
+fn enclosing<'a>(children: &HashSet<&'a Name>, name: &Name) -> Option<&'a Name> {
+    let first = (!children.is_empty()).then(|| name.clone());
+    std::iter::successors(first, Name::parent).find_map(|name| children.get(&name).copied())
+}
+
 /// The NS records at the name of a child zone, after the transitions.
 fn delegation<'a>(
     existing: &'a ChangesetContext,
@@ -371,15 +383,17 @@ fn delegation<'a>(
     set.map_or(&[], |set| &set.records)
 }
 
-/// Deduplicates an item's records and validates them. The error lists every invalid record.
+/// Deduplicates the new records of `set` and validates them. The error lists every invalid record, unless there are more
+/// than the quota allows: then none is parsed.
 fn validate_records(
-    name: &Name,
-    kind: RecordType,
+    set: &Recordset,
     records: &[String],
-    held: &[String],
+    quotas: Option<Quotas>,
 ) -> Result<Vec<String>, Fault> {
-    let checked =
-        check_records(kind, Some(name), records.iter().map(|text| Ok(text.as_str())), Held::Records(held));
+    let count = records.iter().collect::<HashSet<_>>().len() as u64;
+    check_quotas(quotas.filter(|_| !set.managed), &[(Resource::RecordsetRecords, count)])?;
+    let texts = records.iter().map(|text| Ok(text.as_str()));
+    let checked = check_records(set.kind, Some(&set.name), texts, Held::Records(&set.records));
     if !checked.violations.is_empty() {
         return Err(Fault::violations(checked.violations));
     }
