@@ -81,6 +81,8 @@ pub struct CentralService {
     jobs: Arc<Semaphore>,
     /// Limits them per project.
     jobs_per_project: Arc<KeyedSemaphore<Option<ProjectId>>>,
+    /// Limits the large writes of each project.
+    large_writes: Arc<KeyedSemaphore<Option<ProjectId>>>,
     changes: Queues<recordsets::batch::ChangeQueue>,
     updates: Queues<recordsets::dynamic_update::UpdateQueue>,
     new_zones: Queues<zones::create_batch::CreateQueue>,
@@ -105,6 +107,7 @@ impl CentralService {
     ) -> Self {
         Self {
             work: Arc::new(ZoneWork::new(store.clone(), clock)),
+            large_writes: Arc::new(KeyedSemaphore::new(recordsets::prepared::max_large_writes(&store))),
             store,
             clock,
             policy: policy.into(),

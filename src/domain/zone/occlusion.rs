@@ -172,6 +172,11 @@ impl<'a> Additions<'a> {
         self.new_cuts.keys().map(|(name, _)| name).collect()
     }
 
+    /// The number of recordsets that lose their records.
+    pub(crate) fn removed_count(&self) -> usize {
+        self.removed.len()
+    }
+
     /// The conflicts with what is at and above the names. `cuts` is the stored state there.
     pub(crate) fn conflicts_above(&self, mut cuts: Cuts) -> Vec<(usize, Conflict)> {
         for (name, kind) in &self.removed {
@@ -197,10 +202,11 @@ impl<'a> Additions<'a> {
         if let Some(at) = self.cut_above(name, RecordType::DNAME) {
             return Some((at, Conflict::AboveRecords(name.clone(), *kind)));
         }
-        // DS records are served at a delegation.
+        // Only a guest's delegations are checked. DS records are served at a delegation.
+        let guest = self.guest?;
         let at = self.delegation_at(name).filter(|_| *kind != RecordType::DS);
         let at = at.or_else(|| self.cut_above(name, RecordType::Ns))?;
-        (project.as_ref() != self.guest).then(|| (at, Conflict::HidesRecordset(name.clone(), *kind)))
+        (project.as_ref() != Some(guest)).then(|| (at, Conflict::HidesRecordset(name.clone(), *kind)))
     }
 
     /// The conflict with a hosted child zone, if a guest's write would hide that.

@@ -97,6 +97,9 @@ impl Volume {
     /// Octets per record before its RDATA: compressed owner, type, class, TTL and length.
     const RECORD_HEADER_LEN: usize = 12;
 
+    /// More records never fit, however short they are.
+    pub(crate) const MAX_RECORDS: usize = 1 + MAX_RDATA / Self::RECORD_HEADER_LEN;
+
     pub fn add(&mut self, data: &RData) {
         let octets = u32::try_from(Self::RECORD_HEADER_LEN + data.to_wire().len()).unwrap_or(u32::MAX);
         self.0 = self.0.saturating_add(octets);

@@ -169,6 +169,24 @@ pub(crate) async fn unmanaged_between(
     tx.rows(sql, args![zone, after, upto, limit]).await?.into_iter().map(entry).collect()
 }
 
+/// The generation of a zone's oldest entry, and its position in that generation.
+pub(crate) async fn oldest(tx: &mut dyn Tx, zone: ZoneId) -> Result<Option<(u64, u64)>, StoreError> {
+    let sql = "SELECT generation, seq FROM zone_journal WHERE zone_id = $1 ORDER BY generation, seq LIMIT 1";
+    let read = |mut row: Row| Ok((row.number("generation")?, row.number("seq")?));
+    tx.row(sql, args![zone]).await?.map(read).transpose()
+}
+
+/// The names of up to `limit` entries after generation `after`.
+pub(crate) async fn names_since(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    after: Generation,
+    limit: usize,
+) -> Result<Vec<Name>, StoreError> {
+    let sql = "SELECT name FROM zone_journal WHERE zone_id = $1 AND generation > $2 LIMIT $3";
+    tx.rows(sql, args![zone, after, limit]).await?.into_iter().map(|mut row| row.name("name")).collect()
+}
+
 /// Builds the query for [`between`]. Decode its rows with [`entry`].
 pub(super) fn between_query(
     zone: ZoneId,

@@ -43,19 +43,34 @@ pub(crate) async fn has_dname(tx: &mut dyn Tx, zone: ZoneId) -> Result<bool, Sto
     Ok(tx.row(sql, args).await?.is_some())
 }
 
-/// The DNAME records and delegations at and above `names`.
+/// The DNAME records and delegations at and above `names`, and possibly others.
 pub(crate) async fn cuts_above(
     tx: &mut dyn Tx,
     zone: ZoneId,
     apex: &Name,
     names: &[&Name],
 ) -> Result<Cuts, StoreError> {
+    // Long names have many ancestors, and most zones have few cuts.
+    let apex_labels = apex.label_count();
+    let lookups: usize = names.iter().map(|name| name.label_count().saturating_sub(apex_labels) + 1).sum();
+    let mut cuts = Cuts::default();
+    if lookups > BATCH_SIZE {
+        // `name <> ''` selects the index on zone and type.
+        let sql = format!("{SELECT}$1 AND kind IN ('NS', 'TYPE39') AND name <> '' LIMIT $2");
+        let rows = tx.rows(sql, args![zone, lookups]).await?;
+        if rows.len() < lookups {
+            for row in rows {
+                let set = served(row)?;
+                cuts.insert(apex, &set.name, set.kind);
+            }
+            return Ok(cuts);
+        }
+    }
     let mut keys = BTreeSet::new();
     for name in names {
         keys.insert(name.key());
         keys.extend(name.ancestors().take_while(|above| above.is_within(apex)).map(|above| above.key()));
     }
-    let mut cuts = Cuts::default();
     for keys in Vec::from_iter(keys).chunks(BATCH_SIZE) {
         let mut query = Query::new(SELECT);
         query.bind(zone).push(" AND kind IN ('NS', 'TYPE39') AND name_key IN ");
@@ -130,6 +145,29 @@ pub(crate) async fn find_within<T: Send>(
         }
     }
     found.truncate(limit);
+    Ok(found)
+}
+
+/// Like [`find_within`], for the recordsets at the names with these keys.
+pub(crate) async fn find_at<T: Send>(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    keys: BTreeSet<String>,
+    limit: usize,
+    select: impl Fn(&Served) -> Option<T> + Send,
+) -> Result<Vec<T>, StoreError> {
+    let mut found = Vec::new();
+    for keys in Vec::from_iter(keys).chunks(BATCH_SIZE) {
+        let mut query = Query::new(SELECT);
+        query.bind(zone).push(" AND name_key IN ");
+        query.bind_set(keys.iter().map(|key| key.as_str().into()).collect()).push(" ORDER BY name_key, kind");
+        for row in tx.rows(query.sql, query.args).await? {
+            found.extend(select(&served(row)?));
+            if found.len() == limit {
+                return Ok(found);
+            }
+        }
+    }
     Ok(found)
 }
 

@@ -1,5 +1,6 @@
 //! DNAME conflicts and hidden names: what the writers refuse, and what the owner is warned of.
 
+mod large;
 mod model;
 
 use std::time::Duration;
@@ -54,9 +55,21 @@ struct Shared {
 
 impl Shared {
     async fn start(sets: &[Set]) -> Result<Self, Failure> {
-        let world = World::start(Spec::all_in_one()).await?;
+        Self::with_hosts(sets, 0).await
+    }
+
+    /// Like [`Self::start`], with this many further recordsets. With any, there are no quotas.
+    async fn with_hosts(sets: &[Set], hosts: usize) -> Result<Self, Failure> {
+        let spec = Spec::all_in_one().with_settings(|settings| {
+            settings.powerdns.enabled = true;
+            if hosts > 0 {
+                (settings.central.quotas.zone_recordsets, settings.central.quotas.zone_records) = (-1, -1);
+            }
+        });
+        let world = World::start(spec).await?;
         let (owner, imports) = (world.api().clone().member_of(OWNER), "/v2/zones/tasks/imports");
         let lines = sets.iter().map(|(labels, kind)| format!("{labels}{APEX} {kind} {}\n", data(kind)));
+        let lines = lines.chain((0..hosts).map(|n| format!("host{n}.{APEX} A 192.0.2.1\n")));
         let file =
             format!("{APEX} 300 SOA ns. admin.{APEX} 1 3600 600 86400 60\n{}", String::from_iter(lines));
         let (_, mut import) = owner.json(Method::POST, imports, Some(&json!({ "zonefile": file }))).await?;

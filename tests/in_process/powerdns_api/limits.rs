@@ -66,6 +66,39 @@ fn request_beyond_a_limit_changes_nothing() {
 }
 
 #[test]
+fn recordset_beyond_a_dns_message_is_refused_before_the_transaction() {
+    run(async {
+        let site = Site::with(|_| ()).await?;
+        let name = "_acme-challenge.example.org.";
+        let contents = Vec::from_iter((0..38_000).map(|n| format!("\"{n}\"")));
+        let contents = Vec::from_iter(contents.iter().map(String::as_str));
+        let extend = |content: &&str| with(replace(name, "TXT", &[content]), "changetype", "EXTEND");
+        let records: Value = contents.iter().map(|content| json!({ "content": content })).collect();
+        let mut rrsets = vec![with(replace(name, "TXT", &[]), "records", records)];
+        rrsets.extend(contents[..800].iter().map(extend));
+        let zone = json!({"name": "example.org.", "kind": "Native", "rrsets": rrsets[..1]});
+
+        // The only write connection is taken.
+        let writer = site.world.store().begin(Mode::Write).await?;
+        let refusals =
+            [site.admin.patch(422, &rrsets).await, site.admin.expect(422, "POST", ZONES, zone).await];
+        for refusal in refusals {
+            let error = format!("RRset {name} IN TXT: the records do not fit in one DNS message");
+            assert!(refusal["error"].to_string().contains(&error), "{refusal}");
+        }
+        writer.rollback().await;
+
+        // Only the result counts against the quota.
+        let prune = |content: &&str| with(extend(content), "changetype", "PRUNE");
+        let mut rrsets = vec![replace(name, "TXT", &contents[..500])];
+        rrsets.extend(contents[1..500].iter().map(prune).chain(contents[..3].iter().map(extend)));
+        site.admin.patch(204, &rrsets).await;
+        assert_eq!(site.admin.read(name, "TXT").await, contents[..3]);
+        Ok(())
+    });
+}
+
+#[test]
 fn zone_that_is_too_large_to_read_whole_is_read_by_name() {
     run(async {
         let site = Site::with(|_| ()).await?;

@@ -3,6 +3,7 @@
 mod central;
 mod routes;
 mod rules;
+mod sizes;
 
 use std::time::Duration;
 

@@ -10,6 +10,8 @@ use crate::actors::central::api::powerdns::{
 use crate::actors::central::api::signing::Request;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::policy::token_rules::check_write;
+use crate::actors::central::recordsets::prepared::Prepared;
+use crate::actors::central::recordsets::scan;
 use crate::actors::central::recordsets::writer::ZoneWriter;
 use crate::actors::central::recordsets::writes::writable;
 use crate::actors::central::zones::creation::{self, Created, NewZone};
@@ -21,18 +23,31 @@ use crate::domain::dnssec::move_in::Choices;
 use crate::domain::ids::ZoneId;
 use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::domain::zone::Zone;
-use crate::domain::zone::powerdns::patch::{self, PatchError, RrsetChange};
+use crate::domain::zone::powerdns::patch::{self, Parsed, PatchError, RrsetChange};
 use crate::store::Tx;
 use crate::store::repo::recordsets::{self, Place};
 use crate::store::repo::zones;
 use crate::transport::{Cx, Fault, Handle};
 
+/// The changes of a request, parsed and matched against the caller's rules.
+struct Patch<'a> {
+    prepared: Prepared,
+    changes: Vec<Parsed<'a>>,
+}
+
 impl Handle<PatchRrsets> for CentralService {
     async fn handle(&self, cx: &Cx, m: PatchRrsets) -> Result<(), Fault> {
-        let lag = Lag::default();
-        let patched = self
-            .once::<PatchRrsets, _, _>(cx, |tx| Box::pin(self.patch_in(tx, cx, m.zone_id, &m.changes, &lag)));
-        if patched.await? {
+        let (patch, lag) = (self.prepare_patch(cx, m.zone_id, &m.changes).await?, Lag::default());
+        let is_changed = loop {
+            match self
+                .once::<PatchRrsets, _, _>(cx, |tx| Box::pin(self.patch_in(tx, cx, m.zone_id, &patch, &lag)))
+                .await
+            {
+                Err(fault) if scan::is_needed(&fault) => self.scan(cx, &patch.prepared).await?,
+                outcome => break outcome?,
+            }
+        };
+        if is_changed {
             self.nudge_for(cx, m.zone_id, &lag).await;
         }
         Ok(())
@@ -42,8 +57,10 @@ impl Handle<PatchRrsets> for CentralService {
 impl Handle<CreatePowerdnsZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreatePowerdnsZone) -> Result<(), Fault> {
         let new = self.prepare_zone(cx, m.zone.clone()).await?;
-        let created =
-            self.once::<CreatePowerdnsZone, _, _>(cx, |tx| Box::pin(self.create_filled(tx, cx, &new, &m)));
+        let patch = self.prepare_patch(cx, new.id, &m.changes).await?;
+        let created = self.once::<CreatePowerdnsZone, _, _>(cx, |tx| {
+            Box::pin(self.create_filled(tx, cx, &new, &m, &patch))
+        });
         self.announce_zone(cx, &created.await?).await;
         Ok(())
     }
@@ -66,31 +83,51 @@ impl Handle<SetEchoedFields> for CentralService {
 }
 
 impl CentralService {
+    async fn prepare_patch<'a>(
+        &self,
+        cx: &Cx,
+        zone: ZoneId,
+        changes: &'a [RrsetChange],
+    ) -> Result<Patch<'a>, Fault> {
+        if changes.len() > self.config.max_changeset_items {
+            return Err(refusals::changeset_size(self.config.max_changeset_items));
+        }
+        let bytes = changes.iter().flat_map(RrsetChange::contents).map(String::len).sum();
+        let mut prepared = self.prepare_write(cx, zone, changes.len(), bytes).await?;
+        let mut parsed = Vec::with_capacity(changes.len());
+        for change in changes {
+            parsed.push(change.parse().map_err(|error| refused(vec![(change.at, error)]))?);
+            prepared.match_rules(cx, &change.name, change.kind).await?;
+            prepared.pause(cx).await?;
+        }
+        Ok(Patch { prepared, changes: parsed })
+    }
+
     /// Returns whether the zone must be published.
     async fn patch_in(
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
         zone_id: ZoneId,
-        changes: &[RrsetChange],
+        patch: &Patch<'_>,
         lag: &Lag,
     ) -> Result<bool, CentralError> {
-        if changes.len() > self.config.max_changeset_items {
-            return Err(refusals::changeset_size(self.config.max_changeset_items).into());
-        }
+        let Patch { prepared, changes } = patch;
         let zone = lock_writable(tx, cx, zone_id).await?;
         self.allow_zone(cx, Rule::CreateChangeset, &zone)?;
         // The change set checks only the changes that have an effect.
-        let access = cx.caller.write_access(zone_id);
-        changes.iter().try_for_each(|change| check_write(&access, &change.name, change.kind))?;
-        let names = changes.iter().map(|change| &change.name);
+        for Parsed { change, .. } in changes {
+            check_write(&prepared.access, &change.name, change.kind)?;
+        }
+        let names: Vec<_> = changes.iter().map(|parsed| &parsed.change.name).collect();
         let (existing, has_dname) =
-            recordsets::load_context_and_dname(tx, &zone, names, &[], self.config.quota_rules()).await?;
+            recordsets::load_context_and_dname(tx, &zone, names.into_iter(), &[], self.config.quota_rules())
+                .await?;
         let items = patch::plan(&zone, changes, |name, kind| existing.rows.get(&Place::of(name, kind)))
             .map_err(refused)?;
         let changeset = ApplyChangeset { zone_id, if_serial: None, dry_run: false, items };
         let mut writer = ZoneWriter::new(zone).with_dname(has_dname);
-        let effects = self.write_submitted(tx, cx, &changeset, Some(existing), &mut writer).await?;
+        let effects = self.write_submitted(tx, cx, prepared, &changeset, Some(existing), &mut writer).await?;
         lag.note(writer.save(tx, self.clock.now()).await?.progress);
         Ok(!effects.is_empty())
     }
@@ -101,6 +138,7 @@ impl CentralService {
         cx: &Cx,
         new: &NewZone,
         m: &CreatePowerdnsZone,
+        patch: &Patch<'_>,
     ) -> Result<Created, CentralError> {
         let name = &m.zone.name;
         zones::hold_for_create(tx, Some(&new.project), name).await?;
@@ -119,7 +157,7 @@ impl CentralService {
         self.after_create(tx, cx, &created.zone, new.now).await?;
         zones::powerdns::put(tx, id, m.echoed.clone()).await?;
         if !m.changes.is_empty() {
-            self.patch_in(tx, cx, id, &m.changes, &Lag::default()).await?;
+            self.patch_in(tx, cx, id, patch, &Lag::default()).await?;
         }
         if m.sign {
             let request = Request::Configure { enabled: true, choices: Choices::default() };

@@ -17,6 +17,8 @@ use tokio::sync::oneshot;
 use tracing::{Instrument as _, Span};
 
 use super::job::{Change, Changed, Job, Request};
+use super::prepared::Prepared;
+use super::scan;
 use super::writer::ZoneWriter;
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::batching::{self, BatchGuard, BatchKey, Queues};
@@ -72,26 +74,39 @@ impl BatchKey for ChangeQueue {
 impl CentralService {
     /// Applies a recordset change, batched with concurrent ones.
     pub(crate) async fn change_recordset(&self, cx: &Cx, change: Change) -> Result<Recordset, Fault> {
-        match self.submit(cx, Request::Single(change)).await? {
+        let bytes = change.records().iter().map(String::len).sum();
+        let prepared = self.prepare_write(cx, change.zone(), 1, bytes).await?;
+        match self.submit(cx, prepared, Request::Single(change)).await? {
             Changed::Single(set) => Ok(*set),
             Changed::Changeset(_) => Err(wrong_result()),
         }
     }
 
     /// Applies a change set, batched with concurrent changes.
-    pub(super) async fn apply_batched(&self, cx: &Cx, m: ApplyChangeset) -> Result<Applied, Fault> {
-        match self.submit(cx, Request::Changeset(m)).await? {
+    pub(super) async fn apply_batched(
+        &self,
+        cx: &Cx,
+        prepared: Prepared,
+        m: ApplyChangeset,
+    ) -> Result<Applied, Fault> {
+        match self.submit(cx, prepared, Request::Changeset(m)).await? {
             Changed::Changeset(applied) => Ok(*applied),
             Changed::Single(_) => Err(wrong_result()),
         }
     }
 
     /// Queues a request, and wakes a worker if it changed the zone.
-    async fn submit(&self, cx: &Cx, request: Request) -> Result<Changed, Fault> {
-        let job = Arc::new(Job { cx: cx.clone(), request, lag: Lag::default(), span: Span::current() });
-        let (reply, outcome) = oneshot::channel();
-        self.run_batched(ChangeQueue::Shared, (Arc::clone(&job), reply)).await;
-        let changed = batching::outcome(outcome).await?;
+    async fn submit(&self, cx: &Cx, prepared: Prepared, request: Request) -> Result<Changed, Fault> {
+        let job =
+            Arc::new(Job { cx: cx.clone(), prepared, request, lag: Lag::default(), span: Span::current() });
+        let changed = loop {
+            let (reply, outcome) = oneshot::channel();
+            self.run_batched(ChangeQueue::Shared, (Arc::clone(&job), reply)).await;
+            match batching::outcome(outcome).await {
+                Err(fault) if scan::is_needed(&fault) => self.scan(cx, &job.prepared).await?,
+                outcome => break outcome?,
+            }
+        };
         if job.request.changes_zone(&changed) {
             self.nudge_for(cx, job.request.zone(), &job.lag).await;
         }
@@ -129,10 +144,11 @@ impl CentralService {
     }
 
     async fn run_single(&self, job: &Job) -> Result<Changed, Fault> {
-        let Job { cx, request, lag, .. } = job;
+        let Job { cx, prepared, request, lag, .. } = job;
         match request {
             Request::Changeset(m) => {
-                let applied = self.once_as(cx, request.name(), |tx| Box::pin(self.apply_in(tx, cx, m, lag)));
+                let applied =
+                    self.once_as(cx, request.name(), |tx| Box::pin(self.apply_in(tx, cx, prepared, m, lag)));
                 Ok(Changed::Changeset(Box::new(applied.await?)))
             }
             Request::Single(change) => {
@@ -141,7 +157,7 @@ impl CentralService {
                         let context = self.load_context(tx, request).await?;
                         let (context, has_dname) = context.ok_or_else(refusals::zone_not_found)?;
                         let mut writer = ZoneWriter::new(context.zone.clone()).with_dname(has_dname);
-                        let set = self.make_change(tx, cx, change, context, &mut writer).await?;
+                        let set = self.make_change(tx, job, change, context, &mut writer).await?;
                         lag.note(writer.save(tx, self.clock.now()).await?.progress);
                         Ok(set)
                     })
@@ -239,7 +255,7 @@ impl CentralService {
         Context { change: mut context, rows, .. }: Context,
         ChangedZone { writer, names }: &mut ChangedZone,
     ) -> Result<Changed, CentralError> {
-        let Job { cx, request, .. } = job;
+        let Job { cx, prepared, request, .. } = job;
         match request {
             Request::Single(change) => {
                 if names.contains(&change.name_key(&context)) {
@@ -247,7 +263,7 @@ impl CentralService {
                     (context, _) = self.load_context(tx, request).await?.ok_or_else(|| tx.stale("zone"))?;
                 }
                 context.zone = writer.zone().clone();
-                Ok(Changed::Single(Box::new(self.make_change(tx, cx, change, context, writer).await?)))
+                Ok(Changed::Single(Box::new(self.make_change(tx, job, change, context, writer).await?)))
             }
             Request::Changeset(m) => {
                 visible(tx, cx, context.zone).await?;
@@ -261,7 +277,7 @@ impl CentralService {
                     children: Vec::new(),
                     quotas: context.quotas,
                 });
-                let effects = self.write_submitted(tx, cx, m, loaded, writer).await?;
+                let effects = self.write_submitted(tx, cx, prepared, m, loaded, writer).await?;
                 let zone = writer.zone_when_saved(self.clock.now());
                 Ok(Changed::Changeset(Box::new(Applied { zone, dry_run: false, effects })))
             }
@@ -282,16 +298,16 @@ impl CentralService {
     async fn make_change(
         &self,
         tx: &mut dyn Tx,
-        cx: &Cx,
+        job: &Job,
         change: &Change,
         context: ChangeContext,
         writer: &mut ZoneWriter,
     ) -> Result<Recordset, CentralError> {
-        let context = ChangeContext { zone: visible(tx, cx, context.zone).await?, ..context };
+        let context = ChangeContext { zone: visible(tx, &job.cx, context.zone).await?, ..context };
         match change {
-            Change::Create(id, m) => self.create_recordset_in(tx, cx, context, *id, m, writer).await,
-            Change::Update(m) => self.update_recordset_in(tx, cx, context, m, writer).await,
-            Change::Delete(_) => self.delete_recordset_in(tx, cx, context, writer).await,
+            Change::Create(id, m) => self.create_recordset_in(tx, job, context, *id, m, writer).await,
+            Change::Update(m) => self.update_recordset_in(tx, job, context, m, writer).await,
+            Change::Delete(_) => self.delete_recordset_in(tx, job, context, writer).await,
         }
     }
 }

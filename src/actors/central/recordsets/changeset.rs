@@ -8,6 +8,7 @@ use std::collections::{HashMap, HashSet};
 
 use super::occlusion;
 use super::placement;
+use super::prepared::Prepared;
 use super::writer::ZoneWriter;
 use super::writes::{assign_owner, check_quotas, writable};
 use crate::actors::central::api::changes::ApplyChangeset;
@@ -50,6 +51,7 @@ pub(crate) enum Source {
 /// The items of a change set, with what they are validated against.
 pub(crate) struct Changeset<'a> {
     pub(crate) cx: &'a Cx,
+    pub(crate) prepared: &'a Prepared,
     pub(crate) source: Source,
     pub(crate) items: &'a [Item],
     pub(crate) existing: &'a ChangesetContext,
@@ -73,11 +75,12 @@ impl CentralService {
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
+        prepared: &Prepared,
         m: &ApplyChangeset,
         lag: &Lag,
     ) -> Result<Applied, CentralError> {
         let mut writer = ZoneWriter::new(lock_visible(tx, cx, m.zone_id).await?).with_dry_run(m.dry_run);
-        let effects = self.write_submitted(tx, cx, m, None, &mut writer).await?;
+        let effects = self.write_submitted(tx, cx, prepared, m, None, &mut writer).await?;
         let zone = writer.save(tx, self.clock.now()).await?;
         lag.note(zone.progress);
         Ok(Applied { zone, dry_run: m.dry_run, effects })
@@ -88,6 +91,7 @@ impl CentralService {
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
+        prepared: &Prepared,
         m: &ApplyChangeset,
         loaded: Option<ChangesetContext>,
         writer: &mut ZoneWriter,
@@ -118,7 +122,8 @@ impl CentralService {
                 existing
             }
         };
-        let changeset = Changeset { cx, source: Source::Client, items: &m.items, existing: &existing };
+        let changeset =
+            Changeset { cx, prepared, source: Source::Client, items: &m.items, existing: &existing };
         self.write_changeset(tx, writer, &changeset).await
     }
 
@@ -151,7 +156,8 @@ impl CentralService {
         let transitions = self.validate(writer.zone(), changeset, &released, now)?;
         let writes = transitions.iter().map(|one| (one.before.as_ref(), one.after.as_ref()));
         let writes: Vec<_> = writes.chain(released.values().map(|set| (Some(*set), None))).collect();
-        let conflicts = occlusion::conflicts(tx, changeset.cx, writer, &writes).await?;
+        let conflicts =
+            occlusion::conflicts(tx, changeset.cx, &changeset.prepared.scan, writer, &writes).await?;
         let errors =
             conflicts.into_iter().map(|(at, fault)| (transitions.get(at).map(|one| one.item), fault));
         if let Some(fault) = combine_errors(errors.collect(), changeset.source) {
@@ -184,8 +190,7 @@ impl CentralService {
         released: &Released<'_>,
         now: Timestamp,
     ) -> Result<Vec<Transition<'i>>, Fault> {
-        let Changeset { cx, source, items, existing } = *changeset;
-        let access = cx.caller.write_access(zone.id);
+        let Changeset { prepared, source, items, existing, .. } = *changeset;
         let mut transitions = Vec::with_capacity(items.len());
         let mut errors = Vec::new();
         let mut seen = HashSet::new();
@@ -198,8 +203,8 @@ impl CentralService {
             let before = before.filter(|set| !released.contains_key(&set.id));
             let is_first = place.is_none_or(|place| seen.insert(place));
             let allowed = match (before, &item.subject) {
-                (Some(set), _) => check_write(&access, &set.name, set.kind),
-                (None, Subject::Named(name, kind)) => check_write(&access, name, *kind),
+                (Some(set), _) => check_write(&prepared.access, &set.name, set.kind),
+                (None, Subject::Named(name, kind)) => check_write(&prepared.access, name, *kind),
                 // Its evaluation fails, since there is no such recordset.
                 (None, Subject::Known(_)) => Ok(()),
             };

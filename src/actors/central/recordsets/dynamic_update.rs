@@ -1,7 +1,8 @@
-//! Applies dynamic updates (RFC 2136). Concurrent updates of a zone share a transaction.
+//! Applies dynamic updates (RFC 2136). Concurrent small updates of a zone share a transaction.
 //!
 //! Invariants:
 //! - An update's key and prerequisites are checked under the zone's lock, against the result of the updates before it.
+//!   The names of a large update are matched against the key's patterns before that, since a key never changes.
 //! - Each update is one change set with its own generation. A rejected one writes nothing.
 //! - No outcome is reported before the whole batch is durable, because a rejection may depend on an earlier update.
 //! - The transaction also publishes an unsigned zone, and a signed one goes to the signer at once. This includes earlier
@@ -14,6 +15,7 @@ use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 
 use super::changeset::{Changeset, Source};
+use super::prepared::{MAX_SMALL_ITEMS, Prepared};
 use super::signing_data;
 use super::writer::ZoneWriter;
 use crate::actors::central::api::updates::ApplyUpdate;
@@ -25,24 +27,25 @@ use crate::domain::auth::identity::Identity;
 use crate::domain::ids::ZoneId;
 use crate::domain::violation::PathElement;
 use crate::domain::zone::changeset::{Effect, Effected, Item, Subject};
-use crate::domain::zone::update::key::UpdateKey;
-use crate::domain::zone::update::{Rules, UpdateError};
+use crate::domain::zone::update::key::{Grant, UpdateKey};
+use crate::domain::zone::update::{self, Rules, UpdateError};
 use crate::store::repo::recordsets::{self, ChangesetContext, Place};
 use crate::store::repo::zones::update_keys;
 use crate::store::{StoreError, Tx};
 use crate::transport::{Cx, Fault, Handle};
 
 type Outcome = Result<(), UpdateError>;
-/// The outcome of each update of a transaction. `None` marks one whose deadline has passed.
+/// The outcome of each update of a transaction. `None` marks one that was left out.
 type Outcomes = Vec<Option<Outcome>>;
 
 #[derive(Debug)]
 pub(crate) struct Job {
     cx: Cx,
+    prepared: Prepared,
     message: ApplyUpdate,
 }
 
-type Queued = (Job, oneshot::Sender<Result<Outcome, Fault>>);
+type Queued = (Arc<Job>, oneshot::Sender<Result<Outcome, Fault>>);
 
 /// The queue of one zone's updates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -73,16 +76,53 @@ impl Handle<ApplyUpdate> for CentralService {
             return Err(Fault::forbidden("forbidden", "Only mdns may send this message"));
         }
         let zone = message.zone_id;
-        let (reply, outcome) = oneshot::channel();
-        let job = Job { cx: cx.clone(), message };
-        self.run_batched(UpdateQueue(zone), (job, reply)).await;
-        Ok(batching::outcome(outcome).await?.err())
+        let prepared = match self.prepare_update(cx, &message).await? {
+            Ok(prepared) => prepared,
+            Err(error) => return Ok(Some(error)),
+        };
+        let job = Arc::new(Job { cx: cx.clone(), prepared, message });
+        loop {
+            let outcome = if job.prepared.is_large() {
+                self.update_alone(zone, &job).await?
+            } else {
+                let (reply, outcome) = oneshot::channel();
+                self.run_batched(UpdateQueue(zone), (Arc::clone(&job), reply)).await;
+                batching::outcome(outcome).await?
+            };
+            match outcome {
+                Err(_) if job.prepared.scan.is_wanted() => self.scan(cx, &job.prepared).await?,
+                outcome => return Ok(outcome.err()),
+            }
+        }
     }
 }
 
 impl CentralService {
+    /// Lets a large update wait for those of its key's project, and checks its names.
+    async fn prepare_update(&self, cx: &Cx, m: &ApplyUpdate) -> Result<Result<Prepared, UpdateError>, Fault> {
+        let access = cx.caller.write_access(m.zone_id);
+        if m.update.prerequisites.len() + m.update.operations.len() <= MAX_SMALL_ITEMS {
+            return Ok(Ok(Prepared::new(access, None)));
+        }
+        let keys = self.store.read(|tx| Box::pin(update_keys::get_all(tx, m.zone_id, [m.key]))).await;
+        let Some(key) = keys.map_err(CentralError::Store)?.pop() else {
+            return Ok(Err(UpdateError::UnknownKey));
+        };
+        let prepared = Prepared::new(access, Some(self.large_write_permit(cx, Some(key.project_id)).await?));
+        if key.grant.names.is_some() {
+            let patterns = key.grant.patterns();
+            for (name, _) in &m.update.operations {
+                if let Err(error) = update::check_name(&patterns, name) {
+                    return Ok(Err(error));
+                }
+                prepared.pause(cx).await?;
+            }
+        }
+        Ok(Ok(prepared))
+    }
+
     async fn update_zone(&self, zone: ZoneId, batch: Vec<Queued>, guard: BatchGuard<UpdateQueue>) {
-        let jobs: Vec<&Job> = batch.iter().map(|(job, _)| job).collect();
+        let jobs: Vec<&Job> = batch.iter().map(|(job, _)| &**job).collect();
         let done = self.store.transact_within(guard, |tx| Box::pin(self.update_in(tx, zone, &jobs))).await;
         let done = self.follow_up(zone, &jobs, done).await;
         let mut done = batching::split_results(done, jobs.iter().map(|job| &job.cx)).into_iter();
@@ -169,10 +209,12 @@ struct Batch<'a> {
 impl Batch<'_> {
     async fn apply(&mut self, tx: &mut dyn Tx, job: &Job, key: &UpdateKey) -> Result<Outcome, StoreError> {
         let config = &self.central.config;
+        let types_only =
+            job.prepared.is_large().then(|| Grant { names: None, types: key.grant.types.clone() });
         let rules = Rules {
             zone: &self.writer.zone().name,
             default_ttl: self.writer.zone().ttl,
-            grant: &key.grant,
+            grant: types_only.as_ref().unwrap_or(&key.grant),
             min_ttl: config.min_ttl,
             supported: &config.supported_record_type,
         };
@@ -189,8 +231,13 @@ impl Batch<'_> {
         let user = Some(format!("update-key:{}", key.name));
         let project = Some(key.project_id.clone());
         let cx = Cx { caller: Arc::new(Identity { user, project, ..Identity::system() }), ..job.cx.clone() };
-        let changeset =
-            Changeset { cx: &cx, source: Source::Update, items: &items, existing: &self.existing };
+        let changeset = Changeset {
+            cx: &cx,
+            prepared: &job.prepared,
+            source: Source::Update,
+            items: &items,
+            existing: &self.existing,
+        };
         let effects = match self.central.write_changeset(tx, &mut self.writer, &changeset).await {
             Ok(effects) => effects,
             Err(CentralError::Refused(fault)) => return Ok(Err(refused(fault, &items))),

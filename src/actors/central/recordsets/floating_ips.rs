@@ -12,6 +12,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::occlusion;
+use super::scan::Scan;
 use super::writer::ZoneWriter;
 use super::writes::writable;
 use crate::actors::central::api::floating_ips::{FindPtrs, Gone, SetPtr, UnsetPtr};
@@ -176,7 +177,7 @@ impl CentralService {
         let wanted = vec![Wanted { name, kind: RecordType::Ptr, ttl: m.ttl, records, mode }];
         let mut writer = ZoneWriter::new(context.zone);
         // Checked as new even if it replaces a record, because the caller could not see that it is hidden.
-        occlusion::check(tx, cx, &mut writer, (None, Some(&candidate))).await?;
+        occlusion::check(tx, cx, &Scan::under_lock(), &mut writer, (None, Some(&candidate))).await?;
         let mut written =
             writer.change_by(self, cx, now).reconcile(tx, Vec::from_iter(context.set), wanted).await?;
         let set = written.pop().ok_or_else(no_ptr)?;

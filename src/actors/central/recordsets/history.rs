@@ -1,5 +1,6 @@
 //! Handlers for [`crate::actors::central::api::changes`].
 
+use super::scan;
 use crate::actors::central::api::changes::{ApplyChangeset, FindZoneChanges, RollbackZone};
 use crate::actors::central::api::details::FindPreviousSerials;
 use crate::actors::central::error::CentralError;
@@ -15,40 +16,66 @@ use crate::domain::zone::history::{Since, ZoneChange};
 use crate::store::repo::{history, versions};
 use crate::transport::{Cx, Fault, Handle};
 
-/// A larger change set gets a transaction of its own, so that it does not delay other zones' changes.
-const MAX_BATCHED_ITEMS: usize = 50;
-
 impl Handle<ApplyChangeset> for CentralService {
     async fn handle(&self, cx: &Cx, m: ApplyChangeset) -> Result<Applied, Fault> {
         if m.items.len() > self.config.max_changeset_items {
             return Err(refusals::changeset_size(self.config.max_changeset_items));
         }
-        if !m.dry_run && m.items.len() <= MAX_BATCHED_ITEMS {
-            return self.apply_batched(cx, m).await;
+        let prepared = self.prepare_changeset(cx, &m).await?;
+        // A large change set gets a transaction of its own, so that it does not delay other zones' changes.
+        if !m.dry_run && !prepared.is_large() {
+            return self.apply_batched(cx, prepared, m).await;
         }
-        let lag = Lag::default();
-        let applied = match m.dry_run {
-            true => self.store.transact(|tx| Box::pin(self.apply_in(tx, cx, &m, &lag))).await?,
-            false => {
-                self.once::<ApplyChangeset, _, _>(cx, |tx| Box::pin(self.apply_in(tx, cx, &m, &lag))).await?
+        let (prepared, m, lag) = (&prepared, &m, &Lag::default());
+        let applied = loop {
+            let outcome = match m.dry_run {
+                true => self
+                    .store
+                    .transact(|tx| Box::pin(self.apply_in(tx, cx, prepared, m, lag)))
+                    .await
+                    .map_err(Fault::from),
+                false => {
+                    self.once::<ApplyChangeset, _, _>(cx, |tx| {
+                        Box::pin(self.apply_in(tx, cx, prepared, m, lag))
+                    })
+                    .await
+                }
+            };
+            match outcome {
+                Err(fault) if scan::is_needed(&fault) => self.scan(cx, prepared).await?,
+                outcome => break outcome?,
             }
         };
-        self.nudge_if_changed(cx, m.zone_id, &applied, &lag).await;
+        self.nudge_if_changed(cx, m.zone_id, &applied, lag).await;
         Ok(applied)
     }
 }
 
 impl Handle<RollbackZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: RollbackZone) -> Result<Applied, Fault> {
-        let lag = Lag::default();
-        let applied = match m.dry_run {
-            true => self.store.transact(|tx| Box::pin(self.roll_back_in(tx, cx, &m, &lag))).await?,
-            false => {
-                self.once::<RollbackZone, _, _>(cx, |tx| Box::pin(self.roll_back_in(tx, cx, &m, &lag)))
-                    .await?
+        // Its size is not known before the transaction.
+        let prepared = self.prepare_write(cx, m.zone_id, usize::MAX, 0).await?;
+        let (prepared, m, lag) = (&prepared, &m, &Lag::default());
+        let applied = loop {
+            let outcome = match m.dry_run {
+                true => self
+                    .store
+                    .transact(|tx| Box::pin(self.roll_back_in(tx, cx, prepared, m, lag)))
+                    .await
+                    .map_err(Fault::from),
+                false => {
+                    self.once::<RollbackZone, _, _>(cx, |tx| {
+                        Box::pin(self.roll_back_in(tx, cx, prepared, m, lag))
+                    })
+                    .await
+                }
+            };
+            match outcome {
+                Err(fault) if scan::is_needed(&fault) => self.scan(cx, prepared).await?,
+                outcome => break outcome?,
             }
         };
-        self.nudge_if_changed(cx, m.zone_id, &applied, &lag).await;
+        self.nudge_if_changed(cx, m.zone_id, &applied, lag).await;
         Ok(applied)
     }
 }

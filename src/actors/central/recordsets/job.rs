@@ -3,6 +3,7 @@
 use serde::Serialize;
 use tracing::Span;
 
+use super::prepared::Prepared;
 use crate::actors::central::api::changes::ApplyChangeset;
 use crate::actors::central::api::recordsets::{CreateRecordset, DeleteRecordset, UpdateRecordset};
 use crate::actors::central::zones::wakeup::Lag;
@@ -17,6 +18,7 @@ use crate::transport::{Cx, Message as _};
 #[derive(Debug)]
 pub(crate) struct Job {
     pub(super) cx: Cx,
+    pub(super) prepared: Prepared,
     pub(super) request: Request,
     pub(super) lag: Lag,
     pub(super) span: Span,
@@ -47,9 +49,7 @@ pub(crate) enum Changed {
 impl Request {
     pub(super) const fn zone(&self) -> ZoneId {
         match self {
-            Self::Single(Change::Create(_, m)) => m.zone_id,
-            Self::Single(Change::Update(m)) => m.zone_id,
-            Self::Single(Change::Delete(m)) => m.zone_id,
+            Self::Single(change) => change.zone(),
             Self::Changeset(m) => m.zone_id,
         }
     }
@@ -97,6 +97,23 @@ impl Request {
 }
 
 impl Change {
+    pub(super) const fn zone(&self) -> ZoneId {
+        match self {
+            Self::Create(_, m) => m.zone_id,
+            Self::Update(m) => m.zone_id,
+            Self::Delete(m) => m.zone_id,
+        }
+    }
+
+    /// The new records.
+    pub(super) fn records(&self) -> &[String] {
+        match self {
+            Self::Create(_, m) => &m.records,
+            Self::Update(m) => m.changes.records.as_deref().unwrap_or_default(),
+            Self::Delete(_) => &[],
+        }
+    }
+
     /// Lookup key of the affected owner name; empty if the recordset does not exist.
     pub(super) fn name_key(&self, context: &ChangeContext) -> String {
         match self {

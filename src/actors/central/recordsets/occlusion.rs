@@ -6,6 +6,7 @@
 
 use std::collections::HashMap;
 
+use super::scan::Scan;
 use super::writer::ZoneWriter;
 use crate::actors::central::CentralService;
 use crate::actors::central::api::warnings::GetZoneWarnings;
@@ -16,20 +17,23 @@ use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name::Name;
 use crate::domain::zone::ZoneKind;
 use crate::domain::zone::occlusion::{Additions, Conflict, Served, Write};
-use crate::store::repo::occlusion;
-use crate::store::{StoreError, Tx};
+use crate::store::Tx;
+use crate::store::repo::{Effort, ListError, occlusion};
 use crate::transport::{Cx, Fault, Handle};
 
 /// The search for hidden recordsets stops at this number.
-const MAX_HIDDEN: usize = 100;
+pub(super) const MAX_HIDDEN: usize = 100;
+/// Looking for hidden recordsets in a larger zone counts as a search.
+const MAX_RECORDSETS_WITHOUT_SEARCH: u64 = 5000;
 
 /// Returns one error for each write of a change that conflicts, with the write's index.
 pub(super) async fn conflicts(
     tx: &mut dyn Tx,
     cx: &Cx,
+    scan: &Scan,
     writer: &mut ZoneWriter,
     writes: &[Write<'_>],
-) -> Result<Vec<(usize, Fault)>, StoreError> {
+) -> Result<Vec<(usize, Fault)>, CentralError> {
     let zone = writer.zone();
     let guest = cx.caller.project.as_ref().filter(|_| !has_direct_access(cx, zone.project_id.as_ref()));
     let (id, apex) = (zone.id, zone.name.clone());
@@ -40,10 +44,8 @@ pub(super) async fn conflicts(
     writer.flush(tx).await?;
     let mut found =
         additions.conflicts_above(occlusion::cuts_above(tx, id, &apex, &additions.names()).await?);
-    let cuts = additions.new_cuts();
-    found
-        .extend(occlusion::find_within(tx, id, &cuts, MAX_HIDDEN, |set| additions.conflict_with(set)).await?);
-    if guest.is_some() && !cuts.is_empty() {
+    found.extend(scan.conflicts(tx, cx, writer, &additions).await?);
+    if guest.is_some() && !additions.new_cuts().is_empty() {
         for (name, owner) in occlusion::child_zones(tx, id).await? {
             found.extend(additions.conflict_with_zone(&name, owner.as_ref()));
         }
@@ -57,10 +59,11 @@ pub(super) async fn conflicts(
 pub(super) async fn check(
     tx: &mut dyn Tx,
     cx: &Cx,
+    scan: &Scan,
     writer: &mut ZoneWriter,
     write: Write<'_>,
 ) -> Result<(), CentralError> {
-    conflicts(tx, cx, writer, &[write]).await?.pop().map_or(Ok(()), |(_, fault)| Err(fault.into()))
+    conflicts(tx, cx, scan, writer, &[write]).await?.pop().map_or(Ok(()), |(_, fault)| Err(fault.into()))
 }
 
 fn refused(conflict: &Conflict) -> Fault {
@@ -80,20 +83,26 @@ impl Handle<GetZoneWarnings> for CentralService {
         if zone.kind != ZoneKind::Primary || !self.is_allowed_zone(cx, Rule::GetZone, zone)? {
             return Ok(Vec::new());
         }
-        let warnings = self.store.read(|tx| {
+        let warnings = self.searches.list(&self.store, cx, |tx, effort| {
             Box::pin(async move {
                 let cuts = occlusion::all_cuts(tx, id, &zone.name, &HashMap::new()).await?;
                 let is_wanted = |name: &Name| within.is_none_or(|dname| name.is_within(dname));
                 let names: Vec<&Name> = cuts.dnames().iter().filter(|name| is_wanted(name)).collect();
+                if !names.is_empty()
+                    && zone.recordset_count > MAX_RECORDSETS_WITHOUT_SEARCH
+                    && effort == Effort::Indexed
+                {
+                    return Err(ListError::NeedsSearch);
+                }
                 let warning =
                     |set: &Served| cuts.warning(&set.name, set.kind).filter(|_| is_wanted(&set.name));
                 let mut found = occlusion::find_within(tx, id, &names, MAX_HIDDEN, warning).await?;
                 if within.is_none() {
                     found.extend(ns_addresses::warnings(tx, zone).await?);
                 }
-                Ok::<_, StoreError>(found)
+                Ok(found)
             })
         });
-        Ok(warnings.await.map_err(CentralError::Store)?)
+        warnings.await
     }
 }

@@ -8,6 +8,7 @@
 use std::collections::HashSet;
 
 use super::changeset::{Changeset, Source};
+use super::prepared::Prepared;
 use super::writes::writable;
 use crate::actors::central::api::changes::RollbackZone;
 use crate::actors::central::error::CentralError;
@@ -35,6 +36,7 @@ impl CentralService {
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
+        prepared: &Prepared,
         m: &RollbackZone,
         lag: &Lag,
     ) -> Result<Applied, CentralError> {
@@ -78,7 +80,8 @@ impl CentralService {
         let gone = conflicting.into_iter().map(|subject| item(Step::Delete, subject));
         let items = (0_u32..).zip(wanted.into_iter().map(restore).chain(gone));
         let items: Vec<Item> = items.map(|(at, item)| Item { at, ..item }).collect();
-        let changeset = Changeset { cx, source: Source::Rollback, items: &items, existing: &existing };
+        let changeset =
+            Changeset { cx, prepared, source: Source::Rollback, items: &items, existing: &existing };
         self.change_in(tx, zone, &changeset, m.dry_run, lag).await
     }
 }

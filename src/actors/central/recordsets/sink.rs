@@ -8,6 +8,7 @@
 use std::time::Duration;
 
 use super::occlusion;
+use super::scan::Scan;
 use super::writer::ZoneWriter;
 use super::writes::writable;
 use crate::actors::central::api::sink::{Applied, ApplyResources, Outcome};
@@ -205,7 +206,9 @@ impl ZoneEdit<'_> {
         let context =
             ChangeContext { zone, set: old.cloned(), kinds, has_children: self.has_children, quotas: None };
         let checked = match self.central.check_placement(tx, &context, new).await {
-            Ok(()) => occlusion::check(tx, self.cx, &mut self.writer, (old, Some(new))).await,
+            Ok(()) => {
+                occlusion::check(tx, self.cx, &Scan::under_lock(), &mut self.writer, (old, Some(new))).await
+            }
             refused => refused,
         };
         match checked {

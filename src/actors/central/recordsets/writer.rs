@@ -17,6 +17,7 @@ use crate::actors::central::pools::ns_addresses;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::pool::Pool;
 use crate::domain::time::Timestamp;
+use crate::domain::zone::delta::JournalEntry;
 use crate::domain::zone::edit::{self, Counts};
 use crate::domain::zone::history::Author;
 use crate::domain::zone::managed::{self, Mode, Wanted, Write};
@@ -85,6 +86,11 @@ impl ZoneWriter {
             true => Zone { version: self.zone.version + 1, updated_at: Some(now), ..self.zone.clone() },
             false => self.zone.clone(),
         }
+    }
+
+    /// The journal entries that saving will write, oldest first.
+    pub(crate) fn unsaved_entries(&self) -> impl Iterator<Item = &JournalEntry> {
+        self.journal.iter().map(|(line, _)| &line.entry)
     }
 
     /// Whether anything was written.

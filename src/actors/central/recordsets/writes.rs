@@ -2,6 +2,7 @@
 //!
 //! Invariants: a refusal writes nothing. The order of the checks is Designate's.
 
+use super::job::Job;
 use super::occlusion;
 use super::writer::ZoneWriter;
 use crate::actors::central::api::recordsets::{CreateRecordset, UpdateRecordset};
@@ -24,14 +25,15 @@ impl CentralService {
     pub(crate) async fn create_recordset_in(
         &self,
         tx: &mut dyn Tx,
-        cx: &Cx,
+        job: &Job,
         context: ChangeContext,
         id: RecordsetId,
         m: &CreateRecordset,
         writer: &mut ZoneWriter,
     ) -> Result<Recordset, CentralError> {
+        let Job { cx, prepared, .. } = job;
         let zone = &context.zone;
-        check_write(&cx.caller.write_access(zone.id), &m.name, m.kind)?;
+        check_write(&prepared.access, &m.name, m.kind)?;
         writable(zone)?;
         self.allow_zone(cx, Rule::CreateRecordset, zone)?;
         self.recordset_ttl(cx, m.ttl, None)?;
@@ -50,7 +52,7 @@ impl CentralService {
         if context.kinds.contains(&m.kind) {
             return Err(refusals::duplicate_recordset().into());
         }
-        occlusion::check(tx, cx, writer, (None, Some(&set))).await?;
+        occlusion::check(tx, cx, &prepared.scan, writer, (None, Some(&set))).await?;
         self.check_added_aliases(tx, zone, &[(None, Some(&set))]).await?;
         Ok(writer.change_by(self, cx, now).put(tx, None, set).await?)
     }
@@ -58,13 +60,14 @@ impl CentralService {
     pub(crate) async fn update_recordset_in(
         &self,
         tx: &mut dyn Tx,
-        cx: &Cx,
+        job: &Job,
         context: ChangeContext,
         m: &UpdateRecordset,
         writer: &mut ZoneWriter,
     ) -> Result<Recordset, CentralError> {
+        let Job { cx, prepared, .. } = job;
         let old = context.set.as_ref().ok_or_else(refusals::recordset_not_found)?;
-        check_write(&cx.caller.write_access(old.zone_id), &old.name, old.kind)?;
+        check_write(&prepared.access, &old.name, old.kind)?;
         edit::check_update(old, cx.caller.flags.edit_managed_records).map_err(Fault::from)?;
         writable(&context.zone)?;
         self.allow_recordset(cx, Rule::UpdateRecordset, &context.zone, old)?;
@@ -78,19 +81,20 @@ impl CentralService {
         };
         self.check_placement(tx, &context, &set).await?;
         check_record_quotas(&context, &set)?;
-        occlusion::check(tx, cx, writer, (Some(old), Some(&set))).await?;
+        occlusion::check(tx, cx, &prepared.scan, writer, (Some(old), Some(&set))).await?;
         Ok(writer.change_by(self, cx, self.clock.now()).put(tx, Some(old), set).await?)
     }
 
     pub(crate) async fn delete_recordset_in(
         &self,
         tx: &mut dyn Tx,
-        cx: &Cx,
+        job: &Job,
         context: ChangeContext,
         writer: &mut ZoneWriter,
     ) -> Result<Recordset, CentralError> {
+        let Job { cx, prepared, .. } = job;
         let old = context.set.ok_or_else(refusals::recordset_not_found)?;
-        check_write(&cx.caller.write_access(old.zone_id), &old.name, old.kind)?;
+        check_write(&prepared.access, &old.name, old.kind)?;
         edit::check_delete(&old, cx.caller.flags.edit_managed_records, || {
             writable(&context.zone)?;
             self.allow_recordset(cx, Rule::DeleteRecordset, &context.zone, &old)

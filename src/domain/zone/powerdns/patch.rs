@@ -3,7 +3,10 @@
 //! Invariants:
 //! - The changes of one recordset apply in order and yield at most one item.
 //! - Writing what a client has read yields no item, so it is accepted for managed recordsets too.
+//! - Given content is parsed by [`RrsetChange::parse`], which needs no stored data. The cost of a change then does not
+//!   grow with the records that its recordset has.
 
+use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
@@ -15,10 +18,11 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::rdata::{RData, Soa};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::read_stored;
 use crate::domain::zone::alias::{self, ADDRESS_TYPES, AliasError};
 use crate::domain::zone::changeset::{Item, Step, Subject};
+use crate::domain::zone::record_list::{Key, RecordList, key};
 use crate::domain::zone::recordset::Recordset;
+use crate::domain::zone::recordset_rules::{PlacementError, Volume};
 use crate::domain::zone::{Zone, edit};
 
 /// One element of `rrsets`.
@@ -45,11 +49,43 @@ pub(crate) enum RecordsChange {
     Prune(Vec<String>),
 }
 
+/// A change with its content parsed.
+#[derive(Debug)]
+pub(crate) struct Parsed<'a> {
+    pub(crate) change: &'a RrsetChange,
+    /// For each content, the text to store and its key.
+    records: Vec<(String, Key)>,
+}
+
+impl RrsetChange {
+    pub(crate) fn contents(&self) -> &[String] {
+        match &self.records {
+            RecordsChange::Keep => &[],
+            RecordsChange::Replace(all) | RecordsChange::Extend(all) | RecordsChange::Prune(all) => all,
+        }
+    }
+
+    /// Parses the content, unless there is more than any recordset can hold.
+    pub(crate) fn parse(&self) -> Result<Parsed<'_>, PatchError> {
+        if self.contents().len() > Volume::MAX_RECORDS {
+            return Err(PatchError::TooLarge);
+        }
+        let parse = |given: &String| {
+            let text = content::stored(self.kind, given);
+            let key = key(self.kind, &text);
+            (text, key)
+        };
+        Ok(Parsed { change: self, records: self.contents().iter().map(parse).collect() })
+    }
+}
+
 /// Why a change has no item, although it changes something.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub(crate) enum PatchError {
     #[error("a comment needs a recordset that has records")]
     CommentWithoutRecords,
+    #[error("{}", PlacementError::TooLarge)]
+    TooLarge,
     #[error("{0}")]
     Name(String),
     #[error(transparent)]
@@ -67,7 +103,7 @@ const SOA_ADVICE: &str = "the serial is ignored; PATCH /v2/zones/{zone_id} sets 
 const NS_ADVICE: &str = "PUT /v2/zones/{zone_id}/ns adds name servers to those of the pool";
 
 /// The parts of a recordset that a PATCH can change. Without records, it does not exist.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq)]
 struct Data {
     ttl: Option<Ttl>,
     description: Option<String>,
@@ -78,18 +114,19 @@ struct Data {
 /// recordsets at the names of the changes.
 pub(crate) fn plan<'a>(
     zone: &Zone,
-    changes: &[RrsetChange],
+    changes: &[Parsed<'_>],
     stored: impl Fn(&Name, RecordType) -> Option<&'a Recordset>,
 ) -> Result<Vec<Item>, Vec<(u32, PatchError)>> {
-    let mut groups: HashMap<(&Name, RecordType), Vec<&RrsetChange>> = HashMap::new();
-    for change in changes {
-        groups.entry((&change.name, change.kind)).or_default().push(change);
+    let mut groups: HashMap<(&Name, RecordType), Vec<&Parsed<'_>>> = HashMap::new();
+    for parsed in changes {
+        groups.entry((&parsed.change.name, parsed.change.kind)).or_default().push(parsed);
     }
     let (mut items, mut errors) = (Vec::<Item>::new(), Vec::new());
     // The last change of each recordset stands for all of them.
-    for change in changes {
+    for &Parsed { change, .. } in changes {
         let group = groups.get(&(&change.name, change.kind));
-        let Some(group) = group.filter(|group| group.last().is_some_and(|last| last.at == change.at)) else {
+        let Some(group) = group.filter(|group| group.last().is_some_and(|last| last.change.at == change.at))
+        else {
             continue;
         };
         let before = stored(&change.name, change.kind).filter(|set| !alias::is_addresses(set));
@@ -124,7 +161,7 @@ pub(crate) fn plan<'a>(
 fn item(
     zone: &Zone,
     last: &RrsetChange,
-    group: &[&RrsetChange],
+    group: &[&Parsed<'_>],
     before: Option<&Recordset>,
 ) -> Result<Option<Item>, PatchError> {
     let old = before.map_or_else(Data::default, |set| Data {
@@ -132,7 +169,7 @@ fn item(
         description: set.description.clone(),
         records: set.records.clone(),
     });
-    let mut new = group.iter().try_fold(old.clone(), |data, change| apply(data, change, &old))?;
+    let mut new = apply(last.kind, group, &old)?;
     if old.ttl.is_none() && before.is_some() && new.ttl == Some(zone.ttl) {
         new.ttl = None;
     }
@@ -164,43 +201,42 @@ fn item(
     }))
 }
 
-/// Applies one change to `data`. Content that a record of `old` is shown as gets that record's text.
-fn apply(mut data: Data, change: &RrsetChange, old: &Data) -> Result<Data, PatchError> {
-    let kind = change.kind;
-    let held: HashMap<_, _> = old.records.iter().map(|text| (content::shown(kind, text), text)).collect();
-    let texts = |contents: &[String]| -> Vec<String> {
-        let text = |given: &String| match held.get(given.as_str()) {
-            Some(text) => (*text).clone(),
-            None => content::stored(kind, given),
+/// Applies the changes of one recordset. Content that a record of `old` is shown as gets that record's text.
+fn apply(kind: RecordType, group: &[&Parsed<'_>], old: &Data) -> Result<Data, PatchError> {
+    let has_content = group.iter().any(|parsed| !parsed.records.is_empty());
+    let held = old.records.iter().filter(|_| has_content);
+    let held: HashMap<_, _> =
+        held.map(|text| (content::shown(kind, text), (text, key(kind, text)))).collect();
+    let (mut ttl, mut description) = (old.ttl, old.description.clone());
+    let mut records = RecordList::of(kind, &old.records);
+    for &Parsed { change, records: parsed } in group {
+        let given = change.contents().iter().zip(parsed).map(|(content, (text, key))| {
+            held.get(content.as_str()).map_or((text, key), |(text, key)| (*text, key))
+        });
+        match &change.records {
+            RecordsChange::Keep if records.is_empty() && matches!(change.description, Some(Some(_))) => {
+                return Err(PatchError::CommentWithoutRecords);
+            }
+            RecordsChange::Keep => {}
+            RecordsChange::Replace(_) => {
+                records.clear();
+                given.for_each(|(text, key)| records.push(Cow::Borrowed(text), key.clone()));
+            }
+            RecordsChange::Extend(_) => {
+                for (text, key) in given {
+                    if !records.contains(key) {
+                        records.push(Cow::Borrowed(text), key.clone());
+                    }
+                }
+            }
+            RecordsChange::Prune(_) => given.for_each(|(_, key)| records.remove(key)),
+        }
+        (ttl, description) = match records.is_empty() {
+            true => (None, None),
+            false => (change.ttl.or(ttl), change.description.clone().unwrap_or(description)),
         };
-        contents.iter().map(text).collect()
-    };
-    let keys = |texts: &[String]| -> HashSet<_> { texts.iter().map(|text| key(kind, text)).collect() };
-    match &change.records {
-        RecordsChange::Keep if data.records.is_empty() && matches!(change.description, Some(Some(_))) => {
-            return Err(PatchError::CommentWithoutRecords);
-        }
-        RecordsChange::Keep => {}
-        RecordsChange::Replace(contents) => data.records = texts(contents),
-        RecordsChange::Extend(contents) => {
-            let mut seen = keys(&data.records);
-            data.records.extend(texts(contents).into_iter().filter(|text| seen.insert(key(kind, text))));
-        }
-        RecordsChange::Prune(contents) => {
-            let pruned = keys(&texts(contents));
-            data.records.retain(|text| !pruned.contains(&key(kind, text)));
-        }
     }
-    if data.records.is_empty() {
-        return Ok(Data::default());
-    }
-    let description = change.description.clone().unwrap_or(data.description);
-    Ok(Data { ttl: change.ttl.or(data.ttl), description, records: data.records })
-}
-
-/// Identifies a record whatever its spelling.
-fn key(kind: RecordType, text: &str) -> Result<RData, String> {
-    read_stored(kind, text).map_err(|_| text.to_owned())
+    Ok(Data { ttl, description, records: records.texts() })
 }
 
 /// Whether the lists have the same records in any order. A new spelling is a change, because clients compare text. That

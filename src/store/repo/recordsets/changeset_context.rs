@@ -7,6 +7,7 @@ use std::collections::{HashMap, HashSet};
 use super::Place;
 use super::row::{self, COLUMNS, FROM};
 use crate::domain::dns::name::Name;
+use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{RecordsetId, ZoneId};
 use crate::domain::tenancy::quota::{QuotaRules, Quotas};
 use crate::domain::zone::Zone;
@@ -57,14 +58,9 @@ pub(crate) async fn load_context_and_dname(
 ) -> Result<(ChangesetContext, bool), StoreError> {
     let mut places = HashMap::new();
     let mut keys: Vec<String> = names.map(Name::key).collect();
-    for ids in ids.chunks(BATCH_SIZE) {
-        let mut query = Query::new(&format!("SELECT {COLUMNS} FROM {FROM} AND r.zone_id = "));
-        query.bind(zone.id).push(" AND r.id IN ").bind_list(ids.iter().copied());
-        for row in tx.rows(query.sql, query.args).await? {
-            let set = row::recordset(row)?;
-            keys.push(set.name.key());
-            places.insert(set.id, Place::from(&set));
-        }
+    for (id, name, kind) in names_by_id(tx, zone.id, ids).await? {
+        keys.push(name.key());
+        places.insert(id, Place::of(&name, kind));
     }
     let (children, has_dname) = children_and_dname(tx, zone.id).await?;
     if !children.is_empty() {
@@ -90,6 +86,23 @@ pub(crate) async fn load_context_and_dname(
         None => None,
     };
     Ok((ChangesetContext { rows, places, children, quotas }, has_dname))
+}
+
+/// The names and types of those of the recordsets that are in the zone.
+pub(crate) async fn names_by_id(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    ids: &[RecordsetId],
+) -> Result<Vec<(RecordsetId, Name, RecordType)>, StoreError> {
+    let mut found = Vec::new();
+    for ids in ids.chunks(BATCH_SIZE) {
+        let mut query = Query::new(&format!("SELECT r.id, r.name, r.kind FROM {FROM} AND r.zone_id = "));
+        query.bind(zone).push(" AND r.id IN ").bind_list(ids.iter().copied());
+        for mut row in tx.rows(query.sql, query.args).await? {
+            found.push((row.id("id")?, row.name("name")?, row.record_type("kind")?));
+        }
+    }
+    Ok(found)
 }
 
 /// Loads the recordsets at the given name keys of several locked zones, in one round trip.

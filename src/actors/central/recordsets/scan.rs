@@ -1,0 +1,169 @@
+//! Finds the recordsets below a new DNAME or a guest's delegation, without scanning a large zone under its lock.
+//!
+//! No index orders names by their suffix, so finding them reads all names of the zone. In a large zone, the first attempt
+//! at such a write is therefore refused with a fault that asks for a scan. Its handler scans a snapshot and tries again.
+//! The second attempt reads only the names that the scan found, and those in the journal since.
+//!
+//! Invariants:
+//! - A write asks at most once, and the fault never reaches the client.
+//! - If the scan and the journal do not cover the write, it scans under the lock after all.
+
+use std::collections::{BTreeSet, HashSet};
+use std::sync::OnceLock;
+
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+
+use super::occlusion::MAX_HIDDEN;
+use super::prepared::Prepared;
+use super::writer::ZoneWriter;
+use crate::actors::central::CentralService;
+use crate::actors::central::error::CentralError;
+use crate::domain::dns::name::Name;
+use crate::domain::ids::{ProjectId, ZoneId};
+use crate::domain::zone::ZoneKind;
+use crate::domain::zone::generation::Generation;
+use crate::domain::zone::occlusion::{Additions, Conflict, Served};
+use crate::store::repo::{journal, occlusion, zones};
+use crate::store::{StoreError, Tx};
+use crate::transport::{Cx, Fault, FaultCode};
+
+/// A zone of up to this many recordsets is scanned under its lock. So many names are also read by key.
+const MAX_UNDER_LOCK: usize = 1000;
+const SCAN_NEEDED: &str = "scan_needed";
+
+/// The scan of one write.
+#[derive(Debug, Default)]
+pub(super) struct Scan {
+    wanted: Mutex<Option<Wanted>>,
+    done: OnceLock<Scanned>,
+}
+
+#[derive(Debug)]
+struct Wanted {
+    zone: ZoneId,
+    project: Option<ProjectId>,
+    cuts: HashSet<Name>,
+    limit: usize,
+}
+
+#[derive(Debug, Default)]
+struct Scanned {
+    cuts: HashSet<Name>,
+    /// `None` if nothing was read.
+    generation: Option<Generation>,
+    /// The name of each recordset at and below the cuts.
+    found: Vec<Name>,
+    /// False if there may be more.
+    is_complete: bool,
+}
+
+/// Whether a write was refused because it needs [`CentralService::scan`].
+pub(crate) fn is_needed(fault: &Fault) -> bool {
+    fault.kind == SCAN_NEEDED
+}
+
+impl Scan {
+    /// For a write whose handler cannot try again. It never asks for a scan.
+    pub(super) fn under_lock() -> Self {
+        Self { wanted: Mutex::default(), done: OnceLock::from(Scanned::default()) }
+    }
+
+    /// Like [`is_needed`], for a refused write whose fault is not at hand.
+    pub(super) fn is_wanted(&self) -> bool {
+        self.wanted.lock().is_some()
+    }
+
+    /// Returns the first conflicts with stored recordsets that `additions` would hide. The writer must be flushed.
+    pub(super) async fn conflicts(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        writer: &ZoneWriter,
+        additions: &Additions<'_>,
+    ) -> Result<Vec<(usize, Conflict)>, CentralError> {
+        let (zone, cuts) = (writer.zone(), additions.new_cuts());
+        let select = |set: &Served| additions.conflict_with(set);
+        // A transfer from a master need not write the journal.
+        if !cuts.is_empty() && zone.kind == ZoneKind::Primary && zone.recordset_count > MAX_UNDER_LOCK as u64
+        {
+            let Some(scanned) = self.done.get() else {
+                *self.wanted.lock() = Some(Wanted {
+                    zone: zone.id,
+                    project: cx.caller.project.clone(),
+                    cuts: cuts.iter().copied().cloned().collect(),
+                    limit: MAX_UNDER_LOCK + additions.removed_count(),
+                });
+                return Err(Fault::new(FaultCode::Internal, SCAN_NEEDED).into());
+            };
+            if cuts.iter().all(|cut| scanned.cuts.contains(*cut))
+                && let Some(generation) = scanned.generation
+                && let Some(changed) = changed_since(tx, writer, generation).await?
+            {
+                let changed = changed.iter().filter(|name| is_within(&scanned.cuts, name));
+                let keys: BTreeSet<String> = scanned.found.iter().chain(changed).map(Name::key).collect();
+                let found = occlusion::find_at(tx, zone.id, keys, MAX_HIDDEN, select).await?;
+                if scanned.is_complete || !found.is_empty() {
+                    return Ok(found);
+                }
+            }
+        }
+        Ok(occlusion::find_within(tx, zone.id, &cuts, MAX_HIDDEN, select).await?)
+    }
+}
+
+/// The names whose records changed after `generation`, or `None` if the journal no longer has all, or has too many.
+async fn changed_since(
+    tx: &mut dyn Tx,
+    writer: &ZoneWriter,
+    generation: Generation,
+) -> Result<Option<Vec<Name>>, StoreError> {
+    let zone = writer.zone();
+    if zone.progress.generation <= generation {
+        return Ok((zone.progress.generation == generation).then(Vec::new));
+    }
+    let first_unsaved = writer.unsaved_entries().next().map(|entry| (entry.generation.number(), 0));
+    let oldest = journal::oldest(tx, zone.id).await?.or(first_unsaved);
+    // Trimming removes the oldest entries first.
+    if oldest.is_none_or(|oldest| oldest > (generation.number() + 1, 0)) {
+        return Ok(None);
+    }
+    let mut names = journal::names_since(tx, zone.id, generation, MAX_UNDER_LOCK).await?;
+    if names.len() == MAX_UNDER_LOCK {
+        return Ok(None);
+    }
+    names.extend(writer.unsaved_entries().map(|entry| entry.name.clone()));
+    Ok(Some(names))
+}
+
+fn is_within(cuts: &HashSet<Name>, name: &Name) -> bool {
+    cuts.contains(name) || name.ancestors().any(|above| cuts.contains(&above))
+}
+
+impl CentralService {
+    /// Runs the scan that a write has asked for. It counts as a large write. Boxed, because few writes need it.
+    pub(crate) fn scan<'a>(&'a self, cx: &'a Cx, prepared: &'a Prepared) -> BoxFuture<'a, Result<(), Fault>> {
+        Box::pin(async move {
+            let wanted = prepared.scan.wanted.lock().take();
+            let mut scanned = Scanned::default();
+            if let Some(wanted) = &wanted {
+                let _permit = match prepared.is_large() {
+                    true => None,
+                    false => Some(self.large_write_permit(cx, wanted.project.clone()).await?),
+                };
+                scanned =
+                    self.store.read(|tx| Box::pin(read(tx, wanted))).await.map_err(CentralError::Store)?;
+            }
+            prepared.scan.done.get_or_init(|| scanned);
+            Ok(())
+        })
+    }
+}
+
+async fn read(tx: &mut dyn Tx, wanted: &Wanted) -> Result<Scanned, StoreError> {
+    let Wanted { zone, cuts, limit, .. } = wanted;
+    let generation = zones::get_any(tx, *zone).await?.map(|zone| zone.progress.generation);
+    let select = |set: &Served| is_within(cuts, &set.name).then(|| set.name.clone());
+    let found = occlusion::find_within(tx, *zone, &Vec::from_iter(cuts), *limit, select).await?;
+    Ok(Scanned { cuts: cuts.clone(), generation, is_complete: found.len() < *limit, found })
+}

@@ -1,0 +1,139 @@
+//! DNAME conflicts in a zone that is too large to scan under its lock, and in large dynamic updates.
+
+use std::time::Duration;
+
+use actix_web::http::Method;
+use ordain::store::Mode;
+use ordain::testing::run;
+use serde_json::json;
+
+use super::{APEX, GUEST, OWNER, Set, Shared, body, changeset, data};
+
+const HOSTS: usize = 1001;
+
+impl Shared {
+    /// Adds a recordset in one of the ways to write, and returns true if that is accepted.
+    async fn add(&self, way: &str, set: Set) -> bool {
+        let status = match way {
+            "recordsets" => self.post(OWNER, way, body(set)).await.0,
+            "changesets" => self.post(OWNER, way, changeset(&[(set, true)])).await.0,
+            "dry run" => {
+                let body = json!({"changes": changeset(&[(set, true)])["changes"], "dry_run": true});
+                self.post(OWNER, "changesets", body).await.0
+            }
+            "powerdns" => {
+                let (labels, kind) = set;
+                let body = json!({"rrsets": [{"name": format!("{labels}{APEX}"), "type": kind, "ttl": 60,
+                    "changetype": "REPLACE", "records": [{"content": data(kind)}]}]});
+                let path = format!("/api/v1/servers/localhost/zones/{APEX}");
+                self.member(OWNER).send(Method::PATCH, &path, Some(&body)).await.unwrap().status.as_u16()
+            }
+            _ => return self.update(&[(set, true)]).await,
+        };
+        assert!(status < 500, "{way}: {status}");
+        status < 300
+    }
+}
+
+#[test]
+fn every_way_to_write_finds_the_names_below_a_dname() {
+    run(async {
+        let zone = Shared::with_hosts(&[("x.y.old.", "A")], HOSTS).await?;
+        let ways = [
+            ("recordsets", "a."),
+            ("changesets", "b."),
+            ("dry run", "c."),
+            ("powerdns", "d."),
+            ("update", "ld."),
+        ];
+        for (way, free) in ways {
+            assert!(!zone.add(way, ("old.", "DNAME")).await, "{way}");
+            assert!(zone.add(way, (free, "DNAME")).await, "{way}");
+        }
+        assert_eq!(zone.post(GUEST, "recordsets", body(("old.", "NS"))).await.0, 403);
+        assert_eq!(zone.post(OWNER, "recordsets", body(("", "DNAME"))).await.0, 400);
+        let replacement = changeset(&[(("old.", "DNAME"), true), (("x.y.old.", "A"), false)]);
+        assert_eq!(zone.post(OWNER, "changesets", replacement).await.0, 202);
+        Ok(())
+    });
+}
+
+#[test]
+fn name_that_is_added_after_the_scan_conflicts_too() {
+    run(async {
+        let zone = Shared::with_hosts(&[], HOSTS).await?;
+        let store = zone.world.store();
+        for (dname, below, is_trimmed) in [("a.", "x.a.", false), ("b.", "x.b.", true)] {
+            // The write connection goes to each in turn: the DNAME's first attempt, a pause in which it scans, the
+            // address, the trimming, and its second attempt.
+            let after = async |millis| tokio::time::sleep(Duration::from_millis(millis)).await;
+            let hold = async |start, millis| {
+                after(start).await;
+                let tx = store.begin(Mode::Write).await.unwrap();
+                after(millis).await;
+                tx.rollback().await;
+            };
+            let address = async {
+                after(300).await;
+                zone.add("powerdns", (below, "A")).await
+            };
+            let trim = async {
+                after(400).await;
+                let sql = format!("DELETE FROM zone_journal WHERE {is_trimmed}");
+                store.transact(|tx| tx.execute(sql.clone().into(), Vec::new())).await.unwrap();
+            };
+            let dname = async {
+                after(100).await;
+                zone.add("update", (dname, "DNAME")).await
+            };
+            let ((), has_dname, (), has_address, ()) =
+                tokio::join!(hold(0, 500), dname, hold(200, 500), address, trim);
+            assert_eq!((has_dname, has_address), (false, true), "{below}");
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn large_update_is_checked_against_its_key_and_the_dnames_above_its_names() {
+    run(async {
+        let mut zone = Shared::start(&[("old.", "DNAME")]).await?;
+        let key = json!({"name": "narrow", "names": ["a.*"], "types": ["A"]});
+        zone.key = zone.post(OWNER, "update_keys", key).await.1["id"].as_str().unwrap().into();
+        let with_last = |last: Set| {
+            let mut edits = vec![(("a.b.c.d.e.f.g.h.i.j.", "A"), true); 60];
+            edits.push((last, true));
+            edits
+        };
+        for refused in [("b.", "A"), ("a.new.", "NS"), ("a.old.", "A")] {
+            assert!(!zone.update(&with_last(refused)).await, "{refused:?}");
+        }
+        assert!(zone.update(&with_last(("a.new.", "A"))).await);
+
+        // These have more ancestors than are looked up one by one.
+        let deep = |n: usize, end: &str| {
+            let name = format!("{}h{n}.{end}{APEX}", "a.".repeat(100));
+            json!({"op": "create", "name": name, "type": "A", "records": [data("A")]})
+        };
+        for (end, status) in [("old.", 400), ("new.", 202)] {
+            let changes = Vec::from_iter((0..6).map(|n| deep(n, if n == 5 { end } else { "" })));
+            assert_eq!(zone.post(OWNER, "changesets", json!({ "changes": changes })).await.0, status);
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn warnings_of_a_large_zone_are_a_search() {
+    run(async {
+        let zone = Shared::start(&[("old.", "DNAME"), ("www.old.", "A")]).await?;
+        let path = zone.path(("old.", "DNAME")).await;
+        let sql = "UPDATE zones SET recordset_count = 5001";
+        zone.world.store().transact(|tx| tx.execute(sql.into(), Vec::new())).await?;
+        let all =
+            futures::future::join_all((0..30).map(|_| zone.call(OWNER, Method::GET, &path, None))).await;
+        assert!(all.iter().any(|(status, _)| *status == 429));
+        assert_eq!(zone.get(&path).await["warnings"].as_array().unwrap().len(), 1);
+        Ok(())
+    });
+}

@@ -1,0 +1,73 @@
+//! Large tokens and large writes: they get the same answers as small ones, and other projects need not wait for them.
+
+use std::cell::RefCell;
+
+use futures::future::join_all;
+use ordain::store::Mode;
+use ordain::testing::run;
+use serde_json::{Value, json};
+
+use super::Site;
+
+fn upsert(name: &str) -> Value {
+    json!({"op": "upsert", "name": name, "type": "TXT", "records": ["x"]})
+}
+
+#[test]
+fn rules_decide_each_item_of_a_large_change_set() {
+    run(async {
+        let site = Site::start().await;
+        let zone = site.admin.zone("example.org.").await;
+        let rule = |rule: usize| {
+            let names = Vec::from_iter((0..64).map(|pattern| format!("r{rule}-p{pattern}-*")));
+            json!({"zone_id": zone, "names": names})
+        };
+        let token = site.token(json!({"name": "wide", "rules": Vec::from_iter((0..64).map(rule))})).await;
+        let delete = async |name| json!({"op": "delete", "id": site.admin.txt(&zone, name).await});
+        let mut changes = Vec::from_iter((0..60).map(|n| upsert(&format!("r{n}-p63-x.example.org."))));
+        changes.extend([delete("r63-p0-old.example.org.").await, delete("old.example.org.").await]);
+        changes.push(upsert("r64-p0-x.example.org."));
+
+        let path = format!("/v2/zones/{zone}/changesets");
+        let refusal = token.expect(403, "POST", &path, json!({ "changes": changes })).await;
+        let errors = refusal["errors"]["errors"].as_array().unwrap();
+        assert_eq!(Vec::from_iter(errors.iter().map(|error| error["path"][1].as_u64().unwrap())), [61, 62]);
+        token.expect(202, "POST", &path, json!({"changes": changes[..61]})).await;
+        Ok(())
+    });
+}
+
+#[test]
+fn other_project_waits_for_at_most_two_large_writes() {
+    run(async {
+        let site = Site::start().await;
+        let other = site.member_of("p2").await;
+        let neighbour = other.zone("example.net.").await;
+        let mut zones = Vec::new();
+        for n in 0..6 {
+            let name = format!("z{n}.example.");
+            zones.push((site.admin.zone(&name).await, name));
+        }
+        let finished = RefCell::new(Vec::new());
+        let large = async |(id, name): &(String, String)| {
+            let changes = Vec::from_iter((0..51).map(|n| upsert(&format!("h{n}.{name}"))));
+            let path = format!("/v2/zones/{id}/changesets");
+            site.admin.expect(202, "POST", &path, json!({ "changes": changes })).await;
+            finished.borrow_mut().push("large");
+        };
+        let small = async {
+            site.wait(1).await;
+            other.txt(&neighbour, "www.example.net.").await;
+            finished.borrow_mut().push("small");
+        };
+        // All of them queue up behind this transaction.
+        let writer = site.world.store().begin(Mode::Write).await?;
+        let release = async {
+            site.wait(2).await;
+            writer.rollback().await;
+        };
+        tokio::join!(join_all(zones.iter().map(large)), small, release);
+        assert_eq!(finished.into_inner()[..3], ["large", "large", "small"]);
+        Ok(())
+    });
+}
