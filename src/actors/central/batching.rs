@@ -5,10 +5,12 @@
 
 use std::fmt;
 use std::hash::Hash;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use super::CentralService;
 use super::error::CentralError;
@@ -19,6 +21,8 @@ use crate::transport::{Cx, Fault};
 
 /// Keeps transactions short, so that other writers are not starved.
 const MAX_BATCH_SIZE: usize = 32;
+/// Small requests can be costly too, if the recordsets at their names are large.
+const MAX_BATCH_TIME: Duration = Duration::from_millis(200);
 
 /// Identifies a queue and processes its batches.
 pub(super) trait BatchKey: Clone + Eq + Hash + fmt::Debug + Send + Sync + 'static {
@@ -88,11 +92,22 @@ impl CentralService {
         drop(self.enqueue(key, item));
     }
 
+    /// The time from which a batch that starts now leaves its remaining requests to other transactions. `None` with a
+    /// remote database, where it holds up only its own zones, and is more likely slow for the database's load.
+    pub(super) fn batch_end(&self) -> Option<Instant> {
+        (!self.store.is_remote()).then(|| Instant::now() + MAX_BATCH_TIME)
+    }
+
     fn enqueue<K: BatchKey>(&self, key: K, item: K::Item) -> Option<BatchGuard<K>> {
         // The transport's permits bound the queues.
         let runner = K::queues(self).push(&key, item, usize::MAX).ok()??;
         Some(BatchGuard { central: self.clone(), key, runner: Some(runner) })
     }
+}
+
+/// Whether the time of [`CentralService::batch_end`] has come.
+pub(super) fn has_ended(end: Option<Instant>) -> bool {
+    end.is_some_and(|end| Instant::now() >= end)
 }
 
 /// Awaits the result of a queued request.

@@ -167,7 +167,7 @@ impl CentralService {
         }
     }
 
-    /// Runs `jobs` in one transaction. `None` marks a job to retry individually, or one skipped for a locked zone.
+    /// Runs `jobs` in one transaction. `None` marks a job to retry individually, or one skipped for a locked zone or for time.
     async fn run_batch(
         &self,
         jobs: &[Arc<Job>],
@@ -188,12 +188,14 @@ impl CentralService {
         wait_for_locks: bool,
     ) -> Result<Vec<Option<Changed>>, StoreError> {
         tx.expect_few();
+        let end = self.batch_end();
         let contexts = self.load_contexts(tx, jobs, wait_for_locks).await?;
         let mut done = Vec::with_capacity(jobs.len());
         let mut outcomes = Outcomes::default();
         let mut zones: BTreeMap<ZoneId, ChangedZone> = BTreeMap::new();
         for (job, context) in jobs.iter().zip(contexts) {
-            let Some(context) = context.filter(|_| !job.cx.is_expired()) else {
+            let has_time = done.is_empty() || !batching::has_ended(end);
+            let Some(context) = context.filter(|_| has_time && !job.cx.is_expired()) else {
                 done.push(None);
                 continue;
             };
@@ -230,6 +232,10 @@ impl CentralService {
             recordsets::load_contexts(tx, &subjects, wait_for_locks, self.config.quota_rules()).await?;
         let new = |(change, has_dname)| Context { change, has_dname, rows: None };
         let mut contexts: Vec<_> = loaded.into_iter().map(|found| found.map(new)).collect();
+        // Reading ahead saves only round trips, and would hold the recordsets of all jobs at once.
+        if !self.store.is_remote() {
+            return Ok(contexts);
+        }
         let mut names = Vec::new();
         let mut waiting = Vec::new();
         for (job, context) in jobs.iter().zip(&mut contexts) {
@@ -271,7 +277,15 @@ impl CentralService {
                     || request
                         .changeset_name_keys()
                         .is_some_and(|keys| keys.iter().all(|key| !names.contains(key)));
-                let loaded = rows.filter(|_| is_current).map(|rows| ChangesetContext {
+                let mut rows = rows.filter(|_| is_current);
+                if rows.is_none()
+                    && is_current
+                    && !context.has_children
+                    && let Some(keys) = request.changeset_name_keys()
+                {
+                    rows = recordsets::load_at_names(tx, &[(m.zone_id, keys)]).await?.pop();
+                }
+                let loaded = rows.map(|rows| ChangesetContext {
                     rows,
                     places: HashMap::new(),
                     children: Vec::new(),

@@ -170,6 +170,7 @@ impl CentralService {
         id: ZoneId,
         jobs: &[&Job],
     ) -> Result<(Outcomes, FollowUp), StoreError> {
+        let end = self.batch_end();
         let Some((zone, publisher)) = Publisher::lock(tx, id, self.clock.now()).await? else {
             return Ok((vec![Some(Err(UpdateError::UnknownKey)); jobs.len()], FollowUp::Nothing));
         };
@@ -183,8 +184,9 @@ impl CentralService {
             Batch { central: self, writer: ZoneWriter::new(zone).with_dname(has_dname), existing };
         let mut done = Vec::with_capacity(jobs.len());
         for job in jobs {
+            let has_time = done.is_empty() || !batching::has_ended(end);
             done.push(match keys.iter().find(|key| key.id == job.message.key) {
-                _ if job.cx.is_expired() => None,
+                _ if !has_time || job.cx.is_expired() => None,
                 Some(key) => Some(batch.apply(tx, job, key).await?),
                 None => Some(Err(UpdateError::UnknownKey)),
             });
