@@ -19,6 +19,8 @@ pub(crate) const ALIAS_COMMENT: &str = "; ordain-alias: ";
 pub(super) struct Entry {
     /// The byte offset of its first line.
     pub(super) at: usize,
+    /// The byte offset of its first field.
+    pub(super) first: usize,
     pub(super) line: u32,
     /// True if the line starts with whitespace and therefore omits its owner.
     pub(super) is_indented: bool,
@@ -90,7 +92,7 @@ impl<'a> Lexer<'a> {
                 b')' => (self.depth, self.at) = (self.depth - 1, self.at + 1),
                 _ => {
                     if fields.is_empty() {
-                        entry.line = self.line;
+                        (entry.first, entry.line) = (self.at, self.line);
                     }
                     let field = if octet == b'"' { self.quoted(room)? } else { self.word(room)? };
                     room = room.saturating_sub(field.text.len());
@@ -107,15 +109,10 @@ impl<'a> Lexer<'a> {
         Ok(Some(entry).filter(|_| !fields.is_empty()))
     }
 
-    /// Reads only the first field of an entry. Many records may inherit their owner from one long entry.
+    /// Reads only the field at [`Entry::first`]. Many records may inherit their owner from one long entry.
     pub(super) fn first_field(mut self) -> Option<Field<'a>> {
         match self.peek()? {
             b'"' => self.quoted(MAX_ENTRY).ok(),
-            b'(' => {
-                let mut fields = Vec::new();
-                self.next_entry(&mut fields).ok()?;
-                fields.first().copied()
-            }
             _ => self.word(MAX_ENTRY).ok(),
         }
     }
@@ -136,7 +133,12 @@ impl<'a> Lexer<'a> {
     }
 
     fn start(&self) -> Entry {
-        Entry { at: self.at, line: self.line, is_indented: matches!(self.peek(), Some(b' ' | b'\t')) }
+        Entry {
+            at: self.at,
+            first: self.at,
+            line: self.line,
+            is_indented: matches!(self.peek(), Some(b' ' | b'\t')),
+        }
     }
 
     fn is_at_alias(&self) -> bool {

@@ -18,13 +18,16 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
+/// [`reread`] reads a `$GENERATE` directive again for each record, with its comments and padding. That counts against
+/// the limit too, but divided by this, so that a line of ordinary length does not lower it.
+const REREAD_DISCOUNT: usize = 4;
 
 /// Where a record is written. Sources sort in file order.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Source {
     /// The byte offset of the entry.
     pub(super) at: u32,
-    /// The counter of a generated record. Otherwise the offset of the entry that names the owner.
+    /// The counter of a generated record. Otherwise the offset of the field that names the owner.
     pub(super) detail: u32,
 }
 
@@ -51,7 +54,7 @@ pub(super) struct Scanner {
     pub(super) owner_origin: Option<(u32, Name)>,
     /// True if the next `$ORIGIN` is absolute although it lacks the final dot.
     pub(super) expects_undotted_origin: bool,
-    /// The owner that an indented line inherits, and the offset of its entry. `Err` if that owner was malformed.
+    /// The owner that an indented line inherits, and the offset of its field. `Err` if that owner was malformed.
     owner: Option<Result<(Name, u32), ()>>,
     pub(super) ttls: Ttls,
     generator: Option<Generator>,
@@ -59,7 +62,7 @@ pub(super) struct Scanner {
     pub(super) generated: usize,
     /// Set for an import: gives recordsets one TTL, and checks that name servers load the data.
     is_import: bool,
-    /// The entry whose owner is the zone although it lacks the final dot, and the zone.
+    /// The offset of the owner that is the zone although it lacks the final dot, and the zone.
     pub(super) apex: Option<(u32, Name)>,
     pub(super) warnings: Findings,
 }
@@ -164,8 +167,9 @@ impl Scanner {
         let (entry, number) = (generator.entry, generator.advance()?);
         let event = generator.expand(number).map_err(Failure::from).and_then(|words| {
             let fields: Vec<_> = words.iter().map(Word::field).collect();
-            self.generated +=
-                fields.iter().map(|field| field.text.len()).sum::<usize>().max(MAX_TEXT / MAX_RECORDS);
+            let produced: usize = fields.iter().map(|field| field.text.len()).sum();
+            let reread = self.at.saturating_sub(entry.at) / REREAD_DISCOUNT;
+            self.generated += produced.max(reread).max(MAX_TEXT / MAX_RECORDS);
             if self.generated > MAX_TEXT {
                 let message = format!(
                     "$GENERATE may produce at most {MAX_RECORDS} records and {MAX_TEXT} bytes per file"
@@ -187,7 +191,7 @@ impl Scanner {
             && let Some((owner, rest)) = fields.split_first()
         {
             self.owner = Some(Err(()));
-            let name = read_owner(*owner, offset(entry), origin, self.apex.as_ref())?;
+            let name = read_owner(*owner, owner_offset(entry), origin, self.apex.as_ref())?;
             if self.is_import {
                 self.owner_origin = Some((offset(entry), origin.clone()));
             }
@@ -202,7 +206,7 @@ impl Scanner {
                 );
             }
             self.ttls.enter(&name);
-            (self.owner, fields) = (Some(Ok((name, offset(entry)))), rest);
+            (self.owner, fields) = (Some(Ok((name, owner_offset(entry)))), rest);
         }
         let Ok((name, detail)) = self.owner.clone().ok_or(Problem::NoOwner)? else { return Ok(None) };
         self.record(entry, name, fields, Source { at: offset(entry), detail }, false).map(Some)
@@ -281,9 +285,13 @@ fn offset(entry: Entry) -> u32 {
     u32::try_from(entry.at).unwrap_or(u32::MAX)
 }
 
+fn owner_offset(entry: Entry) -> u32 {
+    u32::try_from(entry.first).unwrap_or(u32::MAX)
+}
+
 fn read_owner(field: Field<'_>, at: u32, origin: &Name, apex: Option<&(u32, Name)>) -> Result<Name, Failure> {
     match apex {
-        Some((entry, zone)) if *entry == at => Ok(zone.clone()),
+        Some((owner, zone)) if *owner == at => Ok(zone.clone()),
         _ if field.quoted => read_name(&field.text.replace(' ', "\\032"), Some(origin)),
         _ => read_name(field.text, Some(origin)),
     }

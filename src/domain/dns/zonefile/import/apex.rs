@@ -138,7 +138,7 @@ impl<'t> Start<'t> {
                     owner = Some(Owner {
                         text: first.text,
                         origin: origin.clone(),
-                        at: entry.at,
+                        at: entry.first,
                         line: entry.line,
                     });
                     rest

@@ -176,6 +176,19 @@ fn records_are_reread_under_their_own_origin_and_owner() {
 }
 
 #[test]
+fn long_generate_directive_counts_for_each_of_its_records() {
+    let (_, report) =
+        body(&format!("$GENERATE 1-300 h$.example.com. A 192.0.2.1 ;{}\n", "x".repeat(1 << 20)));
+    assert_found(&report.errors, &[(4, "$GENERATE may produce at most")]);
+}
+
+#[test]
+fn owner_behind_a_parenthesis_is_inherited() {
+    let (lines, _) = body("( ; comment\n www A 192.0.2.1 )\n A 192.0.2.2\n");
+    assert_eq!(lines, ["www.example.net. 600 A 192.0.2.1 | 192.0.2.2"]);
+}
+
+#[test]
 fn cancellation_is_an_error() {
     let (text, rules) = (format!("{HEAD}a A 192.0.2.1\n"), Rules::default());
     let apex = Apex::find(&text, None).unwrap();
