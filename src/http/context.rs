@@ -62,11 +62,7 @@ impl Ctx {
     where
         M: Message<To = Central, Reply: Default>,
     {
-        match self.central(message).await {
-            Err(ApiError::Fault(fault)) if fault.code == FaultCode::UnknownSchema => Ok(M::Reply::default()),
-            Err(error) if error.is(UPGRADE_INCOMPLETE) => Ok(M::Reply::default()),
-            reply => reply,
-        }
+        default_if_unknown(self.central(message).await)
     }
 
     /// Like [`Self::central`], for a call that follows a long upload.
@@ -149,6 +145,15 @@ impl Ctx {
             catalogue,
             token,
         })
+    }
+}
+
+/// Returns the default in place of the error of a central that is too old to know the message.
+pub(super) fn default_if_unknown<T: Default>(reply: Result<T, ApiError>) -> Result<T, ApiError> {
+    match reply {
+        Err(ApiError::Fault(fault)) if fault.code == FaultCode::UnknownSchema => Ok(T::default()),
+        Err(error) if error.is(UPGRADE_INCOMPLETE) => Ok(T::default()),
+        reply => reply,
     }
 }
 

@@ -51,8 +51,10 @@ use self::middleware::traffic::Counters;
 use crate::actors::central::api::Central;
 use crate::actors::producer::api::Producer;
 use crate::config::ProxyHeader;
+use crate::domain::ids::ProjectId;
 use crate::remote::neutron::Neutron;
 use crate::remote::policy::PolicyEnforcer;
+use crate::sync::keyed_semaphore::KeyedSemaphore;
 use crate::telemetry::Telemetry;
 use crate::telemetry::metrics::Metrics;
 use crate::transport::ServiceRef;
@@ -80,6 +82,7 @@ pub struct Api {
     producer: Option<ServiceRef<Producer>>,
     /// Permits to hold a zone file and its zone in memory.
     plans: Arc<tokio::sync::Semaphore>,
+    plans_per_project: KeyedSemaphore<Option<ProjectId>>,
 }
 
 impl Api {
@@ -126,6 +129,7 @@ impl Api {
             proxy_header: None,
             producer,
             plans: Arc::new(tokio::sync::Semaphore::new(v2::MAX_RUNNING_PLANS)),
+            plans_per_project: KeyedSemaphore::new(v2::MAX_RUNNING_PLANS_PER_PROJECT),
         }
     }
 

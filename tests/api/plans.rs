@@ -9,6 +9,7 @@ on_every_wire!(
     change_set_of_a_plan_fails_only_on_real_conflicts,
     each_project_plans_its_own_part_of_a_shared_zone,
     unusable_files_and_parameters_give_no_change_set,
+    plan_stops_at_the_quotas_of_its_zone,
 );
 
 const SOA: &str = "$TTL 3600\n@ SOA ns.example. a.example.org. 1 3600 600 86400 3600\n";
@@ -111,5 +112,47 @@ fn unusable_files_and_parameters_give_no_change_set(wire: &Wire) {
             "bad_request",
             "example.org. is being deleted",
         );
+    });
+}
+
+fn plan_stops_at_the_quotas_of_its_zone(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let (owner, guest) = (rig.member(), rig.of("p2", "member,reader"));
+        let zone = owner.zone("example.org.").await;
+        let hosts = |count: u32| format!("$GENERATE 1-{count} h$ A 192.0.2.1\n");
+        for query in ["name=example.org", "name=new.example"] {
+            let got = plan(rig.of("p1", "reader"), query, &hosts(999_000)).await;
+            let error = got.column("errors", "message").remove(0);
+            assert!(
+                error.starts_with("Quota exceeded for zone_record") && error.contains("at least"),
+                "{error}"
+            );
+            assert_eq!(got.body["differences"], json!([]));
+        }
+
+        let by_id = format!("zone_id={zone}");
+        owner.post(&format!("/v2/zones/{zone}/shares"), json!({"target_project_id": "p2"})).await;
+        let set_quota = async |limit: u32| {
+            let quotas = json!({"zone_records": limit, "zone_recordsets": limit});
+            assert_eq!(rig.admin().patch("/v2/quotas/p1", quotas).await.status, 200);
+        };
+        set_quota(1000).await;
+        assert_eq!(plan(guest, &by_id, &hosts(600)).await.body["summary"]["create"], 600);
+
+        let changeset = plan(owner, &by_id, &hosts(10)).await.body["changeset"].clone();
+        assert_eq!(owner.post(&format!("/v2/zones/{zone}/changesets"), changeset).await.status, 202);
+        set_quota(3).await;
+        assert_eq!(plan(owner, &by_id, &hosts(10)).await.body["summary"]["unchanged"], 10);
+    });
+}
+
+#[test]
+fn file_that_is_too_large_for_the_quota_is_not_read_to_its_end() {
+    Wire::Codec.run(async {
+        let rig = Rig::on(&Wire::Codec).await;
+        let got = plan(rig.member(), "name=example.org", &";".repeat(33 << 20)).await;
+        got.refused(413, "over_quota");
+        assert!(got.text.contains("more than 32 MiB"), "{}", got.text);
     });
 }

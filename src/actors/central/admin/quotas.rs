@@ -4,8 +4,9 @@
 //! - Reading or setting another project's quotas needs the all-projects flag, whatever the role. Resetting does not.
 //! - With the `noop` driver, per-project quotas are neither stored nor read.
 
-use crate::actors::central::api::details::GetQuotaUsage;
+use crate::actors::central::api::details::{GetQuotaUsage, GetZoneQuotas};
 use crate::actors::central::api::quotas::{GetProjectQuotas, ResetQuotas, SetQuotas};
+use crate::actors::central::api::zones::GetQuotas;
 use crate::actors::central::error::CentralError;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
@@ -35,6 +36,17 @@ impl Handle<GetQuotaUsage> for CentralService {
         self.allow(cx, Rule::FindZones, &Target::owned_by(Some(&m.project)))?;
         let usage = self.store.read(|tx| Box::pin(usage::of_project(tx, &m.project))).await;
         Ok((quotas, usage.map_err(CentralError::Store)?))
+    }
+}
+
+impl Handle<GetZoneQuotas> for CentralService {
+    async fn handle(&self, cx: &Cx, m: GetZoneQuotas) -> Result<Option<Quotas>, Fault> {
+        let mut project = None;
+        if let Some(id) = m.zone_id {
+            let Some(owner) = self.visible_zone(cx, id).await?.project_id else { return Ok(None) };
+            project = Some(owner);
+        }
+        self.handle(cx, GetQuotas { project }).await.map(Some)
     }
 }
 

@@ -16,6 +16,7 @@ rpcs! { @visibility pub(crate), Central;
     "find_signing_states"   FindSigningStates   => Vec<(ZoneId, SigningState)>, repeatable;
     "get_nameserver_names"  GetNameserverNames  => Vec<(HostPort, Name)>,      repeatable;
     "get_quota_usage"       GetQuotaUsage       => (Quotas, Usage),            repeatable;
+    "get_zone_quotas"       GetZoneQuotas       => Option<Quotas>,             repeatable;
 }
 
 /// Returns the last serial without each of these changes, where a rollback can reach it.
@@ -46,6 +47,13 @@ pub(crate) struct GetNameserverNames {
 pub(crate) struct GetQuotaUsage {
     /// Project ID.
     pub project: ProjectId,
+}
+
+/// Returns the quotas that limit a zone's records, or `None` if it has no project.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct GetZoneQuotas {
+    /// `None` stands for a zone that the caller would create.
+    pub zone_id: Option<ZoneId>,
 }
 
 /// The fields of [`super::dnssec::DnssecStatus`] that a list of zones shows.

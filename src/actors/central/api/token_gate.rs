@@ -5,7 +5,7 @@
 
 use super::apex::{GetZoneNs, GetZoneSoa};
 use super::changes::{ApplyChangeset, FindZoneChanges};
-use super::details::{FindPreviousSerials, FindSigningStates, GetNameserverNames};
+use super::details::{FindPreviousSerials, FindSigningStates, GetNameserverNames, GetZoneQuotas};
 use super::dnssec::FindDnssecEvents;
 use super::lookups::{CancelSearch, FindExactFirst};
 use super::outbox::EmitFault;
@@ -30,6 +30,7 @@ const WITHIN_RULES: &[&str] = &[
     FindSigningStates::NAME,
     FindPreviousSerials::NAME,
     GetZoneWarnings::NAME,
+    GetZoneQuotas::NAME,
     GetPropagation::NAME,
     FindZoneChanges::NAME,
     FindDnssecEvents::NAME,

@@ -218,7 +218,7 @@ impl CentralService {
             max_name_len: self.config.max_recordset_name_len,
             children: admitted.iter().flat_map(validate::children).collect(),
             servers: servers.map(|ns| ns.hostname.clone()).collect(),
-            zone_exists: false,
+            ..Rules::default()
         };
         Ok((admitted, rules))
     }

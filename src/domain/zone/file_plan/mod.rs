@@ -4,6 +4,7 @@
 //! - Records are compared as sets of wire data, and TTLs as they are served, so spelling is never a difference.
 //! - After a plan is applied, the same file has no differences. Neither has a zone's own export.
 //! - A plan never changes a managed recordset, nor one of a kind that an import skips.
+//! - The file's recordsets are read one at a time, and only the listed differences are kept.
 
 mod apex;
 mod ignore;
@@ -16,13 +17,13 @@ pub(crate) use self::ignore::Ignore;
 use super::Zone;
 use super::changeset::Step;
 use super::recordset::Recordset;
-use super::recordset_rules::{is_delegation, is_glue};
+use super::recordset_rules::is_delegation;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::name_pattern::Candidate;
 use crate::domain::dns::rdata::RData;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
-use crate::domain::dns::zonefile::import::{Import, LocatedSet};
+use crate::domain::dns::zonefile::import::{Import, LocatedSet, Size};
 use crate::domain::dns::zonefile::{Findings, read_stored, to_text};
 use crate::domain::ids::ProjectId;
 
@@ -38,6 +39,15 @@ pub(crate) struct Options {
     pub(crate) no_delete: bool,
     /// Recordsets of any other project are left alone.
     pub(crate) only_project: Option<ProjectId>,
+    /// Differences that no change set within these limits could hold may be only counted.
+    pub(crate) limits: Option<Limits>,
+}
+
+/// The size of the largest change set.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Limits {
+    pub(crate) items: usize,
+    pub(crate) body: usize,
 }
 
 /// A zone as it is stored.
@@ -47,6 +57,18 @@ pub(crate) struct Current {
     pub(crate) sets: Vec<Recordset>,
     /// The hosted zones directly below it.
     pub(crate) children: Vec<Name>,
+}
+
+impl Current {
+    /// What the zone holds, managed records included.
+    pub(crate) fn size(&self) -> Size {
+        let counts = || self.sets.iter().map(|set| set.records.len() as u64);
+        Size {
+            sets: self.sets.len() as u64,
+            records: counts().sum(),
+            largest_set: counts().max().unwrap_or(0),
+        }
+    }
 }
 
 /// A recordset as the file wants it.
@@ -73,6 +95,10 @@ pub(crate) struct Difference<'a> {
 pub(crate) struct Plan<'a> {
     /// Deletions, then replacements, then creations.
     pub(crate) differences: Vec<Difference<'a>>,
+    /// The number of differences of each step, listed or not.
+    counts: HashMap<Step, usize>,
+    /// The length of the new records in the listed differences.
+    listed_bytes: usize,
     /// Recordsets of the file that the zone has as they are.
     pub(crate) unchanged: usize,
     /// Recordsets that differ, but that the [`Options`] protect.
@@ -93,17 +119,96 @@ impl Difference<'_> {
 
 impl Plan<'_> {
     pub(crate) fn count(&self, step: Step) -> usize {
-        self.differences.iter().filter(|difference| difference.step() == step).count()
+        self.counts.get(&step).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn total(&self) -> usize {
+        self.counts.values().sum()
+    }
+
+    /// Counts a creation or a replacement, and returns its content if it is to be listed.
+    fn add(
+        &mut self,
+        step: Step,
+        limits: Option<Limits>,
+        content: impl FnOnce() -> Content,
+    ) -> Option<Content> {
+        *self.counts.entry(step).or_default() += 1;
+        let has_room = |limits: Limits| self.count(step) <= limits.items && self.listed_bytes <= limits.body;
+        let content = limits.is_none_or(has_room).then(content)?;
+        self.listed_bytes += content.records.iter().map(String::len).sum::<usize>();
+        Some(content)
+    }
+}
+
+/// What a file has at the names that matter to a zone.
+struct InFile<'a> {
+    has_any: bool,
+    /// The types at the names of stored recordsets.
+    kinds: HashMap<&'a Name, HashSet<RecordType>>,
+    /// The name servers of each child zone.
+    servers: HashMap<&'a Name, HashSet<Name>>,
+}
+
+impl<'a> InFile<'a> {
+    fn read(file: &Import, current: &'a Current) -> Self {
+        let mut found = Self {
+            has_any: false,
+            kinds: current.sets.iter().map(|set| (&set.name, HashSet::new())).collect(),
+            servers: current.children.iter().map(|child| (child, HashSet::new())).collect(),
+        };
+        let names: HashSet<&Name> = found.kinds.keys().chain(found.servers.keys()).copied().collect();
+        for set in wanted(file) {
+            found.has_any = true;
+            let Some(&name) = names.get(&set.name) else { continue };
+            found.kinds.entry(name).or_default().insert(set.kind);
+            if let Some(servers) = found.servers.get_mut(name) {
+                servers.extend(set.records.into_iter().filter_map(|(data, _)| match data {
+                    RData::Ns(server) => Some(server),
+                    _ => None,
+                }));
+            }
+        }
+        found
+    }
+
+    fn has(&self, name: &Name, kind: RecordType) -> bool {
+        self.kinds.get(name).is_some_and(|kinds| kinds.contains(&kind))
+    }
+
+    fn conflicts_with_cname(&self, set: &Recordset) -> bool {
+        match set.kind {
+            RecordType::Cname => self.kinds.get(&set.name).is_some_and(|kinds| !kinds.is_empty()),
+            _ => self.has(&set.name, RecordType::Cname),
+        }
+    }
+
+    /// The child zone that a recordset belongs in, unless it is that zone's delegation or glue.
+    fn enclosing_child(&self, set: &LocatedSet) -> Option<Name> {
+        let mut enclosing = std::iter::once(set.name.clone()).chain(set.name.ancestors());
+        let child = enclosing.find(|name| self.servers.contains_key(name))?;
+        let is_glue = is_address(set.kind) && self.servers.get(&child)?.contains(&set.name);
+        (!is_delegation(&set.name, set.kind, &child) && !is_glue).then_some(child)
     }
 }
 
 /// Plans the changes. Without a zone, they are what an import of the file would create.
 pub(crate) fn plan<'a>(file: &Import, current: Option<&'a Current>, options: &Options) -> Plan<'a> {
-    let Some(current) = current else {
-        return Plan { differences: file.located_sets().map(creation).collect(), ..Plan::default() };
-    };
-    let Current { zone, sets, children } = current;
     let mut plan = Plan::default();
+    let Some(current) = current else {
+        for set in file.located_sets() {
+            if let Some(new) = plan.add(Step::Create, options.limits, || content(&set, None, None)) {
+                plan.differences.push(Difference {
+                    name: set.name,
+                    kind: set.kind,
+                    old: None,
+                    new: Some(new),
+                });
+            }
+        }
+        return plan;
+    };
+    let Current { zone, sets, .. } = current;
     apex::warn(file, zone, sets, &mut plan.warnings);
     let ignore: Vec<_> = options.ignore.iter().map(|pattern| pattern.within(&zone.name)).collect();
     let is_ignored = |name: &Name, kind| {
@@ -116,20 +221,13 @@ pub(crate) fn plan<'a>(file: &Import, current: Option<&'a Current>, options: &Op
     };
     let is_in_scope = |set: &Recordset| !is_ignored(&set.name, set.kind) && !is_foreign(set);
 
-    let wanted = without_alias_addresses(file.located_sets().collect());
-    let in_file: HashMap<(&Name, RecordType), &LocatedSet> =
-        wanted.iter().map(|set| ((&set.name, set.kind), set)).collect();
-    let names: HashSet<&Name> = wanted.iter().map(|set| &set.name).collect();
-    let conflicts_with_cname = |set: &Recordset| match set.kind {
-        RecordType::Cname => names.contains(&set.name),
-        _ => in_file.contains_key(&(&set.name, RecordType::Cname)),
-    };
+    let in_file = InFile::read(file, current);
     let mut in_scope = 0;
     for set in sets.iter().filter(|set| is_users(set, zone)) {
         in_scope += usize::from(is_in_scope(set) && !set.records.is_empty());
         // No file can show a recordset without records, so it goes only if it is in the way.
-        let is_surplus = !in_file.contains_key(&(&set.name, set.kind))
-            && (!set.records.is_empty() || conflicts_with_cname(set));
+        let is_surplus = !in_file.has(&set.name, set.kind)
+            && (!set.records.is_empty() || in_file.conflicts_with_cname(set));
         if is_surplus && is_in_scope(set) && !options.no_delete {
             plan.differences.push(Difference {
                 name: set.name.clone(),
@@ -144,7 +242,8 @@ pub(crate) fn plan<'a>(file: &Import, current: Option<&'a Current>, options: &Op
     plan.differences
         .sort_by(|one, other| (&one.name, one.kind.number()).cmp(&(&other.name, other.kind.number())));
     let deleted = plan.differences.len();
-    plan.is_mass_deletion = deleted > 0 && wanted.is_empty()
+    plan.counts.insert(Step::Delete, deleted);
+    plan.is_mass_deletion = deleted > 0 && !in_file.has_any
         || in_scope >= MIN_GUARDED_SETS && deleted * 100 > in_scope * MAX_DELETED_PERCENT;
 
     // The addresses of a deleted ALIAS go with it, so the file's own are new.
@@ -156,12 +255,11 @@ pub(crate) fn plan<'a>(file: &Import, current: Option<&'a Current>, options: &Op
         .collect();
     let remaining = sets.iter().filter(|set| !(is_address(set.kind) && former_aliases.contains(&set.name)));
     let stored: HashMap<_, _> = remaining.map(|set| ((&set.name, set.kind), set)).collect();
-    let children: HashSet<&Name> = children.iter().collect();
     let mut creations = Vec::new();
-    for set in &wanted {
+    for set in wanted(file) {
         let (name, kind) = (&set.name, set.kind);
         let old = stored.get(&(name, kind)).copied();
-        if old.is_some_and(|old| is_equal(old, set, zone.ttl)) {
+        if old.is_some_and(|old| is_equal(old, &set, zone.ttl)) {
             plan.unchanged += 1;
             continue;
         }
@@ -176,21 +274,17 @@ pub(crate) fn plan<'a>(file: &Import, current: Option<&'a Current>, options: &Op
         } else if old.is_some_and(is_foreign) {
             skip("another project owns this recordset");
             plan.left_alone += 1;
-        } else if let Some(child) = enclosing_child(set, &children, &in_file) {
+        } else if let Some(child) = in_file.enclosing_child(&set) {
             skip(&format!("it belongs in the child zone {child}"));
         } else {
-            let new = Some(content(set, old, Some(zone.ttl)));
+            let step = if old.is_some() { Step::Replace } else { Step::Create };
+            let new = plan.add(step, options.limits, || content(&set, old, Some(zone.ttl)));
             let list = if old.is_some() { &mut plan.differences } else { &mut creations };
-            list.push(Difference { name: name.clone(), kind, old, new });
+            list.extend(new.map(|new| Difference { name: name.clone(), kind, old, new: Some(new) }));
         }
     }
     plan.differences.append(&mut creations);
     plan
-}
-
-fn creation<'a>(set: LocatedSet) -> Difference<'a> {
-    let new = Some(content(&set, None, None));
-    Difference { name: set.name, kind: set.kind, old: None, new }
 }
 
 /// False for the recordsets that the service manages or that an import skips.
@@ -203,26 +297,9 @@ const fn is_address(kind: RecordType) -> bool {
     matches!(kind, RecordType::A | RecordType::Aaaa)
 }
 
-/// Addresses beside an ALIAS are what its target had when the file was exported.
-fn without_alias_addresses(mut sets: Vec<LocatedSet>) -> Vec<LocatedSet> {
-    let aliases: HashSet<Name> =
-        sets.iter().filter(|set| set.kind == RecordType::ALIAS).map(|set| set.name.clone()).collect();
-    sets.retain(|set| !(is_address(set.kind) && aliases.contains(&set.name)));
-    sets
-}
-
-/// The child zone that a recordset belongs in, unless it is that zone's delegation or glue.
-fn enclosing_child(
-    set: &LocatedSet,
-    children: &HashSet<&Name>,
-    in_file: &HashMap<(&Name, RecordType), &LocatedSet>,
-) -> Option<Name> {
-    let mut enclosing = std::iter::once(set.name.clone()).chain(set.name.ancestors());
-    let child = enclosing.find(|name| children.contains(name))?;
-    let delegation = in_file.get(&(&child, RecordType::Ns)).into_iter().flat_map(|set| &set.records);
-    let servers: Vec<String> = delegation.map(|(data, _)| to_text(data)).collect();
-    let is_in_parent = is_delegation(&set.name, set.kind, &child) || is_glue(&set.name, set.kind, &servers);
-    (!is_in_parent).then_some(child)
+/// The file's recordsets, without the addresses beside an ALIAS: those are what its target had at the export.
+fn wanted(file: &Import) -> impl Iterator<Item = LocatedSet> {
+    file.located_sets().filter(|set| !(is_address(set.kind) && file.aliases().contains(&set.name)))
 }
 
 fn is_equal(old: &Recordset, new: &LocatedSet, default_ttl: Ttl) -> bool {

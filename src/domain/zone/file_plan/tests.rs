@@ -175,3 +175,14 @@ fn apex_differences_are_warnings() {
         ]
     );
 }
+
+#[test]
+fn differences_beyond_a_change_set_are_only_counted() {
+    let (zone, file) =
+        (current(vec![set("h1", "TXT", &["x"])]), format!("{HEAD}$GENERATE 1-9 h$ TXT 12345678\n"));
+    for (limits, listed) in [(Limits { items: 2, body: 1000 }, 3), (Limits { items: 9, body: 35 }, 4)] {
+        let plan = planned(&file, &zone, &Options { limits: Some(limits), ..Options::default() });
+        assert_eq!((plan.count(Step::Replace), plan.count(Step::Create), plan.total()), (1, 8, 9));
+        assert_eq!(plan.differences.len(), listed);
+    }
+}

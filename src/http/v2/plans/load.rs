@@ -4,16 +4,18 @@
 
 use uuid::Uuid;
 
+use crate::actors::central::api::details::GetZoneQuotas;
 use crate::actors::central::api::recordsets::FindRecordsets;
 use crate::actors::central::api::zones::FindZones;
 use crate::domain::dns::name::Name;
 use crate::domain::page::{
     Direction, PageRequest, RecordsetFilter, RecordsetSortKey, ZoneFilter, ZoneSortKey,
 };
+use crate::domain::tenancy::quota::{QuotaRules, Quotas};
 use crate::domain::zone::file_plan::Current;
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, ZoneKind};
-use crate::http::context::Ctx;
+use crate::http::context::{Ctx, default_if_unknown};
 use crate::http::error::ApiError;
 use crate::transport::Fault;
 
@@ -29,6 +31,12 @@ pub(super) async fn by_name(ctx: &Ctx, name: &Name) -> Result<Option<Zone>, ApiE
         return Err(Fault::conflict("ambiguous_zone", message).into());
     }
     Ok(found.pop())
+}
+
+/// The quotas of a zone, or of one that the caller would create. None apply if central is too old to report them.
+pub(super) async fn quotas(ctx: &Ctx, zone: Option<&Zone>) -> Result<Quotas, ApiError> {
+    let reply = ctx.central_with_new_deadline(GetZoneQuotas { zone_id: zone.map(|zone| zone.id) }).await;
+    Ok(default_if_unknown(reply)?.unwrap_or(QuotaRules::UNLIMITED.defaults))
 }
 
 pub(super) async fn current(ctx: &Ctx, zone: Zone) -> Result<Current, ApiError> {

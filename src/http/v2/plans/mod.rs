@@ -3,6 +3,7 @@
 //! Invariants:
 //! - Nothing is written, and the zone is read with the caller's rights by the messages of the ordinary lists.
 //! - At most [`MAX_RUNNING_PLANS`] requests hold a large file or a zone in memory.
+//! - Reading stops soon after the file passes the zone's quotas.
 
 mod load;
 mod view;
@@ -15,14 +16,16 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use tokio::sync::OwnedSemaphorePermit;
 
-use self::view::{Limits, View};
+use self::view::View;
 use super::imports::zone_name;
 use super::{Answer, method_not_allowed};
 use crate::actors::central::api::zones::GetZone;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::zonefile::import::{Apex, Import, Rules};
 use crate::domain::dns::zonefile::{Finding, Report, decode};
-use crate::domain::zone::file_plan::{self, Ignore, Options};
+use crate::domain::tenancy::quota::Resource;
+use crate::domain::zone::Zone;
+use crate::domain::zone::file_plan::{self, Current, Ignore, Limits, Options};
 use crate::http::context::Ctx;
 use crate::http::error::{ApiError, json};
 use crate::http::extract::body::{Streamed, unsupported};
@@ -33,6 +36,12 @@ use crate::http::routes::Routes;
 use crate::transport::Fault;
 
 pub(crate) const MAX_RUNNING_PLANS: usize = 4;
+/// Leaves some of them to other projects.
+pub(crate) const MAX_RUNNING_PLANS_PER_PROJECT: usize = 2;
+/// A file may have this many bytes whatever the quotas are.
+const UNCHECKED_FILE_BYTES: usize = 32 << 20;
+/// A larger one may have this many for each record that its zone can hold.
+const BYTES_PER_RECORD: usize = 64 << 10;
 /// Bytes that are read without a permit, so that a slow upload of an ordinary file delays no other plan.
 const SMALL_FILE_BYTES: usize = 1 << 20;
 const MAX_PATTERNS: usize = 100;
@@ -92,7 +101,7 @@ async fn create(ctx: Ctx, mut stream: Streamed) -> Answer {
         zone = Some(found);
     }
 
-    let (bytes, permit) = receive(&ctx, &mut stream).await?;
+    let (bytes, permit) = receive(&ctx, &mut stream, zone.as_ref(), given.as_ref()).await?;
     let file_name = query.get("file_name").unwrap_or_default().to_owned();
     // Each blocking task owns the permit, because it goes on if the client leaves.
     let (named, permit) = blocking(move || (name_zone(bytes, given, &file_name), permit)).await?;
@@ -112,6 +121,7 @@ async fn create(ctx: Ctx, mut stream: Streamed) -> Answer {
     if zone.is_none() {
         zone = load::by_name(&ctx, apex.name()).await?;
     }
+    let quotas = load::quotas(&ctx, zone.as_ref()).await?;
     let current = match zone {
         Some(zone) => Some(load::current(&ctx, zone).await?),
         None => None,
@@ -121,11 +131,17 @@ async fn create(ctx: Ctx, mut stream: Streamed) -> Answer {
         Some(current) if caller.flags.all_projects => current.zone.project_id.clone(),
         _ => caller.project.clone(),
     };
-    let options = Options { ignore, no_delete, only_project: project.filter(|_| !other_projects) };
+    let options = Options {
+        ignore,
+        no_delete,
+        only_project: project.filter(|_| !other_projects),
+        limits: Some(limits),
+    };
     let body = blocking(move || {
         let _permit = permit;
-        // The limits of the deployment apply to what changes, so the change set checks them.
-        let rules = Rules { zone_exists: current.is_some(), ..Rules::default() };
+        // The other limits of the deployment apply to what changes, so the change set checks them.
+        let held = current.as_ref().map(Current::size).unwrap_or_default();
+        let rules = Rules { quotas, held, zone_exists: current.is_some(), ..Rules::default() };
         let (file, mut report) = Import::check(text, &apex, &rules, &AtomicBool::new(false));
         let plan = file.map(|file| file_plan::plan(&file, current.as_ref(), &options));
         let zone = current.as_ref().map(|current| &current.zone);
@@ -148,8 +164,13 @@ fn patterns(query: &Query) -> Result<Vec<Ignore>, ApiError> {
     words.map(|word| Ignore::parse(word).map_err(ApiError::bad_request)).collect()
 }
 
-/// Reads the file, and waits for a permit to work on it.
-async fn receive(ctx: &Ctx, stream: &mut Streamed) -> Result<(Vec<u8>, OwnedSemaphorePermit), ApiError> {
+/// Reads the file, and waits for the permits to work on it. `zone` and `name` are those that the query gives.
+async fn receive(
+    ctx: &Ctx,
+    stream: &mut Streamed,
+    zone: Option<&Zone>,
+    name: Option<&Name>,
+) -> Result<(Vec<u8>, [OwnedSemaphorePermit; 2]), ApiError> {
     let is_json = match stream.media.as_str() {
         "text/dns" => false,
         "application/json" => true,
@@ -163,19 +184,53 @@ async fn receive(ctx: &Ctx, stream: &mut Streamed) -> Result<(Vec<u8>, OwnedSema
             None => is_complete = true,
         }
     }
-    let permit = Arc::clone(&ctx.api.plans).acquire_owned();
-    let Ok(Ok(permit)) = tokio::time::timeout(ctx.api.settings.call_timeout, permit).await else {
+    let permits = async {
+        let own = ctx.api.plans_per_project.acquire(ctx.cx.caller.project.clone()).await?;
+        Some([own, Arc::clone(&ctx.api.plans).acquire_owned().await.ok()?])
+    };
+    let Ok(Some(permits)) = tokio::time::timeout(ctx.api.settings.call_timeout, permits).await else {
         return Err(Fault::unavailable("overloaded", "too many zone files are being compared").into());
     };
+    let mut max_bytes = UNCHECKED_FILE_BYTES;
     while !is_complete && let Some(chunk) = stream.next().await? {
         bytes.extend_from_slice(&chunk);
+        if bytes.len() > max_bytes {
+            max_bytes = check_size(ctx, bytes.len(), zone, name).await?;
+        }
     }
     if is_json {
         let request: Request = serde_json::from_slice(&bytes)
             .map_err(|error| ApiError::bad_request(format!("invalid JSON: {error}")))?;
         bytes = request.zonefile.into_bytes();
     }
-    Ok((bytes, permit))
+    Ok((bytes, permits))
+}
+
+/// Refuses a file that is too large for the quota of its zone, and otherwise returns the size that it may have.
+async fn check_size(
+    ctx: &Ctx,
+    bytes: usize,
+    zone: Option<&Zone>,
+    name: Option<&Name>,
+) -> Result<usize, ApiError> {
+    let zone = match (zone, name) {
+        (None, Some(name)) => load::by_name(ctx, name).await?,
+        _ => zone.cloned(),
+    };
+    let quotas = load::quotas(ctx, zone.as_ref()).await?;
+    let records = u64::try_from(quotas.zone_records).unwrap_or(u64::MAX);
+    let records = records.max(zone.map_or(0, |zone| zone.record_count));
+    let max_bytes = usize::try_from(records).unwrap_or(usize::MAX).saturating_mul(BYTES_PER_RECORD);
+    if bytes <= max_bytes {
+        return Ok(max_bytes);
+    }
+    let message = format!(
+        "The file has more than {} MiB, which is too much for the quota zone_records. {} For a zone of another \
+         project, give its name or zone_id.",
+        max_bytes.max(UNCHECKED_FILE_BYTES) >> 20,
+        quotas.advice(&[Resource::ZoneRecords])
+    );
+    Err(Fault::too_large("over_quota", message).into())
 }
 
 fn name_zone(bytes: Vec<u8>, given: Option<Name>, file_name: &str) -> Result<(String, Apex), Finding> {

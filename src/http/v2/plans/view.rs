@@ -12,19 +12,12 @@ use crate::domain::dns::zonefile::Report;
 use crate::domain::ids::ZoneId;
 use crate::domain::zone::Zone;
 use crate::domain::zone::changeset::Step;
-use crate::domain::zone::file_plan::{Difference, Plan};
+use crate::domain::zone::file_plan::{Difference, Limits, Plan};
 use crate::http::openapi::StepSchema;
 use crate::http::v2::imports::{FindingView, findings};
 
 /// Room for the members that a client adds to the change set, such as `dry_run`.
 const SPARE_BYTES: usize = 64;
-
-/// The size of the largest change set.
-#[derive(Clone, Copy)]
-pub(super) struct Limits {
-    pub(super) items: usize,
-    pub(super) body: usize,
-}
 
 /// The difference between a zone file and its zone.
 #[derive(Serialize, JsonSchema)]
@@ -92,8 +85,8 @@ impl<'a> View<'a> {
     ) -> Self {
         let all = plan.map(|plan| plan.differences.as_slice()).unwrap_or_default();
         let mut body = None;
-        if zone.is_some() && !all.is_empty() {
-            body = changeset(all, limits).map_err(|message| report.errors.add(None, message)).ok();
+        if let Some(plan) = plan.filter(|plan| zone.is_some() && plan.total() > 0) {
+            body = changeset(plan, limits).map_err(|message| report.errors.add(None, message)).ok();
         }
         report.warnings.merge(plan.map(|plan| plan.warnings.clone()).unwrap_or_default());
         let report: &'a Report = report;
@@ -142,18 +135,20 @@ impl<'a> DifferenceView<'a> {
     }
 }
 
-fn changeset(
-    differences: &[Difference<'_>],
-    limits: Limits,
-) -> Result<serde_json::Map<String, Value>, String> {
+fn changeset(plan: &Plan<'_>, limits: Limits) -> Result<serde_json::Map<String, Value>, String> {
     let too_large = |size: String| {
         format!("{size}; change fewer at a time, or raise [central] max_changeset_items on the server")
     };
-    let (count, Limits { items, body }) = (differences.len(), limits);
+    let (count, Limits { items, body }) = (plan.total(), limits);
     if count > items {
         return Err(too_large(format!("{count} recordsets differ, but a change set holds at most {items}")));
     }
-    let changes: Value = differences.iter().map(item).collect();
+    if plan.differences.len() < count {
+        return Err(too_large(format!(
+            "the changed recordsets take more than the {body} bytes that a change set holds"
+        )));
+    }
+    let changes: Value = plan.differences.iter().map(item).collect();
     let bytes = changes.to_string().len() + SPARE_BYTES;
     if bytes > body {
         return Err(too_large(format!(

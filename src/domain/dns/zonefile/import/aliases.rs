@@ -22,6 +22,10 @@ impl Aliases {
         self.first_line = Some(self.first_line.map_or(line, |first| first.min(line)));
     }
 
+    pub(crate) fn contains(&self, name: &Name) -> bool {
+        self.ttls.contains_key(name)
+    }
+
     /// The TTL of the alias whose addresses `set` holds, if it holds any alias's.
     pub(crate) fn ttl_for(&self, set: &ImportedSet) -> Option<Option<Ttl>> {
         self.ttls.get(&set.name).copied().filter(|_| ADDRESS_TYPES.contains(&set.kind))

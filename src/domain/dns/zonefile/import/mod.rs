@@ -50,6 +50,9 @@ pub struct Rules {
     pub servers: Vec<Name>,
     /// The file is compared with an existing zone, whose signing it does not affect.
     pub(crate) zone_exists: bool,
+    /// What that zone holds. The file may exceed the zone's quotas by as much, since it can repeat records that do not
+    /// count, or that were stored under a higher quota.
+    pub(crate) held: Size,
 }
 
 /// No limits beyond those of DNS.
@@ -63,6 +66,7 @@ impl Default for Rules {
             children: Vec::new(),
             servers: Vec::new(),
             zone_exists: false,
+            held: Size::default(),
         }
     }
 }

@@ -213,7 +213,12 @@ fn over_quota(
     subject: impl FnOnce() -> String,
 ) -> Option<String> {
     let limit = rules.quotas.limit(resource);
-    let is_over = u64::try_from(limit).is_ok_and(|limit| count > limit);
+    let held = match resource {
+        Resource::ZoneRecordsets => rules.held.sets,
+        Resource::ZoneRecords => rules.held.records,
+        _ => rules.held.largest_set,
+    };
+    let is_over = u64::try_from(limit).is_ok_and(|limit| count > limit.saturating_add(held));
     is_over.then(|| {
         format!(
             "Quota exceeded for {}. {}; the limit is {limit}. {HOW_TO_RAISE}",
