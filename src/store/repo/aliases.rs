@@ -6,10 +6,12 @@
 use std::collections::{BTreeMap, HashSet};
 use std::ops::RangeInclusive;
 
+use super::list::counts::Counts;
 use super::shards;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ProjectId, RecordsetId, ZoneId};
+use crate::domain::page::Scope;
 use crate::domain::service::shard::Shard;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::alias::refresh::{Alias, Phase, State};
@@ -194,8 +196,18 @@ pub(crate) async fn count_elsewhere(
     project: &ProjectId,
     zone: ZoneId,
 ) -> Result<u64, StoreError> {
-    let sql = "SELECT count(*) AS n FROM zones z JOIN aliases a ON a.zone_id = z.id \
-               WHERE z.project_id = $1 AND z.deleted = '0' AND z.id <> $2";
+    // Nothing counts aliases by the owner of their zone, so this visits the project's zones or all aliases, whichever
+    // are fewer. SQLite keeps the order of a CROSS JOIN.
+    let zones = Counts::of(tx, "zones", &Scope::Project(Some(project.clone()))).await?.total();
+    let all = Counts::of(tx, "recordsets", &Scope::AllProjects).await?;
+    let tables = match all.matching(|kind| kind == RecordType::ALIAS.stored_name()) < zones {
+        true => "aliases a CROSS JOIN zones z",
+        false => "zones z CROSS JOIN aliases a",
+    };
+    let sql = format!(
+        "SELECT count(*) AS n FROM {tables} \
+         WHERE a.zone_id = z.id AND z.project_id = $1 AND z.deleted = '0' AND z.id <> $2"
+    );
     tx.count(sql, args![project, zone]).await
 }
 

@@ -2,10 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use crate::domain::ids::ProjectId;
 use crate::domain::page::Scope;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::sql::Query;
+
+/// The value of the column `scope` for a project's rows.
+pub(in crate::store::repo) fn project_scope(project: &ProjectId) -> String {
+    format!("={}", project.as_str())
+}
 
 /// Numbers of rows by stored type.
 #[derive(Debug, Default)]
@@ -21,7 +27,7 @@ impl Counts {
         let scope = match scope {
             Scope::AllProjects => String::from("*"),
             Scope::Project(None) => String::new(),
-            Scope::Project(Some(project)) => format!("={}", project.as_str()),
+            Scope::Project(Some(project)) => project_scope(project),
         };
         let mut query =
             Query::new("SELECT kind, CAST(SUM(n) AS BIGINT) AS n FROM list_counts WHERE scope = ");

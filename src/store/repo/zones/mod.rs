@@ -52,6 +52,7 @@ use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
+use crate::store::repo::list::counts;
 use crate::store::sql::{Query, statement_chunks};
 use crate::store::table::{Table, statement};
 use crate::store::value::{Value, args};
@@ -340,9 +341,10 @@ pub async fn count_for_project(tx: &mut dyn Tx, project: &ProjectId, max: u32) -
 }
 
 fn count_query(project: &ProjectId, max: u32) -> BoundQuery {
-    let sql = "SELECT count(*) AS n FROM \
-               (SELECT 1 AS one FROM zones z WHERE z.deleted = '0' AND z.project_id = $1 LIMIT $2) AS counted";
-    (sql.into(), args![project, max])
+    let sql = "SELECT CASE WHEN c.total < c.most THEN c.total ELSE c.most END AS n FROM \
+               (SELECT CAST(COALESCE(SUM(n), 0) AS BIGINT) AS total, CAST($2 AS BIGINT) AS most FROM list_counts \
+               WHERE scope = $1 AND source = 'zones' AND CAST($2 AS BIGINT) > 0) AS c";
+    (sql.into(), args![counts::project_scope(project), max])
 }
 
 /// Counts a pool's zones, including those being deleted but not its catalog.
