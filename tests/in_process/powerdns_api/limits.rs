@@ -128,6 +128,7 @@ fn list_is_complete_or_refused() {
         site.copy_zone(20_001, 20_001).await?;
         site.is_too_large(ZONES, "zone=").await;
         assert_eq!(site.admin.get(&format!("{ZONES}?zone={ORIGIN}")).await[0]["name"], ORIGIN);
+        assert_eq!(site.admin.get(&format!("{ZONES}?zone=*.")).await, json!([]));
         Ok(())
     });
 }

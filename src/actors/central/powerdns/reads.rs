@@ -34,8 +34,9 @@ const PAGE_SIZE: u16 = 512;
 
 impl Handle<FindPowerdnsZones> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindPowerdnsZones) -> Result<Vec<ZoneSummary>, Fault> {
-        let filter =
-            ZoneFilter { name: m.name.as_ref().map(Name::key), hide_catalogs: true, ..ZoneFilter::default() };
+        // The filter would read `*` as a wildcard, and scan.
+        let name = m.name.as_ref().map(|name| name.key().replace('*', "\\*"));
+        let filter = ZoneFilter { name, hide_catalogs: true, ..ZoneFilter::default() };
         let page = PageRequest {
             limit: MAX_ZONES as u64 + 1,
             marker: None,
@@ -48,10 +49,7 @@ impl Handle<FindPowerdnsZones> for CentralService {
                 format!("There are more than {MAX_ZONES} zones; filter with zone=, or use /v2/zones");
             return Err(Fault::too_large("too_many_zones", message));
         }
-        // The filter reads `*` as a wildcard.
-        found.retain(|zone| {
-            !zone.progress.is_deleting() && m.name.as_ref().is_none_or(|name| zone.name == *name)
-        });
+        found.retain(|zone| !zone.progress.is_deleting());
         found.sort_by_cached_key(|zone| (zone.name.key(), zone.pool_id != self.config.default_pool_id));
         found.dedup_by(|later, first| later.name == first.name);
         let listed = self.store.read(|tx| Box::pin(summaries(tx, &found))).await;
