@@ -10,6 +10,7 @@ use super::wire::{Rcode, class, kind};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
+use crate::domain::zone::changeset::MAX_SMALL_ITEMS;
 use crate::domain::zone::update::{Operation, Prerequisite, Update, UpdateError};
 
 const CLASS_NONE: u16 = 254;
@@ -31,7 +32,7 @@ pub(crate) enum Failure {
     /// Maintenance mode. Nothing was applied.
     #[error("{0}")]
     Paused(String),
-    /// The project's rate limit. Nothing was applied.
+    /// A limit of the project. Nothing was applied.
     #[error("{0}")]
     RateLimited(String),
     /// The update may or may not have been applied.
@@ -88,6 +89,12 @@ impl From<TransferError> for Failure {
             _ => Self::Malformed("it is unreadable"),
         }
     }
+}
+
+/// True if the header announces many records. With compressed names, 64 KiB of them take several MiB once parsed.
+pub(crate) fn is_large(message: &[u8]) -> bool {
+    let (counts, _) = message.get(6..10).unwrap_or_default().as_chunks::<2>();
+    counts.iter().map(|count| usize::from(u16::from_be_bytes(*count))).sum::<usize>() > MAX_SMALL_ITEMS
 }
 
 /// Parses an update that must be for `zone`.

@@ -94,6 +94,26 @@ impl Scene {
 }
 
 #[test]
+fn large_updates_are_all_applied_and_share_no_transaction() {
+    run(async {
+        let scene = Scene::start(without_worker(), false).await?;
+        scene.add("first.example.org.").await?;
+        let serial = async || scene.world.api().zone(&scene.zone).await.unwrap().serial;
+        let before = serial().await;
+        let update = async |n: u32| {
+            let header = [1_u16, 5 << 11, 1, 0, 51, 0].map(u16::to_be_bytes);
+            let (zone, record) = (Name::parse(ZONE)?.to_wire(), txt(&format!("h{n}.{ZONE}"), IN, 60, "text"));
+            scene.exchange([header.as_flattened(), &zone, &[0, 6, 0, 1], &record.repeat(51)].concat()).await
+        };
+        for response in futures::future::join_all((0..20).map(update)).await {
+            assert_eq!(response?.metadata.response_code, ResponseCode::NoError);
+        }
+        assert_eq!(serial().await, before + 20);
+        Ok(())
+    });
+}
+
+#[test]
 fn update_is_served_when_it_is_answered_even_without_a_worker() {
     for is_signed in [false, true] {
         run(async {

@@ -1,19 +1,36 @@
-//! Applies the API's maintenance mode and rate limit to dynamic updates, from memory.
+//! Applies the API's maintenance mode and rate limit to dynamic updates, from memory, and limits the large ones.
 //!
 //! Invariants: an update that is stopped here never reaches central. At most [`MAX_DELAYED`] updates of a project
-//! wait, each for at most a second.
+//! wait for the rate limit, each for at most a second.
+
+use std::time::Duration;
 
 use parking_lot::RwLock;
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::timeout;
 
 use crate::dns::update::Failure;
 use crate::domain::ids::ProjectId;
 use crate::domain::service::brakes::{Brakes, Rate};
+use crate::sync::keyed_semaphore::KeyedSemaphore;
 use crate::sync::token_buckets::TokenBuckets;
 
 const MAX_DELAYED: u32 = 32;
+/// Large updates of one project that are parsed at a time. The listeners bound those that wait.
+const MAX_LARGE: usize = 8;
+const LARGE_TIMEOUT: Duration = Duration::from_secs(10);
 
-#[derive(Debug, Default)]
-pub(crate) struct UpdateBrakes(RwLock<State>);
+#[derive(Debug)]
+pub(crate) struct UpdateBrakes {
+    state: RwLock<State>,
+    large: KeyedSemaphore<ProjectId>,
+}
+
+impl Default for UpdateBrakes {
+    fn default() -> Self {
+        Self { state: RwLock::default(), large: KeyedSemaphore::new(MAX_LARGE) }
+    }
+}
 
 #[derive(Debug, Default)]
 struct State {
@@ -24,11 +41,11 @@ struct State {
 impl UpdateBrakes {
     /// Puts `brakes` in force. The buckets start full if they differ from the previous ones.
     pub(crate) fn set(&self, brakes: Brakes) {
-        if self.0.read().brakes == brakes {
+        if self.state.read().brakes == brakes {
             return;
         }
         let buckets = brakes.rate.and_then(|rate| TokenBuckets::new(rate.per_second, rate.burst));
-        *self.0.write() = State { brakes, buckets };
+        *self.state.write() = State { brakes, buckets };
         tracing::info!(
             maintenance_mode = brakes.maintenance,
             rate_limit = brakes.rate.map_or(0, |rate| rate.per_second),
@@ -40,7 +57,7 @@ impl UpdateBrakes {
     /// serves them better than a rejection.
     pub(super) async fn admit(&self, project: &ProjectId) -> Result<(), Failure> {
         let delay = {
-            let state = self.0.read();
+            let state = self.state.read();
             if state.brakes.maintenance {
                 return Err(Failure::Paused(String::from(
                     "updates are paused for maintenance; try again later",
@@ -57,5 +74,13 @@ impl UpdateBrakes {
             tokio::time::sleep(delay).await;
         }
         Ok(())
+    }
+
+    /// Waits until `project` may have one more large update in progress.
+    pub(super) async fn large_permit(&self, project: &ProjectId) -> Result<OwnedSemaphorePermit, Failure> {
+        let permit = timeout(LARGE_TIMEOUT, self.large.acquire(project.clone())).await.ok().flatten();
+        permit.ok_or_else(|| {
+            Failure::RateLimited(String::from("the project has too many large updates in progress"))
+        })
     }
 }

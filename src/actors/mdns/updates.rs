@@ -131,4 +131,8 @@ impl Updates for UpdateForwarder {
             Err(fault) => Err(Failure::Unavailable(fault.to_string())),
         }
     }
+
+    async fn large_permit(&self, key: &ZoneKey) -> Result<tokio::sync::OwnedSemaphorePermit, Failure> {
+        self.brakes.large_permit(&key.project).await
+    }
 }

@@ -8,6 +8,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::backing::BackingError;
 use super::responder::{Reply, Responder};
@@ -47,6 +48,9 @@ pub(crate) trait Updates: Send + Sync + 'static {
 
     /// Returns once the update is durable and, unless that takes too long, served.
     async fn apply(&self, key: &ZoneKey, update: Update) -> Result<(), Failure>;
+
+    /// Waits until one more large update of the key's project may be parsed and applied.
+    async fn large_permit(&self, key: &ZoneKey) -> Result<OwnedSemaphorePermit, Failure>;
 }
 
 /// A verified signature, with its key if that is an update key.
@@ -193,6 +197,10 @@ impl Responder {
         } else {
             let applied = async {
                 let key = key.as_ref().ok_or(Failure::NoUpdateKey)?;
+                let _permit = match update::is_large(message) {
+                    true => Some(updates.large_permit(key).await?),
+                    false => None,
+                };
                 updates.apply(key, update::parse(message, &key.zone)?).await
             };
             let failure = applied.await.err();

@@ -11,6 +11,10 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::RecordsetId;
 
+/// A write with more items than this, or a dynamic update with more records, is large: it shares no transaction, and
+/// waits for the other large ones of its project.
+pub(crate) const MAX_SMALL_ITEMS: usize = 50;
+
 /// The operation of a change set item.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Step {

@@ -15,7 +15,7 @@ use futures::future::BoxFuture;
 use tokio::sync::oneshot;
 
 use super::changeset::{Changeset, Source};
-use super::prepared::{MAX_SMALL_ITEMS, Prepared};
+use super::prepared::Prepared;
 use super::signing_data;
 use super::writer::ZoneWriter;
 use crate::actors::central::api::updates::ApplyUpdate;
@@ -26,7 +26,7 @@ use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::identity::Identity;
 use crate::domain::ids::ZoneId;
 use crate::domain::violation::PathElement;
-use crate::domain::zone::changeset::{Effect, Effected, Item, Subject};
+use crate::domain::zone::changeset::{Effect, Effected, Item, MAX_SMALL_ITEMS, Subject};
 use crate::domain::zone::update::key::{Grant, UpdateKey};
 use crate::domain::zone::update::{self, Rules, UpdateError};
 use crate::store::repo::recordsets::{self, ChangesetContext, Place};

@@ -16,14 +16,12 @@ use crate::domain::auth::restrictions::WriteAccess;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::{ProjectId, ZoneId};
-use crate::domain::zone::changeset::Subject;
+use crate::domain::zone::changeset::{MAX_SMALL_ITEMS, Subject};
 use crate::store::Store;
 use crate::store::repo::recordsets;
 use crate::transport::{Cx, Fault};
 
-/// A write is large if it has more items than this.
-pub(super) const MAX_SMALL_ITEMS: usize = 50;
-/// Or if it has more bytes than this to parse and to match.
+/// A write is also large if it has more bytes than this to parse and to match.
 const MAX_SMALL_BYTES: usize = 64 << 10;
 
 /// How many large writes of one project may run at a time. On SQLite, one can work while the other waits for its sync.

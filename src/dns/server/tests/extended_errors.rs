@@ -35,6 +35,10 @@ impl Updates for Outage {
     async fn apply(&self, _key: &ZoneKey, _update: Update) -> Result<(), Failure> {
         Err(Failure::Unavailable("relation zones does not exist".to_owned()))
     }
+
+    async fn large_permit(&self, _key: &ZoneKey) -> Result<tokio::sync::OwnedSemaphorePermit, Failure> {
+        Err(Failure::RateLimited("too many".to_owned()))
+    }
 }
 
 /// The response code and the data of the Extended DNS Error.
@@ -67,5 +71,19 @@ async fn a_suspended_server_is_not_ready_for_queries_and_updates() {
     responder.suspend(true);
     for op_code in [OpCode::Query, OpCode::Update] {
         assert_eq!(failure(&responder, op_code, false).await, (ResponseCode::ServFail, vec![0, 14]));
+    }
+}
+
+#[tokio::test]
+async fn a_large_update_is_not_parsed_without_a_permit() {
+    // Parsing finds that the name of this record, the root, is outside the zone.
+    let record = [0, 0, 255, 0, 255, 0, 0, 0, 0, 0, 0];
+    for (count, rcode) in [(50, ResponseCode::NotZone), (51, ResponseCode::ServFail)] {
+        let header = [1_u16, 5 << 11, 1, 1, count - 1, 0].map(u16::to_be_bytes);
+        let (zone, records) = (name("example.org.").to_wire(), record.repeat(count.into()));
+        let mut request = [header.as_flattened(), &zone, &[0, 6, 0, 1], &records].concat();
+        drop(SignedBy::new(Arc::new(key()), Clock::system()).sign(&mut request, 0));
+        let response = failing_responder().exchange(&request, &TCP).await.concat();
+        assert_eq!(Message::from_vec(&response).unwrap().metadata.response_code, rcode);
     }
 }
