@@ -5,8 +5,9 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use ordain::domain::ids::TaskId;
 use ordain::domain::time::Timestamp;
-use ordain::store::repo::idempotency;
+use ordain::store::repo::{idempotency, imports};
 use ordain::store::suite::{Bench, Rig};
 use ordain::store::{Connections, Mode, Store, StoreError};
 use tokio::time::Instant;
@@ -58,6 +59,19 @@ async fn non_database_file_is_rejected() {
     let path = folder.path().join("notes.txt");
     std::fs::write(&path, "not a database ".repeat(100)).unwrap();
     assert!(Store::open(&format!("sqlite:{}", path.display())).await.is_err());
+}
+
+#[tokio::test]
+async fn few_large_rows_lead_to_a_checkpoint() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = open(&folder.path().join("ordain.db")).await;
+    store.migrate().await.unwrap();
+    let (task, body, now) = (TaskId::random(), &vec![1; 1 << 20], Timestamp::from_micros(1));
+    for part in 0..48 {
+        store.transact(|tx| Box::pin(imports::add_part(tx, task, part, body, now))).await.unwrap();
+    }
+    let wal = std::fs::metadata(folder.path().join("ordain.db-wal")).unwrap().len();
+    assert!(wal < 40 << 20, "{wal}");
 }
 
 #[tokio::test(start_paused = true)]

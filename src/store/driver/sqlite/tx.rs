@@ -38,6 +38,9 @@ const BULK_ROWS: usize = 64;
 /// The row count assumed for a statement that may cascade.
 const HEAVY_STATEMENT_ROWS: usize = 100;
 
+/// Long values count as one more row for this many bytes, so that a few large rows also lead to a checkpoint.
+const BYTES_PER_ROW: usize = 8 * 1024;
+
 pub(super) struct SqliteTx {
     /// `None` after a statement was cancelled.
     lease: Option<Lease>,
@@ -196,6 +199,7 @@ impl Tx for SqliteTx {
     ) -> BoxFuture<'_, Result<u64, StoreError>> {
         Box::pin(async move {
             let is_short = is_short(&sql);
+            self.rows = self.rows.saturating_add(extra_rows(&args));
             let rows = self.statement(sql, args, execute).await?;
             // The count excludes cascaded rows.
             let min_rows = if is_short || rows == 0 { 0 } else { HEAVY_STATEMENT_ROWS };
@@ -212,7 +216,9 @@ impl Tx for SqliteTx {
         rows: Vec<Vec<Value>>,
     ) -> BoxFuture<'_, Result<(), StoreError>> {
         Box::pin(async move {
-            self.rows = self.rows.saturating_add(rows.len().max(HEAVY_STATEMENT_ROWS));
+            self.rows = self
+                .rows
+                .saturating_add(rows.len().max(HEAVY_STATEMENT_ROWS) + extra_rows(rows.iter().flatten()));
             self.run_on_pool(move |cached| insert_bulk(cached, &insert_into(table, columns), &rows)).await
         })
     }
@@ -222,7 +228,7 @@ impl Tx for SqliteTx {
         insert: Cow<'static, str>,
         rows: Vec<Vec<Value>>,
     ) -> BoxFuture<'_, Result<(), StoreError>> {
-        self.rows = self.rows.saturating_add(rows.len());
+        self.rows = self.rows.saturating_add(rows.len() + extra_rows(rows.iter().flatten()));
         Box::pin(
             self.run(rows.len() <= HEAVY_STATEMENT_ROWS, move |cached| insert_each(cached, &insert, &rows)),
         )
@@ -281,6 +287,15 @@ async fn commit(lease: Lease, rows: usize) -> Result<PendingSync, StoreError> {
 
 fn cancelled() -> StoreError {
     StoreError::Statement { reason: "an earlier statement of the transaction was cancelled".into() }
+}
+
+fn extra_rows<'a>(values: impl IntoIterator<Item = &'a Value>) -> usize {
+    let bytes = |value: &Value| match value {
+        Value::Text(text) => text.len(),
+        Value::Bytes(octets) => octets.len(),
+        _ => 0,
+    };
+    values.into_iter().map(|value| bytes(value) / BYTES_PER_ROW).sum()
 }
 
 /// True for statements that touch few rows. A DELETE may cascade, and a long statement is a multi-row insert.
