@@ -12,6 +12,7 @@ mod gophercloud;
 mod history;
 mod import_reports;
 mod journal;
+mod large_requests;
 mod names;
 mod openapi;
 mod origins;

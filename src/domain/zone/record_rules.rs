@@ -25,6 +25,9 @@ const ALPN_IDS: &[&str] = &[
     "dicom", "postgresql", "radius/1.0", "radius/1.1", "netperfmeter/control", "netperfmeter/data",
 ];
 
+/// Checking a recordset stops after this many invalid records. An error is a hundred times as large as its record.
+const MAX_VIOLATIONS: usize = 100;
+
 /// The records that a recordset holds before a change.
 #[derive(Debug, Clone, Copy)]
 pub enum Held<'a> {
@@ -37,7 +40,7 @@ pub enum Held<'a> {
 #[derive(Debug, Default)]
 pub struct Checked {
     pub records: Vec<String>,
-    /// One per invalid record, by its index in the request.
+    /// One for each of the first 100 invalid records, by its index in the request.
     pub violations: Vec<Violation>,
     pub volume: Volume,
 }
@@ -52,6 +55,11 @@ pub fn check_records<'t>(
     let (mut checked, mut seen) = (Checked::default(), HashSet::new());
     let held_texts = OnceCell::<HashSet<&str>>::new();
     for (index, item) in (0_u32..).zip(texts) {
+        if checked.violations.len() == MAX_VIOLATIONS {
+            break;
+        } else if item.is_ok_and(|text| seen.contains(text)) {
+            continue;
+        }
         let (Ok(text) | Err(text)) = item;
         let data = item.map_err(|_| "a record must be a string".to_owned()).and_then(|text| {
             check_record(kind, name, text).or_else(|rule| {
@@ -64,18 +72,16 @@ pub fn check_records<'t>(
                 read_stored(kind, text).ok().filter(|_| is_held).ok_or(rule)
             })
         });
-        let data = data.and_then(|data| {
-            match kind == RecordType::DNAME && !seen.is_empty() && !seen.contains(text) {
-                true => Err("a name can have only one DNAME record (RFC 6672)".to_owned()),
-                false => Ok(data),
-            }
+        let data = data.and_then(|data| match kind == RecordType::DNAME && !seen.is_empty() {
+            true => Err("a name can have only one DNAME record (RFC 6672)".to_owned()),
+            false => Ok(data),
         });
         match data {
-            Ok(data) if seen.insert(text) => {
+            Ok(data) => {
+                seen.insert(text);
                 checked.volume.add(&data);
                 checked.records.push(text.to_owned());
             }
-            Ok(_) => {}
             Err(rule) => checked.violations.push(Violation {
                 path: vec![PathElement::Name("records".to_owned()), PathElement::Index(index)],
                 message: format!("'{text}' is not a '{kind}' Record: {rule}"),

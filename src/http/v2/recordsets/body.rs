@@ -1,6 +1,6 @@
 //! Parses recordset create and update bodies.
 //!
-//! Every returned record is valid for its type. All invalid records are reported together, by their index in the
+//! Every returned record is valid for its type. Up to 100 invalid records are reported together, by their index in the
 //! request.
 
 use serde_json::Value;

@@ -24,6 +24,8 @@ use crate::transport::Fault;
 
 /// Maximum length of an attribute key or value, in characters.
 const MAX_ATTRIBUTE: usize = 50;
+/// Every write to a zone reads its attributes, and so does a list of deleted zones, of which there can be any number.
+const MAX_ATTRIBUTES: usize = 100;
 /// Bounds the refresh time, since each unresponsive master costs one timeout.
 pub(crate) const MAX_MASTERS: usize = 16;
 
@@ -188,6 +190,9 @@ pub(crate) fn attributes(value: &Value) -> Result<BTreeMap<String, String>, ApiE
         let given = type_name(value);
         return Err(rejected("AttributeError", format_args!("'{given}' object has no attribute 'items'")));
     };
+    if members.len() > MAX_ATTRIBUTES {
+        return Err(bad_value(format_args!("there can be at most {MAX_ATTRIBUTES} attributes")));
+    }
     members
         .iter()
         .map(|(key, value)| {

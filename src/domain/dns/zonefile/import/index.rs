@@ -63,6 +63,11 @@ impl Index {
         Self { text, slots, origins: Vec::new(), apex, hasher: RandomState::new() }
     }
 
+    /// The number of records or, if that is higher, of the origins that they use.
+    pub(super) fn entries(&self) -> usize {
+        self.slots.len().max(self.origins.len())
+    }
+
     /// Notes the origin of the entry at an offset. Offsets must not decrease.
     pub(super) fn note_origin(&mut self, at: u32, origin: &Name) {
         if self.origins.last().is_none_or(|(_, last)| last.as_str() != origin.as_str()) {

@@ -21,6 +21,8 @@ use crate::domain::dns::ttl::Ttl;
 
 /// Records after which the recordsets are checked even without a quota on the zone, to catch one that is too large.
 const EARLY_CHECK: usize = 65_536;
+/// Records that a file may have beyond twice the quota. Duplicates count for no quota, but each takes memory.
+const SPARE_RECORDS: usize = 100_000;
 /// Bounds the apex NS records that are remembered for a warning.
 const MAX_SERVERS: usize = 16;
 
@@ -112,9 +114,19 @@ impl Scan<'_> {
     /// Returns false if a limit ended the scan early.
     fn read(&mut self, scanner: &mut Scanner, index: &mut Index, cancel: &AtomicBool) -> bool {
         let mut unchecked = headroom(self.rules, Size::default()).min(EARLY_CHECK);
+        let quota = usize::try_from(self.rules.quotas.zone_records).unwrap_or(usize::MAX);
+        let most = quota.saturating_mul(2).saturating_add(SPARE_RECORDS);
         while let Some(event) = scanner.next(&index.text) {
             if cancel.load(Ordering::Relaxed) || u32::try_from(index.text.len()).is_err() {
                 self.report.errors.add(None, "the file was not read to its end");
+                return false;
+            }
+            if index.entries() > most {
+                let message = format!(
+                    "the file has more than {most} records, counting duplicates and those that are not imported; \
+                     the quota zone_records is {quota}"
+                );
+                self.report.errors.add(None, message);
                 return false;
             }
             // An entry that is not imported can still name the owner of later ones.
