@@ -1,7 +1,7 @@
 //! The limits that keep a request's work and memory small, whatever it contains.
 
 use ordain::testing::Wire;
-use serde_json::{Map, json};
+use serde_json::{Map, Value, json};
 
 use crate::support::{Rig, on_every_wire};
 use crate::zone_tasks::imported;
@@ -9,8 +9,15 @@ use crate::zone_tasks::imported;
 on_every_wire!(
     first_hundred_invalid_records_are_reported,
     zone_has_at_most_hundred_attributes,
+    quota_of_records_limits_their_bytes,
+    import_is_limited_in_bytes,
     import_stops_at_too_many_duplicates,
 );
+
+/// A TXT record of 65 779 bytes as JSON. 31 of them fit in a zone.
+pub(crate) fn largest_text(letter: &str) -> String {
+    vec![format!("\"{}\"", letter.repeat(255)); 253].join(" ")
+}
 
 fn first_hundred_invalid_records_are_reported(wire: &Wire) {
     wire.run(async {
@@ -39,6 +46,52 @@ fn zone_has_at_most_hundred_attributes(wire: &Wire) {
         assert!(got.status == 400 && got.text.contains("at most 100 attributes"), "{}", got.text);
         assert_eq!(rig.member().post("/v2/zones", zone(100)).await.status, 202);
     });
+}
+
+fn quota_of_records_limits_their_bytes(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let (member, large) = (rig.member(), largest_text("a"));
+        let id = member.zone("example.org.").await;
+        let (sets, changesets) = (format!("/v2/zones/{id}/recordsets"), format!("/v2/zones/{id}/changesets"));
+        let set = |at: u32| json!({"name": format!("{at}.example.org."), "type": "TXT", "records": [large]});
+        let create = |at: u32| {
+            let mut item = set(at);
+            item["op"] = json!("create");
+            item
+        };
+        for numbers in [0..15, 15..30, 30..31] {
+            let changes: Vec<Value> = numbers.map(create).collect();
+            assert_eq!(member.post(&changesets, json!({"changes": changes})).await.status, 202);
+        }
+        let small = member.recordset(&id, "small.example.org.", "TXT", &["a"]).await;
+        for got in [
+            member.post(&sets, set(31)).await,
+            member.put(&format!("{sets}/{small}"), json!({"records": [large]})).await,
+            member.post(&changesets, json!({"changes": [create(31)]})).await,
+            member.post(&changesets, json!({"changes": [create(31)], "dry_run": true})).await,
+        ] {
+            got.refused(413, "over_quota");
+            assert!(got.text.contains("at most 2048000 bytes"), "{}", got.text);
+        }
+        let delete = json!({"op": "delete", "name": "0.example.org.", "type": "TXT"});
+        assert_eq!(member.post(&changesets, json!({"changes": [create(31), delete]})).await.status, 202);
+
+        let quotas = format!(
+            "/v2/quotas/{}",
+            member.get(&format!("/v2/zones/{id}")).await.body["project_id"].as_str().unwrap()
+        );
+        assert_eq!(rig.admin().patch(&quotas, json!({"zone_records": 520})).await.status, 200);
+        assert_eq!(member.post(&sets, set(32)).await.status, 202);
+        // The zone is now over the limit, which stops only more large records.
+        assert_eq!(rig.admin().delete(&quotas).await.status, 204);
+        member.recordset(&id, "other.example.org.", "TXT", &["a"]).await;
+    });
+}
+
+fn import_is_limited_in_bytes(wire: &Wire) {
+    let records: String = (0..32).map(|at| format!("t{at} TXT {}\n", largest_text("a"))).collect();
+    import_fails(wire, &records, "at most 2048000 bytes");
 }
 
 fn import_stops_at_too_many_duplicates(wire: &Wire) {

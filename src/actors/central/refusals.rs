@@ -8,7 +8,8 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dns::tsig_key::TsigScope;
 use crate::domain::ids::PoolId;
-use crate::domain::tenancy::quota::{Quotas, Resource};
+use crate::domain::tenancy::quota::{HOW_TO_RAISE, Quotas, Resource};
+use crate::domain::violation::{PathElement, ValidatorValue, Violation};
 use crate::domain::zone::Zone;
 use crate::domain::zone::edit::Protected;
 use crate::domain::zone::task::TaskKind;
@@ -240,6 +241,11 @@ pub(super) fn check_quotas(quotas: &Quotas, wanted: &[(Resource, u64)]) -> Resul
         "over_quota",
         format!("Quota exceeded for {}. {}", names.join(", "), quotas.advice(&over)),
     ))
+}
+
+pub(super) fn too_many_record_bytes(limit: u64) -> Fault {
+    let cause = format!("With that quota, the text of a zone's records can have at most {limit} bytes");
+    Fault::too_large("over_quota", format!("Quota exceeded for zone_records. {cause}. {HOW_TO_RAISE}"))
 }
 
 pub(super) fn duplicate_zone() -> Fault {

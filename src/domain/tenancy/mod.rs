@@ -4,5 +4,6 @@ pub mod blacklist;
 pub mod blacklist_entry;
 pub mod ownership_transfer;
 pub mod quota;
+pub(crate) mod record_bytes;
 pub mod share;
 pub mod tld;

@@ -164,6 +164,7 @@ impl CentralService {
             return Err(fault.into());
         }
         self.check_added_aliases(tx, writer.zone(), &writes).await?;
+        super::record_bytes::check(tx, writer, changeset.existing.quotas, &writes).await?;
         let mut change = writer.change_by(self, changeset.cx, now);
         let mut effects = Vec::with_capacity(transitions.len());
         let mut transitions: Vec<_> = transitions.into_iter().enumerate().collect();

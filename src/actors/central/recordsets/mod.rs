@@ -10,6 +10,7 @@ mod job;
 mod occlusion;
 pub(crate) mod placement;
 pub(crate) mod prepared;
+mod record_bytes;
 pub(crate) mod rollback;
 pub(crate) mod scan;
 mod signing_data;

@@ -54,6 +54,7 @@ impl CentralService {
         }
         occlusion::check(tx, cx, &prepared.scan, writer, (None, Some(&set))).await?;
         self.check_added_aliases(tx, zone, &[(None, Some(&set))]).await?;
+        super::record_bytes::check(tx, writer, context.quotas, &[(None, Some(&set))]).await?;
         Ok(writer.change_by(self, cx, now).put(tx, None, set).await?)
     }
 
@@ -82,6 +83,7 @@ impl CentralService {
         self.check_placement(tx, &context, &set).await?;
         check_record_quotas(&context, &set)?;
         occlusion::check(tx, cx, &prepared.scan, writer, (Some(old), Some(&set))).await?;
+        super::record_bytes::check(tx, writer, context.quotas, &[(Some(old), Some(&set))]).await?;
         Ok(writer.change_by(self, cx, self.clock.now()).put(tx, Some(old), set).await?)
     }
 

@@ -29,6 +29,7 @@ use crate::domain::dns::soa;
 use crate::domain::dns::zonefile::import::{Apex, Import, ImportedSet, KeyCheck, Rules};
 use crate::domain::dns::zonefile::{Finding, Report, decode};
 use crate::domain::ids::{ProjectId, RecordsetId, TaskId, ZoneId};
+use crate::domain::tenancy::record_bytes;
 use crate::domain::zone::alias::{self, AliasError};
 use crate::domain::zone::task::{TaskOutcome, TaskStatus};
 use crate::domain::zone::{SoaTimers, ZoneKind};
@@ -126,6 +127,7 @@ impl CentralService {
             Some(sealed) => Some(self.open_signing(held.task.id, &sealed, apex.name()).await?),
             None => None,
         };
+        let max_bytes = record_bytes::limit(&rules.quotas);
         let (line, start) = (apex.line(), signing.clone());
         let check = move |cancel: &AtomicBool| {
             let check_key = start.map(|start| move |fields: &[String]| start.check_published(fields));
@@ -184,7 +186,7 @@ impl CentralService {
                 signing,
             }),
         };
-        self.write_batches(held, &new, &admitted, file).await?;
+        self.write_batches(held, &new, &admitted, file, max_bytes).await?;
         new.now = self.clock.now();
         self.complete_import(held, &new, caller, report).await
     }
@@ -230,15 +232,22 @@ impl CentralService {
         new: &NewZone,
         admitted: &Admitted,
         mut file: Import,
+        max_bytes: Option<u64>,
     ) -> Result<(), Fault> {
         let zone = creation::new_zone(new, admitted, file.soa().0.serial, 0);
-        let (mut skip, mut done) = (held.progress, held.progress);
+        let (mut skip, mut done, mut bytes) = (held.progress, held.progress, 0);
         loop {
             let batch;
             (batch, file) =
                 run_blocking(move |_| (file.read_sets(BATCH_SIZE, BATCH_BYTES, true), file)).await?;
             if batch.is_empty() {
                 return Ok(());
+            }
+            if let Some(limit) = max_bytes {
+                bytes += batch.iter().map(|set| record_bytes::of(&set.records)).sum::<u64>();
+                if bytes > limit {
+                    return Err(refusals::too_many_record_bytes(limit));
+                }
             }
             let count = batch.len() as u64;
             let skipped = count.min(skip);

@@ -82,6 +82,13 @@ pub async fn insert_many(tx: &mut dyn Tx, sets: &[Recordset]) -> Result<(), Stor
     Ok(())
 }
 
+/// The bytes of the stored text of a zone's unmanaged records. Neither database reads a long text to find its length.
+pub(crate) async fn unmanaged_bytes(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError> {
+    let sql = "SELECT CAST(COALESCE(SUM(octet_length(records)), 0) AS BIGINT) AS n FROM recordsets \
+               WHERE zone_id = $1 AND NOT managed";
+    tx.count(sql, args![zone]).await
+}
+
 pub async fn get(tx: &mut dyn Tx, zone: ZoneId, id: RecordsetId) -> Result<Option<Recordset>, StoreError> {
     let (sql, args) = get_query(zone, id);
     tx.row(sql, args).await?.map(row::recordset).transpose()
