@@ -4,12 +4,14 @@ use actix_web::http::Method;
 use ordain::testing::{ApiClient, Failure, Spec, Wire, World};
 use serde_json::{Value, json};
 
+use crate::large_requests::largest_text;
 use crate::support::on_every_wire;
 
 on_every_wire!(
     history_records_who_changed_what,
     zone_rolls_back_to_serial,
     rollback_past_journal_is_rejected,
+    large_changes_are_read_in_pages,
 );
 
 /// A running deployment with one zone and an API client.
@@ -286,4 +288,29 @@ fn rollback_past_journal_is_rejected(wire: &Wire) {
         Ok(())
     });
     outcome.unwrap();
+}
+
+fn large_changes_are_read_in_pages(wire: &Wire) {
+    wire.run(async {
+        let scene = Scene::start(wire).await.unwrap();
+        let upsert = |at: u32, ttl: u32, text: &str| {
+            json!({"op": "upsert", "name": format!("{at}.example.org."), "type": "TXT", "ttl": ttl, "records": [text]})
+        };
+        assert_eq!(scene.apply(json!([upsert(0, 300, "first")])).await.unwrap().0, 202);
+        let (serial, text) = (scene.serial().await.unwrap(), largest_text("a"));
+        // The first has 1 MB of records, and each of the others 2 MB.
+        for ttl in 1..=6 {
+            assert_eq!(scene.apply((0..15).map(|at| upsert(at, ttl, &text)).collect()).await.unwrap().0, 202);
+        }
+        let first = scene.get(&format!("?since={serial}")).await.unwrap();
+        assert_eq!((first["changes"].as_array().unwrap().len(), &first["metadata"]["total_count"]), (5, &json!(6)));
+        let next = first["links"]["next"].as_str().unwrap();
+        let rest = scene.get(&next[next.find('?').unwrap()..]).await.unwrap();
+        assert_eq!((rest["changes"].as_array().unwrap().len(), &rest["links"]["next"]), (1, &Value::Null));
+
+        assert_eq!(scene.apply(json!([upsert(15, 300, "last")])).await.unwrap().0, 202);
+        let (status, undone) = scene.roll_back(json!({"serial": serial})).await.unwrap();
+        assert_eq!((status, undone["changes"].as_array().unwrap().len()), (202, 16));
+        assert_eq!(undone["changes"][0]["recordset"]["records"], json!(["first"]));
+    });
 }

@@ -357,6 +357,18 @@ pub(super) fn changeset_size(limit: usize) -> Fault {
     Fault::too_large("changeset_size", format!("More than {limit} recordsets would be changed"))
 }
 
+/// The API asks again with the limit in the details.
+pub(super) fn page_too_large(fitting: usize) -> Fault {
+    let message = format!("The changes are too large for one page; use limit={fitting}");
+    let detail = Violation {
+        path: vec![PathElement::Name("limit".to_owned())],
+        message: message.clone(),
+        validator: "maximum".to_owned(),
+        validator_value: ValidatorValue::Text(fitting.to_string()),
+    };
+    Fault { details: vec![detail], ..Fault::too_large("page_too_large", message) }
+}
+
 pub(super) fn serial_out_of_reach(serial: Serial) -> Fault {
     Fault::conflict(
         "serial_unreachable",

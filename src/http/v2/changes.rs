@@ -15,6 +15,7 @@ use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
 use crate::domain::dns::ttl::Ttl;
 use crate::domain::ids::ProjectId;
+use crate::domain::violation::ValidatorValue;
 use crate::domain::zone::delta::RrSet;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::history::{ChangeFilter, ChangePage, ChangedSet, MOST, Since, ZoneChange};
@@ -52,9 +53,17 @@ async fn find(ctx: Ctx, path: ZonePath) -> Answer {
     let serial = filter(&ctx, "serial").map(|text| serial(&text)).transpose()?;
     let since = filter(&ctx, "since").map(|text| since(&text)).transpose()?;
     let filter = ChangeFilter { name: filter(&ctx, "name"), kind: filter(&ctx, "type"), serial, since };
-    let limit = limit.min(MOST);
-    let page = ChangePage { limit, marker, direction };
-    let found = ctx.central(FindZoneChanges { zone_id: path.zone_id, filter, page }).await?;
+    let mut limit = limit.min(MOST);
+    // With a lower limit, a page of large changes is still full, and so links to the next one.
+    let found = loop {
+        let (filter, page) = (filter.clone(), ChangePage { limit, marker, direction });
+        match ctx.central(FindZoneChanges { zone_id: path.zone_id, filter, page }).await {
+            Ok(found) => break found,
+            Err(error) => {
+                limit = fitting_limit(&error).filter(|lower| (1..limit).contains(lower)).ok_or(error)?
+            }
+        }
+    };
     let last = found.items.last().map(|change| change.generation);
     let (first, mut events) = (found.items.first().map(|change| change.generation), HashMap::new());
     // A DNSSEC step changes no recordset.
@@ -77,6 +86,15 @@ async fn find(ctx: Ctx, path: ZonePath) -> Answer {
         count: found.total.map_or(Count::Hidden, Count::Total),
     };
     Ok(list.respond(&ctx))
+}
+
+/// The limit that central names when it refuses a page for its size.
+fn fitting_limit(error: &ApiError) -> Option<u64> {
+    let ApiError::Fault(fault) = error else { return None };
+    match &fault.details.first()?.validator_value {
+        ValidatorValue::Text(limit) if error.is("page_too_large") => limit.parse().ok(),
+        _ => None,
+    }
 }
 
 fn serial(text: &str) -> Result<Serial, ApiError> {

@@ -37,12 +37,48 @@ pub async fn find(
     filter: &ChangeFilter,
     page: &ChangePage,
 ) -> Result<Option<Page<ZoneChange>>, StoreError> {
+    let Some((generations, total)) = select(tx, zone, filter, page).await? else { return Ok(None) };
+    Ok(Some(Page { items: load(tx, zone, filter, generations).await?, total: Some(total) }))
+}
+
+/// Like [`find`], unless the page would take too much memory. Then it returns how many of its changes fit: at least one.
+pub(crate) async fn find_if_small(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    filter: &ChangeFilter,
+    page: &ChangePage,
+) -> Result<Option<Result<Page<ZoneChange>, usize>>, StoreError> {
+    let Some((generations, total)) = select(tx, zone, filter, page).await? else { return Ok(None) };
+    if generations.len() > 1 {
+        let mut sizes = Query::new(&format!(
+            "SELECT j.generation, CAST(SUM({}) AS BIGINT) AS bytes FROM zone_journal j WHERE j.zone_id = ",
+            journal::ENTRY_BYTES
+        ));
+        sizes.bind(zone).push(" AND j.generation IN ").bind_list(generations.iter().copied());
+        and_sets(&mut sizes, tx.dialect(), filter);
+        sizes.push(" GROUP BY j.generation ORDER BY j.generation");
+        sizes.push(if page.direction == Direction::Descending { " DESC" } else { "" });
+        let fitting = journal::first_page(tx.rows(sizes.sql, sizes.args).await?)?.len();
+        if fitting < generations.len() {
+            return Ok(Some(Err(fitting)));
+        }
+    }
+    Ok(Some(Ok(Page { items: load(tx, zone, filter, generations).await?, total: Some(total) })))
+}
+
+/// Returns the generations of a page, and the total number of matches.
+async fn select(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    filter: &ChangeFilter,
+    page: &ChangePage,
+) -> Result<Option<(Vec<Generation>, u64)>, StoreError> {
     let dialect = tx.dialect();
     let mut matching = Query::new(" FROM zone_journal j WHERE j.zone_id = ");
     matching.bind(zone);
     if let Some(serial) = filter.serial {
         let Some((after, upto)) = span(tx, zone, serial).await? else {
-            return Ok(Some(Page { items: Vec::new(), total: Some(0) }));
+            return Ok(Some((Vec::new(), 0)));
         };
         matching.push(" AND j.generation > ").bind(after).push(" AND j.generation <= ").bind(upto);
     }
@@ -81,15 +117,24 @@ pub async fn find(
     let rows = tx.rows(sql, matching.args).await?;
     let generations =
         rows.into_iter().map(|mut row| row.generation("generation")).collect::<Result<Vec<_>, _>>()?;
+    Ok(Some((generations, total)))
+}
+
+/// Loads the changes of the given generations, in their order.
+async fn load(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    filter: &ChangeFilter,
+    generations: Vec<Generation>,
+) -> Result<Vec<ZoneChange>, StoreError> {
     let (Some(first), Some(last)) = (generations.iter().min().copied(), generations.iter().max().copied())
     else {
-        return Ok(Some(Page { items: Vec::new(), total: Some(total) }));
+        return Ok(Vec::new());
     };
     let publishes = publishes(tx, zone, first, last).await?;
     let mut changes = changes(tx, zone, filter, &generations).await?;
     let items = generations.into_iter().filter_map(|generation| changes.remove(&generation));
-    let items = items.map(|change| published(change, &publishes)).collect();
-    Ok(Some(Page { items, total: Some(total) }))
+    Ok(items.map(|change| published(change, &publishes)).collect())
 }
 
 /// Returns the most recent generations in which an SOA field other than the serial changed.

@@ -28,6 +28,13 @@ const INSERT: &str = "INSERT INTO zone_journal (zone_id, generation, seq, name, 
 /// Whether an entry's recordset was managed. Entries of earlier releases do not say, but the service's have no author.
 pub(super) const IS_MANAGED: &str = "COALESCE(managed, user_id IS NULL AND project_id IS NULL)";
 
+/// About the bytes that an entry takes in memory. Neither database reads a long text to find its length.
+pub(super) const ENTRY_BYTES: &str = "(200 + octet_length(name) + COALESCE(octet_length(before_records), 0) \
+                                      + COALESCE(octet_length(after_records), 0))";
+
+/// A page of the journal ends with the generation that reaches this many bytes.
+const PAGE_BYTES: u64 = 8 << 20;
+
 /// A journal entry to insert, for a generation that has no stored entry yet.
 #[derive(Debug)]
 pub struct Line {
@@ -185,6 +192,33 @@ pub(crate) async fn names_since(
 ) -> Result<Vec<Name>, StoreError> {
     let sql = "SELECT name FROM zone_journal WHERE zone_id = $1 AND generation > $2 LIMIT $3";
     tx.rows(sql, args![zone, after, limit]).await?.into_iter().map(|mut row| row.name("name")).collect()
+}
+
+/// Returns the generation that ends the page after `after`: at [`PAGE_BYTES`] or `limit` entries. `None` at the end.
+pub(crate) async fn page_end(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    after: Generation,
+    limit: u64,
+) -> Result<Option<Generation>, StoreError> {
+    let sql = format!(
+        "SELECT generation, CAST({ENTRY_BYTES} AS BIGINT) AS bytes FROM zone_journal \
+         WHERE zone_id = $1 AND generation > $2 ORDER BY generation, seq LIMIT $3"
+    );
+    Ok(first_page(tx.rows(sql, args![zone, after, limit]).await?)?.pop())
+}
+
+/// Returns the `generation` of each row, up to the one with which their `bytes` reach [`PAGE_BYTES`].
+pub(super) fn first_page(rows: Vec<Row>) -> Result<Vec<Generation>, StoreError> {
+    let (mut generations, mut bytes) = (Vec::new(), 0);
+    for mut row in rows {
+        generations.push(row.generation("generation")?);
+        bytes += row.number::<u64>("bytes")?;
+        if bytes >= PAGE_BYTES {
+            break;
+        }
+    }
+    Ok(generations)
 }
 
 /// Builds the query for [`between`]. Decode its rows with [`entry`].

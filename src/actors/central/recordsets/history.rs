@@ -55,17 +55,18 @@ impl Handle<RollbackZone> for CentralService {
     async fn handle(&self, cx: &Cx, m: RollbackZone) -> Result<Applied, Fault> {
         // Its size is not known before the transaction.
         let prepared = self.prepare_write(cx, m.zone_id, usize::MAX, 0).await?;
+        let earlier = &self.differences(cx, &m).await;
         let (prepared, m, lag) = (&prepared, &m, &Lag::default());
         let applied = loop {
             let outcome = match m.dry_run {
                 true => self
                     .store
-                    .transact(|tx| Box::pin(self.roll_back_in(tx, cx, prepared, m, lag)))
+                    .transact(|tx| Box::pin(self.roll_back_in(tx, cx, prepared, m, earlier, lag)))
                     .await
                     .map_err(Fault::from),
                 false => {
                     self.once::<RollbackZone, _, _>(cx, |tx| {
-                        Box::pin(self.roll_back_in(tx, cx, prepared, m, lag))
+                        Box::pin(self.roll_back_in(tx, cx, prepared, m, earlier, lag))
                     })
                     .await
                 }
@@ -84,9 +85,11 @@ impl Handle<FindZoneChanges> for CentralService {
     async fn handle(&self, cx: &Cx, m: FindZoneChanges) -> Result<Page<ZoneChange>, Fault> {
         let zone = self.visible_zone(cx, m.zone_id).await?;
         self.allow_zone(cx, Rule::FindZoneChanges, &zone)?;
-        let found = self.store.read(|tx| Box::pin(history::find(tx, zone.id, &m.filter, &m.page))).await;
+        let found =
+            self.store.read(|tx| Box::pin(history::find_if_small(tx, zone.id, &m.filter, &m.page))).await;
         match (found.map_err(CentralError::Store)?, m.filter.since) {
-            (Some(page), _) => Ok(page),
+            (Some(Ok(page)), _) => Ok(page),
+            (Some(Err(fitting)), _) => Err(refusals::page_too_large(fitting)),
             (None, Some(Since::Serial(serial))) => Err(refusals::serial_out_of_reach(serial)),
             (None, _) => Ok(Page { items: Vec::new(), total: Some(0) }),
         }

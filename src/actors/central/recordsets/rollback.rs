@@ -4,6 +4,7 @@
 //! - A rollback is an ordinary change set with a new generation and serial.
 //! - It undoes only the changes of users' recordsets. Managed ones belong to their source, so it never restores, changes
 //!   or removes one, even for an administrator. An alias's addresses come and go with their ALIAS.
+//! - The journal is read before the write transaction, which reads only what has been added since.
 
 use std::collections::HashSet;
 
@@ -18,36 +19,63 @@ use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::ids::ZoneId;
+use crate::domain::time::Timestamp;
 use crate::domain::zone::alias;
 use crate::domain::zone::changeset::{Applied, Item, Step, Subject};
 use crate::domain::zone::delta::{self, JournalEntry};
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::recordset::Recordset;
-use crate::store::Tx;
 use crate::store::repo::recordsets::{self, ChangesetContext, Place};
 use crate::store::repo::{history, journal};
-use crate::transport::Cx;
+use crate::store::{StoreError, Tx};
+use crate::transport::{Cx, Fault};
 
 /// Journal entries per read.
 const PAGE_SIZE: u64 = 5000;
 
 impl CentralService {
-    pub(crate) async fn roll_back_in(
+    /// Reads what a rollback undoes from a snapshot. A long journal makes that a search.
+    pub(super) async fn differences(&self, cx: &Cx, m: &RollbackZone) -> Result<Differences, Fault> {
+        let zone = self.visible_zone(cx, m.zone_id).await?;
+        self.allow_zone(cx, Rule::RollbackZone, &zone)?;
+        let max_recordsets = self.config.max_rollback_recordsets;
+        let found = self.searches.list(&self.store, cx, |tx, _| {
+            Box::pin(async move {
+                let Some(start) = Differences::start(tx, m).await? else { return Ok(None) };
+                Ok(Some(start.read_on(tx, m.zone_id, max_recordsets).await?))
+            })
+        });
+        found.await?.ok_or_else(|| refusals::serial_out_of_reach(m.serial))
+    }
+
+    /// `earlier` is the result of [`Self::differences`]. Its error is returned from here, so that a repeated request
+    /// gets its stored reply instead.
+    pub(super) async fn roll_back_in(
         &self,
         tx: &mut dyn Tx,
         cx: &Cx,
         prepared: &Prepared,
         m: &RollbackZone,
+        earlier: &Result<Differences, Fault>,
         lag: &Lag,
     ) -> Result<Applied, CentralError> {
         let zone = lock_visible(tx, cx, m.zone_id).await?;
         writable(&zone)?;
         self.allow_zone(cx, Rule::RollbackZone, &zone)?;
-        let target_generation = history::generation_of(tx, zone.id, m.serial).await?;
-        let target_generation = target_generation.ok_or_else(|| refusals::serial_out_of_reach(m.serial))?;
-        let changed_at = journal::next_change(tx, zone.id, target_generation).await?;
+        let earlier = earlier.as_ref().map_err(Fault::clone)?;
+        // The journal is trimmed from its start, so it is complete while the first change is there.
+        let start = match journal::next_change(tx, zone.id, earlier.since).await? == earlier.changed_at {
+            true => earlier.clone(),
+            false => {
+                Differences::start(tx, m).await?.ok_or_else(|| refusals::serial_out_of_reach(m.serial))?
+            }
+        };
         let max_recordsets = self.config.max_rollback_recordsets;
-        let differences = differences(tx, zone.id, target_generation, max_recordsets).await?;
+        let Differences { changed_at, entries: differences, .. } =
+            start.read_on(tx, zone.id, max_recordsets).await?;
+        if differences.len() > max_recordsets {
+            return Err(refusals::changeset_size(max_recordsets).into());
+        }
         let names = differences.iter().map(|entry| &entry.name);
         let existing =
             recordsets::load_changeset_context(tx, &zone, names, &[], self.config.quota_rules()).await?;
@@ -111,37 +139,40 @@ fn conflicting(existing: &ChangesetContext, wanted: &[JournalEntry]) -> Vec<Subj
     found.into_iter().map(|set| Subject::Named(set.name.clone(), set.kind)).collect()
 }
 
-/// Net changes of users' recordsets since a generation, one entry per recordset.
-async fn differences(
-    tx: &mut dyn Tx,
-    zone: ZoneId,
+/// The net changes of users' recordsets since a generation, as far as the journal has been read.
+#[derive(Debug, Clone)]
+pub(super) struct Differences {
     since: Generation,
-    max_recordsets: usize,
-) -> Result<Vec<JournalEntry>, CentralError> {
-    let newest = Generation::new(u64::MAX);
-    let mut folded: Vec<JournalEntry> = Vec::new();
-    let mut after = since;
-    loop {
-        let mut page = journal::unmanaged_between(tx, zone, after, newest, PAGE_SIZE).await?;
-        let is_last = u64::try_from(page.len()).is_ok_and(|count| count < PAGE_SIZE);
-        if let Some(last) = page.last().map(|entry| entry.generation).filter(|_| !is_last) {
-            // The last generation may continue past this page.
-            let whole = page.iter().take_while(|entry| entry.generation < last).count();
-            if whole == 0 {
-                page = journal::unmanaged_between(tx, zone, after, last, u64::MAX).await?;
-                after = last;
-            } else {
-                after = page.get(whole.saturating_sub(1)).map_or(last, |entry| entry.generation);
-                page.truncate(whole);
-            }
+    /// The time of the first change after `since`.
+    changed_at: Option<Timestamp>,
+    read_upto: Generation,
+    /// One per recordset.
+    entries: Vec<JournalEntry>,
+}
+
+impl Differences {
+    /// Starts at a serial, with nothing read. `None` if the journal does not reach back to it.
+    async fn start(tx: &mut dyn Tx, m: &RollbackZone) -> Result<Option<Self>, StoreError> {
+        let Some(since) = history::generation_of(tx, m.zone_id, m.serial).await? else { return Ok(None) };
+        let changed_at = journal::next_change(tx, m.zone_id, since).await?;
+        Ok(Some(Self { since, changed_at, read_upto: since, entries: Vec::new() }))
+    }
+
+    /// Reads to the end of the journal, or until more than `max_recordsets` differ.
+    async fn read_on(
+        mut self,
+        tx: &mut dyn Tx,
+        zone: ZoneId,
+        max_recordsets: usize,
+    ) -> Result<Self, StoreError> {
+        while self.entries.len() <= max_recordsets
+            && let Some(end) = journal::page_end(tx, zone, self.read_upto, PAGE_SIZE).await?
+        {
+            let page = journal::unmanaged_between(tx, zone, self.read_upto, end, u64::MAX).await?;
+            // Folding drops a set that was created and deleted; a later entry can add it again.
+            self.entries = delta::fold(self.entries.into_iter().chain(page));
+            self.read_upto = end;
         }
-        // Folding drops a set that was created and deleted; a later entry can add it again.
-        folded = delta::fold(folded.into_iter().chain(page));
-        if folded.len() > max_recordsets {
-            return Err(refusals::changeset_size(max_recordsets).into());
-        }
-        if is_last {
-            return Ok(folded);
-        }
+        Ok(self)
     }
 }
