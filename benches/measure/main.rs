@@ -2,7 +2,7 @@
 //!
 //! `cargo bench --profile ci --bench measure` runs everything. To select parts, name them after `--`: `changes`,
 //! `bind`, `nameservers`, `writes`, `dns`, `dnssec`, `large`, `files`, `start`, `import`, `metrics`, `migrate`, `peers`,
-//! `size`, `updates`, `lists`, `audit`, `tokens`, `floods`.
+//! `size`, `updates`, `lists`, `audit`, `tokens`, `neighbours` (which includes `floods`).
 //! `bind`, `dns`, `large` and `updates` need BIND 9, and `migrate` needs MariaDB (`scripts/lib/install.sh`).
 //! The part `sizing` needs Knot and 10 GB of disk.
 //!
@@ -31,6 +31,7 @@ mod large;
 mod lists;
 mod metrics;
 mod migrate;
+mod neighbours;
 mod peers;
 mod powerdns;
 mod seasoned;
@@ -112,6 +113,9 @@ async fn main() {
     }
     if wanted("tokens") {
         tokens::measure(&mut table).await;
+    }
+    if wanted("neighbours") {
+        neighbours::measure(&mut table);
     }
     table.print();
 }

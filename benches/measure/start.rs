@@ -18,8 +18,11 @@ pub(crate) fn measure(table: &mut Table) {
 
 /// Formats a memory field of `/proc/PID/status`, such as `VmRSS`.
 pub(crate) fn memory(pid: u32, figure: &str) -> String {
+    format!("{:.0} MB", memory_kib(pid, figure) as f64 / 1024.0)
+}
+
+pub(crate) fn memory_kib(pid: u32, figure: &str) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix(figure)).unwrap();
-    let kilobytes: f64 = line.trim_matches([':', '\t', ' ']).trim_end_matches(" kB").parse().unwrap();
-    format!("{:.0} MB", kilobytes / 1024.0)
+    line.trim_matches([':', '\t', ' ']).trim_end_matches(" kB").parse().unwrap()
 }

@@ -80,6 +80,9 @@ pub(super) struct RouteEntry {
     routes: Vec<Route>,
     otherwise: Option<Route>,
     operations: Vec<(Method, Describe)>,
+    /// The methods of the operations that have no description.
+    #[cfg(test)]
+    undocumented: Vec<Method>,
 }
 
 impl Routes {
@@ -95,7 +98,14 @@ impl Routes {
         F::Output: Responder + 'static,
     {
         let otherwise = Some(route(web::route(), otherwise, false));
-        let entry = RouteEntry { path: path.into(), routes: Vec::new(), otherwise, operations: Vec::new() };
+        let entry = RouteEntry {
+            path: path.into(),
+            routes: Vec::new(),
+            otherwise,
+            operations: Vec::new(),
+            #[cfg(test)]
+            undocumented: Vec::new(),
+        };
         self.entries.push(entry);
         let last = self.entries.len() - 1;
         #[expect(clippy::indexing_slicing, reason = "the entry was pushed two lines above")]
@@ -230,7 +240,8 @@ impl RouteEntry {
         A: FromRequest + 'static,
         F::Output: Responder + 'static,
     {
-        self.undocumented(method, handler, false)
+        self.routes.push(route(web::method(method), handler, false));
+        self
     }
 
     /// Adds a handler that the OpenAPI document does not list.
@@ -245,6 +256,8 @@ impl RouteEntry {
         A: FromRequest + 'static,
         F::Output: Responder + 'static,
     {
+        #[cfg(test)]
+        self.undocumented.push(method.clone());
         self.routes.push(route(web::method(method), handler, is_within_rules));
         self
     }
@@ -321,6 +334,44 @@ mod tests {
         }
         let answers = answers(table, paths).await;
         assert_eq!(answers.len(), table().entries.len() + 1, "every entry and the fallback");
+    }
+
+    /// A request's method and path, without its query and the names of its placeholders.
+    fn shape(request: &str) -> String {
+        let segments = request.split('?').next().unwrap().split('/');
+        Vec::from_iter(segments.map(|segment| if segment.starts_with('{') { "{}" } else { segment }))
+            .join("/")
+    }
+
+    #[actix_web::test]
+    async fn neighbours_benchmark_has_inputs_for_exactly_the_operations() {
+        use crate::config::AdminExtension::{Quotas, Reports, Zones};
+        use crate::http::{ApiSettings, metrics, powerdns, root};
+
+        let settings =
+            ApiSettings { admin_extensions: vec![Quotas, Reports, Zones], ..ApiSettings::default() };
+        let mut operations = BTreeSet::new();
+        for table in root::tables(&settings).into_iter().chain([metrics::routes(), powerdns::routes()]) {
+            for entry in &table.entries {
+                let methods = entry.operations.iter().map(|(method, _)| method).chain(&entry.undocumented);
+                operations
+                    .extend(methods.map(|method| shape(&format!("{method} {}{}", table.prefix, entry.path))));
+            }
+        }
+        let file = "benches/measure/neighbours/inputs.rs";
+        let text = std::fs::read_to_string(format!("{}/{file}", env!("CARGO_MANIFEST_DIR"))).unwrap();
+        let entries = text
+            .lines()
+            .map(str::trim)
+            .filter(|line| line.starts_with("input(") || line.starts_with("plain("));
+        let mut inputs: BTreeSet<_> = entries.map(|line| shape(line.split('"').nth(1).unwrap())).collect();
+        assert!(inputs.remove("UPDATE"), "{file} has no dynamic update");
+        let (missing, unknown): (Vec<_>, Vec<_>) =
+            (operations.difference(&inputs).collect(), inputs.difference(&operations).collect());
+        assert!(
+            missing.is_empty() && unknown.is_empty(),
+            "{file} lacks {missing:?}, and has unknown {unknown:?}"
+        );
     }
 
     /// The real `/v2` paths, each returning its matched pattern.

@@ -31,7 +31,7 @@ const VERSION: &str = "4.7.0";
 const WITHIN_RULES: bool = true;
 const BEYOND_RULES: bool = false;
 
-fn routes() -> Routes {
+pub(super) fn routes() -> Routes {
     let mut routes = Routes::with_prefix("/api");
     let path = |rest: &str| format!("/v1/servers/localhost{rest}");
     routes.at("", wrong_method).undocumented(Method::GET, versions, WITHIN_RULES);
