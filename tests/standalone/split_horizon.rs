@@ -5,6 +5,7 @@ use std::process::Command;
 use serde_json::json;
 
 use crate::support::metrics::Scrape;
+use crate::support::powerdns::replace;
 use crate::support::server::Server;
 
 const PUBLIC: &str = "0a0a0a0a-0000-4000-8000-000000000001";
@@ -67,4 +68,31 @@ fn unsigned_requests_see_the_configured_pools() {
     for zone in ["one.example", "corp.example"] {
         assert!(dig(&server, &[zone, "AXFR"]).contains("ns.inner.test."), "{}", server.log());
     }
+}
+
+#[test]
+fn powerdns_write_to_a_name_in_two_pools_is_logged() {
+    const WARNING: &str = "exists in several pools";
+    let folder = tempfile::tempdir().unwrap();
+    let settings = format!(
+        "[api]\npowerdns = true\n\
+         [central]\ndefault_pool_id = \"{PUBLIC}\"\nscheduler_filters = [\"pool_id_attribute\"]\n"
+    );
+    let pool = |name: &str, id: &str| {
+        format!("- {{ name: {name}, id: {id}, ns_records: [{{ hostname: ns.test., priority: 1 }}] }}\n")
+    };
+    let server = Server::serve(folder.path(), &settings, |_| pool("public", PUBLIC) + &pool("inner", CORP));
+    let key = json!({"name": "k", "algorithm": "hmac-sha256", "secret": SECRET, "scope": "POOL", "resource_id": CORP});
+    server.expect(201, "POST", "/v2/tsigkeys", Some(&key));
+    let path = "/api/v1/servers/localhost/zones/one.example.";
+    let patch = json!({"rrsets": [replace("www.one.example.", "A", &["10.0.0.5"])]});
+    let [_, public] = [CORP, PUBLIC].map(|pool| {
+        let zone = json!({"name": "one.example.", "email": "a@example.org", "attributes": {"pool_id": pool}});
+        let zone = server.expect(202, "POST", "/v2/zones", Some(&zone));
+        server.expect(200, "GET", path, None);
+        server.expect(204, "PATCH", path, Some(&patch));
+        zone["id"].as_str().unwrap().to_owned()
+    });
+    until_logged(&server, &["WARN", WARNING, "one.example.", &public]);
+    assert_eq!(server.log().matches(WARNING).count(), 1);
 }

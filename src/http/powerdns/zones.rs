@@ -16,15 +16,15 @@ use super::view::ZoneView;
 use super::zone_body::ZoneBody;
 use super::zone_id::ZoneName;
 use crate::actors::central::api::powerdns::{
-    DELETION_PENDING, FindPowerdnsZones, GetPowerdnsZone, PatchRrsets, Selection, SetEchoedFields,
-    ZoneContent, ZoneSummary,
+    ChoosePowerdnsZone, DELETION_PENDING, FindPowerdnsZones, GetPowerdnsZone, PatchRrsets, Selection,
+    SetEchoedFields, ZoneContent, ZoneSummary,
 };
 use crate::actors::central::api::zones::{DeleteZone, UpdateZone};
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::zone::ZoneChanges;
 use crate::http::context::Ctx;
-use crate::http::error::{ApiError, json};
+use crate::http::error::{ApiError, UPGRADE_INCOMPLETE, json};
 use crate::http::extract::body::Streamed;
 use crate::http::v2::Answer;
 
@@ -63,7 +63,7 @@ pub(super) async fn create(ctx: Ctx, body: Streamed) -> Answer {
 }
 
 pub(super) async fn patch(ctx: Ctx, ZoneName(name): ZoneName, body: Streamed) -> Answer {
-    let zone = find(&ctx, name).await?;
+    let zone = find_for_change(&ctx, name).await?;
     let body: PatchBody = read_json(body).await?;
     let changes = rrsets::changes(&body.rrsets, &zone.name, &ctx.api.settings.supported_types, None)?;
     let patched = ctx.central(PatchRrsets { zone_id: zone.id, changes }).await;
@@ -72,7 +72,7 @@ pub(super) async fn patch(ctx: Ctx, ZoneName(name): ZoneName, body: Streamed) ->
 }
 
 pub(super) async fn update(ctx: Ctx, ZoneName(name): ZoneName, body: Streamed) -> Answer {
-    let zone = find(&ctx, name).await?;
+    let zone = find_for_change(&ctx, name).await?;
     let (changes, masters) = read_json::<ZoneBody>(body).await?.update(&zone)?;
     // The masters go first, because only they can be refused to a caller who may update the zone.
     if masters.is_some() {
@@ -84,7 +84,7 @@ pub(super) async fn update(ctx: Ctx, ZoneName(name): ZoneName, body: Streamed) -
 }
 
 pub(super) async fn delete(ctx: Ctx, ZoneName(name): ZoneName) -> Answer {
-    let zone = find(&ctx, name).await?;
+    let zone = ctx.central(ChoosePowerdnsZone { name, is_deletion: true }).await?;
     ctx.central(DeleteZone { id: zone.id }).await?;
     Ok(HttpResponse::NoContent().finish())
 }
@@ -96,6 +96,14 @@ pub(super) async fn notify(ctx: Ctx, ZoneName(name): ZoneName) -> Answer {
 
 async fn find(ctx: &Ctx, name: Name) -> Result<ZoneSummary, ApiError> {
     Ok(ctx.central(GetPowerdnsZone { name, rrsets: Selection::Nothing }).await?.zone)
+}
+
+/// A central of release 0.3.0 chooses the same zone, without the warning.
+async fn find_for_change(ctx: &Ctx, name: Name) -> Result<ZoneSummary, ApiError> {
+    match ctx.central(ChoosePowerdnsZone { name: name.clone(), is_deletion: false }).await {
+        Err(error) if error.is(UPGRADE_INCOMPLETE) => find(ctx, name).await,
+        chosen => chosen,
+    }
 }
 
 fn name_parameter(ctx: &Ctx, parameter: &str) -> Result<Option<Name>, ApiError> {

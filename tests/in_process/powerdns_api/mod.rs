@@ -174,6 +174,26 @@ fn rules_of_a_token_choose_between_pools() {
 }
 
 #[test]
+fn name_in_two_pools_is_not_deleted() {
+    run(async {
+        let site = Site::with(|_| ()).await?;
+        let (admin, other) = (&site.admin, site.namesake().await);
+        let refusal = admin.expect(422, "DELETE", ZONE, Value::Null).await;
+        assert!(refusal["error"].to_string().contains("exists in 2 pools"), "{refusal}");
+        // Rules choose a zone, but never allow its deletion.
+        site.limited_to(&[&other]).await.expect(403, "DELETE", ZONE, Value::Null).await;
+        for zone in [&site.zone, &other] {
+            assert_ne!(admin.get(&format!("/v2/zones/{zone}")).await["action"], "DELETE");
+        }
+
+        admin.expect(202, "DELETE", &format!("/v2/zones/{other}"), Value::Null).await;
+        admin.expect(204, "DELETE", ZONE, Value::Null).await;
+        admin.expect(404, "DELETE", ZONE, Value::Null).await;
+        Ok(())
+    });
+}
+
+#[test]
 fn plan_for_a_name_in_two_pools_needs_the_id_of_the_zone() {
     run(async {
         let site = Site::with(|_| ()).await?;

@@ -19,6 +19,7 @@ use crate::rpcs;
 rpcs! { @visibility pub(crate), Central;
     "find_powerdns_zones"  FindPowerdnsZones  => Vec<ZoneSummary>, repeatable;
     "get_powerdns_zone"    GetPowerdnsZone    => ZoneContent,      repeatable;
+    "choose_powerdns_zone" ChoosePowerdnsZone => ZoneSummary,      repeatable;
     "create_powerdns_zone" CreatePowerdnsZone => (),               once;
     "set_echoed_fields"    SetEchoedFields    => (),               once, key = zone_id;
     "patch_rrsets"         PatchRrsets        => (),               once, key = zone_id;
@@ -39,6 +40,14 @@ pub(crate) struct FindPowerdnsZones {
 pub(crate) struct GetPowerdnsZone {
     pub name: Name,
     pub rrsets: Selection,
+}
+
+/// Returns the caller's zone of this name for a write, and logs a warning if the name is ambiguous.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ChoosePowerdnsZone {
+    pub name: Name,
+    /// Refuses an ambiguous name, because a repeated deletion would take the next zone.
+    pub is_deletion: bool,
 }
 
 /// Which recordsets of a zone to return.

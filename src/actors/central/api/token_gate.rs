@@ -9,7 +9,7 @@ use super::details::{FindPreviousSerials, FindSigningStates, GetNameserverNames,
 use super::dnssec::FindDnssecEvents;
 use super::lookups::{CancelSearch, FindExactFirst};
 use super::outbox::EmitFault;
-use super::powerdns::{FindPowerdnsZones, GetPowerdnsZone, PatchRrsets};
+use super::powerdns::{ChoosePowerdnsZone, FindPowerdnsZones, GetPowerdnsZone, PatchRrsets};
 use super::propagation::GetPropagation;
 use super::recordsets::{CreateRecordset, DeleteRecordset, FindRecordsets, GetRecordset, UpdateRecordset};
 use super::warnings::GetZoneWarnings;
@@ -43,6 +43,7 @@ const WITHIN_RULES: &[&str] = &[
     ApplyChangeset::NAME,
     FindPowerdnsZones::NAME,
     GetPowerdnsZone::NAME,
+    ChoosePowerdnsZone::NAME,
     PatchRrsets::NAME,
     // These two concern only the request that sends them.
     CancelSearch::NAME,

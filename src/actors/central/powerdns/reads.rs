@@ -6,7 +6,7 @@ use std::collections::HashSet;
 
 use super::namesakes;
 use crate::actors::central::api::powerdns::{
-    FindPowerdnsZones, GetPowerdnsZone, Rrset, Selection, ZoneContent, ZoneSummary,
+    ChoosePowerdnsZone, FindPowerdnsZones, GetPowerdnsZone, Rrset, Selection, ZoneContent, ZoneSummary,
 };
 use crate::actors::central::api::zones::FindZones;
 use crate::actors::central::error::CentralError;
@@ -14,7 +14,7 @@ use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name::Name;
-use crate::domain::ids::ZoneId;
+use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::page::{Direction, PageRequest, ZoneFilter, ZoneSortKey};
 use crate::domain::zone::recordset::Recordset;
 use crate::domain::zone::{Zone, alias};
@@ -73,7 +73,48 @@ impl Handle<GetPowerdnsZone> for CentralService {
     }
 }
 
+impl Handle<ChoosePowerdnsZone> for CentralService {
+    async fn handle(&self, cx: &Cx, m: ChoosePowerdnsZone) -> Result<ZoneSummary, Fault> {
+        let name = &m.name;
+        let chosen = self.store.read(|tx| {
+            Box::pin(async {
+                let (zone, count) = self.choose_by_name(tx, cx, name).await?;
+                if count > 1 && m.is_deletion {
+                    return Err(ambiguous_deletion(name, count).into());
+                } else if count > 1 {
+                    tracing::warn!(
+                        zone = %name,
+                        zone_id = %zone.id,
+                        project = cx.caller.project.as_ref().map(ProjectId::as_str),
+                        user = cx.caller.user.as_deref(),
+                        "PowerDNS API write names a zone that exists in several pools; using the default pool's"
+                    );
+                }
+                Ok::<_, CentralError>(summaries(tx, &[zone]).await?.pop())
+            })
+        });
+        chosen.await?.ok_or_else(refusals::zone_not_found)
+    }
+}
+
 impl CentralService {
+    /// Returns the zone that a name stands for, and how many zones of that name the caller can see.
+    async fn choose_by_name(
+        &self,
+        tx: &mut dyn Tx,
+        cx: &Cx,
+        name: &Name,
+    ) -> Result<(Zone, usize), CentralError> {
+        let mut found = namesakes(tx, cx, name).await?;
+        found.retain(|zone| !zone.progress.is_deleting());
+        let count = found.len();
+        let zone = found.into_iter().find(|zone| count == 1 || zone.pool_id == self.config.default_pool_id);
+        let zone =
+            zone.ok_or_else(|| if count == 0 { refusals::zone_not_found() } else { ambiguous(name) })?;
+        self.allow_zone(cx, Rule::GetZone, &zone)?;
+        Ok((zone, count))
+    }
+
     /// Returns `None` if the zone is too large for `effort`.
     async fn read_by_name(
         &self,
@@ -82,17 +123,7 @@ impl CentralService {
         m: &GetPowerdnsZone,
         effort: Effort,
     ) -> Result<Option<ZoneContent>, CentralError> {
-        let mut found = namesakes(tx, cx, &m.name).await?;
-        found.retain(|zone| !zone.progress.is_deleting());
-        let zone = match found.as_slice() {
-            [] => return Err(refusals::zone_not_found().into()),
-            [zone] => zone,
-            several => {
-                let in_default_pool = several.iter().find(|zone| zone.pool_id == self.config.default_pool_id);
-                in_default_pool.ok_or_else(|| ambiguous(&m.name))?
-            }
-        };
-        self.allow_zone(cx, Rule::GetZone, zone)?;
+        let (zone, _) = &self.choose_by_name(tx, cx, &m.name).await?;
         if m.rrsets != Selection::Nothing {
             self.allow(cx, Rule::FindRecordsets, &Target::owned_by(cx.caller.project.as_ref()))?;
         }
@@ -177,6 +208,12 @@ fn shown(zone: &Zone, sets: Vec<Recordset>) -> Vec<Rrset> {
 fn ambiguous(name: &Name) -> Fault {
     refusals::bad_request(&format!(
         "The zone {name} exists in several pools, but not in the default pool; use a token whose rules name one"
+    ))
+}
+
+fn ambiguous_deletion(name: &Name, count: usize) -> Fault {
+    refusals::bad_request(&format!(
+        "The zone {name} exists in {count} pools, so none was deleted; delete one by its id, with DELETE /v2/zones/ID"
     ))
 }
 
