@@ -4,7 +4,9 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use hyper::Method;
 use hyper::header::{HeaderName, HeaderValue};
+use ordain::domain::dns::name::Name;
 use ordain::domain::ids::StaticTokenId;
+use ordain::domain::zone::update::key::Grant;
 use serde_json::{Value, json};
 
 use super::output::{Column, fields, printable, table, text};
@@ -21,6 +23,8 @@ const COLUMNS: [Column; 8] = [
     ("ID", "id"),
 ];
 
+const WHOLE_NAME: &str = "a pattern covers the whole name, with its final dot";
+
 /// What narrows a new token.
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(in crate::cli) struct Restrictions {
@@ -28,7 +32,7 @@ pub(in crate::cli) struct Restrictions {
     #[arg(long = "zone", value_name = "ZONE")]
     zones: Vec<String>,
     /// Patterns for the full names that the token may change in those zones, with their final dot; * matches any
-    /// characters. Defaults to all.
+    /// characters. Each zone gets those that can match in it. Defaults to all.
     #[arg(long, value_name = "PATTERN,...", value_delimiter = ',', requires = "zones")]
     names: Option<Vec<String>>,
     /// The record types that the token may change in those zones. Defaults to all.
@@ -76,10 +80,18 @@ impl Connection {
             project.map(HeaderValue::try_from).transpose().context("--project has invalid characters")?;
         self.project_header = project.map(|id| (HeaderName::from_static("x-auth-sudo-project-id"), id));
         self.run(async |client| {
-            let mut rules = Vec::new();
+            let (mut rules, mut apexes) = (Vec::new(), Vec::new());
             for zone in &zones {
-                rules.push(
-                    json!({"zone_id": text(&client.zone(zone).await?, "id"), "names": names, "types": types}),
+                let zone = client.zone(zone).await?;
+                let apex = Name::parse(&text(&zone, "name"))?;
+                let own = names.as_deref().map(|all| patterns_in(all, &apex)).transpose()?;
+                rules.push(json!({"zone_id": text(&zone, "id"), "names": own, "types": types}));
+                apexes.push(apex);
+            }
+            for pattern in names.iter().flatten() {
+                ensure!(
+                    apexes.iter().any(|apex| Grant::pattern_fits(pattern, apex)),
+                    "'{pattern}' in --names matches no name in the given zones; {WHOLE_NAME}"
                 );
             }
             body.insert("rules".into(), json!((!zones.is_empty()).then_some(rules)));
@@ -159,6 +171,13 @@ impl Selection {
         );
         found.pop().with_context(|| format!("the API has no token {name}; a static token needs --config"))
     }
+}
+
+/// The patterns that can match in a zone. Fails if there are none, because a rule without patterns covers all names.
+fn patterns_in<'a>(all: &'a [String], apex: &Name) -> anyhow::Result<Vec<&'a String>> {
+    let own: Vec<_> = all.iter().filter(|pattern| Grant::pattern_fits(pattern, apex)).collect();
+    ensure!(!own.is_empty(), "no pattern in --names matches a name in {apex}; {WHOLE_NAME}");
+    Ok(own)
 }
 
 /// Adds the field `zones`: the number of zones that the token's rules name, or `all`.

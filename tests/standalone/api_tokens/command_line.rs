@@ -37,6 +37,19 @@ fn tokens_are_managed_over_the_api_and_in_the_database() {
     assert!(run(0, "show watcher").contains("example.org. (read only)"));
     run(2, "create x --types TXT");
 
+    let both = "create home --zone example.org --zone example.net --names";
+    assert!(run(1, &format!("{both} home.example.org.")).contains("matches a name in example.net."));
+    assert!(run(1, &format!("{both} a.*,home.example.com.")).contains("'home.example.com.' in --names"));
+    let home = run(0, &format!("{both} home.example.org.,home.example.net.,a.* --json"));
+    assert_eq!(
+        serde_json::from_str::<Value>(&home).unwrap()["rules"],
+        json!([
+            {"zone_id": org, "names": ["home.example.org.", "a.*"], "types": null},
+            {"zone_id": net, "names": ["home.example.net.", "a.*"], "types": null},
+        ])
+    );
+    run(0, "revoke home");
+
     run(0, &format!("create colleague --project p2 --url http://{}", server.api()));
     assert!(run(0, "list").lines().count() == 3 && run(0, "list --all-projects").contains("colleague"));
     run(0, "revoke certbot");

@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::domain::dns::name_pattern::{Candidate, Pattern};
+use crate::domain::dns::name::Name;
+use crate::domain::dns::name_pattern::{Candidate, Pattern, may_match_in};
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::tsig_key::TsigAlgorithm;
 use crate::domain::ids::{ProjectId, UpdateKeyId, ZoneId};
@@ -42,6 +43,12 @@ impl Patterns {
 }
 
 impl Grant {
+    /// Whether a grant for `zone` may have this pattern: false if its end rules out every name of the zone.
+    #[must_use]
+    pub fn pattern_fits(pattern: &str, zone: &Name) -> bool {
+        may_match_in(pattern, zone)
+    }
+
     pub(crate) fn patterns(&self) -> Patterns {
         Patterns(self.names.as_ref().map(|all| all.iter().map(|text| Pattern::new(text)).collect()))
     }
