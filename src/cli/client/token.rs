@@ -130,11 +130,16 @@ impl Connection {
         selection: &Selection,
     ) -> anyhow::Result<()> {
         self.covering(selection).run(async |client| {
-            let tokens = match name {
+            let mut tokens = match name {
                 Some(name) => vec![selection.find(client, name).await?],
                 None => selection.list(client).await?,
             };
             ensure!(!tokens.is_empty(), "there is no token that this user made");
+            if tokens.len() > 1 {
+                // The caller's own token goes last, because every request after its revocation is refused.
+                let own = text(&client.get("/session").await?, "token_id");
+                tokens.sort_by_key(|token| text(token, "id") == own);
+            }
             for token in &tokens {
                 client.call(Method::DELETE, &path("/tokens", token), None).await?;
             }

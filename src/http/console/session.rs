@@ -2,21 +2,26 @@
 
 use std::collections::BTreeMap;
 
-use actix_web::HttpResponse;
+use actix_web::{HttpRequest, HttpResponse};
 use futures::future::join_all;
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::actors::central::api::tokens::AuthenticateToken;
 use crate::actors::central::api::zones::GetZone;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::auth::policy::{Decision, Target};
-use crate::domain::ids::ProjectId;
+use crate::domain::auth::static_token::{SecretToken, TokenHash};
+use crate::domain::ids::{ProjectId, StaticTokenId};
 use crate::domain::zone::{Zone, ZoneKind};
+use crate::http::auth::AUTH_TOKEN;
+use crate::http::auth::noauth::header;
 use crate::http::context::Ctx;
-use crate::http::error::json;
+use crate::http::error::{ApiError, json};
 use crate::http::openapi::{Operation, Parameter};
 use crate::http::routes::Routes;
 use crate::http::v2::{Answer, RuleView, method_not_allowed, zone_filter};
+use crate::transport::Cx;
 
 /// The reported policy rules whose target is the caller's project.
 const ON_PROJECT: &[Rule] = &[
@@ -60,6 +65,8 @@ struct Session<'a> {
     user_id: Option<&'a str>,
     project_id: Option<&'a ProjectId>,
     roles: Vec<String>,
+    /// The id of the caller's token, if `/v2/tokens` has it.
+    token_id: Option<StaticTokenId>,
     /// The rules of the caller's token. Null if it has none.
     rules: Option<Vec<RuleView>>,
     /// Whether the caller passes each of the policy rules that a user interface needs, by the rule's name.
@@ -82,7 +89,7 @@ pub(crate) fn routes(routes: &mut Routes) {
     });
 }
 
-async fn show(ctx: Ctx) -> Answer {
+async fn show(ctx: Ctx, request: HttpRequest) -> Answer {
     let (caller, console) = (&ctx.cx.caller, &ctx.api.console);
     let mdns = console.mdns.filter(|_| console.config.enabled);
     let zone = match zone_filter(ctx.query.get("zone_id"))? {
@@ -93,6 +100,7 @@ async fn show(ctx: Ctx) -> Answer {
         user_id: caller.user.as_deref(),
         project_id: caller.project.as_ref(),
         roles: caller.role_names(),
+        token_id: token_id(&ctx, &request).await?,
         rules: caller.rules().as_deref().map(RuleView::list),
         permissions: permissions(&ctx, zone.as_ref()).await,
         is_admin: ctx.may(Rule::AllTenants).await?,
@@ -100,6 +108,20 @@ async fn show(ctx: Ctx) -> Answer {
         update_port: mdns.map(|at| at.port()),
     };
     Ok(json(&mut HttpResponse::Ok(), &session))
+}
+
+/// The identity of a sign-in token lacks the id, so central looks that one up.
+async fn token_id(ctx: &Ctx, request: &HttpRequest) -> Result<Option<StaticTokenId>, ApiError> {
+    if let Some(id) = ctx.cx.caller.token_id() {
+        return Ok(id.parse().ok());
+    }
+    let secret = header(request.headers(), AUTH_TOKEN).unwrap_or_default();
+    if !ctx.api.auth.accepts_api_tokens() || !SecretToken::is_for_api(secret.trim()) {
+        return Ok(None);
+    }
+    let message = AuthenticateToken { hash: TokenHash::of(secret.trim()) };
+    let found = ctx.api.central.call(&Cx::system(ctx.cx.remaining()), message).await?;
+    Ok(found.map(|token| token.id))
 }
 
 /// Evaluates the reported rules for `zone`, or for a primary zone of the caller's project.

@@ -56,6 +56,9 @@ fn tokens_are_managed_over_the_api_and_in_the_database() {
     certbot.expect(401, "GET", "/v2/zones", None);
     run(1, "revoke --created-by p1-*");
     assert_eq!(run(0, "revoke --created-by p1-admin --all-projects").lines().count(), 3);
+    let [own, _] = ["own", "later"].map(|name| admin.token(&json!({ "name": name })));
+    let revoked = run_with(&[("ORDAIN_TOKEN", &own.secret)], 0, "revoke --created-by p1-admin");
+    assert!(revoked.lines().last().unwrap().starts_with("own "), "{revoked}");
     assert_eq!(run(0, "list --all-projects").lines().count(), 1);
 
     // The released forms mean the database, although ORDAIN_TOKEN is set.
