@@ -93,8 +93,9 @@ impl Ctx {
         Ok(self.api.policy.decide_rule(rule, caller, &target).await? == Decision::Allowed)
     }
 
-    /// Fails unless the caller may create a token or a key, which would outlast its Keystone token.
-    pub(super) async fn check_delegation(&self) -> Result<(), ApiError> {
+    /// Fails unless the caller may create a token or a key, which would outlast its Keystone token. Returns the
+    /// caller's name in Keystone.
+    pub(super) async fn check_delegation(&self) -> Result<Option<String>, ApiError> {
         self.api.auth.check_delegation(self.token.as_ref()).await
     }
 

@@ -18,6 +18,7 @@ use crate::support::{Caller, Rig, on_every_wire};
 
 on_every_wire!(
     secret_is_shown_once,
+    keys_of_all_own_zones_are_listed,
     invalid_keys_are_rejected,
     key_is_copied_without_showing_its_secret,
     only_the_owner_of_both_zones_copies_a_key,
@@ -43,6 +44,7 @@ fn secret_is_shown_once(wire: &Wire) {
         let expected = json!({
             "id": made.id(), "zone_id": zone, "project_id": "p1", "name": "Certbot", "algorithm": "hmac-sha256",
             "names": ["_acme-challenge.*"], "types": ["TXT", "DHCID"], "created_at": "2026-11-23T00:43:10.000000",
+            "created_by": "noauth-user", "created_by_name": null, "token_created_by": null,
             "links": {"self": url, "zone": format!("http://dns.example/v2/zones/{zone}")},
         });
         assert_eq!((&made.body, &member.get(&one).await.body), (&expected, &expected));
@@ -62,6 +64,32 @@ fn secret_is_shown_once(wire: &Wire) {
         let events: Vec<_> = told.iter().filter_map(|(event, _)| event.strip_prefix("dns.update_key.")).collect();
         assert_eq!(events, ["create", "create", "delete"]);
         assert!(!format!("{told:?}{:?}", rig.kept_outcomes().await).contains(secret));
+    });
+}
+
+fn keys_of_all_own_zones_are_listed(wire: &Wire) {
+    wire.run(async {
+        const ALL: &str = "/v2/update_keys?sort_key=name";
+        let rig = Rig::on(wire).await;
+        let (one, two) = (rig.member(), rig.of("p2", "member,reader"));
+        let mut made = Vec::new();
+        for (owner, name) in [(&one, "a.example."), (&two, "b.example."), (&one, "c.example.")] {
+            let zone = format!("/v2/zones/{}", owner.zone(name).await);
+            let id = owner.post(&format!("{zone}/update_keys"), json!({ "name": name })).await.id();
+            made.push((zone, id));
+        }
+        let (zone, id) = &made[0];
+        assert_eq!(one.post(&format!("{zone}/shares"), json!({"target_project_id": "p2"})).await.status, 201);
+        assert_eq!(one.get(ALL).await.column("update_keys", "zone_name"), ["a.example.", "c.example."]);
+        assert_eq!(two.get(ALL).await.column("update_keys", "zone_name"), ["b.example."]);
+        let admin = rig.of("p9", "admin").with("X-Auth-All-Projects", "true");
+        assert_eq!(admin.get(ALL).await.column("update_keys", "project_id"), ["p1", "p2", "p1"]);
+        rig.of("p1", "guest").get(ALL).await.refused(403, "forbidden");
+
+        assert_eq!(one.delete(&format!("{zone}/update_keys/{id}")).await.status, 204);
+        let rest = format!("{ALL}&marker={id}");
+        assert_eq!(one.get(&rest).await.column("update_keys", "name"), ["c.example."]);
+        assert_eq!(two.get(&rest).await.status, 400);
     });
 }
 

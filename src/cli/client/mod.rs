@@ -6,6 +6,7 @@
 
 mod apex;
 pub(super) mod apply;
+mod creator;
 mod deletion;
 mod dnssec;
 mod edit;
@@ -86,6 +87,12 @@ fn read_token(path: &Path) -> anyhow::Result<String> {
 }
 
 impl Connection {
+    /// Acts on all projects, or else on the token's.
+    fn covering(self, all_projects: bool) -> Self {
+        let all = (HeaderName::from_static("x-auth-all-projects"), HeaderValue::from_static("true"));
+        Self { project_header: all_projects.then_some(all), ..self }
+    }
+
     fn run(self, command: impl AsyncFnOnce(&Client) -> anyhow::Result<()>) -> anyhow::Result<()> {
         let base = self.url.trim_end_matches('/').trim_end_matches("/v2");
         ensure!(

@@ -2,6 +2,7 @@
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use hyper::Method;
 use hyper::header::{HeaderName, HeaderValue};
 use ordain::domain::dns::name::Name;
@@ -10,14 +11,15 @@ use ordain::domain::zone::update::key::Grant;
 use serde_json::{Value, json};
 
 use super::output::{Column, fields, printable, table, text};
-use super::{Client, Connection, path};
+use super::{Client, Connection, creator, path};
 
-const COLUMNS: [Column; 8] = [
+const COLUMNS: [Column; 9] = [
     ("NAME", "name"),
     ("PROJECT", "project_id"),
     ("ROLES", "roles"),
     ("ZONES", "zones"),
     ("CREATED BY", "created_by"),
+    ("CREATOR'S NAME", "created_by_name"),
     ("EXPIRES", "expires_at"),
     ("LAST USED", "last_used_at"),
     ("ID", "id"),
@@ -49,8 +51,8 @@ pub(in crate::cli) struct Restrictions {
 /// Which tokens a command covers.
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub(in crate::cli) struct Selection {
-    /// Only the tokens that this user made.
-    #[arg(long, value_name = "USER")]
+    /// Only the tokens that the user with this id or name made.
+    #[arg(long, value_name = "USER", value_parser = NonEmptyStringValueParser::new())]
     created_by: Option<String>,
     /// The tokens of users who have signed in to the console, instead of the others.
     #[arg(long)]
@@ -105,15 +107,14 @@ impl Connection {
     }
 
     pub(in crate::cli) fn list_tokens(self, selection: &Selection) -> anyhow::Result<()> {
-        self.covering(selection).run(async |client| {
+        self.covering(selection.all_projects).run(async |client| {
             let tokens = selection.list(client).await?;
-            let rows: Vec<Value> = tokens.iter().map(with_zone_count).collect();
-            client.print(&tokens, || table(&COLUMNS, &rows))
+            client.print(&tokens, || token_table(&tokens))
         })
     }
 
     pub(in crate::cli) fn show_token(self, name: &str, selection: &Selection) -> anyhow::Result<()> {
-        self.covering(selection).run(async |client| {
+        self.covering(selection.all_projects).run(async |client| {
             let token = selection.find(client, name).await?;
             let mut shown = token.clone();
             for rule in shown.get_mut("rules").and_then(Value::as_array_mut).into_iter().flatten() {
@@ -123,16 +124,17 @@ impl Connection {
         })
     }
 
-    /// Revokes the named token, or else all selected ones, which it then prints.
+    /// Revokes the named token, or else all that one user made, which it then prints.
     pub(in crate::cli) fn revoke_tokens(
         self,
         name: Option<&str>,
         selection: &Selection,
     ) -> anyhow::Result<()> {
-        self.covering(selection).run(async |client| {
-            let mut tokens = match name {
-                Some(name) => vec![selection.find(client, name).await?],
-                None => selection.list(client).await?,
+        self.covering(selection.all_projects).run(async |client| {
+            let mut tokens = match (name, &selection.created_by) {
+                (Some(name), _) => vec![selection.find(client, name).await?],
+                (None, Some(user)) => creator::of_one_user(&selection.of_all_users(client).await?, user)?,
+                (None, None) => Vec::new(),
             };
             ensure!(!tokens.is_empty(), "there is no token that this user made");
             if tokens.len() > 1 {
@@ -140,28 +142,23 @@ impl Connection {
                 let own = text(&client.get("/session").await?, "token_id");
                 tokens.sort_by_key(|token| text(token, "id") == own);
             }
-            for token in &tokens {
-                client.call(Method::DELETE, &path("/tokens", token), None).await?;
-            }
-            let rows: Vec<Value> = tokens.iter().map(with_zone_count).collect();
-            client.print(&tokens, || if name.is_some() { String::new() } else { table(&COLUMNS, &rows) })
+            let plain = |done: &[Value]| if name.is_some() { String::new() } else { token_table(done) };
+            creator::revoke(client, &tokens, |token| path("/tokens", token), plain).await
         })
-    }
-
-    fn covering(self, selection: &Selection) -> Self {
-        let all = (HeaderName::from_static("x-auth-all-projects"), HeaderValue::from_static("true"));
-        Self { project_header: selection.all_projects.then_some(all), ..self }
     }
 }
 
 impl Selection {
     async fn list(&self, client: &Client) -> anyhow::Result<Vec<Value>> {
-        let user = self.created_by.as_deref();
-        let filters = [("created_by", user), ("kind", self.sign_ins.then_some("sign_in"))];
-        let mut tokens = client.list("/tokens", &filters, ("tokens", "id")).await?;
-        // The API would take a `*` for a wildcard.
-        tokens.retain(|token| user.is_none_or(|user| text(token, "created_by") == user));
-        Ok(tokens)
+        let tokens = self.of_all_users(client).await?;
+        Ok(match &self.created_by {
+            Some(user) => creator::of_any_user(tokens, user),
+            None => tokens,
+        })
+    }
+
+    async fn of_all_users(&self, client: &Client) -> anyhow::Result<Vec<Value>> {
+        client.list("/tokens", &[("kind", self.sign_ins.then_some("sign_in"))], ("tokens", "id")).await
     }
 
     /// Finds a token by its name or id.
@@ -183,6 +180,10 @@ fn patterns_in<'a>(all: &'a [String], apex: &Name) -> anyhow::Result<Vec<&'a Str
     let own: Vec<_> = all.iter().filter(|pattern| Grant::pattern_fits(pattern, apex)).collect();
     ensure!(!own.is_empty(), "no pattern in --names matches a name in {apex}; {WHOLE_NAME}");
     Ok(own)
+}
+
+fn token_table(tokens: &[Value]) -> String {
+    table(&COLUMNS, &Vec::from_iter(tokens.iter().map(with_zone_count)))
 }
 
 /// Adds the field `zones`: the number of zones that the token's rules name, or `all`.

@@ -1,16 +1,40 @@
 //! `ordain zone update-key`.
 
-use anyhow::Context as _;
-use clap::Subcommand;
+use std::collections::HashSet;
+
+use anyhow::{Context as _, ensure};
+use clap::builder::NonEmptyStringValueParser;
+use clap::{Args, Subcommand};
 use hyper::Method;
 use ordain::domain::ids::UpdateKeyId;
 use serde_json::{Value, json};
 
 use super::output::{Column, fields, printable, table, text};
-use super::{Client, Connection, absolute, path};
+use super::{Client, Connection, absolute, creator, path};
 
-const COLUMNS: [Column; 5] =
-    [("NAME", "name"), ("NAMES", "names"), ("TYPES", "types"), ("CREATED", "created_at"), ("ID", "id")];
+const COLUMNS: [Column; 8] = [
+    ("NAME", "name"),
+    ("NAMES", "names"),
+    ("TYPES", "types"),
+    ("CREATED", "created_at"),
+    ("ID", "id"),
+    ("CREATED BY", "created_by"),
+    ("CREATOR'S NAME", "created_by_name"),
+    ("TOKEN CREATED BY", "token_created_by"),
+];
+/// Come first in a list of several zones' keys.
+const ZONE_COLUMNS: [Column; 2] = [("ZONE", "zone_name"), ("PROJECT", "project_id")];
+
+/// Which keys a command covers.
+#[derive(Debug, Args)]
+pub(in crate::cli) struct Selection {
+    /// Only the keys that the user with this id or name made, directly or with a token.
+    #[arg(long, value_name = "USER", value_parser = NonEmptyStringValueParser::new())]
+    created_by: Option<String>,
+    /// The zones of all projects. Needs the admin role.
+    #[arg(long)]
+    all_projects: bool,
+}
 
 #[derive(Debug, Subcommand)]
 pub(in crate::cli) enum UpdateKeyRequest {
@@ -36,19 +60,25 @@ pub(in crate::cli) enum UpdateKeyRequest {
         #[command(flatten)]
         api: Connection,
     },
-    /// List a zone's keys, without their secrets.
+    /// List keys, without their secrets.
     List {
-        /// The zone's name or id.
-        zone: String,
+        /// The zone's name or id. Defaults to all zones of the project.
+        zone: Option<String>,
+        #[command(flatten)]
+        selection: Selection,
         #[command(flatten)]
         api: Connection,
     },
-    /// Delete a key from one zone. Other zones keep their keys with the same secret.
+    /// Delete a key from one zone, or all that one user made. Other zones keep their keys with the same secret.
     Delete {
-        /// The zone's name or id.
-        zone: String,
+        /// The zone's name or id. With --created-by, it defaults to all zones of the project.
+        #[arg(required_unless_present = "created_by")]
+        zone: Option<String>,
         /// The key's name or id.
-        key: String,
+        #[arg(required_unless_present = "created_by", conflicts_with = "created_by")]
+        key: Option<String>,
+        #[command(flatten)]
+        selection: Selection,
         #[command(flatten)]
         api: Connection,
     },
@@ -66,16 +96,62 @@ impl UpdateKeyRequest {
                 let key = client.call(Method::POST, &collection(client, &zone).await?, Some(body)).await?;
                 client.print(&key, || if bind { key_file(&key) } else { fields(&key) })
             }),
-            Self::List { zone, api } => api.run(async |client| {
-                let keys = list(client, &collection(client, &zone).await?).await?;
-                client.print(&keys, || table(&COLUMNS, &keys))
+            Self::List { zone, selection, api } => api.covering(selection.all_projects).run(async |client| {
+                let mut keys = keys_of(client, zone.as_deref()).await?;
+                if let Some(user) = &selection.created_by {
+                    keys = creator::of_any_user(keys, user);
+                }
+                client.print(&keys, || key_table(zone.as_deref(), &keys))
             }),
-            Self::Delete { zone, key, api } => api.run(async |client| {
-                let (collection, key) = find(client, &zone, &key).await?;
-                client.call(Method::DELETE, &path(&collection, &key), None).await.map(drop)
-            }),
+            Self::Delete { zone, key, selection, api } => {
+                api.covering(selection.all_projects).run(async |client| {
+                    if let Some(user) = &selection.created_by {
+                        return delete_made_by(client, zone.as_deref(), user).await;
+                    }
+                    let (zone, key) =
+                        zone.as_ref().zip(key.as_ref()).context("give a zone and a key, or --created-by")?;
+                    let (collection, key) = find(client, zone, key).await?;
+                    client.call(Method::DELETE, &path(&collection, &key), None).await.map(drop)
+                })
+            }
         }
     }
+}
+
+/// Deletes and prints the keys that one user made, and warns of those that may have the same secret.
+async fn delete_made_by(client: &Client, zone: Option<&str>, user: &str) -> anyhow::Result<()> {
+    let all = keys_of(client, zone).await?;
+    let keys = creator::of_one_user(&all, user)?;
+    ensure!(!keys.is_empty(), "there is no update key that this user made");
+    let location = |key: &Value| {
+        path(&format!("{}/update_keys", path("/zones", &json!({"id": text(key, "zone_id")}))), key)
+    };
+    creator::revoke(client, &keys, location, |done| key_table(zone, done)).await?;
+    // A key that was made with --same-as has the project and the name of its source.
+    let family = |key: &Value| (text(key, "project_id"), absolute(&text(key, "name")).to_ascii_lowercase());
+    let families: HashSet<_> = keys.iter().map(family).collect();
+    let deleted: HashSet<_> = keys.iter().map(|key| text(key, "id")).collect();
+    for key in all.iter().filter(|key| families.contains(&family(key)) && !deleted.contains(&text(key, "id")))
+    {
+        let [name, zone] = ["name", "zone_name"].map(|field| printable(&text(key, field)));
+        crate::cli::warn(format_args!(
+            "the key {name} of {zone} stays, and may have the secret of a deleted one"
+        ));
+    }
+    Ok(())
+}
+
+/// The keys of one zone, or of all.
+async fn keys_of(client: &Client, zone: Option<&str>) -> anyhow::Result<Vec<Value>> {
+    match zone {
+        Some(zone) => list(client, &collection(client, zone).await?).await,
+        None => list(client, "/update_keys").await,
+    }
+}
+
+fn key_table(zone: Option<&str>, keys: &[Value]) -> String {
+    let zone_columns = ZONE_COLUMNS.into_iter().filter(|_| zone.is_none());
+    table(&Vec::from_iter(zone_columns.chain(COLUMNS)), keys)
 }
 
 /// The path of a zone's keys.

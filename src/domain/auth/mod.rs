@@ -2,6 +2,7 @@
 
 pub mod access_rule;
 pub(crate) mod api_token;
+pub(crate) mod creator;
 pub mod credentials;
 pub mod identity;
 pub(crate) mod oidc;

@@ -198,15 +198,16 @@ impl Authentication {
         }
     }
 
-    /// Fails unless Keystone confirms that the holder of `token` may create a credential that outlasts it.
+    /// Fails unless Keystone confirms that the holder of `token` may create a credential that outlasts it. Returns
+    /// the holder's name, to record with that credential.
     ///
     /// It bypasses the cache, which may hold a revoked token. A caller without a Keystone token is left to central.
-    pub(super) async fn check_delegation(&self, token: Option<&Token>) -> Result<(), ApiError> {
-        let Kind::Tokens(auth) = &self.0 else { return Ok(()) };
-        let (Some(keystone), Some(token)) = (auth.keystone.clone(), token.cloned()) else { return Ok(()) };
-        match auth.runtime.spawn(async move { keystone.may_delegate(&token).await }).await {
-            Ok(Ok(Some(true))) => Ok(()),
-            Ok(Ok(Some(false))) => Err(Fault::forbidden("forbidden", MAY_NOT_DELEGATE).into()),
+    pub(super) async fn check_delegation(&self, token: Option<&Token>) -> Result<Option<String>, ApiError> {
+        let Kind::Tokens(auth) = &self.0 else { return Ok(None) };
+        let (Some(keystone), Some(token)) = (auth.keystone.clone(), token.cloned()) else { return Ok(None) };
+        match auth.runtime.spawn(async move { keystone.holder(&token).await }).await {
+            Ok(Ok(Some(holder))) if holder.may_delegate => Ok(holder.name),
+            Ok(Ok(Some(_))) => Err(Fault::forbidden("forbidden", MAY_NOT_DELEGATE).into()),
             Ok(Ok(None)) => Err(auth.unauthorized()),
             Ok(Err(error)) => {
                 tracing::warn!(%error, "failed to validate token with keystone");

@@ -14,6 +14,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::login::{admit, read_secrets, require_console, respond};
+use crate::actors::central::api::creators::IssueSignInTokenTo;
 use crate::actors::central::api::tokens::{IssueSignInToken, RevokeSignInToken};
 use crate::domain::auth::identity::Identity;
 use crate::domain::auth::oidc::claims::User;
@@ -24,7 +25,7 @@ use crate::domain::ids::ProjectId;
 use crate::http::Api;
 use crate::http::auth::AUTH_TOKEN;
 use crate::http::auth::noauth::header;
-use crate::http::error::{ApiError, json};
+use crate::http::error::{ApiError, UPGRADE_INCOMPLETE, json};
 use crate::http::extract::body::Streamed;
 use crate::http::openapi::{Body, Operation};
 use crate::http::routes::Routes;
@@ -153,7 +154,13 @@ async fn sign_in(
         roles: caller.roles,
         expires_at: provider.clock.now().plus(config.token_lifetime),
     };
-    let token = api.central.call(&Cx::system(api.settings.call_timeout), message).await?;
+    let cx = Cx::system(api.settings.call_timeout);
+    let named = IssueSignInTokenTo { token: message.clone(), user_name: Some(user.name.clone()) };
+    let token = match api.central.call(&cx, named).await.map_err(ApiError::from) {
+        // A central of release 0.3.0 records no name.
+        Err(error) if error.is(UPGRADE_INCOMPLETE) => api.central.call(&cx, message).await?,
+        issued => issued?,
+    };
     let (name, roles) = (user.name.as_str(), token.roles.join(","));
     tracing::info!(user = user.id, name, project = *project, roles, token_id = %token.id, "user signed in");
     Ok(uncached(StatusCode::CREATED, &SignedIn { token: secret.reveal(), name, project_id: project }))

@@ -71,14 +71,14 @@
  *   summary: Record<'create' | 'replace' | 'delete' | 'unchanged' | 'left_alone', number>,
  *   differences: (Difference & {lines: number[]})[], changeset: {changes: object[]} | null}} Plan
  * @typedef {{id: string, name: string, names: string[] | null, types: string[] | null, created_at: string,
- *   secret?: string}} UpdateKey
+ *   created_by: string | null, created_by_name: string | null, secret?: string}} UpdateKey
  */
 
 /**
  * @typedef {{zone_id: string, names: string[] | null, types: string[] | null}} TokenRule
  * @typedef {{id: string, name: string, roles: string[], rules: TokenRule[] | null, networks: string[] | null,
  *   created_by: string | null, created_at: string, expires_at: string | null, last_used_at: string | null,
- *   token?: string, warnings?: string[]}} Token
+ *   created_by_name: string | null, token?: string, warnings?: string[]}} Token
  * @typedef {{limit: number, used: number | null, zone: {id: string, name: string} | null}} Usage
  * @typedef {'refresh' | 'retry' | 'expire' | 'minimum'} Timer
  * @typedef {Record<Timer | 'negative_ttl', number> & {limits: Record<Timer, {min: number, max: number}>}} Soa

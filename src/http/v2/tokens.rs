@@ -1,5 +1,7 @@
 //! `/v2/tokens`: the tokens of the caller's project. Only the response to a token's creation has its secret.
 
+use std::collections::HashMap;
+
 use actix_web::HttpResponse;
 use schemars::JsonSchema;
 use serde::Serialize;
@@ -8,6 +10,7 @@ use serde_json::Value;
 use super::collection::{Collection, filter, page_request};
 use super::grant::{self, MAX_ENTRIES};
 use super::{Answer, method_not_allowed};
+use crate::actors::central::api::creators::{CreateTokenBy, FindTokenCreators};
 use crate::actors::central::api::tokens::{CreateToken, DeleteToken, FindTokens, GetToken};
 use crate::config::Network;
 use crate::domain::auth::api_token::{ApiToken, TokenFilter, TokenRule};
@@ -17,7 +20,7 @@ use crate::domain::page::NamedSortKey;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::update::key::Grant;
 use crate::http::context::Ctx;
-use crate::http::error::{ApiError, json};
+use crate::http::error::{ApiError, UPGRADE_INCOMPLETE, json};
 use crate::http::extract::body::Object;
 use crate::http::extract::fields::{FieldSet, Input, field, put};
 use crate::http::extract::path_id::TokenPath;
@@ -130,15 +133,20 @@ async fn create(ctx: Ctx, object: Object) -> Answer {
     else {
         return Err(FIELDS.missing(&object));
     };
-    ctx.check_delegation().await?;
+    let user_name = ctx.check_delegation().await?;
     let warnings = ctx.api.policy.role_warnings(roles.as_deref().unwrap_or_default());
     let secret = SecretToken::for_api(rand::random());
     let hash = TokenHash::of(secret.reveal());
-    let token = ctx.central(CreateToken { hash, name, roles, expires_at, networks, rules }).await?;
+    let token = CreateToken { hash, name, roles, expires_at, networks, rules };
+    let (token, creator_name) = match ctx.central(CreateTokenBy { token: token.clone(), user_name }).await {
+        // A central of release 0.3.0 records no name.
+        Err(error) if error.is(UPGRADE_INCOMPLETE) => (ctx.central(token).await?, None),
+        created => created?,
+    };
     let view = View {
         token: Some(secret.reveal()),
         warnings: Some(warnings).filter(|all| !all.is_empty()),
-        ..View::of(&token, &ctx.base)
+        ..View::of(&token, creator_name.as_ref(), &ctx.base)
     };
     let mut response = HttpResponse::Created();
     Link::new(&ctx.base, PATH, token.id.uuid()).locate(&mut response);
@@ -205,12 +213,25 @@ async fn find(ctx: Ctx) -> Answer {
     let limit = page.limit;
     let found = ctx.central(FindTokens { filter, page }).await?;
     let list = Collection { collection: "tokens", path: &PATH, counted: true };
-    Ok(list.page(&ctx, limit, &found, |token| token.id.uuid(), |token| View::of(token, &ctx.base)))
+    let names = creator_names(&ctx, &found.items).await?;
+    Ok(list.page(
+        &ctx,
+        limit,
+        &found,
+        |token| token.id.uuid(),
+        |token| View::of(token, names.get(&token.id), &ctx.base),
+    ))
 }
 
 async fn show(ctx: Ctx, path: TokenPath) -> Answer {
     let token = ctx.central(GetToken { id: path.token_id }).await?;
-    Ok(json(&mut HttpResponse::Ok(), &View::of(&token, &ctx.base)))
+    let names = creator_names(&ctx, std::slice::from_ref(&token)).await?;
+    Ok(json(&mut HttpResponse::Ok(), &View::of(&token, names.get(&token.id), &ctx.base)))
+}
+
+async fn creator_names(ctx: &Ctx, tokens: &[ApiToken]) -> Result<HashMap<StaticTokenId, String>, ApiError> {
+    let ids = tokens.iter().map(|token| token.id).collect();
+    Ok(ctx.central_if_known(FindTokenCreators { ids }).await?.into_iter().collect())
 }
 
 async fn delete(ctx: Ctx, path: TokenPath) -> Answer {
@@ -239,8 +260,10 @@ struct View<'a> {
     rules: Option<Vec<RuleView>>,
     /// The CIDR blocks that the token may be used from. Null allows all.
     networks: Option<&'a [String]>,
-    /// The user who made the token.
+    /// The id of the user who made the token.
     created_by: Option<&'a str>,
+    /// That user's name in Keystone or at single sign-on. It is not unique, and the user may have chosen it.
+    created_by_name: Option<&'a str>,
     created_at: ApiTime,
     /// Null if the token does not expire.
     expires_at: Option<ApiTime>,
@@ -253,7 +276,7 @@ struct View<'a> {
 }
 
 impl<'a> View<'a> {
-    fn of(token: &'a ApiToken, base: &'a str) -> Self {
+    fn of(token: &'a ApiToken, creator_name: Option<&'a String>, base: &'a str) -> Self {
         Self {
             id: token.id,
             kind: if token.is_sign_in { SIGN_IN } else { API },
@@ -264,6 +287,7 @@ impl<'a> View<'a> {
             rules: token.rules.as_deref().map(RuleView::list),
             networks: token.networks.as_deref(),
             created_by: token.created_by.as_deref(),
+            created_by_name: creator_name.map(String::as_str),
             created_at: ApiTime(token.created_at),
             expires_at: token.expires_at.map(ApiTime),
             last_used_at: token.last_used_at.map(ApiTime),

@@ -67,6 +67,14 @@ pub enum KeystoneError {
     },
 }
 
+/// What Keystone says about the holder of a token.
+#[derive(Debug)]
+pub(crate) struct TokenHolder {
+    pub(crate) name: Option<String>,
+    /// Whether the holder may create credentials that outlast the token.
+    pub(crate) may_delegate: bool,
+}
+
 /// A Keystone client.
 #[derive(Debug)]
 pub struct Keystone {
@@ -147,10 +155,14 @@ impl Keystone {
         token::parse(&response.body).map(Some).ok_or(KeystoneError::Unreadable { asked: VALIDATION })
     }
 
-    /// Whether the token's holder may create credentials that outlast it. `None` if the token is no longer valid.
-    pub(crate) async fn may_delegate(&self, token: &Token) -> Result<Option<bool>, KeystoneError> {
+    /// Validates the token of a caller who wants to create a credential. `None` if it is no longer valid.
+    pub(crate) async fn holder(&self, token: &Token) -> Result<Option<TokenHolder>, KeystoneError> {
         let (_, subject) = token.header();
-        Ok(self.describe(subject, false).await?.map(|response| token::may_delegate(&response.body)))
+        let read = |Answer { body, .. }| TokenHolder {
+            name: token::user_name(&body),
+            may_delegate: token::may_delegate(&body),
+        };
+        Ok(self.describe(subject, false).await?.map(read))
     }
 
     /// Keystone's description of a token, or `None` if it is invalid.

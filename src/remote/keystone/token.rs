@@ -125,6 +125,12 @@ pub(super) fn parse(body: &[u8]) -> Option<Verified> {
 const DIRECT_METHODS: &[&str] =
     &["password", "totp", "external", "kerberos", "x509", "mapped", "openid", "saml2"];
 
+/// The name of the token's user, which is unique only within the user's domain.
+pub(super) fn user_name(body: &[u8]) -> Option<String> {
+    let body: Value = serde_json::from_slice(body).ok()?;
+    body.pointer("/token/user/name")?.as_str().map(str::to_owned)
+}
+
 /// Whether the token's holder may create credentials that outlast it. False for a body that does not say so clearly.
 ///
 /// A trust, an OAuth grant, an EC2 credential and a restricted application credential lend a user's roles until they are

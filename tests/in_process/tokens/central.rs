@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use ordain::actors::central::api::Central;
 use ordain::actors::central::api::recordsets::{DeleteRecordset, GetRecordset};
+use ordain::actors::central::api::updates::CreateUpdateKey;
 use ordain::actors::central::api::zones::{DeleteZone, GetQuotas, GetZone};
 use ordain::config::Config;
 use ordain::domain::auth::identity::Identity;
 use ordain::domain::ids::ProjectId;
+use ordain::domain::zone::update::key::Grant;
 use ordain::store::Store;
 use ordain::testing::run;
 use ordain::transport::{Cx, FaultCode, InProcess, OnceKey, Parcel, Want, frame};
@@ -79,6 +81,20 @@ fn stored_reply_goes_only_to_the_token_that_earned_it() {
         let first = central.call(&owner.with_once(key), delete.clone()).await?;
         assert_eq!(central.call(&owner.with_once(key), delete.clone()).await?, first);
         assert_eq!(central.call(&outsider.with_once(key), delete).await.unwrap_err().kind, "zone_not_found");
+        Ok(())
+    });
+}
+
+#[test]
+fn revoked_token_that_an_api_still_accepts_makes_no_key() {
+    run(async {
+        let site = Site::start().await;
+        let zone_id = site.admin.zone("example.org.").await.parse()?;
+        let roles = vec![String::from("admin"), format!("\u{1f}token {}", uuid::Uuid::new_v4())];
+        let cx = context(Identity { project: Some(ProjectId::new("p1")), roles, ..Identity::default() });
+        let create = CreateUpdateKey { zone_id, name: "k".into(), grant: Grant::default() };
+        let refusal = site.world.service::<Central>().call(&cx, create).await.unwrap_err();
+        assert_eq!(refusal.message.as_deref(), Some("This token has been revoked"));
         Ok(())
     });
 }

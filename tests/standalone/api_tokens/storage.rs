@@ -129,7 +129,10 @@ mod postgres {
             json!({"name": "a", "rules": rules, "networks": ["127.0.0.0/8"], "expires_at": "2999-01-01"});
         let token = owner.token(&body);
         owner.token(&json!({"name": "b"}));
-        let before = owner.get("/v2/tokens");
+        let by_token = owner.token(&json!({"name": "c"}));
+        by_token.expect(201, "POST", &format!("/v2/zones/{zone}/update_keys"), Some(&json!({"name": "k"})));
+        let (before, keys) = (owner.get("/v2/tokens"), owner.get("/v2/update_keys"));
+        assert_eq!(keys["update_keys"][0]["token_created_by"], "p1-member");
         server.kill();
         let sqlite = rusqlite::Connection::open(folder.path().join("ordain.db")).unwrap();
         sqlite.execute_batch("UPDATE service_statuses SET status = 'STOPPED'").unwrap();
@@ -138,7 +141,7 @@ mod postgres {
         server.set("ORDAIN__DATABASE__URL", url);
         server.start_again();
 
-        assert_eq!(owner.get("/v2/tokens"), before);
+        assert_eq!((owner.get("/v2/tokens"), owner.get("/v2/update_keys")), (before, keys));
         token.recordset(&zone, "a.example.org.", "TXT", "x");
         let set = json!({"name": "b.example.org.", "type": "TXT", "records": ["x"]});
         token.expect(403, "POST", &format!("/v2/zones/{zone}/recordsets"), Some(&set));

@@ -1,5 +1,7 @@
 //! Single sign-on through the real binary, with a fake provider. The console's flows have a real one.
 
+mod leaving;
+
 use std::cell::Cell;
 use std::process::Command;
 

@@ -180,6 +180,12 @@ fn users_make_lasting_tokens_and_delegated_access_does_not() {
     assert_eq!(made.status, 201, "{}", made.body);
     let made = made.json();
     assert_eq!((&made["project_id"], &made["created_by"]), (&json!(one), &json!(ada)));
+    assert_eq!(made["created_by_name"], "ada");
+    let zone = json!({"name": "keys.example.", "email": "a@example.org"});
+    let zone = ask(&server, "POST", "/v2/zones", &own, &[], Some(&zone)).json();
+    let keys = format!("/v2/zones/{}/update_keys", zone["id"].as_str().unwrap());
+    let key = ask(&server, "POST", &keys, &own, &[], Some(&json!({"name": "k"}))).json();
+    assert_eq!((&key["created_by"], &key["created_by_name"]), (&json!(ada), &json!("ada")));
     let lasting = made["token"].as_str().unwrap();
     assert_eq!(make(&credential("unrestricted", true), "ci").status, 201);
     let zone = json!({"name": "example.org.", "email": "a@example.org"});

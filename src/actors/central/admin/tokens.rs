@@ -1,4 +1,5 @@
-//! Handlers for [`crate::actors::central::api::tokens`].
+//! Handlers for [`crate::actors::central::api::tokens`], and for the token messages of
+//! [`crate::actors::central::api::creators`].
 //!
 //! Invariants:
 //! - A token has no role that its creator lacks, and its rules name only zones that its project can see.
@@ -6,6 +7,7 @@
 
 use std::time::Duration;
 
+use crate::actors::central::api::creators::{CreateTokenBy, FindTokenCreators, IssueSignInTokenTo};
 use crate::actors::central::api::tokens::{
     AuthenticateToken, CreateToken, DeleteToken, FindTokens, GetToken, IssueSignInToken, RevokeSignInToken,
 };
@@ -14,6 +16,7 @@ use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::api_token::{ApiToken, TokenRule};
+use crate::domain::auth::creator::readable_name;
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::auth::roles;
@@ -32,7 +35,14 @@ const USE_RESOLUTION: Duration = Duration::from_secs(300);
 const USE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Handle<CreateToken> for CentralService {
-    async fn handle(&self, cx: &Cx, m: CreateToken) -> Result<ApiToken, Fault> {
+    async fn handle(&self, cx: &Cx, token: CreateToken) -> Result<ApiToken, Fault> {
+        Ok(self.handle(cx, CreateTokenBy { token, user_name: None }).await?.0)
+    }
+}
+
+impl Handle<CreateTokenBy> for CentralService {
+    async fn handle(&self, cx: &Cx, m: CreateTokenBy) -> Result<(ApiToken, Option<String>), Fault> {
+        let CreateTokenBy { token: m, user_name } = m;
         self.allow(cx, Rule::CreateToken, &Target::owned_by(cx.caller.project.as_ref()))?;
         let (held, now) = (cx.caller.role_names(), self.clock.now());
         if m.rules.as_ref().is_some_and(|rules| rules.len() > self.tokens.max_rules) {
@@ -52,7 +62,9 @@ impl Handle<CreateToken> for CentralService {
             last_used_at: None,
         };
         let (token, hash, max) = (&token, &m.hash, self.tokens.max_per_project);
-        self.once::<CreateToken, _, _>(cx, |tx| {
+        let creator = self.creator(cx, user_name.as_deref()).await?;
+        let creator_name = creator.name.as_deref();
+        let created = self.once::<CreateToken, _, _>(cx, |tx| {
             Box::pin(async move {
                 zones::hold_tokens(tx, &token.project_id).await?;
                 check_rules(tx, &token.project_id, token.rules.as_deref().unwrap_or_default()).await?;
@@ -60,7 +72,7 @@ impl Handle<CreateToken> for CentralService {
                     let message = format!("A project can have at most {max} tokens, expired ones included");
                     return Err(too_many(&message).into());
                 }
-                api_tokens::insert(tx, token, hash).await.map_err(|error| {
+                api_tokens::insert(tx, token, hash, creator_name).await.map_err(|error| {
                     match error.is_unique(api_tokens::NAME_TAKEN) {
                         true => {
                             Fault::conflict("duplicate_token", "The project has a token of this name").into()
@@ -71,8 +83,9 @@ impl Handle<CreateToken> for CentralService {
                 self.emit(tx, cx, Event::of("dns.token.create", resource::token(token)), now).await?;
                 Ok(token.clone())
             })
-        })
-        .await
+        });
+        let created = created.await?;
+        Ok((created, creator.name))
     }
 }
 
@@ -112,6 +125,17 @@ impl Handle<FindTokens> for CentralService {
         self.allow(cx, Rule::FindTokens, &Target::owned_by(cx.caller.project.as_ref()))?;
         let scope = &scope(cx);
         let found = self.store.read(|tx| Box::pin(api_tokens::find(tx, scope, &m.filter, &m.page)));
+        Ok(found.await.map_err(CentralError::Store)?)
+    }
+}
+
+impl Handle<FindTokenCreators> for CentralService {
+    async fn handle(&self, cx: &Cx, m: FindTokenCreators) -> Result<Vec<(StaticTokenId, String)>, Fault> {
+        if !self.may(cx, Rule::FindTokens)? && !self.may(cx, Rule::GetToken)? {
+            return Ok(Vec::new());
+        }
+        let scope = &scope(cx);
+        let found = self.store.read(|tx| Box::pin(api_tokens::creator_names(tx, scope, &m.ids)));
         Ok(found.await.map_err(CentralError::Store)?)
     }
 }
@@ -175,8 +199,15 @@ impl Handle<AuthenticateToken> for CentralService {
 }
 
 impl Handle<IssueSignInToken> for CentralService {
-    async fn handle(&self, cx: &Cx, m: IssueSignInToken) -> Result<ApiToken, Fault> {
+    async fn handle(&self, cx: &Cx, token: IssueSignInToken) -> Result<ApiToken, Fault> {
+        self.handle(cx, IssueSignInTokenTo { token, user_name: None }).await
+    }
+}
+
+impl Handle<IssueSignInTokenTo> for CentralService {
+    async fn handle(&self, cx: &Cx, m: IssueSignInTokenTo) -> Result<ApiToken, Fault> {
         expect_service(cx)?;
+        let (user_name, m) = (m.user_name.as_deref().and_then(readable_name), m.token);
         let token = ApiToken {
             id: StaticTokenId::random(),
             is_sign_in: true,
@@ -190,10 +221,10 @@ impl Handle<IssueSignInToken> for CentralService {
             expires_at: Some(m.expires_at),
             last_used_at: None,
         };
-        let (token, hash) = (&token, &m.hash);
+        let (token, hash, user_name) = (&token, &m.hash, user_name.as_deref());
         self.once::<IssueSignInToken, _, _>(cx, |tx| {
             Box::pin(async move {
-                api_tokens::insert(tx, token, hash).await?;
+                api_tokens::insert(tx, token, hash, user_name).await?;
                 Ok(token.clone())
             })
         })

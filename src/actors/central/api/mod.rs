@@ -9,6 +9,7 @@ pub(crate) mod apex;
 pub(crate) mod audit;
 pub mod blacklists;
 pub mod changes;
+pub(crate) mod creators;
 pub(crate) mod deleted_zones;
 pub(crate) mod deployment;
 pub(crate) mod details;
@@ -69,6 +70,7 @@ tables! {
     audit,
     blacklists,
     changes,
+    creators,
     deleted_zones,
     deployment,
     details,

@@ -1,5 +1,5 @@
-//! Handlers for the key messages of [`crate::actors::central::api::updates`] and
-//! [`crate::actors::central::api::update_keys`].
+//! Handlers for the key messages of [`crate::actors::central::api::updates`],
+//! [`crate::actors::central::api::update_keys`] and [`crate::actors::central::api::creators`].
 //!
 //! Invariants:
 //! - Keys change under the zone's row lock, so no update commits after its key's deletion.
@@ -10,6 +10,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use super::handlers::{lock_visible, visible};
+use crate::actors::central::api::creators::{
+    CreateUpdateKeyBy, FindAllUpdateKeys, FindUpdateKeyCreators, ListedUpdateKey, NewUpdateKey,
+};
 use crate::actors::central::api::update_keys::CopyUpdateKey;
 use crate::actors::central::api::updates::{CreateUpdateKey, DeleteUpdateKey, FindUpdateKeys, GetUpdateKey};
 use crate::actors::central::error::CentralError;
@@ -17,6 +20,8 @@ use crate::actors::central::notifications::{Event, resource};
 use crate::actors::central::policy::authorize::scope;
 use crate::actors::central::recordsets::writes::writable;
 use crate::actors::central::{CentralService, refusals};
+use crate::domain::auth::creator::Creator;
+use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::dns::name_pattern::may_match_in;
 use crate::domain::dns::tsig_key::{TsigAlgorithm, TsigSecret};
@@ -30,13 +35,47 @@ use crate::transport::{Cx, Fault, Handle};
 
 const MAX_KEYS_PER_ZONE: u64 = 100;
 
+impl Handle<CreateUpdateKeyBy> for CentralService {
+    async fn handle(&self, cx: &Cx, m: CreateUpdateKeyBy) -> Result<NewUpdateKey, Fault> {
+        let CreateUpdateKeyBy { zone_id, name, grant, same_as, user_name } = m;
+        let creator = self.creator(cx, user_name.as_deref()).await?;
+        let (key, secret) = if let Some(same_as) = same_as {
+            (self.copy_update_key(cx, CopyUpdateKey { zone_id, same_as, name, grant }, &creator).await?, None)
+        } else {
+            let (key, secret) =
+                self.create_update_key(cx, CreateUpdateKey { zone_id, name, grant }, &creator).await?;
+            (key, Some(secret))
+        };
+        Ok(NewUpdateKey { key, secret, creator })
+    }
+}
+
 impl Handle<CreateUpdateKey> for CentralService {
     async fn handle(&self, cx: &Cx, m: CreateUpdateKey) -> Result<(UpdateKey, TsigSecret), Fault> {
+        let creator = self.creator(cx, None).await?;
+        self.create_update_key(cx, m, &creator).await
+    }
+}
+
+impl Handle<CopyUpdateKey> for CentralService {
+    async fn handle(&self, cx: &Cx, m: CopyUpdateKey) -> Result<UpdateKey, Fault> {
+        let creator = self.creator(cx, None).await?;
+        self.copy_update_key(cx, m, &creator).await
+    }
+}
+
+impl CentralService {
+    async fn create_update_key(
+        &self,
+        cx: &Cx,
+        m: CreateUpdateKey,
+        creator: &Creator,
+    ) -> Result<(UpdateKey, TsigSecret), Fault> {
         let secret = TsigSecret::new(STANDARD.encode(rand::random::<[u8; 32]>()));
         let created = self.once::<CreateUpdateKey, _, _>(cx, |tx| {
             Box::pin(async {
                 let (_, key) = self.draft_update_key(tx, cx, m.zone_id, &m.name, &m.grant).await?;
-                self.store_update_key(tx, cx, &key, &secret).await?;
+                self.store_update_key(tx, cx, &key, &secret, creator).await?;
                 Ok(key.id)
             })
         });
@@ -45,10 +84,13 @@ impl Handle<CreateUpdateKey> for CentralService {
         let stored = self.store.read(|tx| Box::pin(update_keys::with_secret(tx, id))).await;
         stored.map_err(CentralError::Store)?.ok_or_else(refusals::update_key_not_found)
     }
-}
 
-impl Handle<CopyUpdateKey> for CentralService {
-    async fn handle(&self, cx: &Cx, m: CopyUpdateKey) -> Result<UpdateKey, Fault> {
+    async fn copy_update_key(
+        &self,
+        cx: &Cx,
+        m: CopyUpdateKey,
+        creator: &Creator,
+    ) -> Result<UpdateKey, Fault> {
         self.once::<CopyUpdateKey, _, _>(cx, |tx| {
             Box::pin(async {
                 zones::hold_key_names(tx).await?;
@@ -69,15 +111,13 @@ impl Handle<CopyUpdateKey> for CentralService {
                 if update_keys::namesake_has(tx, &zone, &key.name, &secret).await? {
                     return Err(refusals::update_key_of_namesake(&zone.name).into());
                 }
-                self.store_update_key(tx, cx, &key, &secret).await?;
+                self.store_update_key(tx, cx, &key, &secret, creator).await?;
                 Ok(key)
             })
         })
         .await
     }
-}
 
-impl CentralService {
     /// Locks the zone, and checks that the caller may give it one more key with this grant.
     async fn draft_update_key(
         &self,
@@ -118,8 +158,9 @@ impl CentralService {
         cx: &Cx,
         key: &UpdateKey,
         secret: &TsigSecret,
+        creator: &Creator,
     ) -> Result<(), CentralError> {
-        update_keys::insert(tx, key, secret).await.map_err(|error| {
+        update_keys::insert(tx, key, secret, creator).await.map_err(|error| {
             match error.is_unique(update_keys::TAKEN) {
                 true => refusals::duplicate_update_key().into(),
                 false => CentralError::from(error),
@@ -146,6 +187,27 @@ impl Handle<FindUpdateKeys> for CentralService {
         let found =
             self.store.read(|tx| Box::pin(update_keys::find(tx, zone.id, m.name.as_deref(), &m.page)));
         Ok(found.await.map_err(CentralError::Store)?)
+    }
+}
+
+impl Handle<FindUpdateKeyCreators> for CentralService {
+    async fn handle(&self, cx: &Cx, m: FindUpdateKeyCreators) -> Result<Vec<(UpdateKeyId, Creator)>, Fault> {
+        let zone = self.visible_zone(cx, m.zone_id).await?;
+        if !self.is_allowed_zone(cx, Rule::FindUpdateKeys, &zone)? {
+            self.allow_zone(cx, Rule::GetUpdateKey, &zone)?;
+        }
+        let found = self.store.read(|tx| Box::pin(update_keys::creators(tx, zone.id, &m.ids)));
+        Ok(found.await.map_err(CentralError::Store)?)
+    }
+}
+
+impl Handle<FindAllUpdateKeys> for CentralService {
+    async fn handle(&self, cx: &Cx, m: FindAllUpdateKeys) -> Result<Page<ListedUpdateKey>, Fault> {
+        self.allow(cx, Rule::FindUpdateKeys, &Target::owned_by(cx.caller.project.as_ref()))?;
+        let scope = &scope(cx);
+        let found = self.store.read(|tx| Box::pin(update_keys::find_all(tx, scope, &m.page))).await;
+        let listed = |(key, zone_name, creator)| ListedUpdateKey { key, zone_name, creator };
+        Ok(Page { items: found.map_err(CentralError::Store)?.into_iter().map(listed).collect(), total: None })
     }
 }
 

@@ -1,19 +1,26 @@
-//! `/v2/zones/{zone_id}/update_keys`: keys for RFC 2136 updates. Only the response to a key's creation has its secret.
+//! `/v2/zones/{zone_id}/update_keys` and `/v2/update_keys`: keys for RFC 2136 updates. Only the response to a key's
+//! creation has its secret.
+
+use std::collections::HashMap;
 
 use actix_web::HttpResponse;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::actors::central::api::creators::{
+    CreateUpdateKeyBy, FindAllUpdateKeys, FindUpdateKeyCreators, NewUpdateKey,
+};
 use crate::actors::central::api::update_keys::CopyUpdateKey;
 use crate::actors::central::api::updates::{CreateUpdateKey, DeleteUpdateKey, FindUpdateKeys, GetUpdateKey};
+use crate::domain::auth::creator::Creator;
 use crate::domain::dns::hostname::is_label;
 use crate::domain::dns::tsig_key::TsigSecret;
 use crate::domain::ids::{ProjectId, UpdateKeyId, ZoneId};
 use crate::domain::page::NamedSortKey;
 use crate::domain::zone::update::key::{Grant, UpdateKey};
 use crate::http::context::Ctx;
-use crate::http::error::{ApiError, json};
+use crate::http::error::{ApiError, UPGRADE_INCOMPLETE, json};
 use crate::http::extract::body::Object;
 use crate::http::extract::fields::{FieldSet, Input, field, put};
 use crate::http::extract::path_id::{UpdateKeyPath, ZonePath};
@@ -58,6 +65,11 @@ struct Given {
 }
 
 pub(in crate::http::v2) fn routes(routes: &mut Routes) {
+    routes.at("/update_keys", method_not_allowed).get(find_all, || {
+        Operation::new("listAllUpdateKeys", "Lists the update keys of all zones of the caller's project")
+            .lists::<View<'_>>("update_keys", Count::Never)
+            .sorted(&SORT_KEYS)
+    });
     routes
         .at("/zones/{zone_id}/update_keys", method_not_allowed)
         .get(find, || {
@@ -83,19 +95,30 @@ async fn create(ctx: Ctx, path: ZonePath, object: Object) -> Answer {
     let Given { name: Some(name), grant, same_as } = FIELDS.read(&object).map_err(plain)? else {
         return Err(FIELDS.missing(&object));
     };
-    ctx.check_delegation().await?;
-    let zone_id = path.zone_id;
+    let user_name = ctx.check_delegation().await?;
+    let message = CreateUpdateKeyBy { zone_id: path.zone_id, name, grant, same_as, user_name };
+    let NewUpdateKey { key, secret, creator } = match ctx.central(message.clone()).await {
+        Err(error) if error.is(UPGRADE_INCOMPLETE) => create_without_creator(&ctx, message).await?,
+        created => created?,
+    };
+    let view =
+        View { secret: secret.as_ref().map(TsigSecret::reveal), ..View::of(&key, Some(&creator), &ctx.base) };
+    let mut response = HttpResponse::Created();
+    link(&key, &ctx.base).locate(&mut response);
+    response.insert_header(("Cache-Control", "no-store"));
+    Ok(json(&mut response, &view))
+}
+
+/// For a central of a release up to 0.3.0.
+async fn create_without_creator(ctx: &Ctx, message: CreateUpdateKeyBy) -> Result<NewUpdateKey, ApiError> {
+    let CreateUpdateKeyBy { zone_id, name, grant, same_as, .. } = message;
     let (key, secret) = if let Some(same_as) = same_as {
         (ctx.central(CopyUpdateKey { zone_id, same_as, name, grant }).await?, None)
     } else {
         let (key, secret) = ctx.central(CreateUpdateKey { zone_id, name, grant }).await?;
         (key, Some(secret))
     };
-    let view = View { secret: secret.as_ref().map(TsigSecret::reveal), ..View::of(&key, &ctx.base) };
-    let mut response = HttpResponse::Created();
-    link(&key, &ctx.base).locate(&mut response);
-    response.insert_header(("Cache-Control", "no-store"));
-    Ok(json(&mut response, &view))
+    Ok(NewUpdateKey { key, secret, creator: Creator::default() })
 }
 
 fn link<'a>(key: &UpdateKey, base: &'a str) -> Link<'a> {
@@ -116,14 +139,48 @@ async fn find(ctx: Ctx, path: ZonePath) -> Answer {
     let page = page_request(&ctx, &SORT_KEYS, NamedSortKey::CreatedAt, &FILTERS)?;
     let (limit, name) = (page.limit, filter(&ctx, "name"));
     let found = ctx.central(FindUpdateKeys { zone_id: path.zone_id, name, page }).await?;
+    let creators = creators(&ctx, path.zone_id, &found.items).await?;
     let path = format!("/v2/zones/{}/update_keys", path.zone_id);
     let list = Collection { collection: "update_keys", path: &path, counted: false };
-    Ok(list.page(&ctx, limit, &found, |key| key.id.uuid(), |key| View::of(key, &ctx.base)))
+    Ok(list.page(
+        &ctx,
+        limit,
+        &found,
+        |key| key.id.uuid(),
+        |key| View::of(key, creators.get(&key.id), &ctx.base),
+    ))
+}
+
+async fn find_all(ctx: Ctx) -> Answer {
+    let page = page_request(&ctx, &SORT_KEYS, NamedSortKey::CreatedAt, &[])?;
+    let limit = page.limit;
+    let found = ctx.central(FindAllUpdateKeys { page }).await?;
+    let list = Collection { collection: "update_keys", path: &"/v2/update_keys", counted: false };
+    Ok(list.page(
+        &ctx,
+        limit,
+        &found,
+        |listed| listed.key.id.uuid(),
+        |listed| View {
+            zone_name: Some(listed.zone_name.as_str()),
+            ..View::of(&listed.key, Some(&listed.creator), &ctx.base)
+        },
+    ))
+}
+
+async fn creators(
+    ctx: &Ctx,
+    zone_id: ZoneId,
+    keys: &[UpdateKey],
+) -> Result<HashMap<UpdateKeyId, Creator>, ApiError> {
+    let ids = keys.iter().map(|key| key.id).collect();
+    Ok(ctx.central_if_known(FindUpdateKeyCreators { zone_id, ids }).await?.into_iter().collect())
 }
 
 async fn show(ctx: Ctx, path: UpdateKeyPath) -> Answer {
     let key = ctx.central(GetUpdateKey { zone_id: path.zone_id, id: path.update_key_id }).await?;
-    Ok(json(&mut HttpResponse::Ok(), &View::of(&key, &ctx.base)))
+    let creators = creators(&ctx, key.zone_id, std::slice::from_ref(&key)).await?;
+    Ok(json(&mut HttpResponse::Ok(), &View::of(&key, creators.get(&key.id), &ctx.base)))
 }
 
 async fn delete(ctx: Ctx, path: UpdateKeyPath) -> Answer {
@@ -136,6 +193,9 @@ async fn delete(ctx: Ctx, path: UpdateKeyPath) -> Answer {
 struct View<'a> {
     id: UpdateKeyId,
     zone_id: ZoneId,
+    /// Only `/v2/update_keys` has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    zone_name: Option<&'a str>,
     project_id: &'a ProjectId,
     /// The key's name in TSIG records. It is unique within the zone.
     #[schemars(example = "certbot-key")]
@@ -151,22 +211,32 @@ struct View<'a> {
     /// The record types that the key may change. Null allows all.
     #[schemars(length(min = 1, max = MAX_ENTRIES), example = ["TXT"])]
     types: Option<Vec<String>>,
+    /// The id of the user who made the key, or `token:NAME`. Null for a key of a release up to 0.3.0.
+    created_by: Option<&'a str>,
+    /// The name of that user, or of that token's creator. It is not unique, and the user may have chosen it.
+    created_by_name: Option<&'a str>,
+    /// The id of the user who made that token.
+    token_created_by: Option<&'a str>,
     created_at: ApiTime,
     #[schemars(extend("properties" = link_properties(&["self", "zone"]), "required" = ["self", "zone"]))]
     links: Links<'a>,
 }
 
 impl<'a> View<'a> {
-    fn of(key: &'a UpdateKey, base: &'a str) -> Self {
+    fn of(key: &'a UpdateKey, creator: Option<&'a Creator>, base: &'a str) -> Self {
         Self {
             id: key.id,
             zone_id: key.zone_id,
+            zone_name: None,
             project_id: &key.project_id,
             name: &key.name,
             algorithm: key.algorithm.as_str(),
             secret: None,
             names: key.grant.names.as_deref(),
             types: key.grant.type_names(),
+            created_by: creator.and_then(|creator| creator.id.as_deref()),
+            created_by_name: creator.and_then(|creator| creator.name.as_deref()),
+            token_created_by: creator.and_then(|creator| creator.token_created_by.as_deref()),
             created_at: ApiTime(key.created_at),
             links: Links::with(link(key, base), "zone", Some(Link::zone(base, key.zone_id))),
         }

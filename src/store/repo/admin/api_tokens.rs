@@ -11,7 +11,7 @@ use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::list::{List, owned};
 use crate::store::table::{self, Table, columns, statement};
-use crate::store::value::args;
+use crate::store::value::{Value, args};
 
 /// The unique constraint on project and token name.
 pub(crate) const NAME_TAKEN: &str = "api_tokens_project_id_name_key";
@@ -21,15 +21,48 @@ columns! {
     fixed {
         is_sign_in, project_id, name, roles, rules, networks, created_by, created_at, expires_at, last_used_at,
     }
-    inserted(token, hash: String) {
+    inserted(token, hash: String, creator_name: Option<String>) {
         hash = hash,
+        created_by_name = creator_name,
         name_key = (!token.is_sign_in).then(|| token.name.to_lowercase()),
     }
 }
 
 /// Inserts a token. Violates [`NAME_TAKEN`] if the project has one whose name differs at most in case.
-pub(crate) async fn insert(tx: &mut dyn Tx, token: &ApiToken, hash: &TokenHash) -> Result<(), StoreError> {
-    tx.run(ApiToken::INSERT, token.values((hash.as_str().to_owned(),))?).await.map(drop)
+pub(crate) async fn insert(
+    tx: &mut dyn Tx,
+    token: &ApiToken,
+    hash: &TokenHash,
+    creator_name: Option<&str>,
+) -> Result<(), StoreError> {
+    let values = token.values((hash.as_str().to_owned(), creator_name.map(str::to_owned)))?;
+    tx.run(ApiToken::INSERT, values).await.map(drop)
+}
+
+/// The creator's name for those of these tokens that have one and are in `scope`.
+pub(crate) async fn creator_names(
+    tx: &mut dyn Tx,
+    scope: &Scope,
+    ids: &[StaticTokenId],
+) -> Result<Vec<(StaticTokenId, String)>, StoreError> {
+    let mut query = owned("project_id", scope);
+    query
+        .push(" AND created_by_name IS NOT NULL AND id IN ")
+        .bind_set(ids.iter().copied().map(Value::from).collect());
+    let rows =
+        tx.rows(format!("SELECT id, created_by_name FROM api_tokens{}", query.sql), query.args).await?;
+    rows.into_iter().map(|mut row| Ok((row.id("id")?, row.text("created_by_name")?))).collect()
+}
+
+/// The name under which a user last signed in to a project, while that sign-in token is stored.
+pub(crate) async fn sign_in_name(
+    tx: &mut dyn Tx,
+    project: &ProjectId,
+    user: &str,
+) -> Result<Option<String>, StoreError> {
+    let sql = "SELECT created_by_name FROM api_tokens WHERE project_id = $1 AND is_sign_in AND name = $2 \
+               AND created_by_name IS NOT NULL ORDER BY created_at DESC, id LIMIT 1";
+    tx.row(sql, args![project, user]).await?.map(|mut row| row.text("created_by_name")).transpose()
 }
 
 pub(crate) async fn get(tx: &mut dyn Tx, id: StaticTokenId) -> Result<Option<ApiToken>, StoreError> {

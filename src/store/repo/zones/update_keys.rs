@@ -5,17 +5,18 @@
 //!   transfer or deletion by a central of an earlier release, which leaves the rows behind.
 //! - Secrets are stored encrypted, and errors never contain them.
 
+use crate::domain::auth::creator::Creator;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::tsig_key::TsigSecret;
 use crate::domain::ids::{UpdateKeyId, ZoneId};
-use crate::domain::page::{NamedSortKey, Page, PageRequest};
+use crate::domain::page::{NamedSortKey, Page, PageRequest, Scope};
 use crate::domain::zone::Zone;
 use crate::domain::zone::update::key::{Grant, UpdateKey};
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
 use crate::store::repo::admin::secrets;
 use crate::store::repo::admin::stored_secrets::Kind;
-use crate::store::repo::list::List;
+use crate::store::repo::list::{List, owned};
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::table::{Table, columns, statement};
@@ -24,7 +25,10 @@ use crate::store::value::{Value, args, json};
 columns! {
     UpdateKey in "update_keys" as "k";
     fixed { zone_id, project_id, name, algorithm, created_at }
-    inserted(key, encrypted: String) {
+    inserted(key, encrypted: String, creator: Creator) {
+        created_by = creator.id,
+        created_by_name = creator.name,
+        token_created_by = creator.token_created_by,
         name_key = name_key(&key.name),
         secret = encrypted,
         // An unrestricted grant is stored as the JSON text `null`, not as NULL.
@@ -35,15 +39,22 @@ columns! {
 }
 
 const COLUMNS: &str = statement!(UpdateKey::COLUMNS, ", k.names, k.types");
+const CREATOR: &str = "k.created_by, k.created_by_name, k.token_created_by";
+const LISTED: &str = statement!(COLUMNS, ", z.name AS zone_name, ", CREATOR);
 const FROM: &str = "update_keys k JOIN zones z ON z.id = k.zone_id AND z.project_id = k.project_id \
      AND z.deleted = '0' AND z.action <> 'DELETE'";
 /// The unique constraint on zone and key name.
 pub(crate) const TAKEN: &str = "update_keys_zone_id_name_key";
 
 /// Inserts a key. Violates [`TAKEN`] if the zone has one whose name differs only in case or the final dot.
-pub(crate) async fn insert(tx: &mut dyn Tx, key: &UpdateKey, secret: &TsigSecret) -> Result<(), StoreError> {
+pub(crate) async fn insert(
+    tx: &mut dyn Tx,
+    key: &UpdateKey,
+    secret: &TsigSecret,
+    creator: &Creator,
+) -> Result<(), StoreError> {
     let encrypted = secrets::seal(tx, &Kind::UpdateKey.context(key.id), secret.reveal(), None).await?;
-    tx.run(UpdateKey::INSERT, key.values((encrypted,))?).await.map(drop)
+    tx.run(UpdateKey::INSERT, key.values((encrypted, creator.clone()))?).await.map(drop)
 }
 
 pub(crate) async fn count(tx: &mut dyn Tx, zone: ZoneId) -> Result<u64, StoreError> {
@@ -59,6 +70,18 @@ pub(crate) async fn get_all(
     let mut query = Query::new(&format!("SELECT {COLUMNS} FROM {FROM} WHERE k.zone_id = "));
     query.bind(zone).push(" AND k.id IN ").bind_set(ids.into_iter().map(Value::from).collect());
     tx.rows(query.sql, query.args).await?.iter_mut().map(read).collect()
+}
+
+/// Returns the creators of those of the keys that belong to the zone.
+pub(crate) async fn creators(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    ids: &[UpdateKeyId],
+) -> Result<Vec<(UpdateKeyId, Creator)>, StoreError> {
+    let mut query = Query::new(&format!("SELECT k.id, {CREATOR} FROM {FROM} WHERE k.zone_id = "));
+    query.bind(zone).push(" AND k.id IN ").bind_set(ids.iter().copied().map(Value::from).collect());
+    let mut rows = tx.rows(query.sql, query.args).await?;
+    rows.iter_mut().map(|row| Ok((row.id("id")?, read_creator(row)?))).collect()
 }
 
 /// Returns a key with its secret.
@@ -116,11 +139,7 @@ pub(crate) async fn find(
     name: Option<&str>,
     page: &PageRequest<NamedSortKey>,
 ) -> Result<Page<UpdateKey>, StoreError> {
-    let sort = match page.sort_key {
-        NamedSortKey::CreatedAt | NamedSortKey::UpdatedAt => "k.created_at",
-        NamedSortKey::Id => "k.id",
-        NamedSortKey::Name => "k.name_key",
-    };
+    let sort = sort_column(page.sort_key);
     let mut of_zone = Query::new(" WHERE k.zone_id = ");
     of_zone.bind(zone);
     let list = List { columns: COLUMNS, from: FROM, id: "k.id", sort, former: of_zone.clone() };
@@ -130,6 +149,28 @@ pub(crate) async fn find(
     matching.and_text(dialect, "k.name_key", name.as_deref());
     let (mut rows, total) = list.page(tx, of_zone, matching, page).await?;
     Ok(Page { items: rows.iter_mut().map(read).collect::<Result<_, _>>()?, total: Some(total) })
+}
+
+/// Returns a page of the keys in `scope`, with their zones' names and their creators.
+pub(crate) async fn find_all(
+    tx: &mut dyn Tx,
+    scope: &Scope,
+    page: &PageRequest<NamedSortKey>,
+) -> Result<Vec<(UpdateKey, Name, Creator)>, StoreError> {
+    // The tombstone of a key has its zone, but no project.
+    let former = owned("(SELECT z.project_id FROM zones z WHERE z.id = k.zone_id)", scope);
+    let list = List { columns: LISTED, from: FROM, id: "k.id", sort: sort_column(page.sort_key), former };
+    let visible = owned("k.project_id", scope);
+    let mut rows = list.rows(tx, visible.clone(), visible, page).await?;
+    rows.iter_mut().map(|row| Ok((read(row)?, row.name("zone_name")?, read_creator(row)?))).collect()
+}
+
+const fn sort_column(key: NamedSortKey) -> &'static str {
+    match key {
+        NamedSortKey::CreatedAt | NamedSortKey::UpdatedAt => "k.created_at",
+        NamedSortKey::Id => "k.id",
+        NamedSortKey::Name => "k.name_key",
+    }
 }
 
 pub(crate) async fn delete(tx: &mut dyn Tx, id: UpdateKeyId) -> Result<(), StoreError> {
@@ -148,6 +189,14 @@ pub(crate) fn name_key(name: &str) -> String {
 fn read(row: &mut Row) -> Result<UpdateKey, StoreError> {
     let grant = Grant { names: row.json("names")?, types: row.json("types")? };
     UpdateKey::decode(row, (grant,))
+}
+
+fn read_creator(row: &mut Row) -> Result<Creator, StoreError> {
+    Ok(Creator {
+        id: row.text_opt("created_by")?,
+        name: row.text_opt("created_by_name")?,
+        token_created_by: row.text_opt("token_created_by")?,
+    })
 }
 
 fn read_with_secret(tx: &dyn Tx, mut row: Row) -> Result<(UpdateKey, TsigSecret), StoreError> {

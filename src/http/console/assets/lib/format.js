@@ -125,3 +125,9 @@ export function patternWithin(text, zone) {
   const end = labels.findIndex((_, at) => at > 0 && zone.toLowerCase().startsWith(labels.slice(at).join('.').toLowerCase()));
   return `*${labels.slice(0, end < 0 ? undefined : end).join('.')}*.${literal(zone)}`;
 }
+
+/**
+ * Who made a token or key, to follow its time. The id is always shown, because users may choose their names.
+ * @param {{created_by: string | null, created_by_name: string | null}} credential
+ */
+export const creator = ({ created_by: id, created_by_name: name }) => id && (name ? ` by ${name} (${id})` : ` by ${id}`);

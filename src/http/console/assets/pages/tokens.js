@@ -3,7 +3,7 @@
 /** @import {Page, Token, Zone} from '../../types.js' */
 import { ApiError, request } from '../lib/api.js';
 import { h, icon } from '../lib/dom.js';
-import { date, time } from '../lib/format.js';
+import { creator, date, time } from '../lib/format.js';
 import { readable } from '../lib/idn.js';
 import { paged } from '../lib/live.js';
 import { resume } from '../lib/resume.js';
@@ -85,7 +85,7 @@ export function tokensPage({ session, signal }) {
       ? empty('No tokens', mayCreate ? 'Create one for a colleague, a CI job or a certificate client.' : 'You cannot create one with this sign-in.')
       : table('tokens', ['Token', 'Access', 'Last used', 'Expires', ''], tokens.map((token) => ({
         cells: [
-          [h('strong', {}, token.name), h('small', {}, 'Created ', time(token.created_at), token.created_by && ` by ${token.created_by}`)],
+          [h('strong', {}, token.name), h('small', {}, 'Created ', time(token.created_at), creator(token))],
           access(token),
           token.last_used_at ? time(token.last_used_at) : 'Never',
           token.isExpired ? badge('Expired', 'warn') : token.expires_at ? time(token.expires_at) : 'Never',

@@ -3,7 +3,7 @@
 /** @import {UpdateKey, Zone, ZonePage} from '../../types.js' */
 import { request } from '../lib/api.js';
 import { fill, h, icon } from '../lib/dom.js';
-import { time, words } from '../lib/format.js';
+import { creator, time, words } from '../lib/format.js';
 import { live } from '../lib/live.js';
 import { keepOnExpiry, restore, resume, valuesOf } from '../lib/resume.js';
 import { ask, button, dialog, empty, field, iconButton, input, notice, snippet, table } from '../lib/ui.js';
@@ -111,7 +111,7 @@ export function keysTab(page) {
         key.name,
         key.names?.map((one) => h('code', { class: 'line' }, one)) ?? 'All',
         key.types?.join(', ') ?? 'All',
-        time(key.created_at),
+        [time(key.created_at), creator(key)],
         permissions.delete_update_key && iconButton('trash', `Delete ${key.name}`, () => remove(key)),
       ],
     }))));

@@ -1,0 +1,8 @@
+-- Who made a token or an update key. The names are only for people to read. token_created_by is the creator of the API
+-- token that made a key. All are NULL in rows that an earlier release wrote.
+ALTER TABLE api_tokens ADD COLUMN created_by_name TEXT;
+ALTER TABLE update_keys ADD COLUMN created_by TEXT;
+ALTER TABLE update_keys ADD COLUMN created_by_name TEXT;
+ALTER TABLE update_keys ADD COLUMN token_created_by TEXT;
+
+CREATE INDEX update_keys_project_id ON update_keys (project_id);

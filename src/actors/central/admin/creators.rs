@@ -1,0 +1,34 @@
+//! Finds out who makes a token or an update key.
+
+use crate::actors::central::error::CentralError;
+use crate::actors::central::{CentralService, refusals};
+use crate::domain::auth::creator::{Creator, readable_name};
+use crate::domain::auth::identity::Identity;
+use crate::domain::page::Scope;
+use crate::store::Tx;
+use crate::store::repo::admin::api_tokens;
+use crate::transport::{Cx, Fault};
+
+impl CentralService {
+    /// The caller as the creator of a credential. `user_name` is its name, if the API knows that.
+    pub(crate) async fn creator(&self, cx: &Cx, user_name: Option<&str>) -> Result<Creator, Fault> {
+        let name = user_name.and_then(readable_name);
+        Ok(self.store.read(|tx| Box::pin(look_up(tx, &cx.caller, name))).await?)
+    }
+}
+
+async fn look_up(tx: &mut dyn Tx, caller: &Identity, name: Option<String>) -> Result<Creator, CentralError> {
+    let mut creator = Creator { id: caller.user.clone(), name, token_created_by: None };
+    let project = caller.original_project.as_ref().or(caller.project.as_ref());
+    if let Some(id) = caller.token_id() {
+        // An API accepts a revoked token for some seconds. A key that it made then could not be traced to a user.
+        let revoked = || refusals::forbidden().with_message("This token has been revoked");
+        let id = id.parse().map_err(|_| revoked())?;
+        creator.token_created_by = api_tokens::get(tx, id).await?.ok_or_else(revoked)?.created_by;
+        creator.name =
+            api_tokens::creator_names(tx, &Scope::AllProjects, &[id]).await?.pop().map(|(_, name)| name);
+    } else if let (None, Some(project), Some(user)) = (&creator.name, project, &caller.user) {
+        creator.name = api_tokens::sign_in_name(tx, project, user).await?;
+    }
+    Ok(creator)
+}

@@ -1,0 +1,86 @@
+//! Messages that record and return who made tokens and update keys, for which the released ones have no fields.
+
+use serde::{Deserialize, Serialize};
+
+use super::Central;
+use super::tokens::{CreateToken, IssueSignInToken};
+use crate::domain::auth::api_token::ApiToken;
+use crate::domain::auth::creator::Creator;
+use crate::domain::dns::name::Name;
+use crate::domain::dns::tsig_key::TsigSecret;
+use crate::domain::ids::{StaticTokenId, UpdateKeyId, ZoneId};
+use crate::domain::page::{NamedSortKey, Page, PageRequest};
+use crate::domain::zone::update::key::{Grant, UpdateKey};
+use crate::rpcs;
+
+rpcs! { @visibility pub(crate), Central;
+    "create_token_by"          CreateTokenBy         => (ApiToken, Option<String>),   once;
+    "issue_sign_in_token_to"   IssueSignInTokenTo    => ApiToken,                     once;
+    "find_token_creators"      FindTokenCreators     => Vec<(StaticTokenId, String)>, repeatable;
+    "create_update_key_by"     CreateUpdateKeyBy     => NewUpdateKey,                 once, key = zone_id;
+    "find_update_key_creators" FindUpdateKeyCreators => Vec<(UpdateKeyId, Creator)>,  repeatable;
+    "find_all_update_keys"     FindAllUpdateKeys     => Page<ListedUpdateKey>,        repeatable;
+}
+
+/// Creates a token, and returns it with the name of its creator.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CreateTokenBy {
+    pub token: CreateToken,
+    /// The caller's name in Keystone. Central looks up the name of a user who has signed in.
+    pub user_name: Option<String>,
+}
+
+/// Creates a sign-in token that records its user's name. Only services may send it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct IssueSignInTokenTo {
+    pub token: IssueSignInToken,
+    pub user_name: Option<String>,
+}
+
+/// Returns the creator's name for those of these tokens that have one and that the caller can see.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FindTokenCreators {
+    /// The tokens of one page of a list.
+    pub ids: Vec<StaticTokenId>,
+}
+
+/// Creates an update key.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CreateUpdateKeyBy {
+    pub zone_id: ZoneId,
+    pub name: String,
+    pub grant: Grant,
+    /// The key whose secret the new one gets. `None` makes a random secret.
+    pub same_as: Option<UpdateKeyId>,
+    /// As in [`CreateTokenBy`].
+    pub user_name: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NewUpdateKey {
+    pub key: UpdateKey,
+    /// `None` for the secret of another key.
+    pub secret: Option<TsigSecret>,
+    pub creator: Creator,
+}
+
+/// Returns the creators of those of these keys that belong to the zone.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FindUpdateKeyCreators {
+    pub zone_id: ZoneId,
+    /// The keys of one page of a list.
+    pub ids: Vec<UpdateKeyId>,
+}
+
+/// Lists the keys of all zones that the caller's project owns.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FindAllUpdateKeys {
+    pub page: PageRequest<NamedSortKey>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ListedUpdateKey {
+    pub key: UpdateKey,
+    pub zone_name: Name,
+    pub creator: Creator,
+}

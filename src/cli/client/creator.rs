@@ -1,0 +1,124 @@
+//! Selects tokens and update keys by their creator, and revokes them.
+//!
+//! Invariants:
+//! - A name only leads to a user's id, and the id selects. Names are not unique, and users may choose them.
+//! - One command revokes the credentials of one user, and prints each.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context as _, ensure};
+use hyper::Method;
+use serde_json::Value;
+
+use super::Client;
+use super::output::{printable, text};
+use super::refusal::Refusal;
+
+/// The errors for a credential that is gone already.
+const GONE: [&str; 3] = ["token_not_found", "update_key_not_found", "zone_not_found"];
+
+/// The id of the user behind a credential, also if that user's token made it.
+fn user_of(item: &Value) -> String {
+    Some(text(item, "token_created_by"))
+        .filter(|id| !id.is_empty())
+        .unwrap_or_else(|| text(item, "created_by"))
+}
+
+fn is_made_by(item: &Value, id: &str) -> bool {
+    text(item, "created_by") == id || user_of(item) == id
+}
+
+/// The ids of the users who made one of the items under this name, which is not their id.
+fn users_named(items: &[Value], name: &str) -> BTreeSet<String> {
+    let named = items.iter().filter(|item| text(item, "created_by_name").eq_ignore_ascii_case(name));
+    named.map(user_of).filter(|id| id != name).collect()
+}
+
+/// The items of every user who has this id or name.
+pub(super) fn of_any_user(mut items: Vec<Value>, user: &str) -> Vec<Value> {
+    let named = users_named(&items, user);
+    items.retain(|item| is_made_by(item, user) || named.contains(&user_of(item)));
+    items
+}
+
+/// The items of the user with this id, or else of the only user with this name.
+pub(super) fn of_one_user(items: &[Value], user: &str) -> anyhow::Result<Vec<Value>> {
+    let made_by = |id: &str| Vec::from_iter(items.iter().filter(|item| is_made_by(item, id)).cloned());
+    let (by_id, named) = (made_by(user), users_named(items, user));
+    let ids = Vec::from_iter(named.iter().map(|id| printable(id))).join(", ");
+    if by_id.is_empty() {
+        ensure!(
+            named.len() < 2,
+            "{} users are named {user}, so nothing was revoked; give one's id: {ids}",
+            named.len()
+        );
+        return Ok(named.first().map(|id| made_by(id)).unwrap_or_default());
+    }
+    let by_token = by_id.iter().filter(|item| user_of(item) != user);
+    let projects: BTreeSet<_> = by_token.map(|item| text(item, "project_id")).collect();
+    ensure!(
+        projects.len() < 2,
+        "{user} has made keys in {} projects, and may be another token in each; give a zone",
+        projects.len()
+    );
+    if !named.is_empty() {
+        crate::cli::warn(format_args!(
+            "{user} is also the name of other users, whose credentials stay: {ids}"
+        ));
+    }
+    Ok(by_id)
+}
+
+/// Deletes the items in order, and prints those that are gone, also if it then fails.
+pub(super) async fn revoke(
+    client: &Client,
+    items: &[Value],
+    path: impl Fn(&Value) -> String,
+    plain: impl FnOnce(&[Value]) -> String,
+) -> anyhow::Result<()> {
+    let is_gone = |refusal: &Refusal| GONE.contains(&text(&refusal.body, "type").as_str());
+    let (mut done, mut outcome) = (Vec::new(), Ok(()));
+    for item in items {
+        match client.call(Method::DELETE, &path(item), None).await {
+            Err(error) if !error.downcast_ref().is_some_and(is_gone) => {
+                outcome = Err(error);
+                break;
+            }
+            _ => done.push(item.clone()),
+        }
+    }
+    if done.is_empty() {
+        return outcome;
+    }
+    client.print(&done, || plain(&done))?;
+    outcome.with_context(|| format!("revoked only {} of {}", done.len(), items.len()))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn one_user_is_chosen_by_id_before_name() {
+        let items = [
+            json!({"id": "a", "created_by": "u1", "created_by_name": "Ada"}),
+            json!({"id": "b", "created_by": "u1", "created_by_name": null}),
+            json!({"id": "c", "created_by": "token:ci", "token_created_by": "u1", "project_id": "p1"}),
+            json!({"id": "d", "created_by": "token:ci", "token_created_by": "u2", "project_id": "p2"}),
+            json!({"id": "e", "created_by": "u2", "created_by_name": "bob"}),
+            json!({"id": "f", "created_by": "u3", "created_by_name": "bob"}),
+            json!({"id": "g", "created_by": "u4", "created_by_name": "u1"}),
+            json!({"id": "h", "created_by": null}),
+        ];
+        let ids = |found: Vec<Value>| String::from_iter(found.iter().map(|item| text(item, "id")));
+        let one = |user| of_one_user(&items, user).map(ids).map_err(|error| error.to_string());
+        for (user, expected) in [("ada", "abc"), ("u1", "abc"), ("u2", "de"), ("a*", "")] {
+            assert_eq!(one(user).unwrap(), expected, "{user}");
+        }
+        assert!(one("bob").unwrap_err().ends_with("u2, u3"));
+        assert!(one("token:ci").unwrap_err().contains("in 2 projects"));
+        assert_eq!(ids(of_any_user(items.to_vec(), "bob")), "def");
+    }
+}
