@@ -9,6 +9,8 @@ use crate::support::{Caller, Rig, on_every_wire};
 on_every_wire!(
     zone_is_transferred_to_another_project,
     request_visibility_depends_on_project,
+    offer_and_accept_name_the_shares,
+    share_added_after_the_offer_stops_the_accept,
     request_is_updated_and_deleted,
     invalid_transfer_requests_are_rejected,
     invalid_accepts_are_rejected,
@@ -120,6 +122,63 @@ fn request_visibility_depends_on_project(wire: &Wire) {
         assert_eq!(filtered.body["transfer_requests"], json!([]));
         let all = rig.of("p9", "admin").with("X-Auth-All-Projects", "1").get(REQUESTS).await;
         assert_eq!(all.column("transfer_requests", "key").len(), 2);
+    });
+}
+
+async fn share(caller: &Caller<'_>, zone: &str, project: &str) -> Value {
+    let id =
+        caller.post(&format!("/v2/zones/{zone}/shares"), json!({ "target_project_id": project })).await.id();
+    json!({"id": id, "target_project_id": project})
+}
+
+fn offer_and_accept_name_the_shares(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let (one, two) = (rig.member(), rig.of("p2", "member,reader"));
+        let (a, b) = (one.zone("a.example.").await, one.zone("b.example.").await);
+        let path = |offer: &Value| format!("{REQUESTS}/{}", offer["id"].as_str().unwrap());
+        let shares = json!([share(&one, &a, "p3").await]);
+        // The share with the new owner ends.
+        share(&one, &a, "p2").await;
+        let made = offer(&one, &a, json!({"target_project_id": "p2"})).await;
+        assert_eq!(made["shares"], shares);
+        assert_eq!(two.get(&path(&made)).await.body["shares"], shares);
+        assert_eq!(two.get(REQUESTS).await.body["transfer_requests"][0]["shares"], shares);
+        assert_eq!(
+            one.patch(&path(&made), json!({"shares": shares, "description": "x"})).await.body["shares"],
+            shares
+        );
+
+        let accepted = two.post(ACCEPTS, accepting(&made)).await;
+        assert_eq!(accepted.body["shares"], shares);
+        share(&two, &a, "p4").await;
+        assert_eq!(two.get(&format!("{ACCEPTS}/{}", accepted.id())).await.body["shares"], shares);
+        assert_eq!(one.get(&path(&made)).await.body.get("shares"), None);
+
+        let guest = share(&one, &b, "p3").await;
+        let open = offer(&one, &b, Value::Null).await;
+        assert_eq!(open["shares"], json!([guest]));
+        assert_eq!(
+            two.get(&path(&open)).await.body["shares"],
+            json!([{"id": guest["id"], "target_project_id": null}])
+        );
+    });
+}
+
+fn share_added_after_the_offer_stops_the_accept(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let (one, two) = (rig.member(), rig.of("p2", "member,reader"));
+        let zone = one.zone("a.example.").await;
+        let early = share(&one, &zone, "p3").await;
+        let made = offer(&one, &zone, json!({})).await;
+        let late = share(&one, &zone, "p4").await;
+        two.post(ACCEPTS, accepting(&made)).await.refused(409, "zone_transfer_request_outdated");
+        for share in [early, late] {
+            one.delete(&format!("/v2/zones/{zone}/shares/{}", share["id"].as_str().unwrap())).await;
+        }
+        let accepted = two.post(ACCEPTS, accepting(&made)).await;
+        assert_eq!((accepted.status, accepted.body.get("shares")), (201, None));
     });
 }
 

@@ -2,6 +2,7 @@
 
 pub mod blacklist;
 pub mod blacklist_entry;
+pub(crate) mod inherited;
 pub mod ownership_transfer;
 pub mod quota;
 pub(crate) mod record_bytes;

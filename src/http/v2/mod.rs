@@ -11,6 +11,7 @@ mod exports;
 mod floating_ips;
 mod grant;
 mod imports;
+mod inherited;
 mod limits;
 mod plans;
 mod pools;

@@ -1,5 +1,7 @@
 //! `/v2/zones/tasks/transfer_accepts`: accepted zone ownership transfers. Only the create response shows the key.
 
+use std::collections::HashMap;
+
 use crate::http::link::{Link, Links};
 use crate::http::openapi::{Body, Count, Operation, TransferStatusSchema, link_properties};
 use crate::http::routes::Routes;
@@ -10,13 +12,16 @@ use serde::Serialize;
 use uuid::Uuid;
 
 use super::collection::{Collection, PLAIN, filter, page_request};
+use super::inherited::{self, ShareView};
 use super::{Answer, get_not_found, method_not_allowed, no_such_path};
+use crate::actors::central::api::details::FindAcceptedAccess;
 use crate::actors::central::api::transfers::{AcceptTransfer, FindTransferAccepts, GetTransferAccept};
 use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
 use crate::domain::page::PlainSortKey;
+use crate::domain::tenancy::inherited::Inherited;
 use crate::domain::tenancy::ownership_transfer::{TransferAccept, TransferKey};
 use crate::http::context::Ctx;
-use crate::http::error::json;
+use crate::http::error::{ApiError, json};
 use crate::http::extract::body::Object;
 use crate::http::extract::fields::{FieldSet, field, put};
 use crate::http::extract::path_id::TransferAcceptPath;
@@ -75,7 +80,8 @@ async fn create(ctx: Ctx, object: Object) -> Answer {
     let accept =
         ctx.central(AcceptTransfer { request_id: request.into(), key: TransferKey::new(&key) }).await?;
     let link = Link::new(&ctx.base, PATH, accept.id.uuid());
-    Ok(json(link.locate(&mut HttpResponse::Created()), &View::of(&accept, Some(&key), &ctx.base)))
+    let accepted = accepted(&ctx, std::slice::from_ref(&accept)).await?;
+    Ok(json(link.locate(&mut HttpResponse::Created()), &View::of(&accept, &accepted, Some(&key), &ctx.base)))
 }
 
 async fn find(ctx: Ctx) -> Answer {
@@ -83,12 +89,27 @@ async fn find(ctx: Ctx) -> Answer {
     let limit = page.limit;
     let found = ctx.central(FindTransferAccepts { status: filter(&ctx, "status"), page }).await?;
     let list = Collection { collection: "transfer_accepts", path: &PATH, counted: true };
-    Ok(list.page(&ctx, limit, &found, |accept| accept.id.uuid(), |accept| View::of(accept, None, &ctx.base)))
+    let accepted = accepted(&ctx, &found.items).await?;
+    Ok(list.page(
+        &ctx,
+        limit,
+        &found,
+        |accept| accept.id.uuid(),
+        |accept| View::of(accept, &accepted, None, &ctx.base),
+    ))
+}
+
+type Accepted = HashMap<TransferAcceptId, Inherited>;
+
+async fn accepted(ctx: &Ctx, accepts: &[TransferAccept]) -> Result<Accepted, ApiError> {
+    let ids = accepts.iter().map(|accept| accept.id).collect();
+    Ok(ctx.central_if_known(FindAcceptedAccess { ids }).await?.into_iter().collect())
 }
 
 async fn show(ctx: Ctx, path: TransferAcceptPath) -> Answer {
     let accept = ctx.central(GetTransferAccept { id: path.transfer_accept_id }).await?;
-    Ok(json(&mut HttpResponse::Ok(), &View::of(&accept, None, &ctx.base)))
+    let accepted = accepted(&ctx, std::slice::from_ref(&accept)).await?;
+    Ok(json(&mut HttpResponse::Ok(), &View::of(&accept, &accepted, None, &ctx.base)))
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -104,12 +125,18 @@ struct View<'a> {
     zone_id: ZoneId,
     created_at: ApiTime,
     updated_at: Option<ApiTime>,
+    /// The shares that went with the zone, if there are any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    shares: Option<Vec<ShareView<'a>>>,
+    /// The DNSKEY records of another signer that went with the zone, if there are any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    extra_dnskeys: Option<&'a [String]>,
     #[schemars(extend("properties" = link_properties(&["self", "zone"]), "required" = ["self", "zone"]))]
     links: Links<'a>,
 }
 
 impl<'a> View<'a> {
-    fn of(accept: &'a TransferAccept, key: Option<&'a str>, base: &'a str) -> Self {
+    fn of(accept: &'a TransferAccept, accepted: &'a Accepted, key: Option<&'a str>, base: &'a str) -> Self {
         let own = Link::new(base, PATH, accept.id.uuid());
         Self {
             id: accept.id,
@@ -120,6 +147,8 @@ impl<'a> View<'a> {
             zone_id: accept.zone_id,
             created_at: ApiTime(accept.created_at),
             updated_at: accept.updated_at.map(ApiTime),
+            shares: inherited::shares(accepted.get(&accept.id)),
+            extra_dnskeys: inherited::extra_dnskeys(accepted.get(&accept.id)),
             links: Links::with(own, "zone", Some(Link::zone(base, accept.zone_id))),
         }
     }

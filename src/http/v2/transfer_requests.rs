@@ -2,6 +2,8 @@
 //!
 //! Callers without access to the detailed view see neither the key nor the owning project.
 
+use std::collections::HashMap;
+
 use crate::http::link::{Link, Links};
 use crate::http::openapi::{Body, Count, Operation, TransferStatusSchema};
 use crate::http::routes::Routes;
@@ -11,15 +13,18 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::collection::{Collection, PLAIN, filter, page_request};
+use super::inherited::{self, ShareView};
 use super::{Answer, get_not_found, id_is_missing, method_not_allowed};
+use crate::actors::central::api::details::FindOfferedAccess;
 use crate::actors::central::api::transfers::{
     CreateTransferRequest, DeleteTransferRequest, FindTransferRequests, GetTransferRequest, ShownRequest,
     UpdateTransferRequest,
 };
 use crate::domain::ids::{ProjectId, TransferRequestId, ZoneId};
 use crate::domain::page::PlainSortKey;
+use crate::domain::tenancy::inherited::Inherited;
 use crate::http::context::Ctx;
-use crate::http::error::json;
+use crate::http::error::{ApiError, json};
 use crate::http::extract::body::{MaybeObject, Object};
 use crate::http::extract::fields::{Field, FieldSet, field, put};
 use crate::http::extract::path_id::{TransferRequestPath, ZonePath};
@@ -44,6 +49,8 @@ const READ_ONLY: &[&str] = &[
     "key",
     "status",
     "zone_name",
+    "shares",
+    "extra_dnskeys",
     "created_at",
     "updated_at",
 ];
@@ -121,7 +128,8 @@ async fn create(ctx: Ctx, path: ZonePath, object: MaybeObject) -> Answer {
     let description = given.description.flatten();
     let created = ctx.central(CreateTransferRequest { zone_id: path.zone_id, target, description }).await?;
     let link = Link::new(&ctx.base, PATH, created.request.id.uuid());
-    Ok(json(link.locate(&mut HttpResponse::Created()), &View::of(&created, &ctx.base)))
+    let offered = offered(&ctx, std::slice::from_ref(&created)).await?;
+    Ok(json(link.locate(&mut HttpResponse::Created()), &View::of(&created, &offered, &ctx.base)))
 }
 
 async fn find(ctx: Ctx) -> Answer {
@@ -129,20 +137,36 @@ async fn find(ctx: Ctx) -> Answer {
     let limit = page.limit;
     let found = ctx.central(FindTransferRequests { status: filter(&ctx, "status"), page }).await?;
     let list = Collection { collection: "transfer_requests", path: &PATH, counted: false };
-    Ok(list.page(&ctx, limit, &found, |shown| shown.request.id.uuid(), |shown| View::of(shown, &ctx.base)))
+    let offered = offered(&ctx, &found.items).await?;
+    Ok(list.page(
+        &ctx,
+        limit,
+        &found,
+        |shown| shown.request.id.uuid(),
+        |shown| View::of(shown, &offered, &ctx.base),
+    ))
+}
+
+type Offered = HashMap<TransferRequestId, Inherited>;
+
+async fn offered(ctx: &Ctx, requests: &[ShownRequest]) -> Result<Offered, ApiError> {
+    let ids = requests.iter().map(|shown| shown.request.id).collect();
+    Ok(ctx.central_if_known(FindOfferedAccess { ids }).await?.into_iter().collect())
 }
 
 async fn show(ctx: Ctx, path: TransferRequestPath) -> Answer {
     let shown = ctx.central(GetTransferRequest { id: path.zone_transfer_request_id }).await?;
-    Ok(json(&mut HttpResponse::Ok(), &View::of(&shown, &ctx.base)))
+    let offered = offered(&ctx, std::slice::from_ref(&shown)).await?;
+    Ok(json(&mut HttpResponse::Ok(), &View::of(&shown, &offered, &ctx.base)))
 }
 
 async fn update(ctx: Ctx, path: TransferRequestPath, object: Object) -> Answer {
     let shown = ctx.central(GetTransferRequest { id: path.zone_transfer_request_id }).await?;
+    let offered = offered(&ctx, std::slice::from_ref(&shown)).await?;
     let Given { description, .. } =
-        UPDATE_FIELDS.read_into(Given::default(), &object, &View::of(&shown, ""))?;
+        UPDATE_FIELDS.read_into(Given::default(), &object, &View::of(&shown, &offered, ""))?;
     let shown = ctx.central(UpdateTransferRequest { id: shown.request.id, description }).await?;
-    Ok(json(&mut HttpResponse::Ok(), &View::of(&shown, &ctx.base)))
+    Ok(json(&mut HttpResponse::Ok(), &View::of(&shown, &offered, &ctx.base)))
 }
 
 async fn delete(ctx: Ctx, path: TransferRequestPath) -> Answer {
@@ -167,6 +191,12 @@ enum View<'a> {
         zone_name: &'a str,
         created_at: ApiTime,
         updated_at: Option<ApiTime>,
+        /// The shares that go with the zone, if there are any.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        shares: Option<Vec<ShareView<'a>>>,
+        /// The DNSKEY records of another signer that go with the zone, if there are any.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        extra_dnskeys: Option<&'a [String]>,
         /// The link to this resource.
         links: Links<'a>,
     },
@@ -178,18 +208,26 @@ enum View<'a> {
         #[schemars(with = "TransferStatusSchema")]
         status: &'static str,
         zone_name: &'a str,
+        /// The shares that go with the zone, if there are any.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        shares: Option<Vec<ShareView<'a>>>,
+        /// The DNSKEY records of another signer that go with the zone, if there are any.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        extra_dnskeys: Option<&'a [String]>,
         /// The link to this resource.
         links: Links<'a>,
     },
 }
 
 impl<'a> View<'a> {
-    fn of(shown: &'a ShownRequest, base: &'a str) -> Self {
+    fn of(shown: &'a ShownRequest, offered: &'a Offered, base: &'a str) -> Self {
         let request = &shown.request;
         let description = request.description.as_deref();
         let status = request.status.as_str();
         let zone_name = request.zone_name.as_str();
         let links = Links::own(Link::new(base, PATH, request.id.uuid()));
+        let offered = offered.get(&request.id);
+        let (shares, extra_dnskeys) = (inherited::shares(offered), inherited::extra_dnskeys(offered));
         if !shown.detailed {
             return Self::Short {
                 id: request.id,
@@ -197,6 +235,8 @@ impl<'a> View<'a> {
                 description,
                 status,
                 zone_name,
+                shares,
+                extra_dnskeys,
                 links,
             };
         }
@@ -211,6 +251,8 @@ impl<'a> View<'a> {
             zone_name,
             created_at: ApiTime(request.created_at),
             updated_at: request.updated_at.map(ApiTime),
+            shares,
+            extra_dnskeys,
             links,
         }
     }

@@ -167,6 +167,34 @@ fn import_fails_if_a_key_of_the_file_would_vanish() {
 }
 
 #[test]
+fn transfer_names_the_extra_keys_and_the_new_owner_removes_them() {
+    run(async {
+        let world = World::start(Spec::all_in_one()).await?;
+        let zone = world.api().create_zone(ZONE).await?.id;
+        let buyer = world.api().clone().with("X-Auth-Project-ID", "p2").with("X-Roles", "member,reader");
+        let keys = json!([public(8, 256), public(9, 256)]);
+        put(&world, &zone, json!({"extra_dnskeys": [keys[0]]})).await?;
+        let offer = call(world.api(), Method::POST, &zone, "/tasks/transfer_requests", json!({})).await?.1;
+        assert_eq!(offer["extra_dnskeys"], json!([keys[0]]));
+        let body = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
+        let accept = async || buyer.json(Method::POST, "/v2/zones/tasks/transfer_accepts", Some(&body)).await;
+        put(&world, &zone, json!({ "extra_dnskeys": keys })).await?;
+        assert_eq!(accept().await?.1["type"], "zone_transfer_request_outdated");
+
+        // A request of an earlier release has recorded nothing.
+        let forget = "UPDATE zone_transfer_requests SET inherited = NULL";
+        world.store().transact(|tx| tx.execute(forget.into(), Vec::new())).await?;
+        let path = format!("/v2/zones/tasks/transfer_requests/{}", offer["id"].as_str().unwrap());
+        assert_eq!(buyer.json(Method::GET, &path, None).await?.1["extra_dnskeys"], keys);
+        assert_eq!(accept().await?.1["extra_dnskeys"], keys);
+
+        let none = json!({"enabled": true, "extra_dnskeys": []});
+        assert_eq!(call(&buyer, Method::PUT, &zone, "/dnssec", none).await?.1["extra_dnskeys"], json!([]));
+        Ok(())
+    });
+}
+
+#[test]
 fn extra_keys_pause_rollovers_and_cds() {
     run(async {
         let world = World::start(Spec::all_in_one()).await?;

@@ -6,7 +6,8 @@ use super::Central;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::serial::Serial;
-use crate::domain::ids::{ProjectId, ZoneId};
+use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
+use crate::domain::tenancy::inherited::Inherited;
 use crate::domain::tenancy::quota::{Quotas, Usage};
 use crate::domain::zone::generation::Generation;
 use crate::rpcs;
@@ -17,6 +18,8 @@ rpcs! { @visibility pub(crate), Central;
     "get_nameserver_names"  GetNameserverNames  => Vec<(HostPort, Name)>,      repeatable;
     "get_quota_usage"       GetQuotaUsage       => (Quotas, Usage),            repeatable;
     "get_zone_quotas"       GetZoneQuotas       => Option<Quotas>,             repeatable;
+    "find_offered_access"   FindOfferedAccess   => Vec<(TransferRequestId, Inherited)>, repeatable;
+    "find_accepted_access"  FindAcceptedAccess  => Vec<(TransferAcceptId, Inherited)>, repeatable;
 }
 
 /// Returns the last serial without each of these changes, where a rollback can reach it.
@@ -54,6 +57,21 @@ pub(crate) struct GetQuotaUsage {
 pub(crate) struct GetZoneQuotas {
     /// `None` stands for a zone that the caller would create.
     pub zone_id: Option<ZoneId>,
+}
+
+/// Returns the shares and extra DNSKEYs that those of these transfer requests offer that are active and that the caller
+/// may read.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FindOfferedAccess {
+    /// The requests of one page of a list.
+    pub ids: Vec<TransferRequestId>,
+}
+
+/// Returns the shares and extra DNSKEYs that went with those of these transfer accepts that the caller can see.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FindAcceptedAccess {
+    /// The accepts of one page of a list.
+    pub ids: Vec<TransferAcceptId>,
 }
 
 /// The fields of [`super::dnssec::DnssecStatus`] that a list of zones shows.

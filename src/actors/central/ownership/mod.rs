@@ -1,5 +1,6 @@
 //! Zone sharing and ownership transfers between projects.
 
+mod inherited;
 pub(crate) mod shares;
 pub(crate) mod transfer_accepts;
 pub(crate) mod transfer_requests;

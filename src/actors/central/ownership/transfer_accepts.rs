@@ -2,6 +2,7 @@
 //!
 //! Invariants: one transaction checks the new owner's quota and updates the zone, its recordsets, request and accept.
 
+use super::inherited::as_offered;
 use super::transfer_requests::target;
 use crate::actors::central::api::transfers::{AcceptTransfer, FindTransferAccepts, GetTransferAccept};
 use crate::actors::central::dnssec::delegations;
@@ -17,7 +18,7 @@ use crate::domain::page::Page;
 use crate::domain::tenancy::ownership_transfer::{TransferAccept, TransferStatus};
 use crate::domain::time::Timestamp;
 use crate::store::Tx;
-use crate::store::repo::ownership::{shares, transfer_accepts, transfer_requests};
+use crate::store::repo::ownership::{inherited, shares, transfer_accepts, transfer_requests};
 use crate::store::repo::{recordsets, zones};
 use crate::transport::{Cx, Fault, Handle};
 
@@ -83,7 +84,7 @@ impl Handle<FindTransferAccepts> for CentralService {
 }
 
 impl CentralService {
-    /// Moves the zone and its recordsets to the new owner, after checking request status, key and quota.
+    /// Moves the zone and its recordsets to the new owner, after checking request status, key, offer and quota.
     async fn transfer_ownership(
         &self,
         tx: &mut dyn Tx,
@@ -105,6 +106,7 @@ impl CentralService {
         if zone.progress.is_deleting() {
             return Err(refusals::zone_is_deleting().into());
         }
+        let accepted = as_offered(tx, accept).await?;
         if zone.project_id.as_ref() != Some(owner) {
             admission::within_quota(tx, &self.limits(), owner, &zone).await?;
             self.admit_aliases(tx, owner, zone.id, 0).await?;
@@ -121,6 +123,6 @@ impl CentralService {
         request.status = TransferStatus::Complete;
         transfer_requests::update(tx, &mut request, now).await?;
         transfer_accepts::insert(tx, accept).await?;
-        Ok(())
+        Ok(inherited::set_accepted(tx, accept.id, &accepted).await?)
     }
 }

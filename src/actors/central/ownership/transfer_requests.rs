@@ -5,6 +5,7 @@
 
 use rand::Rng as _;
 
+use super::inherited::record_offer;
 use crate::actors::central::api::transfers::{
     CreateTransferRequest, DeleteTransferRequest, FindTransferRequests, GetTransferRequest, ShownRequest,
     UpdateTransferRequest,
@@ -54,6 +55,7 @@ impl Handle<CreateTransferRequest> for CentralService {
                         updated_at: None,
                     };
                     transfer_requests::insert(tx, &request).await.map_err(map_duplicate)?;
+                    record_offer(tx, &request).await?;
                     let payload = resource::transfer_request(&request);
                     let event = Event::of_zone("dns.zone_transfer_request.create", zone.id, payload);
                     self.emit(tx, cx, event, now).await?;
@@ -152,15 +154,18 @@ impl CentralService {
 
 /// Returns the request if the caller's project is its source or target, otherwise "not found".
 fn visible_request(cx: &Cx, found: Option<TransferRequest>) -> Result<TransferRequest, CentralError> {
-    let request = found.ok_or_else(refusals::transfer_request_not_found)?;
-    let visible = match scope(cx) {
+    Ok(found.filter(|request| is_party(cx, request)).ok_or_else(refusals::transfer_request_not_found)?)
+}
+
+/// Whether the caller acts for the request's source or target, or for all projects.
+pub(super) fn is_party(cx: &Cx, request: &TransferRequest) -> bool {
+    match scope(cx) {
         Scope::AllProjects => true,
         Scope::Project(None) => request.project_id.is_none(),
         project @ Scope::Project(Some(_)) => [&request.project_id, &request.target_project_id]
             .into_iter()
             .any(|party| Scope::Project(party.clone()) == project),
-    };
-    if visible { Ok(request) } else { Err(refusals::transfer_request_not_found().into()) }
+    }
 }
 
 /// The policy target for a request.

@@ -45,7 +45,7 @@ pub async fn find(
     list.items(tx, visible(scope), page, |query| query.and_text(dialect, "a.status", status)).await
 }
 
-fn visible(scope: &Scope) -> Query {
+pub(super) fn visible(scope: &Scope) -> Query {
     let mut query = Query::new(" WHERE TRUE");
     match scope {
         Scope::AllProjects => {}

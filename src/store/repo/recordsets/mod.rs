@@ -197,6 +197,18 @@ pub async fn count_of_project(tx: &mut dyn Tx, zone: ZoneId, project: &ProjectId
     tx.count(sql, args![zone, project]).await
 }
 
+/// Reassigns the recordsets that one project has in a zone to another.
+pub(crate) async fn reassign(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    from: &ProjectId,
+    to: &ProjectId,
+) -> Result<u64, StoreError> {
+    let sql =
+        "UPDATE recordsets SET project_id = $1, version = version + 1 WHERE zone_id = $2 AND project_id = $3";
+    tx.run(sql, args![to, zone, from]).await
+}
+
 /// Reassigns all recordsets of a zone to a project.
 pub async fn reassign_all(tx: &mut dyn Tx, zone: ZoneId, project: &ProjectId) -> Result<u64, StoreError> {
     let sql = "UPDATE recordsets SET project_id = $1, version = version + 1 WHERE zone_id = $2";

@@ -1,0 +1,40 @@
+//! The access of third parties that goes with a zone to its new owner.
+
+use std::collections::HashSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::domain::ids::{ProjectId, ShareId};
+
+/// A zone with more shares cannot be transferred, which bounds what a request stores and a list returns.
+pub(crate) const MAX_SHARES: usize = 1000;
+
+/// A zone's shares and extra DNSKEYs at one time. It is stored as JSON.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Inherited {
+    pub shares: Vec<InheritedShare>,
+    /// The data of the DNSKEY records of another signer.
+    pub extra_dnskeys: Vec<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct InheritedShare {
+    pub id: ShareId,
+    /// `None` if the caller may not know it.
+    pub target_project_id: Option<ProjectId>,
+}
+
+impl Inherited {
+    /// Whether `offered` names every project and key of this.
+    pub(crate) fn is_within(&self, offered: &Self) -> bool {
+        let projects: HashSet<_> = offered.shares.iter().map(|share| &share.target_project_id).collect();
+        self.shares.iter().all(|share| projects.contains(&share.target_project_id))
+            && self.extra_dnskeys.iter().all(|key| offered.extra_dnskeys.contains(key))
+    }
+
+    pub(crate) fn hide_projects(&mut self) {
+        for share in &mut self.shares {
+            share.target_project_id = None;
+        }
+    }
+}

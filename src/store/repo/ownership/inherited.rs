@@ -1,0 +1,87 @@
+//! The shares and extra DNSKEYs that go with a zone: as they are, as offered and as accepted.
+
+use super::transfer_accepts;
+use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
+use crate::domain::page::Scope;
+use crate::domain::tenancy::inherited::{Inherited, InheritedShare, MAX_SHARES};
+use crate::domain::tenancy::ownership_transfer::TransferRequest;
+use crate::store::driver::Tx;
+use crate::store::error::StoreError;
+use crate::store::repo::dnssec;
+use crate::store::row::Row;
+use crate::store::sql::Query;
+use crate::store::table::{Column, Table};
+use crate::store::value::{Value, args, json};
+
+/// What would go to `new_owner` now, whose own share ends. It has one more than [`MAX_SHARES`] if there are too many.
+pub(crate) async fn current(
+    tx: &mut dyn Tx,
+    zone: ZoneId,
+    new_owner: Option<&ProjectId>,
+) -> Result<Inherited, StoreError> {
+    let mut query = Query::new("SELECT id, target_project_id FROM shares WHERE zone_id = ");
+    query.bind(zone);
+    if let Some(project) = new_owner {
+        query.push(" AND target_project_id <> ").bind(project);
+    }
+    query.push(" ORDER BY target_project_id LIMIT ").bind(MAX_SHARES as u64 + 1);
+    let mut shares = Vec::new();
+    for mut row in tx.rows(query.sql, query.args).await? {
+        shares.push(InheritedShare {
+            id: row.id("id")?,
+            target_project_id: Column::read(&mut row, "target_project_id")?,
+        });
+    }
+    let extra = dnssec::get(tx, zone).await?.map(|state| state.lifecycle.extra).unwrap_or_default();
+    Ok(Inherited { shares, extra_dnskeys: extra.iter().map(ToString::to_string).collect() })
+}
+
+pub(crate) async fn set_offered(
+    tx: &mut dyn Tx,
+    id: TransferRequestId,
+    offered: &Inherited,
+) -> Result<(), StoreError> {
+    let sql = "UPDATE zone_transfer_requests SET inherited = $2 WHERE id = $1";
+    tx.run(sql, args![id, json(offered)?]).await.map(drop)
+}
+
+/// Returns the active ones of these requests, each with what it offers unless an earlier release made it.
+pub(crate) async fn offered(
+    tx: &mut dyn Tx,
+    ids: &[TransferRequestId],
+) -> Result<Vec<(TransferRequest, Option<Inherited>)>, StoreError> {
+    let mut query = Query::new(&format!(
+        "SELECT {}, t.inherited FROM zone_transfer_requests t JOIN zones z ON z.id = t.zone_id \
+         WHERE z.deleted = '0' AND t.status = 'ACTIVE' AND t.id IN ",
+        TransferRequest::COLUMNS
+    ));
+    query.bind_set(ids.iter().copied().map(Value::from).collect());
+    let mut rows = tx.rows(query.sql, query.args).await?;
+    rows.iter_mut().map(|row| Ok((TransferRequest::decode(row, ())?, read(row)?))).collect()
+}
+
+pub(crate) async fn set_accepted(
+    tx: &mut dyn Tx,
+    id: TransferAcceptId,
+    accepted: &Inherited,
+) -> Result<(), StoreError> {
+    let sql = "UPDATE zone_transfer_accepts SET inherited = $2 WHERE id = $1";
+    tx.run(sql, args![id, json(accepted)?]).await.map(drop)
+}
+
+/// Returns what went with those of these accepts that are visible in `scope`.
+pub(crate) async fn accepted(
+    tx: &mut dyn Tx,
+    scope: &Scope,
+    ids: &[TransferAcceptId],
+) -> Result<Vec<(TransferAcceptId, Inherited)>, StoreError> {
+    let mut query = transfer_accepts::visible(scope);
+    query.push(" AND a.id IN ").bind_set(ids.iter().copied().map(Value::from).collect());
+    let sql = format!("SELECT a.id, a.inherited FROM zone_transfer_accepts a{}", query.sql);
+    let mut rows = tx.rows(sql, query.args).await?;
+    rows.iter_mut().map(|row| Ok((row.id("id")?, read(row)?.unwrap_or_default()))).collect()
+}
+
+fn read(row: &mut Row) -> Result<Option<Inherited>, StoreError> {
+    if row.is_null("inherited")? { Ok(None) } else { row.json("inherited").map(Some) }
+}
