@@ -12,6 +12,7 @@ on_every_wire!(
     unshare_fails_while_target_owns_subzone,
     shares_emit_notifications,
     former_owner_cannot_manage_shares,
+    new_owner_ends_a_share_that_is_in_use,
 );
 
 const UNKNOWN: &str = "11111111-2222-4333-8444-555555555555";
@@ -166,5 +167,26 @@ fn former_owner_cannot_manage_shares(wire: &Wire) {
         one.delete(&share).await.refused(403, "forbidden");
         assert_eq!(rig.of("p3", "member,reader").get(&format!("/v2/zones/{zone}")).await.status, 200);
         assert_eq!(two.delete(&share).await.status, 204);
+    });
+}
+
+fn new_owner_ends_a_share_that_is_in_use(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let (one, two, guest) = (rig.member(), rig.of("p2", "member,reader"), rig.of("p3", "member,reader"));
+        let (zone, below) = (one.zone("example.org.").await, one.zone("sub.example.org.").await);
+        let shares = format!("/v2/zones/{zone}/shares");
+        let share = format!("{shares}/{}", one.post(&shares, json!({"target_project_id": "p3"})).await.id());
+        for (zone, taker) in [(&below, &guest), (&zone, &two)] {
+            let offer = one.post(&format!("/v2/zones/{zone}/tasks/transfer_requests"), json!({})).await.body;
+            let accepting = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
+            assert_eq!(taker.post("/v2/zones/tasks/transfer_accepts", accepting).await.status, 201);
+        }
+        guest.recordset(&zone, "example.org.", "MX", &["10 mail.example.net."]).await;
+        assert_eq!(two.delete(&share).await.status, 204);
+        guest.get(&format!("/v2/zones/{zone}")).await.refused(404, "zone_not_found");
+        assert_eq!(guest.get("/v2/zones").await.column("zones", "id"), [below.as_str()]);
+        assert_eq!(guest.get("/v2/recordsets?type=MX").await.body["metadata"], json!({"total_count": 0}));
+        assert_eq!(two.get("/v2/recordsets?type=MX").await.column("recordsets", "project_id"), ["p2"]);
     });
 }

@@ -1,7 +1,7 @@
 //! Handlers for [`crate::actors::central::api::shares`].
 //!
 //! Invariants: shares change under the zone's row lock, which serializes them with writes to the zone. A share cannot
-//! be deleted while its target project has recordsets or subzones in the zone.
+//! be deleted while its target project has recordsets or subzones in the zone, unless the zone's owner did not make it.
 
 use crate::actors::central::api::shares::{FindShares, GetShare, ShareZone, UnshareZone};
 use crate::actors::central::error::CentralError;
@@ -107,13 +107,16 @@ impl Handle<UnshareZone> for CentralService {
                 let zone = zones::lock(tx, m.zone_id).await?.ok_or_else(refusals::share_not_found)?;
                 let share = shares::get(tx, m.zone_id, m.id, &scope).await?;
                 let share = share.ok_or_else(refusals::share_not_found)?;
-                let target = Target::owned_by(Some(owner(&share, Some(&zone))));
+                let owner = owner(&share, Some(&zone));
+                let target = Target::owned_by(Some(owner));
                 self.allow(cx, Rule::GetZoneShare, &target)?;
                 self.allow(cx, Rule::UnshareZone, &target)?;
-                if zones::children_of_project(tx, zone.id, &share.target_project_id).await? > 0 {
+                if share.project_id != *owner {
+                    // The target could otherwise keep its access for good, by adding recordsets or keeping a subzone.
+                    recordsets::reassign(tx, zone.id, &share.target_project_id, owner).await?;
+                } else if zones::children_of_project(tx, zone.id, &share.target_project_id).await? > 0 {
                     return Err(refusals::share_has_sub_zone().into());
-                }
-                if recordsets::count_of_project(tx, zone.id, &share.target_project_id).await? > 0 {
+                } else if recordsets::count_of_project(tx, zone.id, &share.target_project_id).await? > 0 {
                     return Err(refusals::share_has_recordsets().into());
                 }
                 shares::delete(tx, share.id).await?;
