@@ -75,7 +75,7 @@ fn powerdns_write_to_a_name_in_two_pools_is_logged() {
     const WARNING: &str = "exists in several pools";
     let folder = tempfile::tempdir().unwrap();
     let settings = format!(
-        "[api]\npowerdns = true\n\
+        "api.powerdns = true\n\
          [central]\ndefault_pool_id = \"{PUBLIC}\"\nscheduler_filters = [\"pool_id_attribute\"]\n"
     );
     let pool = |name: &str, id: &str| {

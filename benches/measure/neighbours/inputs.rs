@@ -182,6 +182,7 @@ pub(super) fn all() -> Vec<Input> {
 
         input(Crowded, "GET /v2/tokens?limit=max", 200, "98 tokens of 4096 patterns"),
         input(Crowded, "GET /v2/zones/{zone_id}/update_keys?limit=max", 200, "100 keys of 64 patterns"),
+        input(Crowded, "GET /v2/update_keys?limit=max", 200, "100 keys of 64 patterns"),
         input(Crowded, "GET /v2/zones/{zone_id}/shares?limit=max", 200, "1000 shares"),
         input(Crowded, "GET /v2/zones/tasks/exports?limit=max", 200, "1000 exports"),
         input(Crowded, "GET /v2/zones/tasks/imports?limit=max", 200, "200 imports of 200 findings"),
