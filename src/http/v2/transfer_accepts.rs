@@ -89,7 +89,8 @@ async fn find(ctx: Ctx) -> Answer {
     let limit = page.limit;
     let found = ctx.central(FindTransferAccepts { status: filter(&ctx, "status"), page }).await?;
     let list = Collection { collection: "transfer_accepts", path: &PATH, counted: true };
-    let accepted = accepted(&ctx, &found.items).await?;
+    // A project can have any number of accepts, each with up to 1000 shares, so the list leaves those out.
+    let accepted = Accepted::new();
     Ok(list.page(
         &ctx,
         limit,
