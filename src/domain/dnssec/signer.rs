@@ -10,6 +10,7 @@
 //! - At a delegation only DS and NSEC are signed. Names below a delegation or a DNAME are not.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::ops::Bound;
 
 use ring::digest::{Context, SHA256};
@@ -135,9 +136,12 @@ impl Draft {
         };
         let mut names: BTreeMap<_, _> = names.into_iter().map(parse).collect();
         let deep = names.values().filter(|(name, _)| name.label_count() > apex.label_count() + 1);
-        let ancestors = deep.flat_map(|(name, _)| name.ancestors().take_while(|name| name.is_below(apex)));
-        for name in ancestors.collect::<Vec<_>>() {
-            names.entry(position(&name, apex)).or_insert((name, Vec::new()));
+        for name in deep.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
+            for name in name.ancestors().take_while(|name| name.is_below(apex)) {
+                // A name that is present has its ancestors, or gets them in its own turn.
+                let Entry::Vacant(place) = names.entry(position(&name, apex)) else { break };
+                place.insert((name, Vec::new()));
+            }
         }
         let has_data_below = |at: &str| {
             below(&names, at).any(|(_, (_, sets))| !sets.is_empty())
