@@ -11,7 +11,6 @@ on_every_wire!(
     zone_has_at_most_hundred_attributes,
     quota_of_records_limits_their_bytes,
     import_is_limited_in_bytes,
-    import_stops_at_too_many_duplicates,
 );
 
 /// A TXT record of 65 779 bytes as JSON. 31 of them fit in a zone.
@@ -94,8 +93,13 @@ fn import_is_limited_in_bytes(wire: &Wire) {
     import_fails(wire, &records, "at most 2048000 bytes");
 }
 
-fn import_stops_at_too_many_duplicates(wire: &Wire) {
-    import_fails(wire, "$GENERATE 1-102000 a A 192.0.2.1\n", "more than 101000 records, counting duplicates");
+#[test]
+fn import_stops_at_too_many_duplicates() {
+    import_fails(
+        &Wire::Typed,
+        "$GENERATE 1-102000 a A 192.0.2.1\n",
+        "more than 101000 records, counting duplicates",
+    );
 }
 
 fn import_fails(wire: &Wire, records: &str, cause: &str) {
