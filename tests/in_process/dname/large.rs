@@ -75,7 +75,7 @@ fn name_that_is_added_after_the_scan_conflicts_too() {
             };
             let address = async {
                 after(300).await;
-                zone.add("powerdns", (below, "A")).await
+                zone.add("recordsets", (below, "A")).await
             };
             let trim = async {
                 after(400).await;

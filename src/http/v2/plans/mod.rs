@@ -192,11 +192,12 @@ async fn receive(
         return Err(Fault::unavailable("overloaded", "too many zone files are being compared").into());
     };
     let mut max_bytes = UNCHECKED_FILE_BYTES;
-    while !is_complete && let Some(chunk) = stream.next().await? {
-        bytes.extend_from_slice(&chunk);
+    while !is_complete {
         if bytes.len() > max_bytes {
             max_bytes = check_size(ctx, bytes.len(), zone, name).await?;
         }
+        let Some(chunk) = stream.next().await? else { break };
+        bytes.extend_from_slice(&chunk);
     }
     if is_json {
         let request: Request = serde_json::from_slice(&bytes)
