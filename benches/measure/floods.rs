@@ -151,7 +151,10 @@ impl Site {
             seed::zone(&store, &evicted(number), 20, true).await;
         }
         drop(store);
+        std::fs::write(folder.join("ordain.log"), "").unwrap();
         server.start_again();
+        // The first flood must not measure the start.
+        server.until("/healthcheck", |_, _| server.log().contains("published zones loaded"));
         let [flooded, other] = [FLOODED, OTHER].map(|name| create_zone(&server, name));
         create_key(&server, &flooded, &json!({ "name": KEY }));
         server.until_status(&other, "ACTIVE");
