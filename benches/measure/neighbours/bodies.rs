@@ -134,6 +134,14 @@ pub(super) fn pool(scene: &Scene) -> Vec<u8> {
     of(&json!({"name": scene.value("unique"), "ns_records": servers}))
 }
 
+/// Makes a pool with the key that it needs to take a zone.
+pub(super) fn destination(scene: &Scene) -> Vec<u8> {
+    let pool = scene.value("pool_id");
+    let key = json!({"name": "k", "algorithm": "hmac-sha256", "secret": "AAAA", "scope": "POOL", "resource_id": pool});
+    scene.call("POST /v2/tsigkeys", &of(&key));
+    of(&json!({"pool_id": pool}))
+}
+
 pub(super) fn share(scene: &Scene) -> Vec<u8> {
     of(&json!({"target_project_id": scene.value("unique")}))
 }

@@ -301,7 +301,7 @@ pub(super) fn all() -> Vec<Input> {
         input(Signed, "POST /v2/zones/{zone_id}/changesets", 202, "delete 60 000 signed labels").slow()
             .body(|_| changes((0..SETS).map(|n| json!({"op": "delete", "name": deep(n), "type": "TXT"})))),
         input(Deep, "POST /v2/zones/{zone_id}/tasks/pool_move", 202, "a full zone, to a pool of 2700 NS records").admin()
-            .body(|s| of(&json!({"pool_id": s.value("pool_id")}))),
+            .body(destination),
         input(Heavy, "POST /v2/zones/{zone_id}/tasks/abandon", 204, "a heavy zone").admin(),
         input(Heavy, "DELETE /api/v1/servers/localhost/zones/{zone_name}", 204, "a heavy zone"),
 
