@@ -193,7 +193,7 @@ mod postgres {
     #[tokio::test]
     async fn slow_write_is_counted_and_logged_with_its_operation_and_project() {
         let (folder, url) = (tempfile::tempdir().unwrap(), Postgres::shared().database().await);
-        let server = Server::on_database(folder.path(), &url);
+        let server = Server::on_database_with(folder.path(), &url, "metrics.on_api = true\n");
         let zone = create_zone(&server, "example.org.");
         let (client, connection) = tokio_postgres::connect(&url, tokio_postgres::NoTls).await.unwrap();
         tokio::spawn(connection);
