@@ -81,8 +81,7 @@ pub struct CentralService {
     jobs: Arc<Semaphore>,
     /// Limits them per project.
     jobs_per_project: Arc<KeyedSemaphore<Option<ProjectId>>>,
-    /// Limits the large writes of each project.
-    large_writes: Arc<KeyedSemaphore<Option<ProjectId>>>,
+    large_writes: Arc<recordsets::prepared::LargeWrites>,
     changes: Queues<recordsets::batch::ChangeQueue>,
     updates: Queues<recordsets::dynamic_update::UpdateQueue>,
     new_zones: Queues<zones::create_batch::CreateQueue>,
@@ -107,7 +106,7 @@ impl CentralService {
     ) -> Self {
         Self {
             work: Arc::new(ZoneWork::new(store.clone(), clock)),
-            large_writes: Arc::new(KeyedSemaphore::new(recordsets::prepared::max_large_writes(&store))),
+            large_writes: Arc::new(recordsets::prepared::LargeWrites::new(&store)),
             store,
             clock,
             policy: policy.into(),

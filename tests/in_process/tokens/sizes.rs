@@ -71,3 +71,33 @@ fn other_project_waits_for_at_most_two_large_writes() {
         Ok(())
     });
 }
+
+#[test]
+fn waiting_large_writes_leave_central_to_other_projects() {
+    run(async {
+        let site = Site::start().await;
+        let other = site.member_of("p2").await;
+        let neighbour = other.zone("example.net.").await;
+        let mut requests = Vec::new();
+        for name in ["a.example.", "b.example.", "c.example."] {
+            let changes = Vec::from_iter((0..51).map(|n| upsert(&format!("h{n}.{name}"))));
+            let path = format!("/v2/zones/{}/changesets", site.admin.zone(name).await);
+            requests.extend(std::iter::repeat_n((path, json!({ "changes": changes })), 30));
+        }
+        let large = requests.iter().map(|(path, body)| site.admin.send("POST", path, body.clone()));
+        // No write ends while this transaction is open.
+        let writer = site.world.store().begin(Mode::Write).await?;
+        let small = async {
+            site.wait(1).await;
+            other.txt(&neighbour, "www.example.net.").await;
+        };
+        let release = async {
+            site.wait(4).await;
+            writer.rollback().await;
+        };
+        let (answers, (), ()) = tokio::join!(join_all(large), small, release);
+        let count = |wanted| answers.iter().filter(|(status, _)| *status == wanted).count();
+        assert_eq!((count(202), count(429)), (16, requests.len() - 16));
+        Ok(())
+    });
+}

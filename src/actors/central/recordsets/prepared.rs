@@ -1,7 +1,8 @@
 //! The part of a write that comes before its transaction, so that other writers do not wait for it.
 //!
 //! Invariants:
-//! - Preparing refuses nothing but an expired request, so the order of a write's errors stays that of its transaction.
+//! - Preparing refuses only an expired request and one too many, so the order of a write's other errors stays that of
+//!   its transaction.
 //! - Only a few large writes of a project run at a time. The others wait here, and not ahead of other projects in the
 //!   queue for SQLite's write connection.
 
@@ -19,14 +20,31 @@ use crate::domain::ids::{ProjectId, ZoneId};
 use crate::domain::zone::changeset::{MAX_SMALL_ITEMS, Subject};
 use crate::store::Store;
 use crate::store::repo::recordsets;
-use crate::transport::{Cx, Fault};
+use crate::sync::keyed_semaphore::KeyedSemaphore;
+use crate::transport::{Cx, Fault, FaultCode};
 
 /// A write is also large if it has more bytes than this to parse and to match.
 const MAX_SMALL_BYTES: usize = 64 << 10;
 
-/// How many large writes of one project may run at a time. On SQLite, one can work while the other waits for its sync.
-pub(crate) fn max_large_writes(store: &Store) -> usize {
-    if store.is_remote() { 8 } else { 2 }
+/// Large writes of one project that run or wait. Each holds one of the transport's permits, which all projects share.
+const MAX_LARGE_WRITES: usize = 16;
+
+/// Limits the large writes of each project.
+#[derive(Debug)]
+pub(crate) struct LargeWrites {
+    admitted: KeyedSemaphore<Option<ProjectId>>,
+    running: KeyedSemaphore<Option<ProjectId>>,
+}
+
+/// The permits of a large write that runs.
+pub(super) type LargePermit = [OwnedSemaphorePermit; 2];
+
+impl LargeWrites {
+    /// On SQLite, one write can work while the other waits for its sync.
+    pub(crate) fn new(store: &Store) -> Self {
+        let running = if store.is_remote() { 8 } else { 2 };
+        Self { admitted: KeyedSemaphore::new(MAX_LARGE_WRITES), running: KeyedSemaphore::new(running) }
+    }
 }
 
 /// What a write to one zone has found out before its transaction.
@@ -34,12 +52,12 @@ pub(crate) fn max_large_writes(store: &Store) -> usize {
 pub(crate) struct Prepared {
     pub(crate) access: WriteAccess,
     pub(super) scan: Scan,
-    permit: Option<OwnedSemaphorePermit>,
+    permit: Option<LargePermit>,
 }
 
 impl Prepared {
     /// `permit` is that of a large write.
-    pub(super) fn new(access: WriteAccess, permit: Option<OwnedSemaphorePermit>) -> Self {
+    pub(super) fn new(access: WriteAccess, permit: Option<LargePermit>) -> Self {
         Self { access, scan: Scan::default(), permit }
     }
 
@@ -107,8 +125,13 @@ impl CentralService {
         &self,
         cx: &Cx,
         project: Option<ProjectId>,
-    ) -> Result<OwnedSemaphorePermit, Fault> {
-        let permit = timeout_at(cx.deadline, self.large_writes.acquire(project)).await;
-        permit.ok().flatten().ok_or_else(Fault::expired)
+    ) -> Result<LargePermit, Fault> {
+        let admitted = self.large_writes.admitted.try_acquire(project.clone()).ok_or_else(|| {
+            Fault::new(FaultCode::Other(429), "too_many_requests").with_message(format!(
+                "The project has {MAX_LARGE_WRITES} large writes in progress; retry later"
+            ))
+        })?;
+        let running = timeout_at(cx.deadline, self.large_writes.running.acquire(project)).await;
+        Ok([admitted, running.ok().flatten().ok_or_else(Fault::expired)?])
     }
 }
