@@ -60,7 +60,7 @@ async fn find(ctx: Ctx, path: ZonePath) -> Answer {
         match ctx.central(FindZoneChanges { zone_id: path.zone_id, filter, page }).await {
             Ok(found) => break found,
             Err(error) => {
-                limit = fitting_limit(&error).filter(|lower| (1..limit).contains(lower)).ok_or(error)?
+                limit = fitting_limit(&error).filter(|lower| (1..limit).contains(lower)).ok_or(error)?;
             }
         }
     };

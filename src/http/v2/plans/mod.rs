@@ -196,8 +196,10 @@ async fn receive(
         if bytes.len() > max_bytes {
             max_bytes = check_size(ctx, bytes.len(), zone, name).await?;
         }
-        let Some(chunk) = stream.next().await? else { break };
-        bytes.extend_from_slice(&chunk);
+        match stream.next().await? {
+            Some(chunk) => bytes.extend_from_slice(&chunk),
+            None => is_complete = true,
+        }
     }
     if is_json {
         let request: Request = serde_json::from_slice(&bytes)
