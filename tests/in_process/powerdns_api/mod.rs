@@ -174,6 +174,26 @@ fn rules_of_a_token_choose_between_pools() {
 }
 
 #[test]
+fn shared_zone_does_not_take_the_place_of_the_callers_own() {
+    run(async {
+        let site = Site::with(|_| ()).await?;
+        let (admin, inner) = (&site.admin, site.namesake().await);
+        let buyer = Holder::new(&site.world, &site.world.create_token("p2", "member,reader").await?);
+        let offers = format!("/v2/zones/{inner}/tasks/transfer_requests");
+        let offer = admin.expect(201, "POST", &offers, json!({})).await;
+        let accept = json!({"key": offer["key"], "zone_transfer_request_id": offer["id"]});
+        buyer.expect(201, "POST", "/v2/zones/tasks/transfer_accepts", accept).await;
+        let shares = format!("/v2/zones/{}/shares", site.zone);
+        admin.expect(201, "POST", &shares, json!({"target_project_id": "p2"})).await;
+
+        buyer.patch(204, &[replace(WWW, "A", &["10.0.0.5"])]).await;
+        assert!(site.stored(&site.zone).await.is_empty());
+        assert_eq!(buyer.0.find_recordset(&inner, WWW, "A").await?.unwrap().records, ["10.0.0.5"]);
+        Ok(())
+    });
+}
+
+#[test]
 fn name_in_two_pools_is_not_deleted() {
     run(async {
         let site = Site::with(|_| ()).await?;

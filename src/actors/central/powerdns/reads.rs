@@ -10,6 +10,7 @@ use crate::actors::central::api::powerdns::{
 };
 use crate::actors::central::api::zones::FindZones;
 use crate::actors::central::error::CentralError;
+use crate::actors::central::policy::authorize::has_direct_access;
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Target;
 use crate::domain::auth::policy::rules::Rule;
@@ -50,7 +51,9 @@ impl Handle<FindPowerdnsZones> for CentralService {
             return Err(Fault::too_large("too_many_zones", message));
         }
         found.retain(|zone| !zone.progress.is_deleting());
-        found.sort_by_cached_key(|zone| (zone.name.key(), zone.pool_id != self.config.default_pool_id));
+        found.sort_by_cached_key(|zone| {
+            (zone.name.key(), is_shared(cx, zone), zone.pool_id != self.config.default_pool_id)
+        });
         found.dedup_by(|later, first| later.name == first.name);
         let listed = self.store.read(|tx| Box::pin(summaries(tx, &found))).await;
         Ok(listed.map_err(CentralError::Store)?)
@@ -107,6 +110,10 @@ impl CentralService {
     ) -> Result<(Zone, usize), CentralError> {
         let mut found = namesakes(tx, cx, name).await?;
         found.retain(|zone| !zone.progress.is_deleting());
+        // A share needs no consent, so it must not take the place of the caller's own zone.
+        if found.iter().any(|zone| !is_shared(cx, zone)) {
+            found.retain(|zone| !is_shared(cx, zone));
+        }
         let count = found.len();
         let zone = found.into_iter().find(|zone| count == 1 || zone.pool_id == self.config.default_pool_id);
         let zone =
@@ -203,6 +210,11 @@ fn shown(zone: &Zone, sets: Vec<Recordset>) -> Vec<Rrset> {
         changed_at: set.updated_at.unwrap_or(set.created_at),
     };
     sets.into_iter().filter(|set| !is_hidden(set)).map(rrset).collect()
+}
+
+/// Whether the caller sees the zone only through a share.
+fn is_shared(cx: &Cx, zone: &Zone) -> bool {
+    !has_direct_access(cx, zone.project_id.as_ref())
 }
 
 fn ambiguous(name: &Name) -> Fault {
