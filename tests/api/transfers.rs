@@ -11,6 +11,7 @@ on_every_wire!(
     request_visibility_depends_on_project,
     offer_and_accept_name_the_shares,
     share_added_after_the_offer_stops_the_accept,
+    subzone_that_stays_behind_is_named_and_cannot_be_added_late,
     request_is_updated_and_deleted,
     invalid_transfer_requests_are_rejected,
     invalid_accepts_are_rejected,
@@ -181,6 +182,26 @@ fn share_added_after_the_offer_stops_the_accept(wire: &Wire) {
         }
         let accepted = two.post(ACCEPTS, accepting(&made)).await;
         assert_eq!((accepted.status, accepted.body.get("shares")), (201, None));
+    });
+}
+
+fn subzone_that_stays_behind_is_named_and_cannot_be_added_late(wire: &Wire) {
+    wire.run(async {
+        let rig = Rig::on(wire).await;
+        let (one, two) = (rig.member(), rig.of("p2", "member,reader"));
+        let zone = one.zone("a.example.").await;
+        let first = offer(&one, &zone, json!({})).await;
+        assert_eq!(first.get("foreign_zones"), None);
+        one.zone("Login.a.example.").await;
+        two.post(ACCEPTS, accepting(&first)).await.refused(409, "zone_transfer_request_outdated");
+
+        one.delete(&format!("{REQUESTS}/{}", first["id"].as_str().unwrap())).await;
+        let second = offer(&one, &zone, json!({"target_project_id": "p2"})).await;
+        let shown = two.get(&format!("{REQUESTS}/{}", second["id"].as_str().unwrap())).await;
+        let accepted = two.post(ACCEPTS, accepting(&second)).await;
+        for body in [&second, &shown.body, &accepted.body] {
+            assert_eq!(body["foreign_zones"], json!(["login.a.example."]), "{body}");
+        }
     });
 }
 

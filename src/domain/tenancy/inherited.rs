@@ -9,12 +9,14 @@ use crate::domain::ids::{ProjectId, ShareId};
 /// A zone with more shares cannot be transferred, which bounds what a request stores and a list returns.
 pub(crate) const MAX_SHARES: usize = 1000;
 
-/// A zone's shares and extra DNSKEYs at one time. It is stored as JSON.
+/// What other parties hold of a zone at one time. It is stored as JSON.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Inherited {
     pub shares: Vec<InheritedShare>,
     /// The data of the DNSKEY records of another signer.
     pub extra_dnskeys: Vec<String>,
+    /// The names of other projects' zones: those directly below the zone, and those of its name in another pool.
+    pub foreign_zones: Vec<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,10 +27,12 @@ pub(crate) struct InheritedShare {
 }
 
 impl Inherited {
-    /// Whether `offered` names every project and key of this.
+    /// Whether `offered` names every project, key and zone of this.
     pub(crate) fn is_within(&self, offered: &Self) -> bool {
         let projects: HashSet<_> = offered.shares.iter().map(|share| &share.target_project_id).collect();
-        self.shares.iter().all(|share| projects.contains(&share.target_project_id))
+        let zones: HashSet<_> = offered.foreign_zones.iter().collect();
+        self.foreign_zones.iter().all(|zone| zones.contains(zone))
+            && self.shares.iter().all(|share| projects.contains(&share.target_project_id))
             && self.extra_dnskeys.iter().all(|key| offered.extra_dnskeys.contains(key))
     }
 

@@ -25,6 +25,10 @@ pub(super) fn extra_dnskeys(inherited: Option<&Inherited>) -> Option<&[String]> 
     inherited.map(|all| all.extra_dnskeys.as_slice()).filter(|keys| !keys.is_empty())
 }
 
+pub(super) fn foreign_zones(inherited: Option<&Inherited>) -> Option<&[String]> {
+    inherited.map(|all| all.foreign_zones.as_slice()).filter(|names| !names.is_empty())
+}
+
 impl<'a> ShareView<'a> {
     const fn of(share: &'a InheritedShare) -> Self {
         Self { id: share.id, target_project_id: share.target_project_id.as_ref() }

@@ -132,6 +132,9 @@ struct View<'a> {
     /// The DNSKEY records of another signer that went with the zone, if there are any.
     #[serde(skip_serializing_if = "Option::is_none")]
     extra_dnskeys: Option<&'a [String]>,
+    /// The zones at or below this name that stay with other projects, if there are any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    foreign_zones: Option<&'a [String]>,
     #[schemars(extend("properties" = link_properties(&["self", "zone"]), "required" = ["self", "zone"]))]
     links: Links<'a>,
 }
@@ -150,6 +153,7 @@ impl<'a> View<'a> {
             updated_at: accept.updated_at.map(ApiTime),
             shares: inherited::shares(accepted.get(&accept.id)),
             extra_dnskeys: inherited::extra_dnskeys(accepted.get(&accept.id)),
+            foreign_zones: inherited::foreign_zones(accepted.get(&accept.id)),
             links: Links::with(own, "zone", Some(Link::zone(base, accept.zone_id))),
         }
     }

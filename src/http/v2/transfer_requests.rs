@@ -51,6 +51,7 @@ const READ_ONLY: &[&str] = &[
     "zone_name",
     "shares",
     "extra_dnskeys",
+    "foreign_zones",
     "created_at",
     "updated_at",
 ];
@@ -197,6 +198,9 @@ enum View<'a> {
         /// The DNSKEY records of another signer that go with the zone, if there are any.
         #[serde(skip_serializing_if = "Option::is_none")]
         extra_dnskeys: Option<&'a [String]>,
+        /// The zones at or below this name that stay with other projects, if there are any.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        foreign_zones: Option<&'a [String]>,
         /// The link to this resource.
         links: Links<'a>,
     },
@@ -214,6 +218,9 @@ enum View<'a> {
         /// The DNSKEY records of another signer that go with the zone, if there are any.
         #[serde(skip_serializing_if = "Option::is_none")]
         extra_dnskeys: Option<&'a [String]>,
+        /// The zones at or below this name that stay with other projects, if there are any.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        foreign_zones: Option<&'a [String]>,
         /// The link to this resource.
         links: Links<'a>,
     },
@@ -237,6 +244,7 @@ impl<'a> View<'a> {
                 zone_name,
                 shares,
                 extra_dnskeys,
+                foreign_zones: inherited::foreign_zones(offered),
                 links,
             };
         }
@@ -253,6 +261,7 @@ impl<'a> View<'a> {
             updated_at: request.updated_at.map(ApiTime),
             shares,
             extra_dnskeys,
+            foreign_zones: inherited::foreign_zones(offered),
             links,
         }
     }

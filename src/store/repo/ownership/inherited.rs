@@ -1,4 +1,4 @@
-//! The shares and extra DNSKEYs that go with a zone: as they are, as offered and as accepted.
+//! The shares, extra DNSKEYs and other projects' zones that go with a zone: as they are, as offered and as accepted.
 
 use super::transfer_accepts;
 use crate::domain::ids::{ProjectId, TransferAcceptId, TransferRequestId, ZoneId};
@@ -7,7 +7,7 @@ use crate::domain::tenancy::inherited::{Inherited, InheritedShare, MAX_SHARES};
 use crate::domain::tenancy::ownership_transfer::TransferRequest;
 use crate::store::driver::Tx;
 use crate::store::error::StoreError;
-use crate::store::repo::dnssec;
+use crate::store::repo::{dnssec, occlusion, zones};
 use crate::store::row::Row;
 use crate::store::sql::Query;
 use crate::store::table::{Column, Table};
@@ -33,7 +33,26 @@ pub(crate) async fn current(
         });
     }
     let extra = dnssec::get(tx, zone).await?.map(|state| state.lifecycle.extra).unwrap_or_default();
-    Ok(Inherited { shares, extra_dnskeys: extra.iter().map(ToString::to_string).collect() })
+    let extra_dnskeys = extra.iter().map(ToString::to_string).collect();
+    Ok(Inherited { shares, extra_dnskeys, foreign_zones: foreign_zones(tx, zone, new_owner).await? })
+}
+
+/// The zone's children and its namesakes in other pools, except those of `new_owner`.
+async fn foreign_zones(
+    tx: &mut dyn Tx,
+    id: ZoneId,
+    new_owner: Option<&ProjectId>,
+) -> Result<Vec<String>, StoreError> {
+    let mut found = Vec::new();
+    if let Some(zone) = zones::get_any(tx, id).await? {
+        let namesakes = zones::by_name(tx, &zone.name).await?.into_iter().filter(|other| other.id != id);
+        found.extend(namesakes.map(|other| (other.name, other.project_id)));
+    }
+    found.extend(occlusion::child_zones(tx, id).await?);
+    found.retain(|(_, owner)| new_owner.is_none() || owner.as_ref() != new_owner);
+    let mut names: Vec<String> = found.into_iter().map(|(name, _)| name.key()).collect();
+    names.dedup();
+    Ok(names)
 }
 
 pub(crate) async fn set_offered(
