@@ -60,7 +60,9 @@ impl<K: BatchKey> BatchGuard<K> {
             return;
         };
         let central = self.central.clone();
-        operation::scope(K::OPERATION, None, self.key.clone().serve(&central, batch, self)).await;
+        // `serve` is called inside the scope, because it may name the projects before it returns its future.
+        let work = async { self.key.clone().serve(&central, batch, self).await };
+        operation::scope(K::OPERATION, None, work).await;
     }
 }
 
