@@ -149,6 +149,9 @@ async fn update<R: Resource>(ctx: Ctx, Id(id, _): Id<R>, object: Object) -> Answ
     let found = ctx.central(R::get(id)).await?;
     let changes = R::FIELDS.read_into(R::Changes::default(), &object, &view(&found, ""))?;
     R::check(&ctx, &changes)?;
+    if R::IS_CREDENTIAL {
+        ctx.check_delegation().await?;
+    }
     let updated = ctx.central(R::update(id, changes)).await?;
     Ok(json(&mut HttpResponse::build(R::UPDATED), &view(&updated, &ctx.base)))
 }

@@ -204,6 +204,15 @@ fn users_make_lasting_tokens_and_delegated_access_does_not() {
             );
         }
     }
+    let admin = keystone.project_token("admin", "admin");
+    let admin_scope = keystone.admin("GET", "/projects?name=admin", None)["projects"][0]["id"].clone();
+    let admin_user = keystone.admin("GET", "/users?name=admin", None)["users"][0]["id"].clone();
+    let lent = keystone.ec2_token(&admin, admin_user.as_str().unwrap(), admin_scope.as_str().unwrap());
+    let everywhere = [("X-Auth-All-Projects", "true")];
+    let key = ask(&server, "POST", "/v2/tsigkeys", &admin, &everywhere, Some(&tsig_key)).json();
+    let (key, secret) = (format!("/v2/tsigkeys/{}", key["id"].as_str().unwrap()), json!({"secret": "bmV3"}));
+    let replace = |token: &String| ask(&server, "PATCH", &key, token, &everywhere, Some(&secret)).status;
+    assert_eq!([&lent, &admin].map(replace), [403, 200]);
     assert_eq!(make(lasting, "second").status, 403);
 
     // The cache still admits a token that is revoked, or that Keystone cannot confirm.
