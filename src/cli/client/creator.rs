@@ -30,7 +30,8 @@ fn is_made_by(item: &Value, id: &str) -> bool {
 
 /// The ids of the users who made one of the items under this name, which is not their id.
 fn users_named(items: &[Value], name: &str) -> BTreeSet<String> {
-    let named = items.iter().filter(|item| text(item, "created_by_name").eq_ignore_ascii_case(name));
+    let wanted = name.to_lowercase();
+    let named = items.iter().filter(|item| text(item, "created_by_name").to_lowercase() == wanted);
     named.map(user_of).filter(|id| id != name).collect()
 }
 
@@ -60,6 +61,13 @@ pub(super) fn of_one_user(items: &[Value], user: &str) -> anyhow::Result<Vec<Val
         projects.len() < 2,
         "{user} has made keys in {} projects, and may be another token in each; give a zone",
         projects.len()
+    );
+    let users: BTreeSet<_> = by_id.iter().map(|item| printable(&user_of(item))).collect();
+    ensure!(
+        users.len() < 2,
+        "{} users have had a token named {user}, so nothing was revoked; give one's id: {}",
+        users.len(),
+        Vec::from_iter(users.iter().map(String::as_str)).join(", ")
     );
     if !named.is_empty() {
         crate::cli::warn(format_args!(
@@ -111,14 +119,18 @@ mod tests {
             json!({"id": "f", "created_by": "u3", "created_by_name": "bob"}),
             json!({"id": "g", "created_by": "u4", "created_by_name": "u1"}),
             json!({"id": "h", "created_by": null}),
+            json!({"id": "i", "created_by": "token:reused", "token_created_by": "u5", "project_id": "p1"}),
+            json!({"id": "j", "created_by": "token:reused", "token_created_by": "u6", "project_id": "p1"}),
+            json!({"id": "k", "created_by": "u7", "created_by_name": "Özlem"}),
         ];
         let ids = |found: Vec<Value>| String::from_iter(found.iter().map(|item| text(item, "id")));
         let one = |user| of_one_user(&items, user).map(ids).map_err(|error| error.to_string());
-        for (user, expected) in [("ada", "abc"), ("u1", "abc"), ("u2", "de"), ("a*", "")] {
+        for (user, expected) in [("ada", "abc"), ("u1", "abc"), ("u2", "de"), ("a*", ""), ("özlem", "k")] {
             assert_eq!(one(user).unwrap(), expected, "{user}");
         }
         assert!(one("bob").unwrap_err().ends_with("u2, u3"));
         assert!(one("token:ci").unwrap_err().contains("in 2 projects"));
+        assert!(one("token:reused").unwrap_err().ends_with("u5, u6"));
         assert_eq!(ids(of_any_user(items.to_vec(), "bob")), "def");
     }
 }
