@@ -123,8 +123,7 @@ impl Scan<'_> {
             }
             if index.entries() > most {
                 let message = format!(
-                    "the file has more than {most} records, counting duplicates and those that are not imported; \
-                     the quota zone_records is {quota}"
+                    "the file has more than {most} records, counting duplicates; the quota zone_records is {quota}"
                 );
                 self.report.errors.add(None, message);
                 return false;
