@@ -111,18 +111,27 @@ impl Responder {
         let updates = self.updates.as_ref().filter(|_| request.opcode != Opcode::Notify);
         let is_final =
             |outcome: &Result<Signer, Rejection>| !outcome.as_ref().is_err_and(Rejection::concerns_key);
-        let cached = updates.map(|updates| updates.cached_keys(key_name, name)).unwrap_or_default();
-        let outcome = self.verify_with(message, request, &cached);
         // The zone that an update or a transfer names may have got the same key since the cache was filled.
         let names_zone =
             Request::is_update(message) || matches!(request.question.kind, kind::AXFR | kind::IXFR);
-        let is_above = matches!(&outcome, Ok((_, Some(key))) if key.zone.label_count() < name.labels());
-        if is_final(&outcome) && !(names_zone && is_above) {
+        let from_memory = || {
+            let cached = updates.map(|updates| updates.cached_keys(key_name, name)).unwrap_or_default();
+            let outcome = self.verify_with(message, request, &cached);
+            let is_above = matches!(&outcome, Ok((_, Some(key))) if key.zone.label_count() < name.labels());
+            (is_final(&outcome) && !(names_zone && is_above)).then_some(outcome)
+        };
+        if let Some(outcome) = from_memory() {
             return Ok(outcome);
         }
         let loaded = match updates {
             Some(updates) => match self.read_turn(claim).await {
-                Some(_turn) => updates.load_keys(key_name, name).await,
+                Some(_turn) => {
+                    // An earlier request of the same burst may have read the key while this one waited.
+                    if let Some(outcome) = from_memory() {
+                        return Ok(outcome);
+                    }
+                    updates.load_keys(key_name, name).await
+                }
                 None => Err(BackingError { reason: "too many keys are being looked up".to_owned() }),
             },
             None => Ok(Vec::new()),

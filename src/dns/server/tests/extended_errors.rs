@@ -87,3 +87,43 @@ async fn a_large_update_is_not_parsed_without_a_permit() {
         assert_eq!(Message::from_vec(&response).unwrap().metadata.response_code, rcode);
     }
 }
+
+/// Has the key of [`Outage`] in its cache only after a slow read.
+#[derive(Default)]
+struct SlowKeys(std::sync::OnceLock<()>);
+
+#[async_trait]
+impl Updates for SlowKeys {
+    fn cached_keys(&self, key_name: &[u8], name: &QName) -> Vec<Arc<ZoneKey>> {
+        self.0.get().map(|()| Outage.cached_keys(key_name, name)).unwrap_or_default()
+    }
+
+    fn known_keys(&self, key_name: &[u8], name: &QName) -> Vec<Arc<ZoneKey>> {
+        self.cached_keys(key_name, name)
+    }
+
+    async fn load_keys(&self, key_name: &[u8], name: &QName) -> Result<Vec<Arc<ZoneKey>>, BackingError> {
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        self.0.get_or_init(|| ());
+        Ok(self.cached_keys(key_name, name))
+    }
+
+    async fn apply(&self, key: &ZoneKey, update: Update) -> Result<(), Failure> {
+        Outage.apply(key, update).await
+    }
+
+    async fn large_permit(&self, key: &ZoneKey) -> Result<tokio::sync::OwnedSemaphorePermit, Failure> {
+        Outage.large_permit(key).await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn burst_with_one_key_does_not_run_out_of_key_lookups() {
+    let responder = failing_responder().with_updates(Some(Arc::new(SlowKeys::default())));
+    let mut request = question("example.org.", "SOA").to_vec().unwrap();
+    drop(SignedBy::new(Arc::new(key()), Clock::system()).sign(&mut request, 0));
+    for messages in futures::future::join_all((0..100).map(|_| responder.exchange(&request, &TCP))).await {
+        let response = Message::from_vec(&messages.concat()).unwrap();
+        assert_ne!(response.metadata.response_code, ResponseCode::ServFail);
+    }
+}
