@@ -141,7 +141,14 @@ impl TokenCache {
     /// Returns the cached result, or validates the token with the source.
     pub(crate) async fn look_up(&self, token: &str, allow_expired: bool) -> Outcome {
         let key = self.0.key(token, allow_expired);
-        if let Some(outdated) = self.0.outdated_validation(&key) {
+        let outdated = {
+            let mut state = self.0.state.lock();
+            if let Some(known) = self.0.cached(&mut state, &key, allow_expired) {
+                return Ok(known);
+            }
+            self.0.outdated_validation(&mut state, &key)
+        };
+        if let Some(outdated) = outdated {
             // Its result may miss a revocation. The next validation begins after this call did.
             outdated.await?;
         }
@@ -238,8 +245,11 @@ impl CacheInner {
     }
 
     /// Returns the validation in flight if it is too old for a new caller, who has no entry to fall back on either.
-    fn outdated_validation(&self, key: &Key) -> Option<Shared<BoxFuture<'static, Outcome>>> {
-        let mut state = self.state.lock();
+    fn outdated_validation(
+        &self,
+        state: &mut State,
+        key: &Key,
+    ) -> Option<Shared<BoxFuture<'static, Outcome>>> {
         let Validation { outcome, started } = state.in_flight.get(key)?.clone();
         let is_outdated = started.epoch != state.epoch || started.at.elapsed() > self.limits.ttl;
         let has_fallback = state.valid.get_mut(key).is_some_and(|entry| self.in_grace(entry));
