@@ -360,7 +360,8 @@ mod tests {
         }
         let file = "benches/measure/neighbours/inputs.rs";
         let text = std::fs::read_to_string(format!("{}/{file}", env!("CARGO_MANIFEST_DIR"))).unwrap();
-        let entries = text
+        let (_, table) = text.split_once("fn all()").unwrap();
+        let entries = table
             .lines()
             .map(str::trim)
             .filter(|line| line.starts_with("input(") || line.starts_with("plain("));

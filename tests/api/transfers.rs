@@ -155,7 +155,7 @@ fn offer_and_accept_name_the_shares(wire: &Wire) {
         share(&two, &a, "p4").await;
         assert_eq!(two.get(&format!("{ACCEPTS}/{}", accepted.id())).await.body["shares"], shares);
         assert_eq!(one.get(&path(&made)).await.body.get("shares"), None);
-        let listed = two.get(ACCEPTS).await.body["transfer_accepts"][0].clone();
+        let listed = rig.of("p2", "admin").get(ACCEPTS).await.body["transfer_accepts"][0].clone();
         assert_eq!((&listed["id"], listed.get("shares")), (&accepted.body["id"], None));
 
         let guest = share(&one, &b, "p3").await;
