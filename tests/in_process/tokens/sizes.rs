@@ -3,11 +3,11 @@
 use std::cell::RefCell;
 
 use futures::future::join_all;
-use ordain::store::Mode;
+use ordain::store::{Mode, Tx};
 use ordain::testing::run;
 use serde_json::{Value, json};
 
-use super::Site;
+use super::{Holder, Site};
 
 fn upsert(name: &str) -> Value {
     json!({"op": "upsert", "name": name, "type": "TXT", "records": ["x"]})
@@ -37,6 +37,15 @@ fn rules_decide_each_item_of_a_large_change_set() {
     });
 }
 
+/// Opens a write transaction. It also blocks the reads of a database in memory, so both tokens are looked up just before.
+async fn block_writes(site: &Site, other: &Holder) -> Box<dyn Tx> {
+    site.wait(6).await;
+    for holder in [&site.admin, other] {
+        holder.get("/v2/zones").await;
+    }
+    site.world.store().begin(Mode::Write).await.unwrap()
+}
+
 #[test]
 fn other_project_waits_for_at_most_two_large_writes() {
     run(async {
@@ -61,7 +70,7 @@ fn other_project_waits_for_at_most_two_large_writes() {
             finished.borrow_mut().push("small");
         };
         // All of them queue up behind this transaction.
-        let writer = site.world.store().begin(Mode::Write).await?;
+        let writer = block_writes(&site, &other).await;
         let release = async {
             site.wait(2).await;
             writer.rollback().await;
@@ -86,7 +95,7 @@ fn waiting_large_writes_leave_central_to_other_projects() {
         }
         let large = requests.iter().map(|(path, body)| site.admin.send("POST", path, body.clone()));
         // No write ends while this transaction is open.
-        let writer = site.world.store().begin(Mode::Write).await?;
+        let writer = block_writes(&site, &other).await;
         let small = async {
             site.wait(1).await;
             other.txt(&neighbour, "www.example.net.").await;
@@ -97,7 +106,8 @@ fn waiting_large_writes_leave_central_to_other_projects() {
         };
         let (answers, (), ()) = tokio::join!(join_all(large), small, release);
         let count = |wanted| answers.iter().filter(|(status, _)| *status == wanted).count();
-        assert_eq!((count(202), count(429)), (16, requests.len() - 16));
+        // A repeated change set changes nothing, and gets 200.
+        assert_eq!((count(202) + count(200), count(429)), (16, requests.len() - 16));
         Ok(())
     });
 }
