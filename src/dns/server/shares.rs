@@ -95,7 +95,7 @@ pub(super) fn subscriber(address: IpAddr) -> IpAddr {
 }
 
 impl Responder {
-    /// Names the networks of workers and secondaries. A block that is open to the public identifies nobody.
+    /// Names the networks of workers and secondaries. A block that is open to the public is left out.
     pub(crate) fn with_listed<'n>(mut self, networks: impl IntoIterator<Item = &'n Network>) -> Self {
         self.listed = networks.into_iter().copied().filter(Network::is_narrow).collect();
         self

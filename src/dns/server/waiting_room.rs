@@ -1,6 +1,6 @@
 //! Bounds the requests that wait for the database, and decides which ones are turned away.
 //!
-//! Each [lane](super::shares::Lane) has a number of places for whoever comes first, and a reserve of the same size.
+//! Each [lane](super::shares::Lane) has a number of places for the first requests, and a reserve of the same size.
 //! A request gets a place in the reserve only while its client and its topic together hold fewer than are free.
 //!
 //! Invariants: one client or one topic never takes more than half of a reserve. Lanes share no places.
