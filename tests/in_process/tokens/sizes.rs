@@ -1,7 +1,5 @@
 //! Large tokens and large writes: they get the same answers as small ones, and other projects need not wait for them.
 
-use std::cell::RefCell;
-
 use futures::future::join_all;
 use ordain::store::{Mode, Tx};
 use ordain::testing::run;
@@ -57,17 +55,14 @@ fn other_project_waits_for_at_most_two_large_writes() {
             let name = format!("z{n}.example.");
             zones.push((site.admin.zone(&name).await, name));
         }
-        let finished = RefCell::new(Vec::new());
         let large = async |(id, name): &(String, String)| {
             let changes = Vec::from_iter((0..51).map(|n| upsert(&format!("h{n}.{name}"))));
             let path = format!("/v2/zones/{id}/changesets");
             site.admin.expect(202, "POST", &path, json!({ "changes": changes })).await;
-            finished.borrow_mut().push("large");
         };
         let small = async {
             site.wait(1).await;
             other.txt(&neighbour, "www.example.net.").await;
-            finished.borrow_mut().push("small");
         };
         // All of them queue up behind this transaction.
         let writer = block_writes(&site, &other).await;
@@ -76,7 +71,10 @@ fn other_project_waits_for_at_most_two_large_writes() {
             writer.rollback().await;
         };
         tokio::join!(join_all(zones.iter().map(large)), small, release);
-        assert_eq!(finished.into_inner()[..3], ["large", "large", "small"]);
+        let stored_earlier = "SELECT name FROM recordsets WHERE name LIKE 'h0.%' \
+                              AND rowid < (SELECT rowid FROM recordsets WHERE name = 'www.example.net.')";
+        let rows = site.world.store().read(|tx| tx.query(stored_earlier.into(), Vec::new())).await?;
+        assert_eq!(rows.len(), 2);
         Ok(())
     });
 }
