@@ -1,4 +1,4 @@
-//! The fields of transfer requests and accepts for the shares and extra DNSKEYs that go with the zone.
+//! The fields of transfer requests and accepts that name what goes with the zone, and what stays behind.
 //!
 //! Each is left out if it is empty, so that the response for any other zone is exactly Designate's.
 
@@ -8,25 +8,39 @@ use serde::Serialize;
 use crate::domain::ids::{ProjectId, ShareId};
 use crate::domain::tenancy::inherited::{Inherited, InheritedShare};
 
+#[derive(Default, Serialize, JsonSchema)]
+pub(super) struct InheritedView<'a> {
+    /// The shares that go with the zone, if there are any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    shares: Option<Vec<ShareView<'a>>>,
+    /// The DNSKEY records of another signer that go with the zone, if there are any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    extra_dnskeys: Option<&'a [String]>,
+    /// The zones at or below this name that stay with other projects, if there are any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    foreign_zones: Option<&'a [String]>,
+}
+
+impl<'a> InheritedView<'a> {
+    pub(super) fn of(inherited: Option<&'a Inherited>) -> Self {
+        inherited.map_or_else(Self::default, |all| Self {
+            shares: unless_empty(&all.shares).map(|shares| shares.iter().map(ShareView::of).collect()),
+            extra_dnskeys: unless_empty(&all.extra_dnskeys),
+            foreign_zones: unless_empty(&all.foreign_zones),
+        })
+    }
+}
+
+fn unless_empty<T>(items: &[T]) -> Option<&[T]> {
+    (!items.is_empty()).then_some(items)
+}
+
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "InheritedShare")]
-pub(super) struct ShareView<'a> {
+struct ShareView<'a> {
     id: ShareId,
     /// The project that can read the zone and add recordsets. Null for a caller who is no party of the request.
     target_project_id: Option<&'a ProjectId>,
-}
-
-pub(super) fn shares(inherited: Option<&Inherited>) -> Option<Vec<ShareView<'_>>> {
-    let shares = inherited.map(|all| &all.shares).filter(|shares| !shares.is_empty())?;
-    Some(shares.iter().map(ShareView::of).collect())
-}
-
-pub(super) fn extra_dnskeys(inherited: Option<&Inherited>) -> Option<&[String]> {
-    inherited.map(|all| all.extra_dnskeys.as_slice()).filter(|keys| !keys.is_empty())
-}
-
-pub(super) fn foreign_zones(inherited: Option<&Inherited>) -> Option<&[String]> {
-    inherited.map(|all| all.foreign_zones.as_slice()).filter(|names| !names.is_empty())
 }
 
 impl<'a> ShareView<'a> {

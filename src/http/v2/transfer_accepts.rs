@@ -12,7 +12,7 @@ use serde::Serialize;
 use uuid::Uuid;
 
 use super::collection::{Collection, PLAIN, filter, page_request};
-use super::inherited::{self, ShareView};
+use super::inherited::InheritedView;
 use super::{Answer, get_not_found, method_not_allowed, no_such_path};
 use crate::actors::central::api::details::FindAcceptedAccess;
 use crate::actors::central::api::transfers::{AcceptTransfer, FindTransferAccepts, GetTransferAccept};
@@ -126,15 +126,8 @@ struct View<'a> {
     zone_id: ZoneId,
     created_at: ApiTime,
     updated_at: Option<ApiTime>,
-    /// The shares that went with the zone, if there are any.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    shares: Option<Vec<ShareView<'a>>>,
-    /// The DNSKEY records of another signer that went with the zone, if there are any.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    extra_dnskeys: Option<&'a [String]>,
-    /// The zones at or below this name that stay with other projects, if there are any.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    foreign_zones: Option<&'a [String]>,
+    #[serde(flatten)]
+    inherited: InheritedView<'a>,
     #[schemars(extend("properties" = link_properties(&["self", "zone"]), "required" = ["self", "zone"]))]
     links: Links<'a>,
 }
@@ -151,9 +144,7 @@ impl<'a> View<'a> {
             zone_id: accept.zone_id,
             created_at: ApiTime(accept.created_at),
             updated_at: accept.updated_at.map(ApiTime),
-            shares: inherited::shares(accepted.get(&accept.id)),
-            extra_dnskeys: inherited::extra_dnskeys(accepted.get(&accept.id)),
-            foreign_zones: inherited::foreign_zones(accepted.get(&accept.id)),
+            inherited: InheritedView::of(accepted.get(&accept.id)),
             links: Links::with(own, "zone", Some(Link::zone(base, accept.zone_id))),
         }
     }

@@ -13,7 +13,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::collection::{Collection, PLAIN, filter, page_request};
-use super::inherited::{self, ShareView};
+use super::inherited::InheritedView;
 use super::{Answer, get_not_found, id_is_missing, method_not_allowed};
 use crate::actors::central::api::details::FindOfferedAccess;
 use crate::actors::central::api::transfers::{
@@ -192,15 +192,8 @@ enum View<'a> {
         zone_name: &'a str,
         created_at: ApiTime,
         updated_at: Option<ApiTime>,
-        /// The shares that go with the zone, if there are any.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        shares: Option<Vec<ShareView<'a>>>,
-        /// The DNSKEY records of another signer that go with the zone, if there are any.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        extra_dnskeys: Option<&'a [String]>,
-        /// The zones at or below this name that stay with other projects, if there are any.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        foreign_zones: Option<&'a [String]>,
+        #[serde(flatten)]
+        inherited: InheritedView<'a>,
         /// The link to this resource.
         links: Links<'a>,
     },
@@ -212,15 +205,8 @@ enum View<'a> {
         #[schemars(with = "TransferStatusSchema")]
         status: &'static str,
         zone_name: &'a str,
-        /// The shares that go with the zone, if there are any.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        shares: Option<Vec<ShareView<'a>>>,
-        /// The DNSKEY records of another signer that go with the zone, if there are any.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        extra_dnskeys: Option<&'a [String]>,
-        /// The zones at or below this name that stay with other projects, if there are any.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        foreign_zones: Option<&'a [String]>,
+        #[serde(flatten)]
+        inherited: InheritedView<'a>,
         /// The link to this resource.
         links: Links<'a>,
     },
@@ -233,8 +219,7 @@ impl<'a> View<'a> {
         let status = request.status.as_str();
         let zone_name = request.zone_name.as_str();
         let links = Links::own(Link::new(base, PATH, request.id.uuid()));
-        let offered = offered.get(&request.id);
-        let (shares, extra_dnskeys) = (inherited::shares(offered), inherited::extra_dnskeys(offered));
+        let inherited = InheritedView::of(offered.get(&request.id));
         if !shown.detailed {
             return Self::Short {
                 id: request.id,
@@ -242,9 +227,7 @@ impl<'a> View<'a> {
                 description,
                 status,
                 zone_name,
-                shares,
-                extra_dnskeys,
-                foreign_zones: inherited::foreign_zones(offered),
+                inherited,
                 links,
             };
         }
@@ -259,9 +242,7 @@ impl<'a> View<'a> {
             zone_name,
             created_at: ApiTime(request.created_at),
             updated_at: request.updated_at.map(ApiTime),
-            shares,
-            extra_dnskeys,
-            foreign_zones: inherited::foreign_zones(offered),
+            inherited,
             links,
         }
     }
