@@ -38,6 +38,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use coordinator::Coordinator;
+use futures::future::BoxFuture;
 use tokio::task::JoinError;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -123,6 +124,25 @@ impl Deployment {
     /// # Errors
     /// Local problems that a retry cannot fix, such as an invalid file or an address that cannot be bound.
     pub async fn launch_with(
+        config: Settings,
+        services: &Services,
+        dependencies: Dependencies,
+    ) -> Result<Self, StartError> {
+        Self::launch_boxed(config, services, dependencies).await
+    }
+
+    /// An optimised build compiles the body of an `async fn` again in each crate that awaits it. This function keeps
+    /// the whole server from being compiled a second time in the binary, and in every user of the library.
+    #[inline(never)]
+    fn launch_boxed(
+        config: Settings,
+        services: &Services,
+        dependencies: Dependencies,
+    ) -> BoxFuture<'_, Result<Self, StartError>> {
+        Box::pin(Self::assemble(config, services, dependencies))
+    }
+
+    async fn assemble(
         config: Settings,
         services: &Services,
         dependencies: Dependencies,

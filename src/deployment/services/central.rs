@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use tokio::time::Instant;
 
 use super::Assembly;
@@ -74,6 +75,16 @@ impl Assembly {
 /// # Errors
 /// If the database is unavailable or has another schema version, or a policy file is invalid.
 pub async fn local_central(config: &Config) -> Result<(ServiceRef<Central>, Serving), StartError> {
+    local_central_boxed(config).await
+}
+
+/// Keeps central's code out of the calling crate, which would otherwise compile all of it again.
+#[inline(never)]
+fn local_central_boxed(config: &Config) -> BoxFuture<'_, Result<(ServiceRef<Central>, Serving), StartError>> {
+    Box::pin(start_local_central(config))
+}
+
+async fn start_local_central(config: &Config) -> Result<(ServiceRef<Central>, Serving), StartError> {
     let store = open_store(config).await?;
     store.expect_schema().await?;
     let (transport, executor): (Arc<dyn Transport>, _) = (Arc::new(InProcess::typed()), Place::current()?);
