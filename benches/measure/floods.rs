@@ -7,19 +7,23 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::{StreamExt as _, stream};
 use hickory_proto::op::{Message, OpCode, Query};
 use hickory_proto::rr::rdata::SOA;
 use hickory_proto::rr::{Name, RData, Record, RecordType};
 use ordain::clock::Clock;
 use ordain::dns::tsig::{Key, SignedBy};
 use ordain::domain::dns::tsig_key::TsigAlgorithm;
+use quinn::crypto::rustls::QuicClientConfig;
 use rustls::{ClientConfig, RootCertStore};
 use serde_json::{Value, json};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
-use tokio::net::{TcpSocket, UdpSocket};
+use tokio::net::{TcpSocket, TcpStream, UdpSocket};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout, timeout_at};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::changes::{UNLIMITED, until_active};
 use crate::http::Client;
@@ -34,6 +38,8 @@ const RATE: usize = if cfg!(debug_assertions) { 1600 } else { 20_000 };
 const SPAN: Duration = Duration::from_secs(2);
 const TICK: Duration = Duration::from_millis(10);
 const SOURCES: u8 = 8;
+/// Unanswered requests of one source over HTTPS or QUIC.
+const OPEN_STREAMS: usize = 1024;
 /// Zones of 20 addresses, few of which fit into [`CACHE`].
 const EVICTED_ZONES: usize = 1000;
 const CACHE: &str = "256KiB";
@@ -61,12 +67,17 @@ enum Carrier {
     Udp,
     Tcp,
     Tls,
+    Https,
+    Quic,
 }
+
+/// The requests of one source for each [`TICK`].
+type Bursts = Vec<Vec<Vec<u8>>>;
 
 /// Makes the request with a number.
 type Maker = fn(usize) -> Vec<u8>;
 
-const FLOODS: [(&str, Carrier, Maker); 15] = [
+const FLOODS: [(&str, Carrier, Maker); 17] = [
     ("A, random names in a zone", Carrier::Udp, |n| query(&inside(n), RecordType::A)),
     ("SOA, random names in a zone", Carrier::Udp, |n| query(&inside(n), RecordType::SOA)),
     ("SOA of one zone", Carrier::Udp, |_| query(FLOODED, RecordType::SOA)),
@@ -86,6 +97,8 @@ const FLOODS: [(&str, Carrier, Maker); 15] = [
     ("TLS: unknown key names", Carrier::Tls, |n| {
         forged(&format!("key{n}"), query(&inside(n), RecordType::SOA))
     }),
+    ("HTTPS: SOA, evicted zones", Carrier::Https, |n| query(&evicted(n), RecordType::SOA)),
+    ("QUIC: SOA, evicted zones", Carrier::Quic, |n| query(&evicted(n), RecordType::SOA)),
 ];
 
 fn inside(number: usize) -> String {
@@ -128,19 +141,23 @@ struct Site {
     server: Server,
     dns: SocketAddr,
     tls: SocketAddr,
-    connector: TlsConnector,
+    https: SocketAddr,
+    quic: SocketAddr,
+    /// Trusts the server's certificate.
+    client: ClientConfig,
     /// The path of the zone [`OTHER`].
     other: String,
 }
 
 impl Site {
     async fn start(folder: &Path, settings: &str) -> Self {
-        let (made, tls) =
-            (rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap(), free_port());
+        let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+        let [tls, https, quic] = [(); 3].map(|()| free_port());
         std::fs::write(folder.join("cert.pem"), made.cert.pem()).unwrap();
         std::fs::write(folder.join("key.pem"), made.signing_key.serialize_pem()).unwrap();
         let settings = format!(
             "{settings}mdns.max_memory = \"{CACHE}\"\nmdns.tls = {{ listen_tls = [\"{tls}\"], \
+             listen_https = [\"{https}\"], listen_quic = [\"{quic}\"], \
              cert_file = \"{0}/cert.pem\", key_file = \"{0}/key.pem\" }}\n{UNLIMITED}",
             folder.display()
         );
@@ -163,8 +180,26 @@ impl Site {
         roots.add(made.cert.der().clone()).unwrap();
         let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
         let config = config.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots);
-        let connector = TlsConnector::from(Arc::new(config.with_no_client_auth()));
-        Self { dns: (Ipv4Addr::LOCALHOST, server.dns().port).into(), server, tls, connector, other }
+        let dns = (Ipv4Addr::LOCALHOST, server.dns().port).into();
+        Self { server, dns, tls, https, quic, client: config.with_no_client_auth(), other }
+    }
+
+    fn client_for(&self, protocol: &str) -> Arc<ClientConfig> {
+        let mut config = self.client.clone();
+        config.alpn_protocols = vec![protocol.into()];
+        Arc::new(config)
+    }
+
+    async fn connect_tls(&self, from: SocketAddr, to: SocketAddr, protocol: &str) -> TlsStream<TcpStream> {
+        let connector = TlsConnector::from(self.client_for(protocol));
+        connector.connect("localhost".try_into().unwrap(), connect(from, to).await).await.unwrap()
+    }
+
+    async fn connect_quic(&self, from: SocketAddr) -> quinn::Connection {
+        let config =
+            quinn::ClientConfig::new(Arc::new(QuicClientConfig::try_from(self.client_for("doq")).unwrap()));
+        let endpoint = quinn::Endpoint::client(from).unwrap();
+        endpoint.connect_with(config, self.quic, "localhost").unwrap().await.unwrap()
     }
 
     /// Starts a flood, and returns its tasks and its end.
@@ -173,26 +208,25 @@ impl Site {
         let ticks = (SPAN.as_millis() / TICK.as_millis()) as usize;
         let mut numbers = 0..;
         let mut burst = || numbers.by_ref().take(per_tick).map(make).collect();
-        let all: Vec<Vec<Vec<Vec<u8>>>> =
-            (0..SOURCES).map(|_| (0..ticks).map(|_| burst()).collect()).collect();
+        let all: Vec<Bursts> = (0..SOURCES).map(|_| (0..ticks).map(|_| burst()).collect()).collect();
         let (mut tasks, end) = (JoinSet::new(), Instant::now() + SPAN);
         for (number, bursts) in (1..=SOURCES).zip(all) {
             let from = SocketAddr::from(([127, 1, number, 1], 0));
-            if carrier == Carrier::Udp {
-                let socket = UdpSocket::bind(from).await.unwrap();
-                socket.connect(self.dns).await.unwrap();
-                tasks.spawn(send_datagrams(socket, bursts, end));
-                continue;
-            }
-            let socket = TcpSocket::new_v4().unwrap();
-            socket.bind(from).unwrap();
-            if carrier == Carrier::Tcp {
-                tasks.spawn(send_stream(socket.connect(self.dns).await.unwrap(), bursts, end));
-            } else {
-                let stream = socket.connect(self.tls).await.unwrap();
-                let stream = self.connector.connect("localhost".try_into().unwrap(), stream).await.unwrap();
-                tasks.spawn(send_stream(stream, bursts, end));
-            }
+            match carrier {
+                Carrier::Udp => {
+                    let socket = UdpSocket::bind(from).await.unwrap();
+                    socket.connect(self.dns).await.unwrap();
+                    tasks.spawn(send_datagrams(socket, bursts, end))
+                }
+                Carrier::Tcp => tasks.spawn(send_stream(connect(from, self.dns).await, bursts, end)),
+                Carrier::Tls => {
+                    tasks.spawn(send_stream(self.connect_tls(from, self.tls, "dot").await, bursts, end))
+                }
+                Carrier::Https => {
+                    tasks.spawn(send_https(self.connect_tls(from, self.https, "h2").await, bursts, end))
+                }
+                Carrier::Quic => tasks.spawn(send_quic(self.connect_quic(from).await, bursts, end)),
+            };
         }
         (tasks, end)
     }
@@ -239,7 +273,17 @@ impl Site {
     }
 }
 
-async fn send_datagrams(socket: UdpSocket, bursts: Vec<Vec<Vec<u8>>>, end: Instant) {
+async fn connect(from: SocketAddr, to: SocketAddr) -> TcpStream {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind(from).unwrap();
+    socket.connect(to).await.unwrap()
+}
+
+fn framed(message: &[u8]) -> Vec<u8> {
+    [&u16::try_from(message.len()).unwrap().to_be_bytes(), message].concat()
+}
+
+async fn send_datagrams(socket: UdpSocket, bursts: Bursts, end: Instant) {
     let mut ticks = interval(TICK);
     for burst in bursts {
         if ticks.tick().await >= end {
@@ -252,15 +296,13 @@ async fn send_datagrams(socket: UdpSocket, bursts: Vec<Vec<Vec<u8>>>, end: Insta
 }
 
 /// The server's back pressure may keep a stream below the rate.
-async fn send_stream(stream: impl AsyncRead + AsyncWrite, bursts: Vec<Vec<Vec<u8>>>, end: Instant) {
+async fn send_stream(stream: impl AsyncRead + AsyncWrite, bursts: Bursts, end: Instant) {
     let ((mut input, mut output), mut ticks) = (tokio::io::split(stream), interval(TICK));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let framed =
-        |message: &Vec<u8>| [&u16::try_from(message.len()).unwrap().to_be_bytes(), &message[..]].concat();
     let sending = async {
         for burst in bursts {
             ticks.tick().await;
-            let octets: Vec<u8> = burst.iter().flat_map(framed).collect();
+            let octets: Vec<u8> = burst.iter().flat_map(|message| framed(message)).collect();
             output.write_all(&octets).await.unwrap();
             output.flush().await.unwrap();
         }
@@ -268,6 +310,54 @@ async fn send_stream(stream: impl AsyncRead + AsyncWrite, bursts: Vec<Vec<Vec<u8
     let mut discarded = tokio::io::sink();
     let both = futures::future::join(sending, tokio::io::copy(&mut input, &mut discarded));
     drop(timeout_at(end, both).await);
+}
+
+/// Sends each request in a stream of its own, and checks that the server responded to some.
+async fn send_each<F: Future<Output = Option<()>>>(
+    bursts: Bursts,
+    end: Instant,
+    send: impl Fn(Vec<u8>) -> F,
+) {
+    let paced = stream::iter(bursts)
+        .zip(stream::unfold(interval(TICK), async |mut ticks| Some((ticks.tick().await, ticks))));
+    let requests = paced.flat_map(|(burst, _)| stream::iter(burst));
+    let results = requests.map(send).buffer_unordered(OPEN_STREAMS).take_until(sleep_until(end));
+    assert!(
+        results.filter_map(std::future::ready).count().await > 0,
+        "no request of the flood got a response"
+    );
+}
+
+async fn send_https(stream: TlsStream<TcpStream>, bursts: Bursts, end: Instant) {
+    let (client, connection) = h2::client::handshake(stream).await.unwrap();
+    let _connection = AbortOnDropHandle::new(tokio::spawn(connection));
+    let send = |message: Vec<u8>| {
+        let client = client.clone();
+        async move {
+            let head = hyper::Request::post("https://localhost/dns-query")
+                .version(hyper::Version::HTTP_2)
+                .header("content-type", "application/dns-message")
+                .header("accept", "application/dns-message");
+            let (response, mut body) =
+                client.ready().await.ok()?.send_request(head.body(()).unwrap(), false).ok()?;
+            body.send_data(message.into(), true).ok()?;
+            response.await.ok()?.into_body().data().await?.ok().map(drop)
+        }
+    };
+    send_each(bursts, end, send).await;
+}
+
+async fn send_quic(connection: quinn::Connection, bursts: Bursts, end: Instant) {
+    let connection = &connection;
+    let send = |mut message: Vec<u8>| async move {
+        // RFC 9250 requires the id 0.
+        message[..2].fill(0);
+        let (mut output, mut input) = connection.open_bi().await.ok()?;
+        output.write_all(&framed(&message)).await.ok()?;
+        output.finish().ok()?;
+        input.read_exact(&mut [0; 2]).await.ok()
+    };
+    send_each(bursts, end, send).await;
 }
 
 /// Reports, for each flood and configuration, the slowest change of another zone and its secondary's answers.
