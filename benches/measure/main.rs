@@ -72,7 +72,7 @@ async fn main() {
     if wanted("dnssec") {
         dnssec::measure(&mut table).await;
     }
-    if wanted("neighbours") || wanted("floods") {
+    if wanted("floods") || wanted("neighbours") && std::env::var_os(neighbours::SELECTION).is_none() {
         floods::measure(&mut table).await;
     }
     if wanted("large") {

@@ -189,7 +189,7 @@ pub(super) fn all() -> Vec<Input> {
         input(Crowded, "GET /v2/deleted_zones?limit=max", 200, "200 zones of 100 attributes"),
         input(Crowded, "GET /v2/zones/tasks/exports/{export_id}", 200, "one of 1000"),
         input(Crowded, "DELETE /v2/zones/tasks/exports/{export_id}", 204, "one of 1000").harmless(),
-        input(Crowded, "POST /v2/zones/{zone_id}/shares", 201, "one more than 1000").body(share).harmless(),
+        input(Crowded, "POST /v2/zones/{zone_id}/shares", 201, "one of 1000").body(share).harmless(),
         input(Crowded, "GET /v2/zones/{zone_id}/shares/{zone_share_id}", 200, "one of 1000"),
         input(Crowded, "DELETE /v2/zones/{zone_id}/shares/{zone_share_id}", 204, "one of 1000").harmless(),
         input(Crowded, "POST /v2/zones/tasks/transfer_accepts", 201, "1000 shares, 100 keys").by(Other)
@@ -256,8 +256,8 @@ pub(super) fn all() -> Vec<Input> {
             .body(|_| replace_and_extend(2500)),
         input(Deep, "PATCH /api/v1/servers/localhost/zones/{zone_name}", 413, "1000 long names, 4096 patterns").by(Ruled).says("Quota")
             .body(|_| rrsets(1000, |n| rrset("REPLACE", &deep(n), [1]))),
-        input(Deep, "POST /api/v1/servers/localhost/zones", 422, "45 000 records").says("octets")
-            .body(|_| powerdns_zone([rrset("REPLACE", "p.example.", 0..45_000)])),
+        input(Deep, "POST /api/v1/servers/localhost/zones", 422, "41 000 records").says("octets")
+            .body(|_| powerdns_zone([rrset("REPLACE", "p.example.", 0..41_000)])),
         input(Deep, "POST /api/v1/servers/localhost/zones", 201, "a full zone").harmless()
             .body(|_| powerdns_zone((0..SETS).map(|n| rrset("REPLACE", &deep(n).replace(ZONE, "p.example."), [1])))),
         input(Deep, "PUT /api/v1/servers/localhost/zones/{zone_name}", 204, "135 000 unknown values").harmless()

@@ -22,6 +22,7 @@ use self::inputs::Input;
 use self::scene::{Scene, Zones};
 use crate::table::{Table, millis};
 
+pub(crate) const SELECTION: &str = "ORDAIN_MEASURE_INPUTS";
 const SLOWEST_WRITE: Duration = Duration::from_secs(1);
 const MAX_GROWTH_MIB: u64 = 200;
 /// Memory that the allocator keeps would hide the next input's growth, so the server restarts after more than this.
@@ -65,8 +66,7 @@ pub(crate) fn measure(table: &mut Table) {
 }
 
 fn is_selected(input: &Input) -> bool {
-    let (row, given) =
-        (format!("{} {}", input.operation(), input.what), std::env::var("ORDAIN_MEASURE_INPUTS"));
+    let (row, given) = (format!("{} {}", input.operation(), input.what), std::env::var(SELECTION));
     let texts = given.iter().flat_map(|given| given.split(','));
     let (unwanted, wanted): (Vec<_>, Vec<_>) = texts.partition(|text| text.starts_with('!'));
     (wanted.is_empty() || wanted.iter().any(|text| row.contains(text)))

@@ -131,7 +131,8 @@ impl Scene {
                 for (name, count) in [
                     ("token_id", 98),
                     ("update_key_id", 100),
-                    ("zone_share_id", 1000),
+                    // The inputs add two, and a zone with more than 1000 cannot be transferred.
+                    ("zone_share_id", 998),
                     ("export_id", 1000),
                     ("import_id", 200),
                     ("deleted_zone", 200),
