@@ -4,7 +4,7 @@ use ordain::testing::Wire;
 use serde_json::{Map, Value, json};
 
 use crate::support::{Rig, on_every_wire};
-use crate::zone_tasks::imported;
+use crate::zone_tasks::{IMPORTS, imported, over};
 
 on_every_wire!(
     first_hundred_invalid_records_are_reported,
@@ -100,6 +100,18 @@ fn import_stops_at_too_many_duplicates() {
         "$GENERATE 1-102000 a A 192.0.2.1\n",
         "more than 101000 records, counting duplicates",
     );
+}
+
+#[test]
+fn large_import_that_is_not_utf8_is_refused_with_the_remedy() {
+    let file = [b"$ORIGIN example.org.\n; caf\xe9\n".to_vec(), vec![b';'; 32 << 20]].concat();
+    Wire::Typed.run(async {
+        let rig = Rig::on(&Wire::Typed).await;
+        let id = rig.member().raw("POST", IMPORTS, "text/dns", &file).await.id();
+        let task = over(&rig, &rig.member(), &format!("{IMPORTS}/{id}")).await;
+        let cause = "at most 32 MiB with this quota of zone_records; convert it to UTF-8";
+        assert!(task["message"].as_str().unwrap().contains(cause), "{task}");
+    });
 }
 
 fn import_fails(wire: &Wire, records: &str, cause: &str) {

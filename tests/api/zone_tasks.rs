@@ -33,7 +33,7 @@ on_every_wire!(
     invalid_task_routes_are_rejected,
 );
 
-const IMPORTS: &str = "/v2/zones/tasks/imports";
+pub(crate) const IMPORTS: &str = "/v2/zones/tasks/imports";
 pub(crate) const EXPORTS: &str = "/v2/zones/tasks/exports";
 const UNKNOWN: &str = "11111111-2222-4333-8444-555555555555";
 

@@ -320,7 +320,9 @@ pub(super) fn all() -> Vec<Input> {
             .body(|_| repeated_file("d.example.", IMPORT, b"a A a\n")),
         input(Unused, "POST /v2/zones/tasks/imports", 202, "128 MiB as JSON").says("COMPLETE").harmless().slow()
             .body(|_| json_file("e.example.", IMPORT)),
-        input(Unused, "POST /v2/zones/tasks/imports", 202, "128 MiB of Latin-1").says("COMPLETE").slow()
+        input(Unused, "POST /v2/zones/tasks/imports", 202, "128 MiB of Latin-1").says("convert it").harmless().slow()
             .body(|_| repeated_file("f.example.", IMPORT, b";comment\xe9\n")),
+        input(Unused, "POST /v2/zones/tasks/imports", 202, "32 MiB of Latin-1").says("COMPLETE").slow()
+            .body(|_| repeated_file("f.example.", PLAN, b";note\xe9\n")),
     ]
 }

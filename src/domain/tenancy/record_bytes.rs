@@ -15,6 +15,20 @@ const MIN_QUOTA: u64 = 500;
 const MAX_QUOTA: u64 = 10_000;
 /// A recordset is large if its records have more bytes than this on average.
 const LARGE_RECORD: u64 = 1024;
+/// A zone file may have this many bytes whatever the quotas are.
+pub(crate) const UNCHECKED_FILE_BYTES: usize = 32 << 20;
+/// A larger one may have this many for each record that its zone can hold.
+const FILE_BYTES_PER_RECORD: usize = 64 << 10;
+
+/// The size limit of a zone file whose reading takes several times its size in memory. `held` counts the records that
+/// its zone has already.
+pub(crate) fn file_limit(quotas: &Quotas, held: u64) -> usize {
+    let records = u64::try_from(quotas.zone_records).unwrap_or(u64::MAX).max(held);
+    usize::try_from(records)
+        .unwrap_or(usize::MAX)
+        .saturating_mul(FILE_BYTES_PER_RECORD)
+        .max(UNCHECKED_FILE_BYTES)
+}
 
 /// The bytes that the unmanaged records of a zone may have.
 pub(crate) fn limit(quotas: &Quotas) -> Option<u64> {

@@ -27,8 +27,9 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::soa;
 use crate::domain::dns::zonefile::import::{Apex, Import, ImportedSet, KeyCheck, Rules};
-use crate::domain::dns::zonefile::{Finding, Report, decode};
+use crate::domain::dns::zonefile::{Finding, Report, decode, needs_conversion};
 use crate::domain::ids::{ProjectId, RecordsetId, TaskId, ZoneId};
+use crate::domain::tenancy::quota::Quotas;
 use crate::domain::tenancy::record_bytes;
 use crate::domain::zone::alias::{self, AliasError};
 use crate::domain::zone::task::{TaskOutcome, TaskStatus};
@@ -85,6 +86,19 @@ fn refused() -> Fault {
     Fault::invalid("zone_file", "The zone file has errors")
 }
 
+/// Converts a file to text. One that is not UTF-8 is in memory twice meanwhile, so the quota limits its size.
+fn decode_within(bytes: Vec<u8>, quotas: &Quotas) -> Result<String, Finding> {
+    let max_bytes = record_bytes::file_limit(quotas, 0);
+    if bytes.len() > max_bytes && needs_conversion(&bytes) {
+        let message = format!(
+            "the file is not UTF-8, and so may have at most {} MiB with this quota of zone_records; convert it to UTF-8",
+            max_bytes >> 20
+        );
+        return Err(Finding { line: None, message });
+    }
+    decode(bytes)
+}
+
 impl CentralService {
     /// Runs an import that this instance has claimed. On failure, `report` holds what was found.
     pub(crate) async fn import(
@@ -105,8 +119,11 @@ impl CentralService {
         let bytes =
             if parts == 0 { zonefile.into_bytes() } else { self.uploaded(held.task.id, parts).await? };
         let allowed = Arc::clone(&self.zones);
+        let quotas =
+            self.store.read(|tx| Box::pin(quotas::effective(tx, &project, self.limits().quotas))).await;
+        let quotas = quotas.map_err(CentralError::Store)?;
         let named = run_blocking(move |_| {
-            let text = decode(bytes)?;
+            let text = decode_within(bytes, &quotas)?;
             Apex::find_allowing(&text, name.as_ref(), |name| allowed.lists(name)).map(|apex| (text, apex))
         });
         let (text, apex) = named.await?.map_err(|Finding { line, message }| {

@@ -24,6 +24,11 @@ pub fn is_utf16(start: &[u8]) -> bool {
     utf16_order(start).is_some()
 }
 
+/// Returns true if [`decode`] makes a converted copy of the file.
+pub(crate) fn needs_conversion(bytes: &[u8]) -> bool {
+    is_utf16(bytes) || str::from_utf8(bytes).is_err()
+}
+
 /// Converts a file to text. Valid UTF-8 is not copied.
 ///
 /// # Errors

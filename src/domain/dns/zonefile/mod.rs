@@ -28,6 +28,7 @@ use super::name::Name;
 use super::rdata::{RData, Soa};
 use super::ttl::Ttl;
 
+pub(crate) use self::encoding::needs_conversion;
 pub use self::encoding::{decode, is_utf16};
 pub use self::error::{Problem, ZoneFileError};
 pub(crate) use self::lexer::{ALIAS_COMMENT, split_record};

@@ -24,6 +24,7 @@ use crate::domain::dns::name::Name;
 use crate::domain::dns::zonefile::import::{Apex, Import, Rules};
 use crate::domain::dns::zonefile::{Finding, Report, decode};
 use crate::domain::tenancy::quota::Resource;
+use crate::domain::tenancy::record_bytes::{UNCHECKED_FILE_BYTES, file_limit};
 use crate::domain::zone::Zone;
 use crate::domain::zone::file_plan::{self, Current, Ignore, Limits, Options};
 use crate::http::context::Ctx;
@@ -38,10 +39,6 @@ use crate::transport::Fault;
 pub(crate) const MAX_RUNNING_PLANS: usize = 4;
 /// Leaves some of them to other projects.
 pub(crate) const MAX_RUNNING_PLANS_PER_PROJECT: usize = 2;
-/// A file may have this many bytes whatever the quotas are.
-const UNCHECKED_FILE_BYTES: usize = 32 << 20;
-/// A larger one may have this many for each record that its zone can hold.
-const BYTES_PER_RECORD: usize = 64 << 10;
 /// Bytes that are read without a permit, so that a slow upload of an ordinary file delays no other plan.
 const SMALL_FILE_BYTES: usize = 1 << 20;
 const MAX_PATTERNS: usize = 100;
@@ -221,16 +218,14 @@ async fn check_size(
         _ => zone.cloned(),
     };
     let quotas = load::quotas(ctx, zone.as_ref()).await?;
-    let records = u64::try_from(quotas.zone_records).unwrap_or(u64::MAX);
-    let records = records.max(zone.map_or(0, |zone| zone.record_count));
-    let max_bytes = usize::try_from(records).unwrap_or(usize::MAX).saturating_mul(BYTES_PER_RECORD);
+    let max_bytes = file_limit(&quotas, zone.map_or(0, |zone| zone.record_count));
     if bytes <= max_bytes {
         return Ok(max_bytes);
     }
     let message = format!(
         "The file has more than {} MiB, which is too much for the quota zone_records. {} For a zone of another \
          project, give its name or zone_id.",
-        max_bytes.max(UNCHECKED_FILE_BYTES) >> 20,
+        max_bytes >> 20,
         quotas.advice(&[Resource::ZoneRecords])
     );
     Err(Fault::too_large("over_quota", message).into())
