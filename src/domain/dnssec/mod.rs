@@ -1,6 +1,7 @@
 //! DNSSEC: keys, their rollovers, and the signer.
 
 pub(crate) mod canonical;
+pub(crate) mod extent;
 pub(crate) mod key;
 pub(crate) mod key_file;
 pub(crate) mod lifecycle;

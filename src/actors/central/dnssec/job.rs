@@ -11,12 +11,12 @@ use crate::actors::central::publishing::version::soa_text;
 use crate::domain::dns::name::Name;
 use crate::domain::dns::record_type::RecordType;
 use crate::domain::dns::serial::Serial;
-use crate::domain::dnssec::Denial;
 use crate::domain::dnssec::canonical::{hashed_owner, position};
 use crate::domain::dnssec::key::{SigningError, SigningKey};
 use crate::domain::dnssec::owner::Owner;
 use crate::domain::dnssec::schedule::{MAX_CACHE_SECONDS, SIGNING_TIME_PRECISION, Schedule};
 use crate::domain::dnssec::signer::{Change, Draft, Parameters, Task};
+use crate::domain::dnssec::{Denial, extent};
 use crate::domain::ids::ZoneId;
 use crate::domain::time::Timestamp;
 use crate::domain::zone::Zone;
@@ -27,8 +27,6 @@ use crate::store::{StoreError, Tx};
 
 /// Names renewed per version, so that a renewal travels by IXFR.
 const RENEWAL_SLICE: u32 = 1000;
-/// More changes than this, and than a quarter of the zone, are signed with the whole zone.
-const MIN_INCREMENTAL_CHANGES: u64 = 5000;
 const MAX_KEY_TTL: u32 = 3600;
 const MAX_THREADS: usize = 4;
 const MIN_TASKS_PER_THREAD: usize = 256;
@@ -93,9 +91,14 @@ impl Snapshot {
         let can_stay =
             |signed: &Signed| signed.basis == basis && !signed.is_urgent(now) && is_lasting(signed);
         if state.signed.as_ref().is_some_and(can_stay) {
-            let limit = MIN_INCREMENTAL_CHANGES.max(zone.recordset_count / 4);
-            changed =
-                Some(sources::changed(tx, &zone, limit).await?).filter(|names| (names.len() as u64) < limit);
+            let names = sources::changed(tx, &zone, extent::max_changes(zone.recordset_count)).await?;
+            let is_whole = extent::is_whole(
+                names.iter().map(|(name, _)| name),
+                &zone.name,
+                zone.recordset_count,
+                denial,
+            );
+            changed = (!is_whole).then_some(names);
         }
         Ok(Some(Self { zone, state, denial, basis, changed, now }))
     }
