@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use coordinator::{Coordinator, Index, Replica, Solo, Token};
+use futures::future::BoxFuture;
 
 use super::StartError;
 use super::cluster::Cluster;
@@ -25,7 +26,13 @@ pub(super) const TOKEN_FILE: &str = "tokens";
 /// # Errors
 /// If it cannot be opened. A PostgreSQL server need not be reachable yet.
 pub async fn open_store(config: &Config) -> Result<Store, StartError> {
-    open_database(config, false).await
+    open_store_boxed(config).await
+}
+
+/// Boxed, so that a calling crate does not compile it again.
+#[inline(never)]
+fn open_store_boxed(config: &Config) -> BoxFuture<'_, Result<Store, StartError>> {
+    Box::pin(open_database(config, false))
 }
 
 /// With `only_reads`, a PostgreSQL standby is used while there is no primary, unless the URL says otherwise.

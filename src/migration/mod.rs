@@ -19,6 +19,7 @@ mod tld_file;
 mod to_postgres;
 mod zones;
 
+use futures::future::LocalBoxFuture;
 use futures::future::try_join;
 use thiserror::Error;
 use tokio::sync::mpsc;
@@ -91,6 +92,24 @@ pub enum MigrationError {
 /// # Errors
 /// If a database fails, the source is not a supported one, or the target has zones that would be lost.
 pub async fn from_designate(
+    config: &Config,
+    options: &Options,
+    observer: &dyn Observer,
+) -> Result<Summary, MigrationError> {
+    from_designate_boxed(config, options, observer).await
+}
+
+/// Boxed, so that a calling crate does not compile it again.
+#[inline(never)]
+fn from_designate_boxed<'a>(
+    config: &'a Config,
+    options: &'a Options,
+    observer: &'a dyn Observer,
+) -> LocalBoxFuture<'a, Result<Summary, MigrationError>> {
+    Box::pin(copy_designate(config, options, observer))
+}
+
+async fn copy_designate(
     config: &Config,
     options: &Options,
     observer: &dyn Observer,

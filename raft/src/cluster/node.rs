@@ -14,6 +14,7 @@ use std::{
 };
 
 use async_trait::async_trait;
+use futures::future::BoxFuture;
 use openraft::{Raft, ServerState};
 use tokio::{
     task::JoinHandle,
@@ -95,6 +96,26 @@ impl Node {
     /// # Errors
     /// [`OpenError`] if the disk is corrupt or unusable.
     pub async fn open(
+        disk: Arc<dyn Disk>,
+        me: Peer,
+        link: Arc<dyn Link>,
+        timing: Timing,
+    ) -> Result<Arc<Self>, OpenError> {
+        Self::open_boxed(disk, me, link, timing).await
+    }
+
+    /// Boxed, so that a calling crate does not compile it again.
+    #[inline(never)]
+    fn open_boxed(
+        disk: Arc<dyn Disk>,
+        me: Peer,
+        link: Arc<dyn Link>,
+        timing: Timing,
+    ) -> BoxFuture<'static, Result<Arc<Self>, OpenError>> {
+        Box::pin(Self::start(disk, me, link, timing))
+    }
+
+    async fn start(
         disk: Arc<dyn Disk>,
         me: Peer,
         link: Arc<dyn Link>,

@@ -23,6 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use futures::future::LocalBoxFuture;
 
 pub use self::configuration::warnings;
 pub use self::report::Report;
@@ -54,6 +55,16 @@ impl Process<'_> {
 
 /// Checks what `services` need to run with `settings`.
 pub async fn examine(settings: &Settings, services: &[ServiceName]) -> Report {
+    examine_boxed(settings, services).await
+}
+
+/// Boxed, so that a calling crate does not compile it again.
+#[inline(never)]
+fn examine_boxed<'a>(settings: &'a Settings, services: &'a [ServiceName]) -> LocalBoxFuture<'a, Report> {
+    Box::pin(run_checks(settings, services))
+}
+
+async fn run_checks(settings: &Settings, services: &[ServiceName]) -> Report {
     let connected = async {
         let ((broker, transport), (database, store)) =
             tokio::join!(broker::check(settings, services), database::check(settings, services));

@@ -9,6 +9,7 @@ mod content;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use futures::future::LocalBoxFuture;
 use futures::future::join_all;
 use futures::stream::{self, StreamExt as _};
 use parking_lot::Mutex;
@@ -113,6 +114,20 @@ impl Verifier {
     /// # Errors
     /// If the database fails.
     pub async fn compare_zones(&self, repair: bool, print: &dyn Fn(&str)) -> Result<u64, StoreError> {
+        self.compare_zones_boxed(repair, print).await
+    }
+
+    /// Boxed, so that a calling crate does not compile it again.
+    #[inline(never)]
+    fn compare_zones_boxed<'a>(
+        &'a self,
+        repair: bool,
+        print: &'a dyn Fn(&str),
+    ) -> LocalBoxFuture<'a, Result<u64, StoreError>> {
+        Box::pin(self.compare_all(repair, print))
+    }
+
+    async fn compare_all(&self, repair: bool, print: &dyn Fn(&str)) -> Result<u64, StoreError> {
         let (mut equal, mut skipped, mut differing) = (0_u64, 0_u64, 0_u64);
         let mut after = None;
         loop {
@@ -278,6 +293,20 @@ impl Verifier {
     /// # Errors
     /// If the database fails.
     pub async fn find_unknown_zones(&self, remove: bool, print: &dyn Fn(&str)) -> Result<u64, StoreError> {
+        self.find_unknown_zones_boxed(remove, print).await
+    }
+
+    /// Boxed, so that a calling crate does not compile it again.
+    #[inline(never)]
+    fn find_unknown_zones_boxed<'a>(
+        &'a self,
+        remove: bool,
+        print: &'a dyn Fn(&str),
+    ) -> LocalBoxFuture<'a, Result<u64, StoreError>> {
+        Box::pin(self.list_targets(remove, print))
+    }
+
+    async fn list_targets(&self, remove: bool, print: &dyn Fn(&str)) -> Result<u64, StoreError> {
         let mut problems = 0;
         for target in self.pool.targets.iter().filter(|target| target.driver != "native") {
             let subject = format!("{} target {}", target.driver, target.notify_at());

@@ -108,6 +108,24 @@ impl Amqp {
         ceilings: SchemaCeilings,
         condition: Condition,
     ) -> Result<Self, AmqpError> {
+        Self::start_boxed(config, ceilings, condition).await
+    }
+
+    /// Boxed, so that a calling crate does not compile it again.
+    #[inline(never)]
+    fn start_boxed(
+        config: AmqpConfig,
+        ceilings: SchemaCeilings,
+        condition: Condition,
+    ) -> BoxFuture<'static, Result<Self, AmqpError>> {
+        Box::pin(Self::start_connecting(config, ceilings, condition))
+    }
+
+    async fn start_connecting(
+        config: AmqpConfig,
+        ceilings: SchemaCeilings,
+        condition: Condition,
+    ) -> Result<Self, AmqpError> {
         tls::load(&config).await?;
         if config.urls.len() > 1 && !config.quorum_queues {
             tracing::warn!(

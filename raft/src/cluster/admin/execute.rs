@@ -5,6 +5,7 @@
 //! - A node is added only if it belongs to no cluster or to this one.
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use openraft::ChangeMembers;
 use tokio::time::{Instant, sleep};
 
@@ -35,6 +36,16 @@ impl Node {
     /// # Errors
     /// [`OperateError`] if the operation failed.
     pub async fn operate(&self, operation: Operation) -> Outcome {
+        self.operate_boxed(operation).await
+    }
+
+    /// Boxed, so that a calling crate does not compile it again.
+    #[inline(never)]
+    fn operate_boxed(&self, operation: Operation) -> BoxFuture<'_, Outcome> {
+        Box::pin(self.execute(operation))
+    }
+
+    async fn execute(&self, operation: Operation) -> Outcome {
         match operation {
             Operation::Init { peers } => self.init(peers).await.map(Operated::Initialized),
             Operation::Status => Ok(Operated::Status(Box::new(self.status()))),

@@ -9,6 +9,7 @@
 
 use std::collections::BTreeMap;
 
+use futures::future::BoxFuture;
 use thiserror::Error;
 
 pub use crate::actors::central::notifications::Notices;
@@ -101,7 +102,18 @@ pub async fn apply(
     specs: &[PoolSpec],
     options: Options,
 ) -> Result<Vec<Change>, PoolUpdateError> {
-    apply_visiting(store, clock, specs, options, Visit::Always).await
+    apply_boxed(store, clock, specs, options).await
+}
+
+/// Boxed, so that a calling crate does not compile it again.
+#[inline(never)]
+fn apply_boxed<'a>(
+    store: &'a Store,
+    clock: Clock,
+    specs: &'a [PoolSpec],
+    options: Options,
+) -> BoxFuture<'a, Result<Vec<Change>, PoolUpdateError>> {
+    Box::pin(apply_visiting(store, clock, specs, options, Visit::Always))
 }
 
 /// When the zones of a pool are compared with its NS set, which takes time in proportion to their number.
