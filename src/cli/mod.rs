@@ -34,6 +34,7 @@ use std::process::ExitCode;
 use actix_rt::System;
 use anyhow::Context;
 use clap::{Parser, Subcommand};
+use futures::future::LocalBoxFuture;
 use ordain::config::Config;
 use ordain::config::load::ConfigError;
 use ordain::deployment::{StartError, singleton};
@@ -208,7 +209,12 @@ fn print_stdout(text: impl Display) -> anyhow::Result<()> {
 
 /// Runs `work` in an actix system with one runtime thread per core. Raises the open file limit first: each connection
 /// needs one or two descriptors, and the usual soft limit is 1024.
-fn run_in_system<F: Future<Output = anyhow::Result<()>>>(work: F) -> anyhow::Result<()> {
+fn run_in_system(work: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
+    run_boxed(Box::pin(work))
+}
+
+/// Not generic, so that the runtime's code is compiled once for all commands.
+fn run_boxed(work: LocalBoxFuture<'_, anyhow::Result<()>>) -> anyhow::Result<()> {
     if let Err(error) = rlimit::increase_nofile_limit(u64::MAX) {
         tracing::warn!(%error, "failed to raise the open file limit");
     }

@@ -94,6 +94,10 @@ impl Connection {
     }
 
     fn run(self, command: impl AsyncFnOnce(&Client) -> anyhow::Result<()>) -> anyhow::Result<()> {
+        super::run_in_system(command(&self.client()?))
+    }
+
+    fn client(self) -> anyhow::Result<Client> {
         let base = self.url.trim_end_matches('/').trim_end_matches("/v2");
         ensure!(
             base.starts_with("http://") || base.starts_with("https://"),
@@ -103,7 +107,7 @@ impl Connection {
         let token = from_file.or(self.token).filter(|token| !token.is_empty());
         let token = token.map(|token| Token::new(token.trim()).context("the token has invalid characters"));
         let timeout = Duration::from_secs(self.timeout.into());
-        let client = Client {
+        Ok(Client {
             http: HttpClient::pinning(self.ca_file.as_deref(), timeout)?
                 .with_response_limit(MAX_RESPONSE_BYTES),
             base: format!("{base}/v2"),
@@ -111,8 +115,7 @@ impl Connection {
             timeout,
             json: self.json,
             project_header: self.project_header,
-        };
-        super::run_in_system(command(&client))
+        })
     }
 }
 
