@@ -33,6 +33,7 @@ mod names;
 mod replica;
 mod rng;
 mod solo;
+mod spawn;
 mod suspension;
 #[cfg(feature = "testing")]
 pub mod testing;

@@ -17,6 +17,7 @@ use tokio::{
     task::{JoinHandle, spawn_blocking},
 };
 
+use crate::spawn::spawn_boxed;
 use crate::{
     Applied, Client, CoordError, Coordinator, CounterError, Group, Index, Lease, Ledger, LockName,
     LockStatus, Member, Membership, Read, Replica, Terms, Token, View, command::Command, counter::Counter,
@@ -89,7 +90,7 @@ impl Solo {
             }),
             expiry: OnceLock::new(),
         });
-        let expiry = tokio::spawn(expiry::run(Arc::downgrade(&replica)));
+        let expiry = spawn_boxed(expiry::run(Arc::downgrade(&replica)));
         replica.expiry.get_or_init(|| expiry);
         Self { client: Client::new(replica.clone()), replica }
     }

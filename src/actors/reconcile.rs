@@ -23,6 +23,7 @@ use tracing::Instrument;
 
 use crate::domain::rng;
 use crate::health::Complaint;
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Cx, Fault, FaultCode};
 
 /// A task that moves the actual state towards the desired state.
@@ -106,7 +107,7 @@ impl Reconciler {
         let nudge = Nudge::default();
         let (progress, passes) = watch::channel(Passes::default());
         let stop = stop.child_token();
-        let task = runtime.spawn(run(reconcile, cadence, nudge.clone(), progress, stop.clone()));
+        let task = runtime.spawn_boxed(run(reconcile, cadence, nudge.clone(), progress, stop.clone()));
         Self { name: R::NAME, nudge, passes, stop, task: Some(task) }
     }
 

@@ -21,6 +21,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::StartError;
 use super::stale_sessions::{self, SessionRecorder};
 use crate::config::{Config, RaftConfig};
+use crate::sync::spawn::spawn_boxed;
 
 const BOOTSTRAP_POLL_INTERVAL: Duration = Duration::from_millis(200);
 const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -87,7 +88,7 @@ impl Cluster {
         tracing::info!(listen = %server.address(), node = node.id(), "coordinator listening");
         // A node's own link does not connect to itself, but the peer list may contain this node under another name.
         let client_link: Arc<dyn Link> = Arc::new(self::network(config).await?);
-        let bootstrap = tokio::spawn(bootstrap_or_join(
+        let bootstrap = spawn_boxed(bootstrap_or_join(
             Arc::clone(&node),
             client_link,
             peers(raft),
@@ -95,7 +96,7 @@ impl Cluster {
         ));
         let replica: Arc<dyn Replica> = node.clone();
         let (coordinator, stale) = SessionRecorder::open(folder.clone(), Arc::clone(&replica)).await;
-        let session_cleanup = tokio::spawn(stale_sessions::close_stale(Arc::clone(&replica), folder, stale));
+        let session_cleanup = spawn_boxed(stale_sessions::close_stale(Arc::clone(&replica), folder, stale));
         let member = MemberParts { node, server, bootstrap, session_cleanup };
         Ok(Self { coordinator: Arc::new(coordinator), replica, member: Some(member) })
     }

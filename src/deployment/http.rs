@@ -15,6 +15,7 @@ use crate::health::Condition;
 use crate::http::{Api, ApiServer, ApiSettings, Authentication, Console, HealthCheck, HealthServer};
 use crate::remote::neutron::Neutron;
 use crate::remote::oidc::Provider;
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Fault, TransportExt as _};
 
 /// Fails if a health check address cannot be bound. Runs before anything is started that would need stopping.
@@ -97,7 +98,7 @@ impl Assembly {
         };
         if let Some(watch) = auth.revocations(config, clock) {
             let stop = CancellationToken::new();
-            let watching = self.runtime().spawn(watch.run(stop.clone()));
+            let watching = self.runtime().spawn_boxed(watch.run(stop.clone()));
             self.state.lock().lifecycle.task(Tier::Api, "revocations", stop, watching);
         }
         Ok(auth)
@@ -128,7 +129,7 @@ impl Assembly {
         let addresses = server.addresses().to_vec();
         let handle = server.handle();
         self.state.lock().http_servers.push(handle.clone());
-        let running = self.runtime().spawn(server.run());
+        let running = self.runtime().spawn_boxed(server.run());
         self.on_shutdown(Tier::Api, "api listeners", async move {
             handle.stop(true).await;
             if let Ok(Err(error)) = running.await {
@@ -149,7 +150,7 @@ impl Assembly {
                 .map_err(|source| StartError::Health { addresses: join_addresses(listen), source })?;
         let (addresses, handle) = (server.addresses().to_vec(), server.handle());
         self.state.lock().http_servers.push(handle.clone());
-        let running = self.runtime().spawn(server.run());
+        let running = self.runtime().spawn_boxed(server.run());
         self.on_shutdown(Tier::Ground, "health listeners", async move {
             handle.stop(true).await;
             if let Ok(Err(error)) = running.await {

@@ -64,6 +64,7 @@ use crate::dns::server::Responder;
 use crate::health::Health;
 use crate::http::Api;
 use crate::store::Store;
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::Transport;
 
 /// How long [`Deployment::launch_with`] waits for readiness before it opens the API listener anyway.
@@ -174,7 +175,7 @@ impl Deployment {
         let api = services.contains(&ServiceName::Api).then(|| assembly.make_api()).transpose()?;
         let others = Arc::clone(&assembly).start(services.clone(), api.clone());
         let shared = Arc::clone(&assembly);
-        let starting = assembly.runtime().spawn(async move {
+        let starting = assembly.runtime().spawn_boxed(async move {
             let Some(sink) = sink else { return others.await };
             // In order: the other services record first whether central is local.
             tokio::try_join!(biased; others, shared.sink(&sink)).map(drop)

@@ -7,6 +7,7 @@ use super::context::Ctx;
 use super::error::ApiError;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::lookups::CancelSearch;
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::Message;
 
 /// How often the client's connection is checked during a call.
@@ -49,7 +50,7 @@ impl Drop for CancelOnDrop<'_> {
     fn drop(&mut self) {
         let (Some(ctx), Ok(runtime)) = (self.0, tokio::runtime::Handle::try_current()) else { return };
         let (central, cx) = (ctx.api.central.clone(), ctx.cx.detached(CANCEL_TIMEOUT));
-        drop(runtime.spawn(async move {
+        drop(runtime.spawn_boxed(async move {
             if let Err(fault) = central.fanout(&cx, CancelSearch).await {
                 tracing::debug!(%fault, "failed to cancel a search; it ends at its deadline");
             }

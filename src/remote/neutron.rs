@@ -18,6 +18,7 @@ use crate::config::NeutronConfig;
 use crate::domain::auth::credentials::Catalogue;
 use crate::domain::ids::{FloatingIpId, ProjectId};
 use crate::domain::zone::floating_ip::{Address, FloatingIp};
+use crate::sync::spawn::SpawnBoxed as _;
 
 /// Neutron's service type in the catalogue.
 const SERVICE_TYPE: &str = "network";
@@ -173,7 +174,7 @@ impl Neutron {
             return Err(NeutronError::Busy);
         };
         let (client, name) = (self.clone(), region.name.clone());
-        let task = self.runtime.spawn(async move {
+        let task = self.runtime.spawn_boxed(async move {
             let response = client.list_region(&region, &caller, only).await;
             drop(permit);
             response

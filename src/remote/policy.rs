@@ -25,6 +25,7 @@ use crate::config::{PolicyConfig, QuestionForm};
 use crate::domain::auth::identity::Identity;
 use crate::domain::auth::policy::rules::Rule;
 use crate::domain::auth::policy::{AnyRule, Decision, PolicyInForce, Question, RemoteResult, Target};
+use crate::sync::spawn::SpawnBoxed as _;
 
 /// Must exceed the duration of any operation that relies on a cached result.
 const CACHE_TTL: Duration = Duration::from_secs(10);
@@ -166,7 +167,7 @@ impl PolicyEnforcer {
     pub async fn ask(&self, question: Question) -> Result<(), NoAnswer> {
         let remote = self.remote.clone().ok_or(NoAnswer::Open)?;
         let runtime = remote.runtime.clone();
-        runtime.spawn(async move { remote.ask(question).await }).await.unwrap_or(Err(NoAnswer::Open))
+        runtime.spawn_boxed(async move { remote.ask(question).await }).await.unwrap_or(Err(NoAnswer::Open))
     }
 }
 

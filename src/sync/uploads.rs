@@ -13,6 +13,8 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use crate::sync::spawn::spawn_boxed;
+
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_UPLOADS: usize = 256;
 
@@ -56,7 +58,7 @@ impl<T: Send + 'static> Uploads<T> {
                 return Err(UploadError::Busy);
             }
             open.push(Upload { id, parts: Vec::new(), bytes: 0, touched: Instant::now() });
-            drop(tokio::spawn(drop_when_idle(Arc::downgrade(&self.open), id)));
+            drop(spawn_boxed(drop_when_idle(Arc::downgrade(&self.open), id)));
         }
         let total = open.iter().map(|upload| upload.bytes).fold(bytes, usize::saturating_add);
         let found = open.iter_mut().enumerate().find(|(_, upload)| upload.id == id);

@@ -25,6 +25,7 @@ use super::node_state::Metrics;
 use super::peer::{LinkError, Request, Response};
 use super::storage::snapshot::Meta;
 use super::types::{NodeId, Peer, Vote};
+use crate::spawn::spawn_boxed;
 
 /// Timeout for the successor to replicate the last entries.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -110,7 +111,7 @@ impl Node {
     /// Starts an election at the leader's request.
     pub(super) fn campaign(&self) -> Response {
         if let Some(node) = self.this.upgrade() {
-            tokio::spawn(node.run_election());
+            spawn_boxed(node.run_election());
         }
         Response::Done
     }
@@ -170,7 +171,7 @@ impl Node {
         match self.raft.install_full_snapshot(vote, empty).await {
             Ok(_) => {
                 if let Some(node) = self.this.upgrade() {
-                    tokio::spawn(node.campaign_as_fallback(vote));
+                    spawn_boxed(node.campaign_as_fallback(vote));
                 }
                 Response::Done
             }

@@ -39,6 +39,7 @@ use super::version_upgrade;
 use crate::command::{Command, Entry};
 use crate::index_waiters::IndexWaiters;
 use crate::machine::State;
+use crate::spawn::spawn_boxed;
 use crate::{Applied, Client, CoordError, Index, Ledger, Replica, Token, expiry, rng};
 
 const SNAPSHOT_CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -167,12 +168,12 @@ impl Node {
         let weak = Arc::downgrade(&node);
         node.tasks.get_or_init(|| {
             vec![
-                tokio::spawn(batch::run(weak.clone(), receiver)),
-                tokio::spawn(node_state.clone().notify_waiters()),
-                tokio::spawn(expire_sessions_as_leader(weak.clone(), node_state.clone())),
-                tokio::spawn(members::run(weak.clone(), node_state)),
-                tokio::spawn(version_upgrade::run(weak.clone())),
-                tokio::spawn(make_snapshots(weak, since)),
+                spawn_boxed(batch::run(weak.clone(), receiver)),
+                spawn_boxed(node_state.clone().notify_waiters()),
+                spawn_boxed(expire_sessions_as_leader(weak.clone(), node_state.clone())),
+                spawn_boxed(members::run(weak.clone(), node_state)),
+                spawn_boxed(version_upgrade::run(weak.clone())),
+                spawn_boxed(make_snapshots(weak, since)),
             ]
         });
         Ok(node)

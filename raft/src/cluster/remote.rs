@@ -22,6 +22,7 @@ use super::{Batch, Call, ClusterId, Identity, Link, LinkError, Peer, Refusal, Re
 use crate::backoff::Backoff;
 use crate::command::Command;
 use crate::machine::State;
+use crate::spawn::spawn_boxed;
 use crate::{Applied, ClockRate, CoordError, Ledger, LockName, LockStatus, Replica, SessionId, rng};
 
 /// Overall timeout of a command or read.
@@ -71,8 +72,8 @@ impl Remote {
             batcher,
             group_sessions: Mutex::default(),
         });
-        tokio::spawn(batch::run(Arc::downgrade(&this), receiver));
-        tokio::spawn(follow(Arc::downgrade(&this)));
+        spawn_boxed(batch::run(Arc::downgrade(&this), receiver));
+        spawn_boxed(follow(Arc::downgrade(&this)));
         this
     }
 

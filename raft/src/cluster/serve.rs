@@ -11,6 +11,7 @@ use super::{
     peer::{Call, Refusal, Request, Response, Serve},
     types::{Batch, ClusterId, NodeId, Peer},
 };
+use crate::spawn::spawn_boxed;
 use crate::{
     CoordError,
     command::{Entry, Spoken},
@@ -83,7 +84,7 @@ impl Serve for Node {
         if self.leader().is_some_and(|(leader, _)| leader == peer)
             && let Some(node) = self.this.upgrade()
         {
-            tokio::spawn(node.check_on_leader(peer));
+            spawn_boxed(node.check_on_leader(peer));
         }
     }
 }

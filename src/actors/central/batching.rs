@@ -16,6 +16,7 @@ use super::CentralService;
 use super::error::CentralError;
 use crate::store::StoreError;
 use crate::sync::batcher::{Batcher, Runner};
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::telemetry::operation;
 use crate::transport::{Cx, Fault};
 
@@ -74,7 +75,7 @@ impl<K: BatchKey> Drop for BatchGuard<K> {
         {
             // Build the guard inside the task: a closing runtime drops the task, and a dropped guard respawns.
             let (central, key) = (self.central.clone(), self.key.clone());
-            drop(runtime.spawn(async move { Self { central, key, runner: Some(runner) }.run().await }));
+            drop(runtime.spawn_boxed(async move { Self { central, key, runner: Some(runner) }.run().await }));
         }
     }
 }

@@ -58,6 +58,7 @@ use crate::remote::policy::PolicyEnforcer;
 use crate::store::Store;
 use crate::sync::batcher::Batcher;
 use crate::sync::keyed_semaphore::KeyedSemaphore;
+use crate::sync::spawn::spawn_boxed;
 use crate::transport::{Cx, ServiceRef};
 
 /// Timeout for a worker to accept a wake-up message. Central never waits for the work itself.
@@ -192,7 +193,7 @@ impl CentralService {
             }
         });
         if futures::poll!(send.as_mut()).is_pending() {
-            drop(tokio::spawn(send.in_current_span()));
+            drop(spawn_boxed(send.in_current_span()));
         }
     }
 }

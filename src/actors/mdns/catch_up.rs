@@ -19,6 +19,7 @@ use crate::store::StoreError;
 use crate::store::repo::publishing;
 use crate::sync::backoff::Backoff;
 use crate::sync::batcher::{Batcher, Runner};
+use crate::sync::spawn::spawn_boxed;
 
 /// The delays between two reads, while a zone is being signed or cannot be published.
 const FIRST_DELAY: Duration = Duration::from_millis(1);
@@ -47,7 +48,7 @@ impl CatchUp {
         // The listeners' permits bound the queues.
         if let Ok(Some(runner)) = self.waiters.push(&zone, waiter, usize::MAX) {
             // Run in a separate task, because any waiter may be cancelled.
-            tokio::spawn(run_batches(Arc::clone(&self.loader), zone, runner));
+            spawn_boxed(run_batches(Arc::clone(&self.loader), zone, runner));
         }
         drop(timeout(self.limit, served).await);
     }

@@ -14,6 +14,7 @@ use crate::domain::zone::refresh_due;
 use crate::store::Store;
 use crate::store::repo::refreshes::{self, Contact};
 use crate::sync::batcher::{Batcher, Runner};
+use crate::sync::spawn::spawn_boxed;
 
 const TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_WAITERS: usize = 4096;
@@ -41,7 +42,7 @@ impl ExpirySource for ExpiryReader {
         let (reply, found) = oneshot::channel();
         if let Some(runner) = self.queue.push(&(), (zone, reply), MAX_WAITERS).ok()? {
             // Run in a separate task, because any waiter may be cancelled.
-            tokio::spawn(run_batches(self.store.clone(), runner));
+            spawn_boxed(run_batches(self.store.clone(), runner));
         }
         let Some(contact) = tokio::time::timeout(TIMEOUT, found).await.ok()?.ok()? else {
             return Some(Expiry::Primary);

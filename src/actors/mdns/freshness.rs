@@ -24,6 +24,7 @@ use crate::dns::xfr::ixfr::Difference;
 use crate::domain::dns::serial::Serial;
 use crate::domain::ids::ZoneId;
 use crate::sync::batcher::{Batcher, Runner};
+use crate::sync::spawn::spawn_boxed;
 
 const DATABASE_TIMEOUT: Duration = Duration::from_secs(1);
 const QUERIES_PER_READ: usize = 1024;
@@ -60,7 +61,7 @@ impl Freshness {
         let (done, current) = oneshot::channel();
         if let Some(runner) = self.queue.push(&(), (name.clone(), done), self.max_waiters).ok()? {
             // Run in a separate task, because any waiter may be cancelled.
-            tokio::spawn(run_batches(Arc::clone(&self.loader), runner));
+            spawn_boxed(run_batches(Arc::clone(&self.loader), runner));
         }
         Some(current)
     }
@@ -129,7 +130,7 @@ async fn run_batches(loader: Arc<Loader>, mut runner: Runner<(), (QName, Waiter)
                     if zones.is_empty() {
                         wake(waiters);
                     } else {
-                        tokio::spawn(load_and_wake(Arc::clone(&loader), zones, waiters));
+                        spawn_boxed(load_and_wake(Arc::clone(&loader), zones, waiters));
                     }
                 }
             }

@@ -13,6 +13,7 @@ use super::load::{Loader, MAX_BATCH_SIZE};
 use crate::domain::ids::ZoneId;
 use crate::store::StoreError;
 use crate::sync::batcher::{Batcher, Full, Runner};
+use crate::sync::spawn::spawn_boxed;
 
 /// Requests beyond this limit load their zone individually.
 const MAX_WAITERS: usize = 4096;
@@ -29,7 +30,7 @@ impl InitialLoads {
         match self.0.push(&(), (id, sender), MAX_WAITERS) {
             Ok(None) => {}
             // Run in a separate task, because any waiter may be cancelled.
-            Ok(Some(runner)) => drop(tokio::spawn(load_all(Arc::clone(loader), runner))),
+            Ok(Some(runner)) => drop(spawn_boxed(load_all(Arc::clone(loader), runner))),
             Err(Full) => return Ok(false),
         }
         outcome.await.unwrap_or(Ok(false))

@@ -29,6 +29,7 @@ use crate::domain::ids::ZoneId;
 use crate::domain::zone::{Zone, ZoneKind};
 use crate::store::repo::{refreshes, zones};
 use crate::store::{Store, StoreError};
+use crate::sync::spawn::spawn_boxed;
 use crate::sync::turns::{Turn, Turns};
 use crate::transport::{Cx, ServiceRef};
 
@@ -155,7 +156,7 @@ impl NotifyHandler {
             }
             debounced.insert(zone, None);
         }
-        tokio::spawn(debounce_refreshes(
+        spawn_boxed(debounce_refreshes(
             self.worker.clone(),
             Arc::clone(&self.debounced),
             self.window,

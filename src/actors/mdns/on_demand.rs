@@ -21,6 +21,7 @@ use crate::domain::ids::ZoneId;
 use crate::store::StoreError;
 use crate::store::repo::published;
 use crate::sync::batcher::{Batcher, Runner};
+use crate::sync::spawn::spawn_boxed;
 
 const MAX_WAITERS: usize = 4096;
 const MAX_LOADS: usize = 4096;
@@ -59,14 +60,14 @@ impl OnDemand {
                 if let Ok(Some(runner)) = self.zones.push(id, waiter, MAX_WAITERS)
                     && let Ok(permit) = Arc::clone(&self.loads).try_acquire_owned()
                 {
-                    tokio::spawn(load(loader, Arc::clone(&self.queues), *id, runner, permit));
+                    spawn_boxed(load(loader, Arc::clone(&self.queues), *id, runner, permit));
                 }
             }
             Need::Listing(name) => {
                 if let Ok((name, _)) = Name::from_wire(name.key())
                     && let Ok(Some(runner)) = self.names.push(&(), (name, waiter), MAX_WAITERS)
                 {
-                    tokio::spawn(list(loader, runner));
+                    spawn_boxed(list(loader, runner));
                 }
             }
         }

@@ -24,6 +24,7 @@ use crate::domain::service::shard::Shard;
 use crate::domain::service::shard_lease::ShardLease;
 use crate::domain::service::tick::Tick;
 use crate::health::Condition;
+use crate::sync::spawn::SpawnBoxed as _;
 
 pub(crate) const GROUP: Group = Group::sharded(GroupName::literal("producer"), Shard::COUNT);
 const REJOIN_DELAY: Duration = Duration::from_secs(1);
@@ -84,7 +85,7 @@ impl Ownership {
         runtime: &Handle,
     ) -> JoinHandle<()> {
         let this = self.clone();
-        runtime.spawn(async move {
+        runtime.spawn_boxed(async move {
             while !stop.is_cancelled() {
                 match coordinator.join(&GROUP, me.clone()).await {
                     Ok(membership) => {

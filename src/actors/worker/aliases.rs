@@ -25,6 +25,7 @@ use crate::dns::client::AddressClient;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::RecordsetId;
 use crate::domain::zone::alias::refresh::Lookup;
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Cx, Fault, Handle};
 
 /// Lookups that end within this time are reported together.
@@ -113,7 +114,7 @@ impl Handle<ResolveAliases> for WorkerService {
         }
         if !lookups.is_empty() {
             let reports = report_slow(Arc::clone(core), lookups);
-            core.ctx.tasks.spawn(core.ctx.stop.clone().run_until_cancelled_owned(reports));
+            core.ctx.tasks.spawn_boxed(core.ctx.stop.clone().run_until_cancelled_owned(reports));
         }
         // Without progress, the next request would find the same aliases.
         let count = if found.is_empty() { 0 } else { u32::try_from(due).unwrap_or(u32::MAX) };

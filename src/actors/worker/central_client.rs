@@ -10,6 +10,7 @@ use tokio::sync::oneshot;
 use crate::actors::central::api::Central;
 use crate::actors::central::api::work::{Found, LookUp, Lookup};
 use crate::sync::batcher::{Batcher, Runner};
+use crate::sync::spawn::spawn_boxed;
 use crate::transport::{Cx, Fault, Message, Service as _, ServiceRef};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -38,7 +39,7 @@ impl CentralClient {
         let (sender, answer) = oneshot::channel();
         let runner = self.lookups.push(&(), (lookup, sender), MAX_QUEUED);
         if let Some(runner) = runner.map_err(|_full| Fault::overloaded(Central::NAME))? {
-            drop(tokio::spawn(self.clone().send_lookups(runner)));
+            drop(spawn_boxed(self.clone().send_lookups(runner)));
         }
         answer.await.unwrap_or_else(|_| Err(Fault::unreachable(Central::NAME)))
     }

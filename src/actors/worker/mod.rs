@@ -50,6 +50,7 @@ use crate::dns::client::{Exchange, Transfers};
 use crate::domain::ids::{InstanceId, ZoneId};
 use crate::store::Store;
 use crate::sync::keyed_semaphore::KeyedSemaphore;
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::telemetry::Telemetry;
 use crate::telemetry::metrics::Samples;
 use crate::telemetry::traces::{Span, SpanKind};
@@ -184,7 +185,7 @@ fn schedule_zone(core: &Arc<WorkerContext>, zone: ZoneId) -> Result<(), Fault> {
 fn schedule_traced(core: &Arc<WorkerContext>, zone: ZoneId, span: Option<Span>) -> Result<(), Fault> {
     match core.registry.wake_traced(zone, span) {
         WakeResult::Started(guard) => {
-            core.ctx.tasks.spawn(run_zone_tasks(Arc::clone(core), guard));
+            core.ctx.tasks.spawn_boxed(run_zone_tasks(Arc::clone(core), guard));
             Ok(())
         }
         WakeResult::Notified | WakeResult::Queued => Ok(()),

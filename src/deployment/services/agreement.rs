@@ -18,6 +18,7 @@ use crate::domain::service::database::{DatabaseUser, Mismatch};
 use crate::domain::service::finding::Finding;
 use crate::domain::service::setup::DEPLOYMENT;
 use crate::store::Store;
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::Service as _;
 
 /// How long a process that can work without the broker waits for it, or for an answer.
@@ -115,7 +116,7 @@ impl Assembly {
         };
         let stop = self.draining.child_token();
         let stopped = stop.clone();
-        let task = self.runtime().spawn(async move {
+        let task = self.runtime().spawn_boxed(async move {
             stopped.run_until_cancelled(watch).await;
         });
         self.state.lock().lifecycle.task(Tier::Hearts, "database comparison", stop, task);

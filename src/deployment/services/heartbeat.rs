@@ -22,6 +22,7 @@ use crate::domain::ids::InstanceId;
 use crate::domain::service::brakes::{BRAKES_UPDATES, Brakes};
 use crate::domain::service::setup::{CLOCK, COORDINATOR, POLICY, POOL, PROBLEM, SOLO};
 use crate::domain::service::status::Health;
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Cx, Endpoint, Service as _, TransportExt};
 
 const SHUTDOWN_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -155,7 +156,7 @@ impl Assembly {
         let me = Member::new(name, self.config.node.host.clone()).with_ttl(self.config.coordinator.lease_ttl);
         let stop = CancellationToken::new();
         let (stopped, coordinator) = (stop.clone(), self.coordinator.clone());
-        let task = self.runtime().spawn(async move {
+        let task = self.runtime().spawn_boxed(async move {
             let hold = async {
                 loop {
                     // The coordinator is opened during service start-up and may not exist yet.

@@ -18,6 +18,7 @@ use crate::dns::server::encrypted::{EncryptedAddresses, EncryptedServer};
 use crate::dns::server::{Limits, Responder, Server};
 use crate::health::Condition;
 use crate::store::Store;
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Fault, Service, TransportExt};
 
 impl Assembly {
@@ -75,7 +76,7 @@ impl Assembly {
         let listen = EncryptedAddresses { https: &tls.listen_https, quic: &tls.listen_quic };
         let server = EncryptedServer::bind(listen, &resolver, Arc::clone(responder), idle)?;
         let grace = self.config.node.graceful_shutdown_timeout;
-        let following = AbortOnDropHandle::new(self.runtime().spawn(certificate.follow()));
+        let following = AbortOnDropHandle::new(self.runtime().spawn_boxed(certificate.follow()));
         self.on_shutdown(Tier::Mdns, "encrypted dns listeners", async move {
             drop(following);
             tokio::join!(server.close(), over_tls.drain(Instant::now() + grace));

@@ -41,6 +41,7 @@ use crate::health::{Condition, Health};
 use crate::http::{Api, ServerHandle};
 use crate::remote::policy::PolicyEnforcer;
 use crate::store::Store;
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::telemetry::Telemetry;
 use crate::transport::{Amqp, Endpoint, Host, HostConfig, Place, QueueLimits, Routes, Transport};
 
@@ -294,7 +295,8 @@ impl Assembly {
         let observed = store.clone();
         self.telemetry.metrics.add_collector(move |samples| observed.collect(samples));
         let stop = CancellationToken::new();
-        let probe = self.runtime().spawn(health_probe::database(store.clone(), condition, stop.clone()));
+        let probe =
+            self.runtime().spawn_boxed(health_probe::database(store.clone(), condition, stop.clone()));
         self.state.lock().lifecycle.task(Tier::Ground, "database watch", stop, probe);
         Ok(store)
     }
@@ -381,7 +383,7 @@ impl Assembly {
     ) {
         let stop = CancellationToken::new();
         let stopped = stop.clone();
-        let task = self.runtime().spawn(async move {
+        let task = self.runtime().spawn_boxed(async move {
             stopped.cancelled().await;
             work.await;
         });

@@ -12,6 +12,7 @@ use crate::actors::producer::{self, Peers, ProducerService};
 use crate::deployment::operator::{Operator, OperatorError};
 use crate::deployment::{StartError, notifications, token_floor};
 use crate::health::Condition;
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Service, TransportExt};
 
 impl Assembly {
@@ -66,7 +67,7 @@ impl Assembly {
         let Some(replica) = self.state.lock().replica.clone() else { return };
         let (central, stop) = (self.transport.service_ref(), self.draining.child_token());
         let raising = stop.clone();
-        let raising = self.runtime().spawn(async move {
+        let raising = self.runtime().spawn_boxed(async move {
             let _ended =
                 raising.run_until_cancelled(token_floor::raise_above_database(&*replica, &central)).await;
         });

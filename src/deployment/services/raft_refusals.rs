@@ -13,6 +13,7 @@ use super::Assembly;
 use crate::actors::lifecycle::Tier;
 use crate::config::CoordinatorKind;
 use crate::deployment::{StartError, cluster};
+use crate::sync::spawn::SpawnBoxed as _;
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -48,7 +49,7 @@ impl Assembly {
         };
         let stop = self.draining.child_token();
         let stopped = stop.clone();
-        let task = self.runtime().spawn(async move {
+        let task = self.runtime().spawn_boxed(async move {
             let _stopped: Option<()> = stopped.run_until_cancelled(watch).await;
         });
         self.state.lock().lifecycle.task(Tier::Producer, "raft refusals", stop, task);

@@ -13,6 +13,7 @@ use crate::deployment::startup_retry::retry_with_backoff;
 use crate::health::Condition;
 use crate::store::Store;
 use crate::store::key_check::{self, Role};
+use crate::sync::spawn::SpawnBoxed as _;
 
 const WAIT_INTERVAL: Duration = Duration::from_secs(2);
 const WATCH_INTERVAL: Duration = Duration::from_secs(5);
@@ -31,7 +32,7 @@ impl Assembly {
         condition.over();
         let stop = CancellationToken::new();
         let watching = stop.clone().run_until_cancelled_owned(watch(store.clone(), role, condition));
-        let task = self.runtime().spawn(async move {
+        let task = self.runtime().spawn_boxed(async move {
             watching.await;
         });
         self.state.lock().lifecycle.task(Tier::Ground, "secrets keys watch", stop, task);

@@ -9,6 +9,7 @@ use crate::actors::sink::api::Sink;
 use crate::actors::sink::{self, Handlers, Planner, SinkService};
 use crate::config::Settings;
 use crate::deployment::StartError;
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::amqp::listener::Listener;
 use crate::transport::{Fault, Service, TransportExt};
 
@@ -69,7 +70,7 @@ impl Assembly {
             let listener = Listener { broker, config: config.clone(), condition, dead_letters };
             let stop = self.draining.child_token();
             let stopped = stop.clone();
-            let task = self.runtime().spawn(async move { listener.run(&*service, &stopped).await });
+            let task = self.runtime().spawn_boxed(async move { listener.run(&*service, &stopped).await });
             self.state.lock().lifecycle.task(Tier::Producer, "sink queues", stop, task);
         }
         self.health.condition(Sink::NAME).fine();

@@ -15,6 +15,7 @@ use crate::config::Settings;
 use crate::health::Health;
 use crate::remote::otlp::Exporter;
 use crate::store::Store;
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::telemetry::Telemetry;
 use crate::telemetry::metrics::{Metrics, Samples};
 use crate::telemetry::traces::{SpanQueue, Tracer};
@@ -51,7 +52,7 @@ impl Assembly {
         self.telemetry.metrics.add_collector(move |samples| collect_health(&health, samples));
         if let Some((exporter, queue)) = export {
             let stop = CancellationToken::new();
-            let task = self.runtime().spawn(exporter.run(queue, stop.clone()));
+            let task = self.runtime().spawn_boxed(exporter.run(queue, stop.clone()));
             self.state.lock().lifecycle.task(Tier::Ground, "trace export", stop, task);
         }
     }
@@ -64,7 +65,7 @@ impl Assembly {
             let stop = CancellationToken::new();
             let (stopped, interval) = (stop.clone(), self.config.metrics.database_interval);
             let run = gauges.run(interval, self.config.heartbeat_interval);
-            let task = self.runtime().spawn(async move {
+            let task = self.runtime().spawn_boxed(async move {
                 stopped.run_until_cancelled(run).await;
             });
             self.state.lock().lifecycle.task(Tier::Ground, "database gauges", stop, task);

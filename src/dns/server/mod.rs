@@ -54,6 +54,7 @@ pub(crate) use signed::{Updates, ZoneKey};
 
 use crate::config::MdnsConfig;
 use crate::dns::client::ALPN_DOT;
+use crate::sync::spawn::SpawnBoxed as _;
 
 /// Connections that may wait to be accepted.
 const BACKLOG: u32 = 1024;
@@ -142,7 +143,7 @@ impl Server {
                     pending: pending.clone(),
                     room: Arc::clone(&room),
                 };
-                server.tasks.spawn(receiver.run(server.stop.clone()));
+                server.tasks.spawn_boxed(receiver.run(server.stop.clone()));
             }
             let acceptor = tcp::Acceptor {
                 listener: tcp,
@@ -153,7 +154,7 @@ impl Server {
                 limits,
                 tasks: server.tasks.clone(),
             };
-            server.tasks.spawn(acceptor.run(server.stop.clone()));
+            server.tasks.spawn_boxed(acceptor.run(server.stop.clone()));
         }
         tracing::info!(addresses = ?server.addresses, "answering DNS");
         Ok(server)
@@ -183,7 +184,7 @@ impl Server {
                 limits,
                 tasks: server.tasks.clone(),
             };
-            server.tasks.spawn(acceptor.run(server.stop.clone()));
+            server.tasks.spawn_boxed(acceptor.run(server.stop.clone()));
         }
         Ok(server)
     }

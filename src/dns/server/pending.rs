@@ -13,6 +13,7 @@ use super::waiting_room::Place;
 use crate::dns::authority::{Peer, TransportProtocol};
 use crate::dns::wire::QName;
 use crate::sync::batcher::{Batcher, Runner};
+use crate::sync::spawn::SpawnBoxed as _;
 
 #[derive(Debug)]
 struct PendingRequest {
@@ -48,14 +49,14 @@ impl Pending {
         };
         // The places bound the queues.
         if let Ok(Some(runner)) = self.by_name.push(name.key(), request, usize::MAX) {
-            self.tasks.spawn(self.clone().serve(name, runner));
+            self.tasks.spawn_boxed(self.clone().serve(name, runner));
         }
     }
 
     /// Answers a request in its own task.
     fn spawn(&self, request: PendingRequest) {
         let (socket, responder) = (Arc::clone(&self.socket), Arc::clone(&self.responder));
-        self.tasks.spawn(async move {
+        self.tasks.spawn_boxed(async move {
             let (peer, claim) = (request.peer(), request.place.claim);
             if let Reply::Message(answer) =
                 responder.respond_admitted(&request.message, &peer, claim, 0).await

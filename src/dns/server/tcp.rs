@@ -21,6 +21,7 @@ use super::connection::{serve, serve_connection};
 use super::responder::Responder;
 use super::shares::subscriber;
 use crate::dns::authority::{Peer, TransportProtocol};
+use crate::sync::spawn::SpawnBoxed as _;
 
 /// The delay after a failed accept, for example when out of file descriptors.
 const ERROR_PAUSE: Duration = Duration::from_millis(50);
@@ -120,7 +121,7 @@ impl Acceptor {
         let peer = Peer { address: from, carrier: TransportProtocol::Tcp };
         let (tls, responder, limits, stop) =
             (self.tls.clone(), Arc::clone(&self.responder), self.limits, stop.clone());
-        self.tasks.spawn(async move {
+        self.tasks.spawn_boxed(async move {
             match tls {
                 // Boxed to keep the tasks of plain connections small.
                 Some(tls) => Box::pin(serve_tls(tls, stream, peer, responder, limits, stop)).await,

@@ -28,6 +28,7 @@ use crate::clock::Clock;
 use crate::domain::auth::credentials::{Revocation, Verified};
 use crate::domain::time::Timestamp;
 use crate::sync::bounded::Bounded;
+use crate::sync::spawn::SpawnBoxed as _;
 
 /// How long a stale entry is served after a failed revalidation before the next attempt.
 const REVALIDATION_BACKOFF: Duration = Duration::from_secs(2);
@@ -210,7 +211,7 @@ impl TokenCache {
     ) -> Shared<BoxFuture<'static, Outcome>> {
         let (cache, is_known) = (Arc::clone(&self.0), state.valid.get_mut(&key).is_some());
         let started = Start { at: Instant::now(), epoch: state.epoch };
-        let task = self.0.runtime.spawn(async move {
+        let task = self.0.runtime.spawn_boxed(async move {
             let permits = async {
                 let share = if is_known { None } else { Some(cache.unknown_permits.acquire().await.ok()?) };
                 Some((share, cache.permits.acquire().await.ok()?))

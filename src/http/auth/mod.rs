@@ -33,6 +33,7 @@ use crate::domain::auth::static_token::SecretToken;
 use crate::domain::ids::{ProjectId, StaticTokenId};
 use crate::remote::http::{Token, TrustError};
 use crate::remote::keystone::Keystone;
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Fault, ServiceRef};
 
 /// The header in which the clients of `/v2` send their token.
@@ -205,7 +206,7 @@ impl Authentication {
     pub(super) async fn check_delegation(&self, token: Option<&Token>) -> Result<Option<String>, ApiError> {
         let Kind::Tokens(auth) = &self.0 else { return Ok(None) };
         let (Some(keystone), Some(token)) = (auth.keystone.clone(), token.cloned()) else { return Ok(None) };
-        match auth.runtime.spawn(async move { keystone.holder(&token).await }).await {
+        match auth.runtime.spawn_boxed(async move { keystone.holder(&token).await }).await {
             Ok(Ok(Some(holder))) if holder.may_delegate => Ok(holder.name),
             Ok(Ok(Some(_))) => Err(Fault::forbidden("forbidden", MAY_NOT_DELEGATE).into()),
             Ok(Ok(None)) => Err(auth.unauthorized()),
@@ -222,7 +223,7 @@ impl Authentication {
         let Kind::Tokens(TokenAuth { keystone: Some(keystone), runtime, .. }) = &self.0 else { return true };
         let (Some(token), false) = (token.cloned(), project.as_str().is_empty()) else { return true };
         let (keystone, project) = (Arc::clone(keystone), project.clone());
-        let lookup = runtime.spawn(async move { keystone.may_have_project(&token, &project).await });
+        let lookup = runtime.spawn_boxed(async move { keystone.may_have_project(&token, &project).await });
         match lookup.await {
             Ok(Ok(answer)) => answer,
             Ok(Err(error)) => {

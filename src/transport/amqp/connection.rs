@@ -27,6 +27,7 @@ use super::{liveness, properties, tls};
 use crate::config::{AmqpConfig, BrokerUrl};
 use crate::health::Condition;
 use crate::sync::backoff::Backoff;
+use crate::sync::spawn::spawn_boxed;
 
 /// Delays between attempts, before jitter.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
@@ -113,7 +114,7 @@ impl Session {
         });
         let (watched, confirms) = (Arc::downgrade(&session), Arc::clone(&session.publisher).run());
         let watching = liveness::watch(Arc::clone(&session), Arc::clone(&waiting), topology.clone());
-        drop(tokio::spawn(async move {
+        drop(spawn_boxed(async move {
             let listening = events.for_each(|event| {
                 if let Some(session) = watched.upgrade() {
                     session.on_event(event);

@@ -24,6 +24,7 @@ use super::handling::{DeliveryHandler, Queue};
 use super::presence::Presence;
 use super::shutdown::{Shutdown, buffered};
 use super::topology::Topology;
+use crate::sync::spawn::spawn_boxed;
 use crate::transport::address::Endpoint;
 use crate::transport::inbox::Inbox;
 
@@ -68,7 +69,7 @@ impl Mount {
     /// Starts consuming. The future resolves when the instance can first receive messages.
     pub(super) fn start(self: Arc<Self>, link: watch::Receiver<Link>) -> BoxFuture<'static, ()> {
         let mut up = self.up.subscribe();
-        drop(tokio::spawn(self.run(link)));
+        drop(spawn_boxed(self.run(link)));
         async move {
             drop(up.wait_for(|up| *up).await);
         }

@@ -26,6 +26,7 @@ use super::parts::{self, MAX_MESSAGE, PART_BYTES, Part, RequestParts};
 use super::properties::{self, ReturnAddress};
 use super::reply_batch::{self, Answer, ReplyBatcher};
 use super::topology::{Topology, name};
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::address::Endpoint;
 use crate::transport::fault::{Fault, FaultCode};
 use crate::transport::frame;
@@ -200,7 +201,7 @@ impl DeliveryHandler {
 
     fn spawn(&self, work: impl Future<Output = lapin::Result<()>> + Send + 'static) {
         let broken = self.broken.clone();
-        drop(self.inbox.runtime().spawn(async move {
+        drop(self.inbox.runtime().spawn_boxed(async move {
             // The broker redelivers unacknowledged messages once the channel is closed.
             if let Err(error) = work.await {
                 tracing::debug!(%error, "lost the broker while handling a message");

@@ -45,6 +45,7 @@ use super::payload::{Parcel, Payload};
 use super::{Inbox, SchemaCeilings, Serving, Transport, frame, schemas};
 use crate::config::AmqpConfig;
 use crate::health::Condition;
+use crate::sync::spawn::spawn_boxed;
 use age::{AgeEstimator, Stamper};
 use connection::{Link, Session};
 use consumer::Mount;
@@ -137,7 +138,7 @@ impl Amqp {
         let stop = CancellationToken::new();
         let maintaining =
             connection::maintain(Arc::new(config), topology.clone(), link_sender, stop.clone(), condition);
-        drop(tokio::spawn(maintaining));
+        drop(spawn_boxed(maintaining));
         let (stamper, ages) = (Stamper::new(), Arc::new(AgeEstimator::new()));
         Ok(Self(Arc::new(Shared {
             topology,

@@ -23,6 +23,7 @@ use super::confirms::{Confirms, Sent};
 use super::replies::{PendingRequests, Registration, RequestInfo};
 use super::slot::SlotEvent;
 use super::{Load, error, properties};
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::context::Cx;
 use crate::transport::fault::Fault;
 use crate::transport::payload::{Payload, Want};
@@ -240,7 +241,7 @@ impl Future for SpawnOnDrop {
 impl Drop for SpawnOnDrop {
     fn drop(&mut self) {
         if let Some(rest) = self.rest.take() {
-            drop(self.runtime.spawn(rest));
+            drop(self.runtime.spawn_boxed(rest));
         }
     }
 }

@@ -29,6 +29,7 @@ use self::demand::Demand;
 use self::in_flight::InFlight;
 use self::queue::Queue;
 use super::types::{Answer, Batch};
+use crate::spawn::spawn_boxed;
 use crate::{
     Applied, CoordError, Index, Ledger,
     command::{Command, Entry},
@@ -179,7 +180,7 @@ async fn commit_batch<D: Commit>(commit: Arc<D>, submissions: Vec<Submission>) {
         // A batch committed on another node reaches the local ledger later. Do not hold up the next batch for that.
         Ok(answer) if affects_ledger && commit.local_ledger().look(State::applied) < last(&answer) => {
             let local_ledger = commit.local_ledger().clone();
-            tokio::spawn(async move {
+            spawn_boxed(async move {
                 match timeout_at(deadline, local_ledger.reached(last(&answer))).await {
                     Ok(()) => send_replies(live, answer),
                     Err(_) => fail(live, || unknown("decided, but not seen here in time")),

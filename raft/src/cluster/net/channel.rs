@@ -27,6 +27,7 @@ use super::{
 use crate::backoff::Backoff;
 use crate::cluster::{ClusterId, Incompatible, NodeId};
 use crate::rng;
+use crate::spawn::spawn_boxed;
 
 /// The caller's cluster id and node id.
 type Caller = (Option<ClusterId>, Option<NodeId>);
@@ -149,7 +150,7 @@ impl Shared {
         *state = State::Connecting;
         drop(state);
         let this = Arc::clone(self);
-        tokio::spawn(async move {
+        spawn_boxed(async move {
             let attempt = timeout(this.transport.limits.connect, this.connect(me)).await;
             let attempt =
                 attempt.unwrap_or_else(|_| Err(ConnectError::Other("connect timed out".to_owned())));
@@ -212,7 +213,7 @@ impl Shared {
         );
         if let Some(node) = connection.peer().node {
             let (transport, mut over) = (Arc::clone(transport), connection.over());
-            tokio::spawn(async move {
+            spawn_boxed(async move {
                 let ended = over.wait_for(Option::is_some).await.map(|end| *end);
                 if let Ok(Some(End::Remote)) = ended {
                     transport.closed(node);

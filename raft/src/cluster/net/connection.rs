@@ -27,6 +27,7 @@ use super::{
     outbox::{Bound, Outbox, PutError},
 };
 use crate::cluster::Incompatible;
+use crate::spawn::spawn_boxed;
 
 /// Keepalive and I/O timeouts of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -161,7 +162,7 @@ impl Connection {
             limit,
         });
         let running = Arc::clone(&shared);
-        tokio::spawn(async move {
+        spawn_boxed(async move {
             let outbox = Arc::clone(&running.outbox);
             let receive = |payload| match envelope::read(payload) {
                 Some(Envelope::Answer(id, body)) => {

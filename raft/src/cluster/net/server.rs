@@ -34,6 +34,7 @@ use super::{
 use crate::cluster::admin::operation::Operated;
 use crate::cluster::peer::{self, Call, Refusal, Response, Serve};
 use crate::cluster::{ClusterId, Incompatible, NodeId};
+use crate::spawn::spawn_boxed;
 
 /// Maximum in-flight requests per connection in the vital lane.
 const MAX_VITAL_REQUESTS: usize = 64;
@@ -82,7 +83,7 @@ impl Server {
             connected: AtomicUsize::new(0),
             stop: stopped,
         });
-        let accepting = tokio::spawn(async move {
+        let accepting = spawn_boxed(async move {
             loop {
                 match listener.accept().await {
                     Ok((tcp, from)) => shared.spawn_connection(tcp, from),
@@ -135,7 +136,7 @@ impl Listener {
             return;
         };
         let this = Arc::clone(self);
-        tokio::spawn(async move {
+        spawn_boxed(async move {
             let mut stop = this.stop.clone();
             let work = async {
                 let Some(secured) = this.authenticate(tcp, from).await else { return };
@@ -222,7 +223,7 @@ impl Listener {
                 match Arc::clone(permit).try_acquire_owned() {
                     Ok(permit) => {
                         let (this, outbox) = (Arc::clone(self), Arc::clone(&outbox));
-                        tokio::spawn(async move {
+                        spawn_boxed(async move {
                             this.answer(request, &outbox).await;
                             drop(permit);
                         });

@@ -19,6 +19,7 @@ use tokio::{
 use super::disk::Disk;
 use super::wal::{JournalError, Record, Summary, Wal};
 use crate::cluster::types::{LogId, TypeConfig};
+use crate::spawn::spawn_boxed;
 
 /// Retry interval while the disk is full.
 const DISK_FULL_RETRY: Duration = Duration::from_millis(100);
@@ -181,7 +182,7 @@ pub(crate) fn start(
     let (sender, jobs) = mpsc::unbounded_channel();
     let writer = Writer { wal, health, durable, failed: None };
     if disk.simulated().is_some() {
-        tokio::spawn(writer.run_inline(disk.clone(), jobs));
+        spawn_boxed(writer.run_inline(disk.clone(), jobs));
     } else {
         std::thread::Builder::new().name("log".to_owned()).spawn(move || writer.run(jobs))?;
     }

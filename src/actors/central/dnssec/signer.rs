@@ -28,6 +28,7 @@ use crate::domain::zone::status::{Outcome, Progress, Verdict};
 use crate::store::repo::dnssec::{self, Signed, State, owners};
 use crate::store::repo::{publishing, versions, zones};
 use crate::store::{Mode, Store, StoreError, Tx};
+use crate::sync::spawn::spawn_boxed;
 use crate::telemetry::operation;
 
 /// Zones that are being signed or wait for their turn.
@@ -105,9 +106,7 @@ impl Signer {
         jobs.insert(id, Job { started: Instant::now(), repeats: false });
         drop(jobs);
         let registration = Registration(Arc::clone(self), id);
-        Start::Started(tokio::spawn(
-            operation::scope("sign_zone", None, registration.run()).in_current_span(),
-        ))
+        Start::Started(spawn_boxed(operation::scope("sign_zone", None, registration.run()).in_current_span()))
     }
 
     async fn sign_and_publish(&self, id: ZoneId) -> Result<(), Failure> {

@@ -32,6 +32,7 @@ use crate::store::Tx;
 use crate::store::repo::admin::quotas;
 use crate::store::repo::tasks::Held;
 use crate::store::repo::{fences, imports, tasks, zones};
+use crate::sync::spawn::spawn_boxed;
 use crate::telemetry::operation;
 use crate::transport::{Cx, Fault, FaultCode, Handle, Message};
 
@@ -238,7 +239,7 @@ impl CentralService {
     /// Runs a job in the background. If this instance stops first, another one resumes it.
     fn spawn_job(&self, task: &Task) {
         let (central, id, project) = (self.clone(), task.id, task.project_id.clone());
-        tokio::spawn(async move {
+        spawn_boxed(async move {
             let _project_permit = central.jobs_per_project.acquire(project).await;
             let Ok(_permit) = central.jobs.acquire().await else { return };
             if let Err(fault) = operation::scope("zone_file_job", None, central.run(id)).await {

@@ -15,6 +15,7 @@ use crate::actors::worker::backends::pool_cache::{BoundPool, BoundTarget};
 use crate::actors::worker::context::WorkerContext;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::PoolId;
+use crate::sync::spawn::SpawnBoxed as _;
 
 const NAMES_PER_CALL: usize = 500;
 const MAX_LOGGED_NAMES: usize = 20;
@@ -37,7 +38,7 @@ pub(super) fn report(core: &Arc<WorkerContext>, pools: &[Arc<BoundPool>], interv
         listings.insert(bound.pool.id, (bound.version(), Instant::now()));
         for target in &bound.targets {
             let listing = report_target(Arc::clone(core), Arc::clone(target));
-            core.ctx.tasks.spawn(core.ctx.stop.clone().run_until_cancelled_owned(listing));
+            core.ctx.tasks.spawn_boxed(core.ctx.stop.clone().run_until_cancelled_owned(listing));
         }
     }
 }

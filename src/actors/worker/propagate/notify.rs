@@ -17,6 +17,7 @@ use crate::domain::dns::host_port::HostPort;
 use crate::domain::dns::name::Name;
 use crate::domain::ids::TsigKeyId;
 use crate::domain::pool::Nameserver;
+use crate::sync::spawn::SpawnBoxed as _;
 
 /// Attempts per NOTIFY. The timeout doubles each time, for 15 times the first timeout in total.
 const MAX_ATTEMPTS: u32 = 4;
@@ -110,7 +111,7 @@ impl NotifySender {
                 }
             }
         };
-        self.transfer_request = Some(self.ctx.tasks.spawn(task).abort_handle());
+        self.transfer_request = Some(self.ctx.tasks.spawn_boxed(task).abort_handle());
     }
 
     fn spawn_notify(&self, addr: HostPort, key: Option<TsigKeyId>) -> AbortHandle {
@@ -126,7 +127,7 @@ impl NotifySender {
                 tracing::debug!(zone = %message.zone, server = %addr.host, port = addr.port, %error, "notify failed");
             }
         };
-        self.ctx.tasks.spawn(task).abort_handle()
+        self.ctx.tasks.spawn_boxed(task).abort_handle()
     }
 }
 

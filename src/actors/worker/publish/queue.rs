@@ -17,6 +17,7 @@ use super::evaluate::{Evaluation, evaluate_unlocked, evaluate_zone};
 use super::throttle::PublishPermit;
 use crate::actors::worker::context::WorkerContext;
 use crate::domain::ids::ZoneId;
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::Fault;
 
 pub(crate) type EvaluationResult = Result<Evaluation, Fault>;
@@ -50,7 +51,7 @@ pub(crate) async fn enqueue(core: Arc<WorkerContext>, zone: ZoneId) -> Option<Ev
         found = &mut found => return found.ok(),
         permit = core.throttle.acquire() => {
             let tasks = core.ctx.tasks.clone();
-            tasks.spawn(core.ctx.stop.clone().run_until_cancelled_owned(run_batch(core, permit, zone)));
+            tasks.spawn_boxed(core.ctx.stop.clone().run_until_cancelled_owned(run_batch(core, permit, zone)));
         }
     }
     found.await.ok()

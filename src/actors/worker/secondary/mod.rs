@@ -35,6 +35,7 @@ use crate::dns::client::Transfers;
 use crate::domain::dns::host_port::HostPort;
 use crate::domain::ids::{ProjectId, ZoneId};
 use crate::sync::keyed_semaphore::KeyedSemaphore;
+use crate::sync::spawn::SpawnBoxed as _;
 use crate::transport::{Cx, Fault, Handle, Service as _};
 
 /// Refresh tasks per concurrently running refresh.
@@ -108,7 +109,7 @@ impl WorkerService {
     fn schedule_refresh(&self, zone: ZoneId) -> Result<(), Fault> {
         match self.core.secondaries.registry.wake(zone) {
             WakeResult::Started(guard) => {
-                self.core.ctx.tasks.spawn(run_refresh_tasks(Arc::clone(&self.core), guard));
+                self.core.ctx.tasks.spawn_boxed(run_refresh_tasks(Arc::clone(&self.core), guard));
                 Ok(())
             }
             WakeResult::Notified | WakeResult::Queued => Ok(()),

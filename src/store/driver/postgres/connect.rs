@@ -25,6 +25,7 @@ use super::{failure, tls};
 use crate::store::connections::Connections;
 use crate::store::driver::Mode;
 use crate::store::error::StoreError;
+use crate::sync::spawn::SpawnBoxed as _;
 
 /// TCP keepalive idle time, also used as the TCP user timeout.
 const KEEPALIVE: Duration = Duration::from_secs(15);
@@ -125,15 +126,15 @@ impl Connector {
 
     async fn start_at(&self, config: Config) -> Result<(Client, JoinHandle<()>), Error> {
         let (tls, limits, runtime) = (self.tls.clone(), self.limits, self.runtime.clone());
-        let opening = runtime.clone().spawn(async move {
+        let opening = runtime.clone().spawn_boxed(async move {
             let (client, task) = match tls {
                 Some(tls) => {
                     let (client, connection) = config.connect(tls).await?;
-                    (client, runtime.spawn(drive_connection(connection)))
+                    (client, runtime.spawn_boxed(drive_connection(connection)))
                 }
                 None => {
                     let (client, connection) = config.connect(NoTls).await?;
-                    (client, runtime.spawn(drive_connection(connection)))
+                    (client, runtime.spawn_boxed(drive_connection(connection)))
                 }
             };
             client.batch_execute(&session_sql(&limits)).await?;

@@ -12,6 +12,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use deadpool_postgres::{Object, Pool};
 use tokio_postgres::Error;
 
+use crate::sync::spawn::spawn_boxed;
+
 const GROWN_TABLES_SQL: &str = "SELECT c.oid::regclass::text FROM pg_class c \
                      WHERE c.relkind = 'r' AND c.relnamespace = current_schema()::regnamespace \
                      AND pg_relation_size(c.oid) > 2 * c.relpages::bigint * current_setting('block_size')::bigint";
@@ -34,7 +36,7 @@ impl Growth {
             return;
         }
         let pool = pool.clone();
-        tokio::spawn(async move {
+        spawn_boxed(async move {
             let Ok(connection) = pool.get().await else { return };
             if let Err(error) = analyse(&connection).await {
                 tracing::debug!(%error, "failed to analyse tables; leaving it to autovacuum");

@@ -11,6 +11,8 @@ use tokio::runtime::Handle;
 use tokio::task::{JoinError, JoinHandle};
 use tokio::time::timeout;
 
+use crate::sync::spawn::SpawnBoxed as _;
+
 /// SQLite ignores an interrupt between two statements, so it is repeated.
 const REPEAT_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -37,7 +39,7 @@ impl<T: Send + 'static> Drop for Running<T> {
     fn drop(&mut self) {
         let Some(mut task) = self.task.take().filter(|task| !task.is_finished()) else { return };
         let (Ok(runtime), interrupt) = (Handle::try_current(), Arc::clone(&self.interrupt)) else { return };
-        drop(runtime.spawn(async move {
+        drop(runtime.spawn_boxed(async move {
             loop {
                 if let Some(connection) = interrupt.get() {
                     connection.interrupt();

@@ -9,6 +9,7 @@ use crate::actors::central::api::audit::RenewSerial;
 use crate::actors::worker::propagate::notify::NotifySender;
 use crate::dns::client::PollAnswer;
 use crate::domain::pool::threshold::Answer;
+use crate::sync::spawn::SpawnBoxed as _;
 
 impl Propagation {
     /// A server that lacks a new zone, or still has a deleted one, may have missed the NOTIFY for the catalog. It may
@@ -46,6 +47,6 @@ impl Propagation {
                 tracing::debug!(catalog = %catalog.name, %fault, "failed to request a new catalog serial");
             }
         };
-        self.ctx.tasks.spawn(self.ctx.stop.clone().run_until_cancelled_owned(renewal));
+        self.ctx.tasks.spawn_boxed(self.ctx.stop.clone().run_until_cancelled_owned(renewal));
     }
 }

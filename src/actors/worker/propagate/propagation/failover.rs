@@ -7,6 +7,7 @@ use tokio::time::timeout;
 use super::{Propagation, PushAction};
 use crate::actors::worker::backends::Effect;
 use crate::actors::worker::backends::pool_cache::BoundTarget;
+use crate::sync::spawn::SpawnBoxed as _;
 
 impl Propagation {
     /// A server that responds but lags may be waiting for a hung master, so make it try another.
@@ -26,7 +27,7 @@ impl Propagation {
     /// Reorders the target's masters in the background if its first one is unresponsive.
     pub(super) fn fail_over(&self, bound: Arc<BoundTarget>) {
         let (zone, ctx, mut notifier) = (self.zone.clone(), Arc::clone(&self.ctx), self.notifier.fork());
-        self.ctx.tasks.spawn(async move {
+        self.ctx.tasks.spawn_boxed(async move {
             let Ok(backend) = &bound.backend else { return };
             let limit = ctx.config.poll_timeout + bound.call_timeout(ctx.config.target_timeout);
             let reordered = timeout(limit, async {
