@@ -86,12 +86,15 @@ macro_rules! constructors {
     ($($(#[$doc:meta])* $name:ident => $code:ident;)+) => {$(
         $(#[$doc])*
         #[must_use]
+        #[cold]
+        #[inline(never)]
         pub fn $name(kind: impl Into<Cow<'static, str>>, message: impl Into<String>) -> Self {
             Self::new(FaultCode::$code, kind).with_message(message)
         }
     )+};
 }
 
+// The constructors are not inlined, because hundreds of refusals would each hold a copy.
 impl Fault {
     /// The fault kind for an unsupported schema version.
     pub const UNKNOWN_SCHEMA: &'static str = "unknown_schema";
@@ -101,6 +104,8 @@ impl Fault {
 
     /// Creates a fault without a message, for a request that had no effect.
     #[must_use]
+    #[cold]
+    #[inline(never)]
     pub fn new(code: FaultCode, kind: impl Into<Cow<'static, str>>) -> Self {
         Self { code, kind: kind.into(), message: None, details: Vec::new(), maybe_done: false }
     }
@@ -173,6 +178,8 @@ impl Fault {
 
     /// Sets the human-readable description.
     #[must_use]
+    #[cold]
+    #[inline(never)]
     pub fn with_message(self, message: impl Into<String>) -> Self {
         Self { message: Some(message.into()), ..self }
     }

@@ -192,6 +192,7 @@ impl<M: Message> Body for ReplyBody<M> {
     }
 }
 
+#[inline(never)]
 fn write(
     schema: u16,
     ceiling: u16,
@@ -287,10 +288,14 @@ impl Payload {
     }
 }
 
+#[cold]
+#[inline(never)]
 fn mismatch(method: &str) -> Fault {
     Fault::internal("payload_mismatch", format!("payload type does not match method {method}"))
 }
 
+#[cold]
+#[inline(never)]
 fn unreadable(method: &str, error: &CodecError) -> Fault {
     Fault::new(super::fault::FaultCode::UnknownSchema, "unreadable_body")
         .with_message(format!("invalid body for {method}: {error}"))
