@@ -209,13 +209,13 @@ impl Store {
     ///
     /// # Errors
     /// The error from `work`, or from beginning or committing the transaction.
-    pub async fn transact<'a, T, E, F>(&self, work: F) -> Result<T, E>
+    pub async fn transact<'a, T, E, F>(&self, mut work: F) -> Result<T, E>
     where
         T: Send,
         E: From<StoreError> + Send,
         F: for<'t> Fn(&'t mut (dyn Tx + 'a)) -> BoxFuture<'t, Result<T, E>> + Send,
     {
-        self.transact_within((), work).await
+        self.attempt(Box::new(()), &mut work).await
     }
 
     /// Like [`Self::transact`], for a caller that blocks other writers with `guard`. The guard is dropped once the
@@ -223,13 +223,22 @@ impl Store {
     ///
     /// # Errors
     /// See [`Self::transact`].
-    pub async fn transact_within<'a, T, E, F>(&self, guard: impl Send + 'static, work: F) -> Result<T, E>
+    pub async fn transact_within<'a, T, E, F>(&self, guard: impl Send + 'static, mut work: F) -> Result<T, E>
     where
         T: Send,
         E: From<StoreError> + Send,
         F: for<'t> Fn(&'t mut (dyn Tx + 'a)) -> BoxFuture<'t, Result<T, E>> + Send,
     {
-        let mut attempts = Attempts { store: self, guard: Some(Box::new(guard)), finished: 0 };
+        self.attempt(Box::new(guard), &mut work).await
+    }
+
+    /// Takes `work` as a trait object, so that callers with the same result type share this code.
+    async fn attempt<'a, T: Send, E: From<StoreError> + Send>(
+        &self,
+        guard: Box<dyn Any + Send>,
+        work: &mut (dyn for<'t> Fn(&'t mut (dyn Tx + 'a)) -> BoxFuture<'t, Result<T, E>> + Send + '_),
+    ) -> Result<T, E> {
+        let mut attempts = Attempts { store: self, guard: Some(guard), finished: 0 };
         loop {
             let mut tx = self.begin_boxed(Mode::Write).await?;
             let timer = self.slow_writes.start();
