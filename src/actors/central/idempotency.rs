@@ -30,14 +30,15 @@ const _: () = assert!(ApplyChangeset::SCHEMA == 1, "stored replies of schema 1 m
 
 impl CentralService {
     /// Runs `work` like [`crate::store::Store::transact`], but returns the stored result if the request's idempotency
-    /// key was already used for message `M`.
+    /// key was already used for message `M`. Change sets use [`Self::once_as`].
     pub(super) async fn once<'a, M, T, F>(&self, cx: &Cx, work: F) -> Result<T, Fault>
     where
         M: Message,
         T: Serialize + DeserializeOwned + Send + Sync + 'a,
         F: for<'t> Fn(&'t mut (dyn Tx + 'a)) -> BoxFuture<'t, Result<T, CentralError>> + Send + Sync + 'a,
     {
-        self.once_as(cx, M::NAME, work).await
+        debug_assert_ne!(M::NAME, ApplyChangeset::NAME);
+        self.run_once(cx, M::NAME, ReplyCodec::JSON, work).await
     }
 
     /// Like [`Self::once`], with the message name given at run time.
@@ -46,6 +47,21 @@ impl CentralService {
         T: Serialize + DeserializeOwned + Send + Sync + 'a,
         F: for<'t> Fn(&'t mut (dyn Tx + 'a)) -> BoxFuture<'t, Result<T, CentralError>> + Send + Sync + 'a,
     {
+        self.run_once(cx, name, ReplyCodec::of(name), work).await
+    }
+
+    async fn run_once<'a, T, F>(
+        &self,
+        cx: &Cx,
+        name: &'static str,
+        codec: ReplyCodec<T>,
+        work: F,
+    ) -> Result<T, Fault>
+    where
+        T: Send + Sync + 'a,
+        F: for<'t> Fn(&'t mut (dyn Tx + 'a)) -> BoxFuture<'t, Result<T, CentralError>> + Send + Sync + 'a,
+    {
+        let ReplyCodec { encode, decode } = codec;
         let key: Option<Arc<str>> = key(cx, name).map(Arc::from);
         // Owned by the closure, since a transaction may borrow only what outlives `work`'s own borrows.
         let shared = (Arc::new(work), key.clone());
@@ -55,7 +71,7 @@ impl CentralService {
             Box::pin(async move {
                 let outcome = work(&mut *tx).await?;
                 if let Some(key) = key {
-                    idempotency::keep(tx, &[(key.to_string(), encode(name, &outcome)?)], now).await?;
+                    idempotency::keep(tx, &[(key.to_string(), encode(&outcome)?)], now).await?;
                 }
                 Ok(outcome)
             })
@@ -120,7 +136,8 @@ impl Outcomes {
     /// Records `outcome` if the request has an idempotency key.
     pub(super) fn add<T: Serialize>(&mut self, cx: &Cx, name: &str, outcome: &T) -> Result<(), StoreError> {
         if let Some(key) = key(cx, name) {
-            self.0.push((key, encode(name, outcome)?));
+            let reply = if is_packed(name) { pack(outcome) } else { to_json(outcome) };
+            self.0.push((key, reply?));
         }
         Ok(())
     }
@@ -130,21 +147,41 @@ impl Outcomes {
     }
 }
 
-/// Encodes a reply as JSON. That of a change set would take more room than its recordsets, so it is packed.
-fn encode<T: Serialize>(name: &str, outcome: &T) -> Result<String, StoreError> {
-    // The message encoding has a size limit, which JSON has not.
-    if name == ApplyChangeset::NAME
-        && let Ok(bytes) = codec::encode(outcome)
-    {
-        return Ok(format!("{PACKED}{}", STANDARD.encode(bytes)));
+/// How a reply is stored. Only the reply types that need both encodings are compiled with both.
+struct ReplyCodec<T> {
+    encode: fn(&T) -> Result<String, StoreError>,
+    decode: fn(&str) -> Result<T, Fault>,
+}
+
+impl<T: Serialize + DeserializeOwned> ReplyCodec<T> {
+    const JSON: Self = Self { encode: to_json, decode: from_json };
+
+    fn of(name: &str) -> Self {
+        if is_packed(name) { Self { encode: pack, decode: unpack } } else { Self::JSON }
     }
+}
+
+/// As JSON, the reply to a change set would take more room than its recordsets.
+fn is_packed(name: &str) -> bool {
+    name == ApplyChangeset::NAME
+}
+
+fn to_json<T: Serialize>(outcome: &T) -> Result<String, StoreError> {
     serde_json::to_string(outcome).map_err(|error| StoreError::corrupt("reply", &error))
 }
 
-fn decode<T: DeserializeOwned>(reply: &str) -> Result<T, Fault> {
-    let Some(packed) = reply.strip_prefix(PACKED) else {
-        return serde_json::from_str(reply).map_err(|error| decode_fault(&error));
-    };
+fn from_json<T: DeserializeOwned>(reply: &str) -> Result<T, Fault> {
+    serde_json::from_str(reply).map_err(|error| decode_fault(&error))
+}
+
+fn pack<T: Serialize>(outcome: &T) -> Result<String, StoreError> {
+    // The message encoding has a size limit, which JSON has not.
+    codec::encode(outcome)
+        .map_or_else(|_| to_json(outcome), |bytes| Ok(format!("{PACKED}{}", STANDARD.encode(bytes))))
+}
+
+fn unpack<T: DeserializeOwned>(reply: &str) -> Result<T, Fault> {
+    let Some(packed) = reply.strip_prefix(PACKED) else { return from_json(reply) };
     let bytes = STANDARD.decode(packed).map_err(|error| decode_fault(&error))?;
     codec::decode(&bytes).map_err(|error| decode_fault(&error))
 }
@@ -182,11 +219,12 @@ mod tests {
     #[test]
     fn packed_and_json_replies_are_both_read() {
         let reply = (String::from("example.org."), Some(300_u32));
-        let packed = encode(ApplyChangeset::NAME, &reply).unwrap();
+        let ReplyCodec { encode, decode } = ReplyCodec::of(ApplyChangeset::NAME);
+        let packed = encode(&reply).unwrap();
         assert!(packed.starts_with(PACKED));
         for stored in [packed.as_str(), r#"["example.org.",300]"#] {
             assert_eq!(decode(stored), Ok(reply.clone()));
         }
-        assert!(decode::<String>(&packed).unwrap_err().maybe_done);
+        assert!(unpack::<String>(&packed).unwrap_err().maybe_done);
     }
 }

@@ -14,7 +14,7 @@ use crate::domain::zone::changeset::Applied;
 use crate::domain::zone::generation::Generation;
 use crate::domain::zone::history::{Since, ZoneChange};
 use crate::store::repo::{history, versions};
-use crate::transport::{Cx, Fault, Handle};
+use crate::transport::{Cx, Fault, Handle, Message as _};
 
 impl Handle<ApplyChangeset> for CentralService {
     async fn handle(&self, cx: &Cx, m: ApplyChangeset) -> Result<Applied, Fault> {
@@ -35,7 +35,7 @@ impl Handle<ApplyChangeset> for CentralService {
                     .await
                     .map_err(Fault::from),
                 false => {
-                    self.once::<ApplyChangeset, _, _>(cx, |tx| {
+                    self.once_as(cx, ApplyChangeset::NAME, |tx| {
                         Box::pin(self.apply_in(tx, cx, prepared, m, lag))
                     })
                     .await
