@@ -11,6 +11,8 @@
 //! - A handler panic only results in an `Internal` fault.
 //! - A dead actor is restarted with backoff, with the same state and the same [`Inbox`].
 
+use std::collections::BTreeMap;
+use std::marker::PhantomData;
 use std::panic::AssertUnwindSafe;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
@@ -35,7 +37,7 @@ use super::layers::lanes::{LaneGuard, Lanes};
 use super::layers::meter::Meter;
 use super::layers::trace;
 use super::payload::{Parcel, Payload};
-use super::routes::Routes;
+use super::routes::{BoundRun, Route, Routes};
 use crate::sync::backoff::Backoff;
 use crate::telemetry::{Telemetry, operation};
 
@@ -67,9 +69,8 @@ impl Default for HostConfig {
 const MAX_LANE_CONCURRENCY: usize = 32;
 
 /// State that survives actor restarts.
-struct Core<H> {
-    state: Arc<H>,
-    routes: Routes<H>,
+struct Core {
+    routes: BTreeMap<&'static str, Route<BoundRun>>,
     config: HostConfig,
     executor: Place,
     admission: Admission,
@@ -80,7 +81,9 @@ struct Core<H> {
 
 /// The actor of one service instance.
 pub struct Host<H: Send + Sync + 'static> {
-    core: Arc<Core<H>>,
+    /// Only [`Host::start`] depends on `H`. The routes hold the state, and every running actor is a `Host<()>`.
+    state: PhantomData<fn() -> H>,
+    core: Arc<Core>,
     life: CancellationToken,
     started_at: Instant,
     deaths: u32,
@@ -124,8 +127,7 @@ impl<H: Send + Sync + 'static> Host<H> {
             direct: OnceLock::new(),
         });
         let core = Arc::new(Core {
-            state,
-            routes,
+            routes: routes.bind(state),
             config,
             executor: executor.clone(),
             admission: Admission::new(service, permits, config.queue.patience),
@@ -148,11 +150,17 @@ impl<H: Send + Sync + 'static> Host<H> {
 }
 
 /// Starts a new actor on one of the arbiters.
-fn spawn_actor<H: Send + Sync + 'static>(core: &Arc<Core<H>>, deaths: u32) {
+fn spawn_actor(core: &Arc<Core>, deaths: u32) {
     let actor_core = Arc::clone(core);
     let begun = core.executor.spawn_fn(move || {
         let core = Arc::clone(&actor_core);
-        let host = Host { core, life: CancellationToken::new(), started_at: Instant::now(), deaths };
+        let host = Host::<()> {
+            state: PhantomData,
+            core,
+            life: CancellationToken::new(),
+            started_at: Instant::now(),
+            deaths,
+        };
         host.start_here();
     });
     if !begun {
@@ -282,7 +290,7 @@ fn closing() -> Fault {
     Fault::unavailable("instance_away", "the instance is being closed")
 }
 
-impl<H: Send + Sync + 'static> Core<H> {
+impl Core {
     /// Runs the delivery, and any that queue up in its lane, on the shared runtime.
     fn run(self: &Arc<Self>, delivery: Delivery, permit: Permit) {
         let lane_guard = delivery.parcel.lane.map(|key| self.lanes.open(key));
@@ -371,11 +379,11 @@ impl<H: Send + Sync + 'static> Core<H> {
     }
 
     /// Runs the handler, converting a panic or a hang into a fault.
-    async fn run_guarded(&self, route: &super::routes::Route<H>, parcel: Parcel) -> Result<Payload, Fault> {
+    async fn run_guarded(&self, route: &Route<BoundRun>, parcel: Parcel) -> Result<Payload, Fault> {
         let Parcel { cx, body, .. } = parcel;
         let project = cx.caller.project.clone();
         // Call the handler inside the future, so that a panic in the call itself is also caught.
-        let work = async { (route.run)(Arc::clone(&self.state), cx, body).await };
+        let work = async { (route.run)(cx, body).await };
         let work = operation::scope(route.name, project, work);
         let contained = AssertUnwindSafe(work).catch_unwind();
         match tokio::time::timeout(self.config.longest_run, contained).await {

@@ -72,6 +72,7 @@ pub use message::{Handle, LaneKey, Message, Older, Service};
 pub use mixed::Mixed;
 pub use payload::{Body, Encoded, MethodName, Parcel, Payload, Want};
 pub use routes::Routes;
+pub(crate) use routes::{Handling, Run};
 pub use schemas::SchemaCeilings;
 pub use service_ref::ServiceRef;
 pub use serving::{Leave, Serving};

@@ -18,8 +18,11 @@ use super::fault::Fault;
 use super::message::{Handle, Message, Service};
 use super::payload::Payload;
 
-pub(super) type Run<H> =
-    Arc<dyn Fn(Arc<H>, Cx, Payload) -> BoxFuture<'static, Result<Payload, Fault>> + Send + Sync>;
+/// A running handler.
+pub(crate) type Handling = BoxFuture<'static, Result<Payload, Fault>>;
+pub(crate) type Run<H> = Arc<dyn Fn(Arc<H>, Cx, Payload) -> Handling + Send + Sync>;
+/// A handler together with its service's state.
+pub(super) type BoundRun = Box<dyn Fn(Cx, Payload) -> Handling + Send + Sync>;
 
 /// Whether a message is safe to run twice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,17 +45,17 @@ impl Rerun {
 }
 
 /// The handler for one message type.
-pub(super) struct Route<H> {
+pub(super) struct Route<R> {
     pub(super) name: &'static str,
     pub(super) again: Rerun,
     pub(super) together: bool,
-    pub(super) run: Run<H>,
+    pub(super) run: R,
 }
 
 /// The dispatch table for state `H`, built by the `routes()` function that [`rpcs!`](crate::rpcs) generates.
 pub struct Routes<H> {
     service: &'static str,
-    rows: BTreeMap<&'static str, Route<H>>,
+    rows: BTreeMap<&'static str, Route<Run<H>>>,
 }
 
 impl<H> fmt::Debug for Routes<H> {
@@ -97,7 +100,7 @@ impl<H> Routes<H> {
         self.rows.values().map(|route| (route.name, route.again)).collect()
     }
 
-    pub(super) fn get(&self, name: &str) -> Option<&Route<H>> {
+    pub(super) fn get(&self, name: &str) -> Option<&Route<Run<H>>> {
         self.rows.get(name)
     }
 
@@ -126,5 +129,24 @@ impl<H: Send + Sync + 'static> Routes<H> {
             .boxed()
         }));
         self
+    }
+
+    /// Calls `wrapper` in place of each handler, with that handler.
+    pub(crate) fn wrapped(mut self, wrapper: fn(&Run<H>, Arc<H>, Cx, Payload) -> Handling) -> Self {
+        for route in self.rows.values_mut() {
+            let inner = Arc::clone(&route.run);
+            route.run = Arc::new(move |state, cx, body| wrapper(&inner, state, cx, body));
+        }
+        self
+    }
+
+    /// Gives each handler its state, so that the code that runs them need not be generic.
+    pub(super) fn bind(self, state: Arc<H>) -> BTreeMap<&'static str, Route<BoundRun>> {
+        let bind = move |Route { name, again, together, run }: Route<Run<H>>| {
+            let state = Arc::clone(&state);
+            let run: BoundRun = Box::new(move |cx, body| run(Arc::clone(&state), cx, body));
+            (name, Route { name, again, together, run })
+        };
+        self.rows.into_values().map(bind).collect()
     }
 }

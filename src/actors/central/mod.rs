@@ -42,6 +42,7 @@ pub(crate) use self::admin::deployment::{Membership, read_findings};
 use self::batching::Queues;
 use self::notifications::Emitter;
 pub use self::policy::remote::WithRemotePolicy;
+pub(crate) use self::policy::remote::with_remote_policy;
 use self::searches::Searches;
 pub(crate) use self::work::ZoneWork;
 use self::zones::wakeup::Lag;

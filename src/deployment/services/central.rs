@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::Assembly;
 use crate::actors::central::api::Central;
 use crate::actors::central::repair::restore;
-use crate::actors::central::{self, CentralService, Membership, WithRemotePolicy, ZoneWork};
+use crate::actors::central::{self, CentralService, Membership, ZoneWork, with_remote_policy};
 use crate::actors::lifecycle::Tier;
 use crate::clock::Clock;
 use crate::config::Config;
@@ -20,6 +20,7 @@ use crate::domain::service::database::DatabaseUser;
 use crate::health::Condition;
 use crate::store::Store;
 use crate::store::repo::admin::deployment;
+use crate::transport::Routes;
 use crate::transport::{
     Host, HostConfig, InProcess, Place, Service, ServiceRef, Serving, Transport, TransportExt,
 };
@@ -64,10 +65,13 @@ impl Assembly {
         .with_zones(self.config.zones.clone())
         .with_membership(membership.clone())
         .with_work(work.mounted_as(at.instance));
-        let service = Arc::new(WithRemotePolicy::from(service));
-        self.mount(Tier::Central, at, service, central::api::all_routes()).await?;
+        self.mount(Tier::Central, at, Arc::new(service), routes()).await?;
         Ok(membership)
     }
+}
+
+fn routes() -> Routes<CentralService> {
+    central::api::all_routes().wrapped(with_remote_policy)
 }
 
 /// Runs a central on the configured database for one command. It sends no heartbeats and reaches no worker.
@@ -91,12 +95,7 @@ async fn start_local_central(config: &Config) -> Result<(ServiceRef<Central>, Se
     let policy = PolicyInForce::new(policy::load(config)?);
     let service =
         CentralService::new(store, Clock::system(), policy, config.central.clone(), transport.service_ref());
-    let inbox = Host::start(
-        Arc::new(WithRemotePolicy::from(service)),
-        central::api::all_routes(),
-        HostConfig::default(),
-        &executor,
-    );
+    let inbox = Host::start(Arc::new(service), routes(), HostConfig::default(), &executor);
     let serving = transport.serve(Central::endpoint(), inbox).await;
     let serving = serving.map_err(|fault| StartError::Service { service: Central::NAME, fault })?;
     Ok((transport.service_ref(), serving))

@@ -1,18 +1,20 @@
 //! Resolves policy rules that query a remote server, without holding a transaction open.
 //!
-//! A handler that needs a remote decision fails with an internal fault and changes nothing. [`WithRemotePolicy`] queries the
-//! server and reruns the handler, which then finds the decision. The fault never reaches the client.
+//! A handler that needs a remote decision fails with an internal fault and changes nothing. [`with_remote_policy`] queries
+//! the server and reruns the handler, which then finds the decision. The fault never reaches the client.
+
+use std::sync::Arc;
 
 use futures::future::BoxFuture;
 
 use crate::actors::central::{CentralService, refusals};
 use crate::domain::auth::policy::Question;
-use crate::transport::{Cx, Fault, FaultCode, Handle, Message};
+use crate::transport::{Cx, Fault, FaultCode, Handle, Handling, Message, Payload, Run};
 
-/// Kind of the fault that carries a policy query to [`WithRemotePolicy`].
+/// Kind of the fault that carries a policy query to [`with_remote_policy`].
 const PENDING_QUERY: &str = "policy_question";
 
-/// Wraps a central and performs the remote policy queries that its handlers need.
+/// Wraps a central that a program mounts itself, and performs the remote policy queries that its handlers need.
 #[derive(Debug)]
 pub struct WithRemotePolicy(CentralService);
 
@@ -38,6 +40,31 @@ fn question(fault: &Fault) -> Option<Question> {
     serde_json::from_str(json).ok()
 }
 
+/// Runs a handler of central, and again after each remote policy query that it needs. It wraps the type-erased routes,
+/// so it is compiled once, while [`WithRemotePolicy`] is compiled for each message.
+pub(crate) fn with_remote_policy(
+    run: &Run<CentralService>,
+    central: Arc<CentralService>,
+    cx: Cx,
+    mut body: Payload,
+) -> Handling {
+    if !central.policy.asks_others() {
+        return run(central, cx, body);
+    }
+    let run = Arc::clone(run);
+    Box::pin(async move {
+        loop {
+            let copy = body.duplicate();
+            let outcome = run(Arc::clone(&central), cx.clone(), body).await;
+            let pending = outcome.as_ref().err().and_then(question);
+            let Some((copy, question)) = copy.zip(pending) else { return outcome };
+            // Each iteration resolves one more query, as long as earlier decisions have not expired.
+            ask(&central, &cx, question).await?;
+            body = copy;
+        }
+    })
+}
+
 impl<M: Message + Sync> Handle<M> for WithRemotePolicy
 where
     CentralService: Handle<M>,
@@ -50,7 +77,6 @@ where
             let outcome = self.0.handle(cx, message).await;
             let (Some(copy), Err(fault)) = (copy, &outcome) else { return outcome };
             let Some(question) = question(fault) else { return outcome };
-            // Each iteration resolves one more query, as long as earlier decisions have not expired.
             ask(&self.0, cx, question).await?;
             message = copy;
         }
