@@ -8,20 +8,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use refinery::Target;
+use refinery_core::{Runner, Target};
 use rusqlite::{Connection, OpenFlags};
 use tokio_postgres::Client;
 
 use super::error::StoreError;
+use super::migration_files::{postgres_runner, sqlite_runner, sqlite_scripts};
 use super::repo::fences;
-
-mod embedded {
-    refinery::embed_migrations!("migrations/sqlite");
-}
-
-mod embedded_postgres {
-    refinery::embed_migrations!("migrations/postgres");
-}
 
 /// Key of the PostgreSQL advisory lock held during migration.
 const MIGRATION_LOCK_KEY: i64 = 8_029_462_309_906_120_705;
@@ -90,8 +83,9 @@ pub(super) fn sqlite(connection: &mut Connection, token: Option<u64>) -> Result<
         }
     }
     let run = |connection: &mut Connection, target| {
-        let runner = embedded::migrations::runner().set_grouped(true).set_target(target);
-        runner.run(connection).map_err(|e| migration_error(&e))
+        sqlite_runner()
+            .and_then(|runner| runner.set_grouped(true).set_target(target).run(connection))
+            .map_err(|e| migration_error(&e))
     };
     if let Err(error) = run(connection, Target::Latest) {
         let Ok(Some(version)) = unrecorded_migration(connection) else { return Err(error) };
@@ -110,14 +104,12 @@ fn unrecorded_migration(connection: &Connection) -> Result<Option<i32>, rusqlite
     if next > LAST_NON_ATOMIC_VERSION {
         return Ok(None);
     }
-    let mut migrations = embedded::migrations::runner().get_migrations().clone();
-    migrations.sort();
     let (reference, mut names, mut expected) = (Connection::open_in_memory()?, BTreeSet::new(), None);
-    for migration in migrations {
-        reference.execute_batch(migration.sql().unwrap_or_default())?;
+    for (version, sql) in sqlite_scripts() {
+        reference.execute_batch(sql)?;
         let schema = sqlite_schema(&reference)?;
         names.extend(schema.keys().cloned());
-        if migration.version() == next {
+        if version == next {
             expected = Some(schema);
         }
     }
@@ -144,14 +136,8 @@ pub(super) fn sqlite_version(connection: &mut Connection) -> Result<Option<u32>,
     if !migrated.map_err(|e| StoreError::Migration { reason: e.to_string() })? {
         return Ok(None);
     }
-    let last = embedded::migrations::runner().get_last_applied_migration(connection);
+    let last = Runner::new(&[]).get_last_applied_migration(connection);
     Ok(last.map_err(|e| migration_error(&e))?.and_then(|m| u32::try_from(m.version()).ok()))
-}
-
-/// The latest schema version in this build.
-pub(super) fn latest() -> u32 {
-    let runner = embedded::migrations::runner();
-    runner.get_migrations().iter().filter_map(|m| u32::try_from(m.version()).ok()).max().unwrap_or(0)
 }
 
 /// Migrates a PostgreSQL database to the latest version. The caller must close the connection afterwards to release the
@@ -178,8 +164,8 @@ pub(super) async fn postgres(client: &mut Client, token: Option<u64>) -> Result<
         }
     }
     // An upgrade commits each migration separately, because running processes wait for its table locks.
-    let done = embedded_postgres::migrations::runner().set_grouped(is_new).run_async(client).await;
-    done.map_err(|e| migration_error(&e))?;
+    let runner = postgres_runner().map_err(|e| migration_error(&e))?;
+    runner.set_grouped(is_new).run_async(client).await.map_err(|e| migration_error(&e))?;
     match token {
         Some(token) => claim(client, token).await,
         None => Ok(()),
@@ -223,30 +209,12 @@ fn postgres_error(error: &tokio_postgres::Error) -> StoreError {
     }
 }
 
-fn migration_error(error: &refinery::Error) -> StoreError {
+fn migration_error(error: &refinery_core::Error) -> StoreError {
     // Connection and server errors may be transient. Errors in the migrations themselves are not.
-    if let refinery::error::Kind::Connection(_, cause) = error.kind()
+    if let refinery_core::error::Kind::Connection(_, cause) = error.kind()
         && let Some(cause) = cause.downcast_ref::<tokio_postgres::Error>()
     {
         return postgres_error(cause);
     }
     StoreError::Migration { reason: error.to_string() }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-    use std::path::Path;
-
-    fn names(engine: &str) -> BTreeSet<String> {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("migrations").join(engine);
-        let entries = std::fs::read_dir(folder).unwrap();
-        entries.map(|e| e.unwrap().file_name().into_string().unwrap()).collect()
-    }
-
-    #[test]
-    fn both_engines_have_the_same_migrations() {
-        assert_eq!(names("sqlite"), names("postgres"));
-        assert_eq!(u32::try_from(names("sqlite").len()).unwrap(), super::latest());
-    }
 }

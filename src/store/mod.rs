@@ -14,6 +14,7 @@ pub mod driver;
 mod error;
 pub(crate) mod key_check;
 mod migrate;
+mod migration_files;
 #[doc(hidden)]
 pub mod repo;
 pub(crate) mod rights;
@@ -161,7 +162,7 @@ impl Store {
     /// The schema version that this build requires.
     #[must_use]
     pub fn latest_version() -> u32 {
-        migrate::latest()
+        migration_files::latest()
     }
 
     /// Runs a health check query.

@@ -5,17 +5,13 @@ use std::path::PathBuf;
 use std::process::{Command, Output};
 
 use ordain::store::Store;
-use refinery::Target;
 use rusqlite::Connection;
 use rusqlite::config::DbConfig;
 
 use crate::fixture::{V0_1, ordain, output};
+use crate::support::migrations;
 use crate::support::part::{Part, program};
 use crate::support::ports::free_port;
-
-mod embedded {
-    refinery::embed_migrations!("migrations/sqlite");
-}
 
 /// The schema version of the fixture.
 pub(crate) const FIXTURE_VERSION: u32 = 11;
@@ -37,7 +33,7 @@ impl Database {
     }
 
     fn migrated_to(self, version: u32) -> Self {
-        let runner = embedded::migrations::runner().set_target(Target::Version(version.cast_signed()));
+        let runner = migrations::up_to("sqlite", version);
         runner.run(&mut self.open()).unwrap();
         self
     }
@@ -238,10 +234,6 @@ mod postgres {
     use crate::support::postgres::Postgres;
     use crate::support::wait::eventually;
 
-    mod embedded {
-        refinery::embed_migrations!("migrations/postgres");
-    }
-
     async fn connect(url: &str) -> Client {
         let (client, connection) = tokio_postgres::connect(url, tokio_postgres::NoTls).await.unwrap();
         tokio::spawn(connection);
@@ -257,7 +249,7 @@ mod postgres {
         let (source, url) =
             (Database::released(Store::latest_version()), Postgres::shared().database().await);
         source.execute("DELETE FROM service_statuses");
-        let runner = embedded::migrations::runner().set_target(Target::Version(version.cast_signed()));
+        let runner = migrations::up_to("postgres", version);
         runner.run_async(&mut connect(&url).await).await.unwrap();
         (source, url)
     }

@@ -9,9 +9,7 @@ use rusqlite::{Connection, StatementStatus, params_from_iter};
 use tempfile::TempDir;
 use tokio::time::timeout;
 
-mod embedded {
-    refinery::embed_migrations!("migrations/sqlite");
-}
+use crate::support::migrations;
 
 pub(crate) struct Database {
     pub(crate) store: Store,
@@ -29,8 +27,7 @@ impl Database {
     pub(crate) async fn at_version(version: u32) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("ordain.db");
-        let target = refinery::Target::Version(version.try_into().unwrap());
-        embedded::migrations::runner().set_target(target).run(&mut Connection::open(&path).unwrap()).unwrap();
+        migrations::up_to("sqlite", version).run(&mut Connection::open(&path).unwrap()).unwrap();
         Self { store: Store::open(&format!("sqlite:{}", path.display())).await.unwrap(), folder }
     }
 

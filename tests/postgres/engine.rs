@@ -17,13 +17,10 @@ use crate::lists::derived::assert_derived;
 use crate::lists::sample::Sample;
 use crate::support::filled;
 use crate::support::http::ask;
+use crate::support::migrations;
 use crate::support::part::Part;
 use crate::support::ports::free_port;
 use crate::support::postgres::Postgres;
-
-mod embedded {
-    refinery::embed_migrations!("migrations/postgres");
-}
 
 pub(crate) struct Database {
     pub(crate) store: Store,
@@ -41,8 +38,7 @@ impl Database {
     pub(crate) async fn at_version(version: u32) -> Self {
         let url = Postgres::shared().database().await;
         let database = Self { store: Store::open(&url).await.unwrap(), url };
-        let runner = embedded::migrations::runner();
-        let runner = runner.set_target(refinery::Target::Version(version.try_into().unwrap()));
+        let runner = migrations::up_to("postgres", version);
         runner.run_async(&mut database.client().await).await.unwrap();
         database
     }

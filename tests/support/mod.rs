@@ -23,6 +23,7 @@ pub(crate) mod journal;
 pub(crate) mod keystone;
 pub(crate) mod mariadb;
 pub(crate) mod metrics;
+pub(crate) mod migrations;
 pub(crate) mod nameserver;
 pub(crate) mod netns;
 pub(crate) mod neutron;

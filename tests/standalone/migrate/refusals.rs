@@ -9,6 +9,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use super::{Move, assert_lines};
+use crate::support::migrations;
 use crate::support::server::Server;
 use crate::support::wait::LIMIT;
 
@@ -192,14 +193,10 @@ async fn interruption_leaves_nothing_and_each_run_copies_one_snapshot() {
     assert_eq!((moved.number(ZONES), moved.number("SELECT count(*) FROM tasks")), (5, 0));
 }
 
-mod embedded {
-    refinery::embed_migrations!("migrations/sqlite");
-}
-
 #[tokio::test]
 async fn schema_that_an_earlier_release_began_is_completed() {
     let moved = Move::new().await;
-    let runner = embedded::migrations::runner().set_target(refinery::Target::Version(13));
+    let runner = migrations::up_to("sqlite", 13);
     runner.run(&mut moved.sqlite()).unwrap();
     moved.sqlite().execute_batch("DELETE FROM refinery_schema_history WHERE version = 13").unwrap();
     assert_lines(&moved.migrate(0, &["--dry-run"]), &[" 6 zones\n"]);
