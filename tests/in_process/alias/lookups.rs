@@ -205,9 +205,6 @@ fn clock_that_was_ahead_does_not_stop_the_lookups() {
         site.world.advance(ROUND).await;
         site.world = site.world.crash_and_set_clock(now).await?;
         site.target(&["192.0.2.2"]);
-        // The record of earlier address changes is in the future too, so this one waits for one rewrite interval.
-        site.becomes(APEX, "delayed").await;
-        site.becomes(APEX, "resolved").await;
         site.world.advance(ROUND).await;
         assert_eq!(site.served(APEX).await, ["192.0.2.2"]);
         Ok(())

@@ -194,7 +194,8 @@ impl Alias {
         };
 
         let full = intervals.rewrite.saturating_mul(REWRITE_BURST);
-        let used = old.rewrite_at.since(now).min(full);
+        // If the last lookup lies in the future, a clock was ahead then, and no time has passed since.
+        let used = old.rewrite_at.since(old.checked_at.map_or(now, |checked| checked.max(now))).min(full);
         let wait = used.saturating_add(intervals.rewrite).saturating_sub(full);
         let (differs, may_write) = (wanted != self.addresses, wait.is_zero());
         let is_delayed = differs && !may_write;

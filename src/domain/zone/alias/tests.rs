@@ -100,12 +100,27 @@ fn changing_target_is_written_once_per_rewrite_interval_after_a_burst() {
     }
     assert!((96..=96 + 5).contains(&writes), "{writes}");
 
-    // A clock that was ahead costs one interval.
+    // No stored time can cost more than one interval.
     alias.state.rewrite_at = Timestamp::from_micros(i64::MAX);
     for _ in 0..16 {
         step(&mut alias, &found(&["192.0.2.1"], &[]));
     }
     assert_eq!(shown(&alias), "192.0.2.1");
+}
+
+#[test]
+fn clock_that_was_ahead_neither_uses_up_nor_renews_the_burst() {
+    for hours_ahead in [1, 2, 9600] {
+        let mut alias = alias(&[]);
+        alias.state.due_at = Timestamp::default().plus(Duration::from_secs(hours_ahead * 3600));
+        step(&mut alias, &found(&["192.0.2.1"], &[]));
+        alias.state.due_at = Timestamp::default();
+        let delays = [2, 3, 4, 5, 6].map(|last| {
+            step(&mut alias, &found(&[&format!("192.0.2.{last}")], &[]));
+            alias.state.is_delayed
+        });
+        assert_eq!(delays, [false, false, false, false, true], "{hours_ahead} hours ahead");
+    }
 }
 
 #[test]
