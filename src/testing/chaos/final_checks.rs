@@ -9,7 +9,7 @@ use std::time::Duration;
 use actix_web::http::Method;
 use hickory_proto::rr::{Record, RecordType};
 use serde_json::Value;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::catalog_consumer::CATALOG;
 use super::model::{Request, Verdict, Zone, ZoneState};
@@ -51,8 +51,10 @@ impl FinalChecks<'_> {
         // Only the audit finds a zone that a server lost while it was ACTIVE.
         sleep(AUDIT_INTERVAL + AUDIT_SLACK).await;
         let mut zones = self.settled(&api).await?;
-        if !zones.iter().all(|zone| self.has_serial_everywhere(zone)) {
-            sleep(PASS_TIMEOUT).await;
+        if let Some(died_at) = self.region.worker_died_at.get()
+            && !zones.iter().all(|zone| self.has_serial_everywhere(zone))
+        {
+            sleep_until(died_at + PASS_TIMEOUT + AUDIT_INTERVAL + AUDIT_SLACK).await;
             zones = self.settled(&api).await?;
         }
         self.servers(&api, &zones).await?;

@@ -12,7 +12,7 @@ use std::time::Duration;
 use coordinator::{Client, Replica, Solo};
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::catalog_consumer::{self, CATALOG};
 use super::commit_oracle::{CommitOracle, Writer};
@@ -61,6 +61,8 @@ pub(super) struct Region {
     pub(super) ignores_catalog: Vec<Rc<Cell<bool>>>,
     /// The present address of each target of an alias.
     pub(super) targets: RefCell<BTreeMap<&'static str, String>>,
+    /// When a process with a worker was last killed or stopped.
+    pub(super) worker_died_at: Cell<Option<Instant>>,
     net: WorldNet,
     driver: Arc<SqliteDriver>,
     log: Arc<dyn Replica>,
@@ -119,6 +121,7 @@ impl Region {
             without,
             ignores_catalog: (0..consumers).map(|_| Rc::default()).collect(),
             targets: RefCell::default(),
+            worker_died_at: Cell::default(),
             oracle,
             nodes: nodes(rng),
             net: WorldNet { own, fakes, masters: Masters::default(), resolver: FakeResolver::default() },
@@ -268,6 +271,9 @@ impl Region {
         let Some(process) = node.running.borrow_mut().take() else { return };
         self.trace.note(format_args!("{} is dead", node.name));
         process.life.kill();
+        if node.services.contains(&ServiceKind::Worker) {
+            self.worker_died_at.set(Some(Instant::now()));
+        }
         node.up.send_replace(false);
         drop(process);
         self.put_responder();
