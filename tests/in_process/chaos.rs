@@ -1,22 +1,25 @@
-//! Runs whole regions under fault injection and checks that the oracle detects every mutant. `ORDAIN_SEEDS` sets the
-//! number of seeds; `tools/chaos.rs` is the long run.
+//! Runs whole regions under fault injection. `ORDAIN_SEEDS` sets the number of seeds. The module `slow` runs more seeds
+//! and the mutants, and `tools/chaos.rs` is the long run.
+
+use std::ops::Range;
 
 use ordain::testing::chaos::{Mutant, Report, play};
 
 /// Default number of seeds.
-const SEEDS: u64 = 12;
-/// Every mutant must be caught within this many seeds.
-const CAUGHT_WITHIN: u64 = 60;
+pub(crate) const SEEDS: u64 = 4;
 
 /// Runs seeds until one has a violation and returns its report.
-fn first_failure(seeds: impl IntoIterator<Item = u64>, mutant: Option<Mutant>) -> Option<Report> {
+pub(crate) fn first_failure(seeds: impl IntoIterator<Item = u64>, mutant: Option<Mutant>) -> Option<Report> {
     seeds.into_iter().map(|seed| play(seed, mutant)).find(|report| !report.violations.is_empty())
 }
 
 #[test]
 fn seeds_run_without_violations() {
-    let seeds = std::env::var("ORDAIN_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap());
-    let wrong = first_failure(0..seeds, None);
+    assert_no_violations(0..std::env::var("ORDAIN_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap()));
+}
+
+pub(crate) fn assert_no_violations(seeds: Range<u64>) {
+    let wrong = first_failure(seeds, None);
     assert!(
         wrong.is_none(),
         "{:#?}\nreplay: cargo run --profile ci --example chaos -- --seed {}",
@@ -39,14 +42,4 @@ fn seed_is_deterministic() {
         hashes.push(one.hash);
     }
     assert_ne!(hashes[0], hashes[1]);
-}
-
-#[test]
-fn every_mutant_is_caught() {
-    for mutant in Mutant::ALL {
-        let caught = first_failure(0..CAUGHT_WITHIN, Some(mutant));
-        assert!(caught.is_some(), "{mutant} was not caught in {CAUGHT_WITHIN} seeds");
-        let caught = caught.unwrap();
-        println!("{mutant}: seed {}: {}", caught.seed, caught.violations[0]);
-    }
 }

@@ -39,7 +39,27 @@ mod world;
 
 /// Tests that run only in `scripts/test --full`.
 mod slow {
-    use ordain::testing::chaos::{Repair, play, play_without};
+    use ordain::testing::chaos::{Mutant, Repair, play, play_without};
+
+    use crate::chaos::{SEEDS, assert_no_violations, first_failure};
+
+    /// Every mutant must be caught within this many seeds.
+    const CAUGHT_WITHIN: u64 = 60;
+
+    #[test]
+    fn more_chaos_seeds_run_without_violations() {
+        assert_no_violations(SEEDS..12);
+    }
+
+    #[test]
+    fn every_mutant_is_caught() {
+        for mutant in Mutant::ALL {
+            let caught = first_failure(0..CAUGHT_WITHIN, Some(mutant));
+            assert!(caught.is_some(), "{mutant} was not caught in {CAUGHT_WITHIN} seeds");
+            let caught = caught.unwrap();
+            println!("{mutant}: seed {}: {}", caught.seed, caught.violations[0]);
+        }
+    }
 
     #[test]
     fn chaos_runs_fail_without_each_repair() {

@@ -13,6 +13,7 @@ mod regressions;
 mod restart;
 mod silent_leader;
 mod simulation;
+mod slow;
 mod solo_conformance;
 mod support;
 mod upgrade;

@@ -1,9 +1,10 @@
-//! Runs a few hundred simulated schedules, and checks that the simulation detects injected defects (mutants).
+//! Runs simulated schedules. The module `slow` runs more of them, and the mutants.
 //!
 //! `COORDINATOR_SEEDS` sets the number of schedules. Use `examples/simulate.rs` for long runs.
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::{
+    ops::Range,
     sync::{
         Mutex,
         atomic::{AtomicU64, Ordering::SeqCst},
@@ -14,13 +15,11 @@ use std::{
 use coordinator::testing::simulation::{Mutant, Report, simulate};
 
 /// Default number of schedules.
-const SEEDS: u64 = 200;
-/// Every mutant must be caught within this many schedules.
-const CAUGHT_WITHIN: u64 = 400;
+pub(crate) const SEEDS: u64 = 50;
 const THREADS: u64 = 2;
 
 /// Runs schedules until one violates an invariant, and returns its report.
-fn first_failure(seeds: impl IntoIterator<Item = u64>, mutant: Option<Mutant>) -> Option<Report> {
+pub(crate) fn first_failure(seeds: impl IntoIterator<Item = u64>, mutant: Option<Mutant>) -> Option<Report> {
     let seeds: Vec<u64> = seeds.into_iter().collect();
     let (next, wrong) = (AtomicU64::new(0), Mutex::new(None));
     thread::scope(|scope| {
@@ -42,8 +41,11 @@ fn first_failure(seeds: impl IntoIterator<Item = u64>, mutant: Option<Mutant>) -
 
 #[test]
 fn schedules_violate_no_invariants() {
-    let seeds = std::env::var("COORDINATOR_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap());
-    let wrong = first_failure(0..seeds, None);
+    assert_no_violations(0..std::env::var("COORDINATOR_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap()));
+}
+
+pub(crate) fn assert_no_violations(seeds: Range<u64>) {
+    let wrong = first_failure(seeds, None);
     assert!(
         wrong.is_none(),
         "{:#?}\nreplay: cargo run -p ordain-coordinator --features testing --example simulate -- --seed {}",
@@ -77,13 +79,4 @@ fn simulation_is_deterministic() {
         hashes.push(one.hash);
     }
     assert_ne!(hashes[0], hashes[1]);
-}
-
-#[test]
-fn every_mutant_is_caught() {
-    for mutant in Mutant::ALL {
-        let caught = first_failure(0..CAUGHT_WITHIN, Some(mutant));
-        assert!(caught.is_some(), "{mutant} was not caught in {CAUGHT_WITHIN} schedules");
-        println!("{mutant}: seed {}", caught.unwrap().seed);
-    }
 }
