@@ -237,7 +237,7 @@ impl Store {
     async fn attempt<'a, T: Send, E: From<StoreError> + Send>(
         &self,
         guard: Box<dyn Any + Send>,
-        work: &mut (dyn for<'t> Fn(&'t mut (dyn Tx + 'a)) -> BoxFuture<'t, Result<T, E>> + Send + '_),
+        work: &mut Work<'a, '_, T, E>,
     ) -> Result<T, E> {
         let mut attempts = Attempts { store: self, guard: Some(guard), finished: 0 };
         loop {
@@ -272,6 +272,9 @@ impl Store {
         outcome
     }
 }
+
+/// The body of a transaction. Its futures may borrow for `'a`, and the closure itself for `'f`.
+type Work<'a, 'f, T, E> = dyn for<'t> Fn(&'t mut (dyn Tx + 'a)) -> BoxFuture<'t, Result<T, E>> + Send + 'f;
 
 /// The attempts at one transaction. Not generic, so that it is compiled once.
 struct Attempts<'a> {
