@@ -9,6 +9,8 @@ use super::scene::Scene;
 use crate::files::head;
 
 pub(super) const ZONE: &str = "z.example.";
+/// The name above every [`deep`] name.
+pub(super) const BRANCH: &str = "b.z.example.";
 /// The recordsets that the default quota leaves beside SOA and NS.
 pub(super) const SETS: usize = 498;
 /// The character strings of the largest TXT record.
@@ -36,9 +38,9 @@ fn fitting(bytes: usize, item: impl Fn(usize) -> Value) -> Vec<Value> {
     (0..).map(item).take_while(fits).collect()
 }
 
-/// A name of 120 labels, of which only those of the zone are common to two numbers.
+/// A name of 120 labels, of which only those of [`BRANCH`] are common to two numbers.
 pub(super) fn deep(number: usize) -> String {
-    format!("{}{number}.{ZONE}", "a.".repeat(117))
+    format!("{}{number}.{BRANCH}", "a.".repeat(116))
 }
 
 /// A TXT record of this many strings of 255 octets.

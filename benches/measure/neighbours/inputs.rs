@@ -300,6 +300,10 @@ pub(super) fn all() -> Vec<Input> {
             .body(|_| of(&json!({"minimum": 77}))),
         input(Signed, "POST /v2/zones/{zone_id}/changesets", 202, "delete 60 000 signed labels").slow()
             .body(|_| changes((0..SETS).map(|n| json!({"op": "delete", "name": deep(n), "type": "TXT"})))),
+        input(Signed, "POST /v2/zones/{zone_id}/changesets", 202, "a delegation above 60 000 signed labels").body(|_| changes([
+            json!({"op": "delete", "name": deep(0), "type": "TXT"}),
+            json!({"op": "create", "name": BRANCH, "type": "NS", "records": ["ns.example.net."]}),
+        ])),
         input(Deep, "POST /v2/zones/{zone_id}/tasks/pool_move", 202, "a full zone, to a pool of 2700 NS records").admin()
             .body(destination),
         input(Heavy, "POST /v2/zones/{zone_id}/tasks/abandon", 204, "a heavy zone").admin(),

@@ -3,7 +3,7 @@
 use super::Denial;
 use crate::domain::dns::name::Name;
 
-/// Fewer changed names than this are always signed by themselves.
+/// A change that touches fewer names than this, as [`is_whole`] counts them, is signed by itself.
 const MIN_NAMES: u64 = 5000;
 
 /// The number of changes from which the whole zone is always signed, so that no more need to be read.
@@ -14,18 +14,15 @@ pub(crate) fn max_changes(recordsets: u64) -> u64 {
 /// Returns true if signing the whole zone is cheaper: many names changed, and they are a quarter of the zone.
 ///
 /// With NSEC3, each ancestor of a changed name has a record too, so a name counts once for each label below the apex.
-pub(crate) fn is_whole<'a>(
-    changed: impl ExactSizeIterator<Item = &'a Name>,
-    apex: &Name,
-    recordsets: u64,
-    denial: Denial,
-) -> bool {
+/// `changed` may end after [`max_changes`] names, because that many always give true.
+pub(crate) fn is_whole(changed: &[Name], apex: &Name, recordsets: u64, denial: Denial) -> bool {
     let changes = changed.len() as u64;
     let names = match denial {
         Denial::Nsec => changes,
-        Denial::Nsec3 => {
-            changed.map(|name| name.label_count().saturating_sub(apex.label_count()).max(1) as u64).sum()
-        }
+        Denial::Nsec3 => changed
+            .iter()
+            .map(|name| name.label_count().saturating_sub(apex.label_count()).max(1) as u64)
+            .sum(),
     };
     names >= MIN_NAMES && changes >= recordsets / 4
 }
@@ -48,7 +45,7 @@ mod tests {
         ] {
             let [apex, name] =
                 [0, labels].map(|labels| Name::parse(&format!("{}example.", "a.".repeat(labels))).unwrap());
-            let found = is_whole(std::iter::repeat_n(&name, changes), &apex, recordsets, denial);
+            let found = is_whole(&vec![name; changes], &apex, recordsets, denial);
             assert_eq!(found, expected, "{changes} changes of {labels} labels in {recordsets}, {denial:?}");
             assert!(found || (changes as u64) < max_changes(recordsets));
         }

@@ -46,8 +46,8 @@ pub(super) struct Snapshot {
     state: State,
     denial: Denial,
     basis: String,
-    /// The changed names as [`sources::changed`] returns them, or `None` to sign the whole zone.
-    changed: Option<Vec<(Name, bool)>>,
+    /// The names that [`changed_names`] returns, or `None` to sign the whole zone.
+    changed: Option<Vec<Name>>,
     now: Timestamp,
 }
 
@@ -91,13 +91,8 @@ impl Snapshot {
         let can_stay =
             |signed: &Signed| signed.basis == basis && !signed.is_urgent(now) && is_lasting(signed);
         if state.signed.as_ref().is_some_and(can_stay) {
-            let names = sources::changed(tx, &zone, extent::max_changes(zone.recordset_count)).await?;
-            let is_whole = extent::is_whole(
-                names.iter().map(|(name, _)| name),
-                &zone.name,
-                zone.recordset_count,
-                denial,
-            );
+            let names = changed_names(tx, &zone).await?;
+            let is_whole = extent::is_whole(&names, &zone.name, zone.recordset_count, denial);
             changed = (!is_whole).then_some(names);
         }
         Ok(Some(Self { zone, state, denial, basis, changed, now }))
@@ -106,6 +101,19 @@ impl Snapshot {
     pub(super) const fn is_whole(&self) -> bool {
         self.changed.is_none()
     }
+}
+
+/// The names that changed since the last version, with those below a new or removed delegation or DNAME. Stops at
+/// [`extent::max_changes`].
+async fn changed_names(tx: &mut dyn Tx, zone: &Zone) -> Result<Vec<Name>, StoreError> {
+    let (limit, mut names) = (extent::max_changes(zone.recordset_count), Vec::new());
+    for (name, is_cut) in sources::changed(tx, zone, limit).await? {
+        if is_cut && (names.len() as u64) < limit {
+            names.extend(owners::names_within(tx, zone.id, &position(&name, &zone.name)).await?);
+        }
+        names.push(name);
+    }
+    Ok(names)
 }
 
 /// A zone with a DNAME at its apex gets NSEC, because Knot 3.2 refuses a transfer with an NSEC3 record below that DNAME.
@@ -189,16 +197,11 @@ async fn read_part(
     tx: &mut dyn Tx,
     zone: &Zone,
     denial: Denial,
-    changed: Vec<(Name, bool)>,
+    mut names: Vec<Name>,
     renew_before: Option<Timestamp>,
 ) -> Result<(Sources, BTreeMap<String, Owner>), StoreError> {
-    let (apex, mut names) = (&zone.name, vec![zone.name.clone()]);
-    for (name, is_cut) in changed {
-        if is_cut {
-            names.extend(owners::names_within(tx, zone.id, &position(&name, apex)).await?);
-        }
-        names.push(name);
-    }
+    let apex = &zone.name;
+    names.push(apex.clone());
     if let Some(before) = renew_before {
         names.extend(owners::expiring(tx, zone.id, before, RENEWAL_SLICE).await?);
     }
