@@ -30,7 +30,7 @@ const _: () = assert!(ApplyChangeset::SCHEMA == 1, "stored replies of schema 1 m
 
 impl CentralService {
     /// Runs `work` like [`crate::store::Store::transact`], but returns the stored result if the request's idempotency
-    /// key was already used for message `M`. Change sets use [`Self::once_as`].
+    /// key was already used for message `M`. The reply is stored as JSON.
     pub(super) async fn once<'a, M, T, F>(&self, cx: &Cx, work: F) -> Result<T, Fault>
     where
         M: Message,
@@ -41,7 +41,8 @@ impl CentralService {
         self.run_once(cx, M::NAME, ReplyCodec::JSON, work).await
     }
 
-    /// Like [`Self::once`], with the message name given at run time.
+    /// Like [`Self::once`], with the message name given at run time. Change sets need this form, because it packs
+    /// their replies.
     pub(super) async fn once_as<'a, T, F>(&self, cx: &Cx, name: &'static str, work: F) -> Result<T, Fault>
     where
         T: Serialize + DeserializeOwned + Send + Sync + 'a,
