@@ -1,18 +1,20 @@
 #!/usr/bin/env python3
 """Runs the code blocks of the manual's start pages as they are written.
 
-  tests/start_pages/main.py                     only checks that every block has a test
-  tests/start_pages/main.py BINARY              also runs every scenario except `cluster`; needs root
+  tests/start_pages/main.py                     only checks that every block has a test, and the Rust version
+  tests/start_pages/main.py BINARY              also runs the scenarios that need only the binary; needs root
   tests/start_pages/main.py BINARY SCENARIO…    runs those of scenarios.py instead
 
 Each scenario has its own network, mount and PID namespaces, so the machine does not change and no process stays.
 BINARY stands in for what cargo would compile, and tests/support/systemctl.py for systemd.
 """
 
+import re
 import subprocess
 import sys
 import tempfile
 import time
+import tomllib
 from pathlib import Path
 
 import pages
@@ -32,6 +34,18 @@ def check_coverage() -> None:
     if problems:
         raise Failure("\n".join(problems))
     print(f"{len(blocks)} blocks: {len(here)} in scenarios, {len(ELSEWHERE)} in other tests", flush=True)
+
+
+def check_rust_version() -> None:
+    """These files must name the Rust of Cargo.toml, which is the one that scripts/check-oldest-rust tries."""
+
+    def named_in(name: str) -> set[str]:
+        return set(re.findall(r'(?:Rust\s+|rust:|rust-version = ")(\d+(?:\.\d+)+)', (ROOT / name).read_text("utf-8")))
+
+    oldest = tomllib.loads((ROOT / "Cargo.toml").read_text("utf-8"))["workspace"]["package"]["rust-version"]
+    for name in (pages.README, pages.INSTALL, "docs/containers.md", "Containerfile", "raft/bench/Cargo.toml"):
+        if (found := named_in(name)) != {oldest}:
+            raise Failure(f"{name} must name Rust {oldest}, as Cargo.toml does, and no other; it names {sorted(found)}")
 
 
 def download_wheels() -> None:
@@ -74,6 +88,7 @@ def main() -> None:
     match sys.argv[1:]:
         case []:
             check_coverage()
+            check_rust_version()
         case ["--isolated", name, binary, work]:
             run_isolated(name, Path(binary), Path(work))
         case [binary, *names] if Path(binary).is_file() and set(names) <= set(SCENARIOS):
