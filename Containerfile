@@ -7,7 +7,7 @@ ARG BINARY=build
 FROM ${RUST_IMAGE} AS build
 WORKDIR /source
 COPY . .
-RUN cargo build --release --locked --no-default-features --bin ordain && strip -o /ordain target/release/ordain
+RUN cargo build --profile dist --locked --no-default-features --bin ordain && strip -o /ordain target/dist/ordain
 
 FROM scratch AS prebuilt
 COPY ordain /ordain
