@@ -1,13 +1,12 @@
 #!/usr/bin/env bash
 # Checks the container image and the Kubernetes manifest.
 #
-#   tests/image.sh manifest   packaging/kubernetes.yaml matches the schemas of Kubernetes
-#   tests/image.sh BINARY     the Containerfile makes an image of that binary, which serves a zone; needs root
-#
-# No registry is used: debootstrap makes the base image, from the machine's apt source for Debian.
+#   tests/image.sh manifest         packaging/kubernetes.yaml matches the schemas of Kubernetes
+#   tests/image.sh ARCHIVE BINARY   the image of scripts/release loads, has that binary, and serves a zone; needs root
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/lib/private.sh
+source scripts/lib/buildah.sh
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 
 validate_manifest() {
@@ -24,34 +23,6 @@ validate_manifest() {
 
 expect() { [ "$2" = "$1" ] || fail "expected $1, got $2"; }
 
-# Keeps images, containers and temporary files in the folder $storage. A killed `buildah run` leaves the latter behind.
-builder() { TMPDIR=$storage buildah --root "$storage/root" --runroot "$storage/run" --storage-driver vfs "$@"; }
-
-make_base() { # ARCHIVE
-    local mirror
-    # shellcheck disable=SC2016 # apt's own placeholder
-    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' 'Codename: bookworm' | sed -n 1p)
-    [ -n "$mirror" ] || fail "apt has no source for Debian 12; run apt-get update"
-    unshare --mount debootstrap --variant=minbase bookworm "$work/base" "$mirror" >"$work/debootstrap.log" ||
-        fail "$(tail "$work/debootstrap.log")"
-    mkdir -p "$target"
-    tar --create --file "$1.part" --directory "$work/base" --exclude='./dev/*' --exclude='*.deb' .
-    mv "$1.part" "$1"
-}
-
-build_image() { # BINARY
-    local archive=$target/image-base-bookworm.tar base
-    [ -e "$archive" ] || make_base "$archive"
-    base=$(builder from scratch)
-    builder add --quiet "$base" "$archive" /
-    builder commit --quiet --rm "$base" localhost/base
-    mkdir "$work/context"
-    cp -r Containerfile .dockerignore packaging "$work/context"
-    strip -o "$work/context/ordain" "$1"
-    builder build --isolation chroot --pull-never --build-arg BASE_IMAGE=localhost/base --build-arg BINARY=prebuilt \
-        --tag localhost/ordain "$work/context"
-}
-
 # Runs a command as the image's user, with $work/designate as /etc/designate.
 inside() {
     builder run --isolation chroot --volume "$work/designate:/etc/designate" "$container" -- "$@"
@@ -61,7 +32,7 @@ serves_a_zone() {
     local command token
     # `buildah run` ignores the image's entry point and command.
     read -ra command <<<"$(builder inspect --type image --format \
-        '{{range .OCIv1.Config.Entrypoint}}{{.}} {{end}}{{range .OCIv1.Config.Cmd}}{{.}} {{end}}' localhost/ordain)"
+        '{{range .OCIv1.Config.Entrypoint}}{{.}} {{end}}{{range .OCIv1.Config.Cmd}}{{.}} {{end}}' "$image")"
     inside "${command[@]}" &>>"$work/log" &
     # Not 127.0.0.1, so that a listener on that address alone fails the test.
     answers_at http://127.0.0.2:9002/healthcheck
@@ -102,25 +73,28 @@ stands_in_for_designate() {
 
 case "$#:${1:-}" in
     1:manifest) validate_manifest ;;
-    1:[!-]*)
-        scripts/lib/install.sh buildah debootstrap dig curl
+    2:[!-]*)
+        scripts/lib/install.sh buildah dig curl
         storage=$work/storage
         # The image's user must reach its root directory.
         chmod 755 "$work"
         mkdir -m 755 "$storage"
-        build_image "$1"
         # The servers end with the PID namespace.
-        unshare --mount --net --pid --fork --kill-child --mount-proc tests/image.sh isolated "$storage"
+        unshare --mount --net --pid --fork --kill-child --mount-proc tests/image.sh isolated "$storage" "$1" "$2"
         ;;
-    2:isolated)
+    4:isolated)
         [ "$$" = 1 ] || fail "not in a private PID namespace"
         storage=$2
         at_end() { [ "$1" = 0 ] || [ ! -e "$work/log" ] || tail -n 20 "$work/log"; }
         ip link set lo up
         install -d -m 700 -o 10053 -g 10053 "$work/designate"
-        container=$(builder from --pull-never localhost/ordain)
+        builder pull --quiet "docker-archive:$3"
+        # The name that the manual gives.
+        image=localhost/ordain:$("$4" --version | cut -d' ' -f2)
+        container=$(builder from --pull-never "$image")
+        expect "$(sha256sum <"$4" | cut -c -64)" "$(inside sha256sum /usr/bin/ordain | cut -c -64)"
         serves_a_zone
         stands_in_for_designate
         ;;
-    *) sed -n '2,7s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
+    *) sed -n '2,5s/^# \{0,1\}//p' "$0" >&2; exit 2 ;;
 esac

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Packages a binary and checks the result.
+# Checks a Debian package. FILE is the package, or a binary to make one from.
 #
-#   tests/package.sh BINARY lint      lintian finds no error, the manual has no dead link, and systemd accepts the units
-#   tests/package.sh BINARY install   installed with dpkg and run as its unit says, it serves a zone; needs root
-#   tests/package.sh BINARY manual    the commands of docs/first-server.md set up two servers; needs root
+#   tests/package.sh FILE lint      lintian finds no error, the manual has no dead link, and systemd accepts the units
+#   tests/package.sh FILE install   installed with dpkg and run as its unit says, it serves a zone; needs root
+#   tests/package.sh FILE manual    the commands of docs/first-server.md set up two servers; needs root
 #
 # The installation goes into overlays in private mount and network namespaces, so the machine does not change.
 set -euo pipefail
@@ -159,7 +159,12 @@ install_and_serve() {
     [ -s /var/lib/ordain/ordain.db ] || fail "the purge removed the database"
 }
 
-build() { package=$(ORDAIN_BIN=$1 ORDAIN_DEB_COMPRESSION=gzip DPKG_DEB_COMPRESSOR_LEVEL=1 scripts/package "$work"); }
+build() { # FILE
+    case "$1" in
+        *.deb) package=$(realpath -e "$1") ;;
+        *) package=$(ORDAIN_BIN=$1 ORDAIN_DEB_COMPRESSION=gzip DPKG_DEB_COMPRESSOR_LEVEL=1 scripts/package "$work") ;;
+    esac
+}
 
 case "$#:${2:-}" in
     2:lint)

@@ -19,7 +19,7 @@ def is_copied(block: Block, test: str) -> bool:
 
 
 ELSEWHERE: dict[Place, tuple[str, Callable[[Block, str], bool]]] = {
-    # tests/package.sh BINARY manual
+    # tests/package.sh FILE manual
     Place(FIRST_SERVER, "Three commands"): ("tests/support/first_server.sh", is_followed_on_two_hosts),
     Place(FIRST_SERVER, "A second server"): ("tests/support/first_server.sh", is_followed_on_two_hosts),
     Place(FIRST_SERVER, "A second server", 2): ("tests/support/first_server.sh", is_followed_on_two_hosts),

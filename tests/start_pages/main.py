@@ -7,6 +7,7 @@
 
 Each scenario has its own network, mount and PID namespaces, so the machine does not change and no process stays.
 BINARY stands in for what cargo would compile, and tests/support/systemctl.py for systemd.
+The scenarios `downloaded_…` take the files of scripts/release from the folder $ORDAIN_TEST_RELEASE_FILES.
 """
 
 import re
@@ -24,6 +25,8 @@ from pages import ROOT, Failure
 from scenarios import SCENARIOS
 
 SCENARIO_TIMEOUT = 900
+# scripts/test and tests/release.sh name these.
+ON_REQUEST = ("cluster", "downloaded_package", "downloaded_tarball")
 
 
 def check_coverage() -> None:
@@ -93,7 +96,7 @@ def main() -> None:
             run_isolated(name, Path(binary), Path(work))
         case [binary, *names] if Path(binary).is_file() and set(names) <= set(SCENARIOS):
             check_coverage()
-            names = names or [name for name in SCENARIOS if name != "cluster"]
+            names = names or [name for name in SCENARIOS if name not in ON_REQUEST]
             subprocess.run([ROOT / "scripts/lib/install.sh"], check=True)
             subprocess.run([ROOT / "scripts/lib/install.sh", "dpkg-shlibdeps"], check=True)
             if "quickstart" in names:

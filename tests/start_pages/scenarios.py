@@ -1,6 +1,8 @@
 """What a reader does with each page, and what must come of it. Each scenario gets a new host."""
 
 import json
+import os
+import shutil
 from collections.abc import Callable
 from pathlib import Path
 
@@ -113,9 +115,56 @@ def cluster(host: Host) -> None:
     host.run("ss --no-header --listening --tcp", r"\A\Z")
 
 
-@runs(Place(INSTALL, "Debian package"), Place(INSTALL, "Configure"))
-def package(host: Host) -> None:
+def download(host: Host, pattern: str) -> None:
+    """Puts one file of a release and the checksums into an empty folder, and verifies it there."""
+    if not (release := os.environ.get("ORDAIN_TEST_RELEASE_FILES")):
+        raise Failure("ORDAIN_TEST_RELEASE_FILES must name the folder that scripts/release filled")
+    for file in (*Path(release).glob(pattern), *Path(release).glob("SHA256SUMS-*")):
+        shutil.copy(file, host.home)
+    host.run("cd && unset ORDAIN_BIN")
+    shutil.rmtree(host.checkout)
+    with host.follow(Place(INSTALL, "Install")) as steps:
+        steps.run("sha256sum", r"\Aordain\S+: OK\n\Z")
+
+
+def create_user(host: Host) -> None:
+    with host.follow(Place(INSTALL, "Tarball", 2)) as steps:
+        steps.run("useradd")
+        steps.run("install")
+        steps.run("install")
+    host.run("stat -c '%U:%G %a' /etc/ordain /var/lib/ordain", "^root:ordain 750\nordain:ordain 700$")
+
+
+@runs(Place(INSTALL, "Install"), Place(INSTALL, "Debian package"))
+def downloaded_package(host: Host) -> None:
+    download(host, "*.deb")
     with host.follow(Place(INSTALL, "Debian package")) as steps:
+        steps.run("apt install", "Setting up ordain")
+    set_up_first_server(host)
+
+
+@runs(Place(INSTALL, "Install"), Place(INSTALL, "Tarball"), Place(INSTALL, "Tarball", 2))
+def downloaded_tarball(host: Host) -> None:
+    download(host, "*-linux-*")
+    # Folders that exist must stay as they are. Some systems have a link in the place of the second.
+    host.run("chmod 2775 /usr/local/bin && rm -rf /usr/local/share/man")
+    host.run("mkdir /usr/local/pages && ln -s ../pages /usr/local/share/man")
+    with host.follow(Place(INSTALL, "Tarball")) as steps:
+        steps.run("tar")
+    host.run("stat -c '%U %a' /usr/local/bin /usr/local/bin/ordain", r"\Aroot 2775\nroot 755$")
+    host.run("zcat /usr/local/pages/man1/ordain-serve.1.gz", r"^\.TH ")
+    host.run("source /usr/local/share/bash-completion/completions/ordain && complete -p ordain")
+    host.run("ls /usr/local/share/{zsh/site-functions/_ordain,fish/vendor_completions.d/ordain.fish}")
+    host.run("ls /usr/local/share/doc/ordain/{LICENSE,crates.txt,docs/install.md}")
+    host.run("/usr/local/lib/ordain/bin/designate-api --version", "Ordain")
+    host.run("grep ^ExecStart= /usr/local/lib/systemd/system/ordain@.service", "=/usr/local/bin/ordain serve")
+    create_user(host)
+    set_up_first_server(host)
+
+
+@runs(Place(INSTALL, "Your own package"), Place(INSTALL, "Configure"))
+def package(host: Host) -> None:
+    with host.follow(Place(INSTALL, "Your own package")) as steps:
         steps.run("apt install", "Setting up ordain")
     host.run("cd && ls -A /etc/ordain", r"\A\Z")
 
@@ -132,7 +181,7 @@ def package(host: Host) -> None:
     host.serves("example.org NS", "ns1.example.net.")
 
 
-@runs(Place(INSTALL, "With Cargo"), Place(INSTALL, "With Cargo", 2))
+@runs(Place(INSTALL, "With Cargo"), Place(INSTALL, "Tarball", 2))
 def cargo(host: Host) -> None:
     with host.follow(Place(INSTALL, "With Cargo")) as steps:
         steps.run("cargo install", fill=("URL", f"file://{ROOT}"))
@@ -145,11 +194,7 @@ def cargo(host: Host) -> None:
     host.run("cp ~/.cargo/bin/ordain /usr/local/bin")
     unit = (ROOT / "packaging/systemd/ordain.service").read_text()
     Path("/lib/systemd/system/ordain.service").write_text(unit.replace("=/usr/bin/", "=/usr/local/bin/"))
-    with host.follow(Place(INSTALL, "With Cargo", 2)) as steps:
-        steps.run("useradd")
-        steps.run("install")
-        steps.run("install")
-    host.run("stat -c '%U:%G %a' /etc/ordain /var/lib/ordain", "^root:ordain 750\nordain:ordain 700$")
+    create_user(host)
     set_up_first_server(host)
 
 

@@ -16,10 +16,12 @@ from pathlib import Path
 STATE = Path(os.environ["UNIT_STATE"])
 NOTIFY = Path("/run/notify")
 TIMEOUT = 120
+# The tarball's and the package's, in the order in which systemd searches.
+UNITS = [Path(prefix, "lib/systemd/system/ordain.service") for prefix in ("/usr/local", "/")]
 
 
 def unit_value(key: str) -> str:
-    lines = Path("/lib/systemd/system/ordain.service").read_text().splitlines()
+    lines = next(unit for unit in UNITS if unit.exists()).read_text().splitlines()
     return next(line.partition("=")[2] for line in lines if line.startswith(f"{key}="))
 
 
