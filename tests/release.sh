@@ -73,11 +73,11 @@ fi
 check_checksums
 
 package=("$folder"/ordain_*_"$architecture".deb)
-image=("$folder"/ordain-*-image-"$architecture".tar.gz)
+image=("$folder"/ordain-*-image-"$architecture".tar)
 dpkg-deb --extract "${package[0]}" "$work/package"
 binary=$work/package/usr/bin/ordain
-tar --extract --to-stdout --file "$folder"/ordain-*-linux-"$architecture".tar.gz --wildcards --no-wildcards-match-slash \
-    '*/bin/ordain' | cmp - "$binary" || fail "the tarball and the package have different binaries"
+tar --extract --to-stdout --file "$folder"/ordain-*-linux-"$architecture".tar.gz --wildcards \
+    --no-wildcards-match-slash '*/bin/ordain' | cmp - "$binary" || fail "the tarball has another binary"
 
 failed=''
 part "package: lint" tests/package.sh "${package[0]}" lint
