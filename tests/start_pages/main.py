@@ -1,18 +1,21 @@
 #!/usr/bin/env python3
 """Runs the code blocks of the manual's start pages as they are written.
 
-  tests/start_pages/main.py                     only checks that every block has a test
-  tests/start_pages/main.py BINARY              also runs every scenario except `cluster`; needs root
+  tests/start_pages/main.py                     only checks that every block has a test, and the Rust version
+  tests/start_pages/main.py BINARY              also runs the scenarios that need only the binary; needs root
   tests/start_pages/main.py BINARY SCENARIO…    runs those of scenarios.py instead
 
 Each scenario has its own network, mount and PID namespaces, so the machine does not change and no process stays.
 BINARY stands in for what cargo would compile, and tests/support/systemctl.py for systemd.
+The scenarios `downloaded_…` take the files of scripts/release from the folder $ORDAIN_TEST_RELEASE_FILES.
 """
 
+import re
 import subprocess
 import sys
 import tempfile
 import time
+import tomllib
 from pathlib import Path
 
 import pages
@@ -22,6 +25,8 @@ from pages import ROOT, Failure
 from scenarios import SCENARIOS
 
 SCENARIO_TIMEOUT = 900
+# scripts/test and tests/release.sh name these.
+ON_REQUEST = ("cluster", "downloaded_package", "downloaded_tarball")
 
 
 def check_coverage() -> None:
@@ -32,6 +37,18 @@ def check_coverage() -> None:
     if problems:
         raise Failure("\n".join(problems))
     print(f"{len(blocks)} blocks: {len(here)} in scenarios, {len(ELSEWHERE)} in other tests", flush=True)
+
+
+def check_rust_version() -> None:
+    """These files must name the Rust of Cargo.toml, which is the one that scripts/check-oldest-rust tries."""
+
+    def named_in(name: str) -> set[str]:
+        return set(re.findall(r'(?:Rust\s+|rust:|rust-version = ")(\d+(?:\.\d+)+)', (ROOT / name).read_text("utf-8")))
+
+    oldest = tomllib.loads((ROOT / "Cargo.toml").read_text("utf-8"))["workspace"]["package"]["rust-version"]
+    for name in (pages.README, pages.INSTALL, "docs/containers.md", "Containerfile", "raft/bench/Cargo.toml"):
+        if (found := named_in(name)) != {oldest}:
+            raise Failure(f"{name} must name Rust {oldest}, as Cargo.toml does, and no other; it names {sorted(found)}")
 
 
 def download_wheels() -> None:
@@ -74,11 +91,12 @@ def main() -> None:
     match sys.argv[1:]:
         case []:
             check_coverage()
+            check_rust_version()
         case ["--isolated", name, binary, work]:
             run_isolated(name, Path(binary), Path(work))
         case [binary, *names] if Path(binary).is_file() and set(names) <= set(SCENARIOS):
             check_coverage()
-            names = names or [name for name in SCENARIOS if name != "cluster"]
+            names = names or [name for name in SCENARIOS if name not in ON_REQUEST]
             subprocess.run([ROOT / "scripts/lib/install.sh"], check=True)
             subprocess.run([ROOT / "scripts/lib/install.sh", "dpkg-shlibdeps"], check=True)
             if "quickstart" in names:
