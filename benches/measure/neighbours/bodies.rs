@@ -10,7 +10,7 @@ use crate::files::head;
 
 pub(super) const ZONE: &str = "z.example.";
 /// The name above every [`deep`] name.
-pub(super) const BRANCH: &str = "b.z.example.";
+pub(super) const BRANCH: &str = "c.z.example.";
 /// The recordsets that the default quota leaves beside SOA and NS.
 pub(super) const SETS: usize = 498;
 /// The character strings of the largest TXT record.
